@@ -167,9 +167,14 @@ async fn a_clerk_counts_a_shift_and_managers_see_it() {
     page.see("sam@example.com 1 closed shift $4.50 missing").await;
     page.check("shifts").await;
     page.click("Close").await;
-    page.fill("Cash counted", "50").await;
+    // The clerk comes back and begins another one: the count is compared with that.
+    let count = world.owned(json!({"currency": "USD", "counted": 50}));
+    assert_eq!(server.post("/shifts/close", "sam", count).await.status, 200);
+    let begin = world.owned(json!({"currency": "USD", "cashFloat": 70}));
+    assert_eq!(server.post("/shifts", "sam", begin).await.status, 201);
+    page.fill("Cash counted", "70").await;
     page.click("Close shift").await;
-    page.see("sam@example.com 2 closed shifts $4.50 missing").await;
+    page.see("sam@example.com 3 closed shifts $4.50 missing").await;
     page.click("Download as table").await;
     let asked =
         "performance.getEntriesByType('resource').some((it) => it.name.includes('format=csv'))";

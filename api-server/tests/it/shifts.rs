@@ -84,7 +84,9 @@ async fn a_clerk_counts_what_must_be_in_the_drawer() {
     desk.sell(0, "cash", 80).await;
     assert_eq!(desk.ask("/shifts/close", "k3", count(95.5)).await.json, closed.json);
     let listed = desk.server.get("/shifts", "organiser").await;
-    assert_eq!(listed.at("/shifts").as_array().unwrap().len(), 2);
+    let all = listed.at("/shifts").as_array().unwrap().iter();
+    let open: Vec<bool> = all.map(|shift| shift["closedAt"].is_null()).collect();
+    assert_eq!(open, [true, false], "the newest comes first");
     let clerk = listed.at("/clerks/0");
     assert_eq!((&clerk["shifts"], &clerk["difference"]), (&json!(1), &json!(-4.5)));
     let table = desk.server.get("/shifts?format=csv", "organiser").await;

@@ -87,16 +87,16 @@ function difference({ difference: value, currency }) {
 }
 
 /** The count that ends a shift. `done` gets the shift as it was closed. */
-function closing({ clerk, mine, currency, openedAt }, owner, done, cancel) {
+function closing({ clerk, mine, currency }, owner, done, cancel) {
   return form(
     {
       action: t("Close shift"),
       cancel,
       async send(values) {
         const counted = Number(values.counted);
-        // Sales may have come since the page was made.
+        // Sales may have come since the page was made. The server closes the clerk's one open shift in the currency.
         const { shifts: now } = await api.get("/shifts", owner);
-        const shift = now.find((it) => it.clerk.userId === clerk.userId && it.openedAt === openedAt && it.currency === currency);
+        const shift = now.find((it) => !it.closedAt && it.clerk.userId === clerk.userId && it.currency === currency);
         const off = shift && Number((counted - shift.expected).toFixed(decimals(currency)));
         const sure = !off || (await ask(t("Close it with a difference?"), [el("p", difference({ difference: off, currency })), t("Count once more, or close the shift as it is. That can't be undone.")], { action: t("Close it all the same"), danger: true, keep: t("Count again") }));
         if (sure) done(await api.post("/shifts/close", { ...owner, currency, counted, ...(!mine && { userId: clerk.userId }) }));

@@ -215,7 +215,10 @@ impl State {
         };
         let mut found: Vec<(RequestKey, Shift)> =
             all.filter(|(_, it)| is_wanted(it)).map(|(&key, &it)| (key, it)).collect();
-        found.sort_unstable_by_key(|(key, it)| (std::cmp::Reverse(it.opened_ms), *key));
+        // Of a clerk's shifts that were opened in the same millisecond, the open one is the newest.
+        found.sort_unstable_by_key(|(key, it)| {
+            (std::cmp::Reverse(it.opened_ms), it.end.is_some(), *key)
+        });
         found.truncate(SHIFTS_MAX);
         found
     }
