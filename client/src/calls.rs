@@ -213,28 +213,29 @@ impl Client {
         self.write(user.slot(), principal, key, kind, done).await
     }
 
-    pub(crate) async fn write<T>(
+    /// Not an `async fn`, whose future would keep the hundreds of bytes of `kind` until it ends.
+    pub(crate) fn write<T>(
         &self,
         slot: Slot,
         principal: impl Into<Principal>,
         key: RequestKey,
         kind: Kind,
         read: fn(Reply) -> Result<T, Unreadable>,
-    ) -> Result<Answered<T>, Error> {
-        let (body, at) = self.call(slot, wire::command(principal.into(), key, kind)).await?;
-        let reply = match body {
-            v1::answer::Body::Reply(v1::Reply { kind: Some(reply) }) => read(reply),
-            v1::answer::Body::Reply(v1::Reply { kind: None })
-            | v1::answer::Body::Result(_)
-            | v1::answer::Body::Refusal(_)
-            | v1::answer::Body::Retry(_) => Err(Unreadable("reply")),
-        };
-        match reply {
-            Ok(value) => Ok(Answered { value, at }),
-            Err(error) => {
-                // The command was sent, and its outcome is unknown.
-                tracing::error!(%error, "reply to a command");
-                Err(Error::Unknown)
+    ) -> impl Future<Output = Result<Answered<T>, Error>> {
+        let call = self.call(slot, Box::new(wire::command(principal.into(), key, kind)));
+        async move {
+            let (answer, at) = call.await?;
+            let reply = match answer.body {
+                Some(v1::answer::Body::Reply(v1::Reply { kind: Some(reply) })) => read(reply),
+                _ => Err(Unreadable("reply")),
+            };
+            match reply {
+                Ok(value) => Ok(Answered { value, at }),
+                Err(error) => {
+                    // The command was sent, and its outcome is unknown.
+                    tracing::error!(%error, "reply to a command");
+                    Err(Error::Unknown)
+                }
             }
         }
     }

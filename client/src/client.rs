@@ -31,6 +31,9 @@ const FOLLOWER_TIMEOUT: Duration = Duration::from_millis(500);
 const MAP_TIMEOUT: Duration = Duration::from_secs(2);
 const CONNECT_PAUSE: Duration = Duration::from_millis(50);
 
+/// An answer that is a reply to a command, or the result of a query.
+type Decided = Box<v1::Answer>;
+
 /// Settings for connecting to a cluster.
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -238,13 +241,13 @@ impl Client {
     pub(crate) fn call(
         &self,
         slot: Slot,
-        body: v1::call::Body,
-    ) -> BoxFuture<'_, Result<(v1::answer::Body, Position), Error>> {
+        body: Box<v1::call::Body>,
+    ) -> BoxFuture<'_, Result<(Decided, Position), Error>> {
         Box::pin(async move {
             let followed = followed();
             let mut called = followed.as_ref().map(|it| it.begin(&body));
             let answer = self.repeat(slot, &body, called.as_mut()).await;
-            if matches!(body, v1::call::Body::Command(_)) {
+            if matches!(*body, v1::call::Body::Command(_)) {
                 self.inner.known.write(slot);
             }
             if let (Some(followed), Some(called)) = (followed, called) {
@@ -259,7 +262,7 @@ impl Client {
         slot: Slot,
         body: &v1::call::Body,
         mut called: Option<&mut Called>,
-    ) -> Result<(v1::answer::Body, Position), Error> {
+    ) -> Result<(Decided, Position), Error> {
         let mut route = match body {
             v1::call::Body::Command(_) => Route::of_command(),
             v1::call::Body::Query(_) => Route::of_query(),
@@ -282,29 +285,31 @@ impl Client {
             let until = deadline.min(now + attempt);
             let timeout_ms = u32::try_from((until - now).as_millis()).unwrap_or(u32::MAX).max(1);
             let node = follower.unwrap_or_else(|| map.guess(shard));
-            let call = v1::Call {
+            let call = Box::new(v1::Call {
                 id: 0,
                 slot: u32::from(slot.number()),
                 timeout_ms,
                 trace: called.as_deref_mut().map(Called::attempt),
                 body: Some(body.clone()),
-            };
+            });
             let answer = node.connection.call(call, until).await;
             if let (Some(called), Ok(answer)) = (called.as_deref_mut(), &answer) {
                 called.hear(answer);
             }
             let outcome = match answer {
-                Ok(v1::Answer { body: Some(v1::answer::Body::Retry(retry)), .. }) => {
-                    outcome(&retry)
-                }
-                Ok(v1::Answer { body: Some(v1::answer::Body::Refusal(refusal)), at, .. }) => {
-                    return Err(Error::Refused(wire::refusal(refusal, at)));
-                }
-                Ok(v1::Answer { body: Some(body), at, .. }) => {
-                    return Ok((body, wire::position(at)));
-                }
-                // An answer of an unknown kind does not tell the command's outcome.
-                Ok(v1::Answer { body: None, .. }) => Outcome::FateUnknown,
+                Ok(mut answer) => match &mut answer.body {
+                    Some(v1::answer::Body::Retry(retry)) => outcome(retry),
+                    Some(v1::answer::Body::Refusal(refusal)) => {
+                        let refusal = wire::refusal(std::mem::take(refusal), answer.at);
+                        return Err(Error::Refused(refusal));
+                    }
+                    Some(v1::answer::Body::Reply(_) | v1::answer::Body::Result(_)) => {
+                        let at = wire::position(answer.at);
+                        return Ok((answer, at));
+                    }
+                    // An answer of an unknown kind does not tell the command's outcome.
+                    None => Outcome::FateUnknown,
+                },
                 Err(broken) => Outcome::Lost { sent: broken == Broken::Sent },
             };
             if let Some(follower) = follower {

@@ -2,7 +2,8 @@
 //!
 //! Callers put calls into a queue; the stream takes all that are ready in one message whenever the
 //! transport can send; answers find their callers by id. One task per node reads answers and
-//! reconnects; no task is started for a call, and a call costs one allocation of its own here.
+//! reconnects; no task is started for a call. Calls and answers travel in boxes: they take hundreds of bytes, and
+//! would be copied at each step.
 //!
 //! Invariants:
 //! - A call that was never put into a message was not sent: [`Broken::Unsent`] is certain.
@@ -50,7 +51,7 @@ pub(crate) const MESSAGE_BYTES_MAX: usize = 32 << 20;
 
 #[derive(Debug)]
 struct Queued {
-    call: v1::Call,
+    call: Box<v1::Call>,
     cell: Arc<Cell>,
 }
 
@@ -122,9 +123,9 @@ impl Connection {
     /// One attempt of a call. Its `id` is set here.
     pub(crate) async fn call(
         &self,
-        call: v1::Call,
+        call: Box<v1::Call>,
         deadline: Instant,
-    ) -> Result<v1::Answer, Broken> {
+    ) -> Result<Box<v1::Answer>, Broken> {
         let cell = Arc::new(Cell::default());
         {
             let mut state = self.shared.lock();
@@ -219,7 +220,7 @@ async fn exchange(endpoint: &Endpoint, tls: Option<&Tls>, shared: &Arc<Shared>) 
                     let mut state = shared.lock();
                     for answer in batch.answers {
                         if let Some(cell) = state.sent.remove(answer.id) {
-                            ready.push((cell, answer));
+                            ready.push((cell, Box::new(answer)));
                         }
                     }
                 }
@@ -262,7 +263,7 @@ impl Stream for Outgoing {
             if cell.mark_sent() {
                 call.id = state.sent.insert(cell);
                 bytes += call.encoded_len();
-                calls.push(call);
+                calls.push(*call);
             }
         }
         if calls.is_empty() {
@@ -288,7 +289,7 @@ mod tests {
         for _ in 0..30 {
             let parent = "x".repeat(1 << 20);
             let trace = v1::Trace { traceparent: parent, request: String::new() };
-            let call = v1::Call { trace: Some(Box::new(trace)), ..v1::Call::default() };
+            let call = Box::new(v1::Call { trace: Some(Box::new(trace)), ..v1::Call::default() });
             shared.lock().queue.push_back(Queued { call, cell: Arc::new(Cell::default()) });
         }
         let mut outgoing = Outgoing { shared, epoch: 0 };

@@ -287,15 +287,16 @@ impl Client {
             self.age_max().map(|max| u32::try_from(max.as_millis()).unwrap_or(u32::MAX));
         let stale = stale || age_max_ms.is_some();
         let mut query = v1::Query { stale, age_max_ms, kind: Some(kind) };
-        let ask = |query: &v1::Query| self.call(slot, v1::call::Body::Query(query.clone()));
-        let (mut body, mut at) = ask(&query).await?;
+        let ask =
+            |query: &v1::Query| self.call(slot, Box::new(v1::call::Body::Query(query.clone())));
+        let (mut answer, mut at) = ask(&query).await?;
         if age_max_ms.is_some_and(|max_ms| max_ms > 0) {
             if self.known().is_behind(slot, at.revision) {
                 // This replica is behind the one that answered before, so ask for the current state. If no node can
                 // give it, the old answer is the best available.
                 let current = v1::Query { age_max_ms: Some(0), ..query.clone() };
-                if let Ok(answer) = ask(&current).await {
-                    ((body, at), query) = (answer, current);
+                if let Ok(newer) = ask(&current).await {
+                    ((answer, at), query) = (newer, current);
                     self.known().show_current(slot, at.revision);
                 }
             }
@@ -303,12 +304,9 @@ impl Client {
         }
         // The answer to a query for the current state was confirmed by a round among the replicas: nothing is missing.
         at.age_ms = at.age_ms.filter(|_| stale && query.age_max_ms != Some(0));
-        let value = match body {
-            v1::answer::Body::Result(v1::QueryReply { kind: Some(found) }) => read(found),
-            v1::answer::Body::Result(v1::QueryReply { kind: None })
-            | v1::answer::Body::Reply(_)
-            | v1::answer::Body::Refusal(_)
-            | v1::answer::Body::Retry(_) => None,
+        let value = match answer.body {
+            Some(v1::answer::Body::Result(v1::QueryReply { kind: Some(found) })) => read(found),
+            _ => None,
         };
         match value.unwrap_or(Err(Unreadable("answer to another question"))) {
             Ok(value) => Ok(Answered { value, at }),

@@ -68,12 +68,14 @@ impl Link {
     /// One attempt of a call.
     pub(crate) async fn call(
         &self,
-        call: v1::Call,
+        call: Box<v1::Call>,
         deadline: Instant,
-    ) -> Result<v1::Answer, Broken> {
+    ) -> Result<Box<v1::Answer>, Broken> {
         match self {
             Self::Stream(connection) => connection.call(call, deadline).await,
-            Self::Carried(transport, addr) => transport.call(addr, call, deadline).await,
+            Self::Carried(transport, addr) => {
+                transport.call(addr, *call, deadline).await.map(Box::new)
+            }
         }
     }
 

@@ -19,7 +19,7 @@ struct State {
     sent: bool,
     abandoned: bool,
     waiter: Option<Waker>,
-    answer: Option<Result<v1::Answer, Broken>>,
+    answer: Option<Result<Box<v1::Answer>, Broken>>,
 }
 
 /// Shared by a caller and the connection for one attempt.
@@ -31,7 +31,7 @@ impl Cell {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) async fn answer(&self) -> Result<v1::Answer, Broken> {
+    pub(super) async fn answer(&self) -> Result<Box<v1::Answer>, Broken> {
         std::future::poll_fn(|context| {
             let mut state = self.lock();
             if let Some(answer) = state.answer.take() {
@@ -46,7 +46,7 @@ impl Cell {
         .await
     }
 
-    pub(super) fn complete(&self, answer: Result<v1::Answer, Broken>) {
+    pub(super) fn complete(&self, answer: Result<Box<v1::Answer>, Broken>) {
         let waiter = {
             let mut state = self.lock();
             state.answer = Some(answer);
