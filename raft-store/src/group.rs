@@ -45,7 +45,12 @@ use crate::types::{LogId, StoredMembership};
 use crate::write_behind::Waker;
 
 /// Size of a group's entries since the last flush at which it is flushed early.
-pub(crate) const DIRTY_BYTES_MAX: usize = 8 << 20;
+const DIRTY_BYTES_MAX: usize = 8 << 20;
+/// Smaller size at which a group is flushed early if its entries changed few records, as in an on-sale. Waiting would
+/// save few writes there, and a large flush delays the commands that are applied or synced beside it.
+const DENSE_BYTES_MIN: usize = 128 << 10;
+/// Bytes of entries for each changed record from which that holds: about a dozen holds.
+const DENSE_BYTES_PER_RECORD: usize = 1 << 10;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Damage {
@@ -77,6 +82,14 @@ pub(crate) struct Live {
     /// Number of commands since every invariant was last checked.
     pub(crate) unchecked: usize,
     pub(crate) halted: Option<Halted>,
+}
+
+impl Live {
+    /// Returns true if the group should be flushed before its interval is over.
+    pub(crate) fn wants_flush(&self) -> bool {
+        let dense_from = self.state.dirty_records().saturating_mul(DENSE_BYTES_PER_RECORD);
+        self.dirty_bytes > dense_from.clamp(DENSE_BYTES_MIN, DIRTY_BYTES_MAX)
+    }
 }
 
 /// The state on disk.

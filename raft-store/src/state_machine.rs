@@ -24,7 +24,7 @@ use crate::codec;
 use crate::failpoint::{self, Point};
 use crate::fault::Fault;
 use crate::feed;
-use crate::group::{DIRTY_BYTES_MAX, Group, Live};
+use crate::group::{Group, Live};
 use crate::inventory::{AUDIT_EVERY, Change, State, Subject};
 use crate::raft_bytes;
 use crate::repair;
@@ -300,7 +300,7 @@ impl StateMachine {
                 clock_ms: live.state.clock_ms(),
                 halted: live.halted.is_some(),
             };
-            (progress, live.dirty_bytes > DIRTY_BYTES_MAX, result)
+            (progress, live.wants_flush(), result)
         };
         if let Err(halted) = &result {
             let shard = self.group.id.0;

@@ -1,16 +1,21 @@
 //! One thread per node that writes the state of all groups in the background.
 //!
 //! A flush encodes under the group's lock and writes outside it. Groups are flushed one after the other, each at most
-//! once per interval unless it has much to write.
+//! once per interval unless it asks for it (`Live::wants_flush`).
 
 use std::sync::{Arc, Condvar, Mutex, PoisonError, Weak};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::group::Group;
 
 /// Rounds between two checks for sales that begin soon.
 const AHEAD_ROUNDS: u32 = 64;
+
+#[expect(clippy::disallowed_methods, reason = "when the state is written decides nothing")]
+fn now() -> Instant {
+    Instant::now()
+}
 
 #[derive(Debug, Default)]
 struct Shared {
@@ -106,18 +111,24 @@ impl Shared {
 
     fn rounds(&self, interval: Duration) {
         let mut round = 0_u32;
-        while self.wait(interval) {
-            round = round.wrapping_add(1);
-            for group in self.groups() {
+        let mut last_round = now();
+        while self.wait(interval.saturating_sub(last_round.elapsed())) {
+            let is_due = last_round.elapsed() >= interval;
+            round = round.wrapping_add(u32::from(is_due));
+            let reads_ahead = is_due && round.is_multiple_of(AHEAD_ROUNDS);
+            for group in self.groups().iter().filter(|it| is_due || it.read().wants_flush()) {
                 let work = || {
                     group.flush()?;
-                    if round.is_multiple_of(AHEAD_ROUNDS) { group.read_ahead() } else { Ok(()) }
+                    if reads_ahead { group.read_ahead() } else { Ok(()) }
                 };
                 let done = group.disk.guard("write state behind", work);
                 // The fault is kept, and the node sees it. Nothing is written after it.
                 if !matches!(done, Ok(Ok(()))) {
                     return;
                 }
+            }
+            if is_due {
+                last_round = now();
             }
         }
     }

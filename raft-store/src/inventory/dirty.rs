@@ -43,6 +43,10 @@ impl Dirty {
         }
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.keys.len()
+    }
+
     pub(super) fn iter(&self) -> impl Iterator<Item = &RecordKey> {
         self.keys.iter()
     }

@@ -403,6 +403,11 @@ impl State {
         std::mem::replace(&mut self.log.changes, next)
     }
 
+    /// Returns the number of records that [`Self::take_dirty`] would return.
+    pub fn dirty_records(&self) -> usize {
+        self.log.dirty.len()
+    }
+
     /// The records that changed since they were last taken.
     pub fn take_dirty(&mut self) -> BTreeSet<RecordKey> {
         let dirty = self.log.dirty.take();

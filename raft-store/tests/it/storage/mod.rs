@@ -6,6 +6,7 @@
 //! - `reopen`: the same under RocksDB, and an opening that is cut too
 //! - `fault`: failed writes and syncs, damaged rows, a halted group, the directory of another node
 //! - `rocks`: what RocksDB leaves after a power cut
+//! - `write_behind`: when the state is written
 //! - `cold`: events that are left on disk, beside a replica that keeps all in memory
 //! - `audit`: chains of changes, compared and computed again
 //! - `cluster`: three replicas under openraft, losing power in turn and all at once
@@ -21,3 +22,4 @@ mod reopen;
 mod replica;
 mod rocks;
 mod suite;
+mod write_behind;
