@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -20,6 +21,9 @@ const IN_MEMORY_CHANGES: u64 = 8192;
 /// Changes that come within this time of a message share the next one: at a sale, a message for each log entry
 /// and watcher would cost the node more than the sale.
 const PACE: Duration = Duration::from_millis(50);
+/// A message costs a node more than the changes in it, so many watchers get theirs less often, unless one is full.
+const PACE_PER_WATCHER: Duration = Duration::from_millis(20);
+const PACE_MAX: Duration = Duration::from_millis(200);
 /// Heartbeat interval of a feed without changes: well within the 5 s after which clients leave a silent one.
 const IDLE_INTERVAL: Duration = Duration::from_secs(2);
 /// Wait for a replica that can't serve its feed now. One that has applied nothing is new and about to catch up, or has
@@ -45,9 +49,22 @@ pub(crate) struct Feed {
     /// Changes that were read, and not sent yet.
     ready: VecDeque<Bytes>,
     progress: watch::Receiver<Progress>,
-    /// No further message is sent before this time, unless there are more changes than fit into one.
-    rest_until: Instant,
+    /// When all changes were last read. `None`: the next message may be sent at once.
+    caught_up: Option<Instant>,
     shutdown: CancellationToken,
+}
+
+/// Returns true if a watcher that got all changes `rested` ago is due for the next message.
+fn is_due(rested: Duration, watchers: u32, waiting_changes: u64) -> bool {
+    let is_full = waiting_changes >= CHANGES_PER_BATCH_MAX as u64;
+    let pace = if is_full { PACE } else { (PACE_PER_WATCHER * watchers).clamp(PACE, PACE_MAX) };
+    rested >= pace
+}
+
+impl Drop for Feed {
+    fn drop(&mut self) {
+        self.group.watchers.fetch_sub(1, Ordering::Relaxed);
+    }
 }
 
 impl Feed {
@@ -55,15 +72,16 @@ impl Feed {
         let shutdown = group.shutdown().clone();
         let mut progress = group.state().watch();
         progress.mark_changed();
+        group.watchers.fetch_add(1, Ordering::Relaxed);
         let (group, ready) = (Arc::clone(group), VecDeque::new());
-        Self { group, after, ready, progress, rest_until: Instant::now(), shutdown }
+        Self { group, after, ready, progress, caught_up: None, shutdown }
     }
 
     /// Returns the next changes, or a heartbeat if there are none for a while. `None`: this replica has nothing more
     /// to send, but others may have.
     pub(crate) async fn next(&mut self) -> Result<Option<Batch>, feed::Error> {
         if self.ready.is_empty() {
-            tokio::time::sleep_until(self.rest_until).await;
+            self.rest().await;
             if !self.wait().await {
                 return Ok(None);
             }
@@ -76,6 +94,20 @@ impl Feed {
             revision: progress.revision,
             log_time_ms: progress.clock_ms,
         }))
+    }
+
+    /// Waits until the next message is due.
+    async fn rest(&self) {
+        let Some(since) = self.caught_up else { return };
+        let mut until = since;
+        loop {
+            let waiting = self.progress.borrow().revision.saturating_sub(self.after);
+            if is_due(since.elapsed(), self.group.watchers.load(Ordering::Relaxed), waiting) {
+                return;
+            }
+            until += PACE;
+            tokio::time::sleep_until(until).await;
+        }
     }
 
     /// Waits for changes, or until a heartbeat is due. Returns false if there will be neither: a watcher that took
@@ -119,14 +151,28 @@ impl Feed {
         };
         if !changes.is_empty() {
             self.after += changes.len() as u64;
-            self.rest_until = Instant::now() + PACE;
+            self.caught_up = Some(Instant::now());
             if self.after < newest {
                 // There are more changes already: continue without a pause.
-                self.rest_until = Instant::now();
+                self.caught_up = None;
                 self.progress.mark_changed();
             }
         }
         self.ready = changes.into();
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_watchers_get_fewer_messages_unless_those_are_full() {
+        let pace_ms = |watchers, waiting| {
+            (0..).find(|&ms| is_due(Duration::from_millis(ms), watchers, waiting)).unwrap()
+        };
+        assert_eq!([1, 2, 5, 10, 500].map(|it| pace_ms(it, 1)), [50, 50, 100, 200, 200]);
+        assert_eq!([1, 500].map(|it| pace_ms(it, CHANGES_PER_BATCH_MAX as u64)), [50, 50]);
     }
 }

@@ -31,7 +31,7 @@ mod reads;
 mod sweeper;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
@@ -96,6 +96,8 @@ pub(crate) struct Group {
     current: Arc<Current>,
     /// True if this replica was a member, and is none any more: it gets no new entries.
     has_left: AtomicBool,
+    /// Number of open feeds.
+    watchers: AtomicU32,
     metrics: GroupMetrics,
     shutdown: CancellationToken,
     // No task holds the group, so that all of them end with it.
@@ -163,6 +165,7 @@ impl Group {
             queries,
             current,
             has_left: AtomicBool::new(false),
+            watchers: AtomicU32::new(0),
             metrics,
             shutdown,
             tasks: Mutex::new(tasks),
