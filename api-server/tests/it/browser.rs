@@ -43,10 +43,10 @@ const FIND: &str = r#"
   };
   return {
     sees: (words) => squeeze((scope().body ?? scope()).innerText).includes(words),
-    // The middle of the element, once nothing else covers it and it stands still.
+    // The middle of the element, once the page is loaded and nothing else covers it.
     middle(words) {
       const element = target(words);
-      if (!element || element.getAttribute("aria-busy")) return null;
+      if (document.readyState !== "complete" || !element || element.getAttribute("aria-busy")) return null;
       element.scrollIntoView({ block: "center", behavior: "instant" });
       const { left, top, width, height } = element.getBoundingClientRect();
       const [x, y] = [left + width / 2, top + height / 2];
@@ -225,10 +225,27 @@ impl Browser {
         self.until(words, &sees).await;
     }
 
-    /// Clicks or taps the element with these words.
+    /// Clicks or taps the element with these words, once it stands still. A tap lands on what was last drawn, so a
+    /// frame has to come between finding the element and tapping it.
     pub(crate) async fn click(&mut self, words: &str) {
-        let middle = self.until(words, &format!("page.middle({})", json!(words))).await;
-        self.press(middle[0].as_f64().unwrap(), middle[1].as_f64().unwrap()).await;
+        const LOOKS_MAX: usize = 100;
+        let drawn =
+            "new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))";
+        let find = format!("page.middle({})", json!(words));
+        let mut middle = self.until(words, &find).await;
+        for _ in 0..LOOKS_MAX {
+            self.run(drawn).await;
+            let before = std::mem::replace(&mut middle, self.until(words, &find).await);
+            if middle == before {
+                return self.press(middle[0].as_f64().unwrap(), middle[1].as_f64().unwrap()).await;
+            }
+        }
+        panic!("{words} does not stand still");
+    }
+
+    /// Waits until the page is drawn as it is now. Works without scripts, too.
+    pub(crate) async fn draw(&mut self) {
+        self.call("Page.captureScreenshot", json!({"format": "jpeg", "quality": 1})).await;
     }
 
     /// Clicks or taps a place on the screen.

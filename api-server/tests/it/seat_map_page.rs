@@ -22,10 +22,12 @@ pub(crate) async fn register(page: &mut Browser, url: &str, path: &str) {
     press(page, "main form button").await;
 }
 
-/// Waits until `script` returns true. Where scripts are switched off, a page can't wait by itself.
+/// Waits until the page is loaded and `script` returns true: before its style sheets have come, things are in other
+/// places. Where scripts are switched off, a page can't wait by itself.
 async fn until(page: &mut Browser, script: &str) {
+    let is_so = format!("document.readyState === 'complete' && ({script})");
     let looking = async {
-        while page.run(script).await != true {
+        while page.run(&is_so).await != true {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
@@ -39,6 +41,7 @@ async fn press(page: &mut Browser, selector: &str) {
          return [x + width / 2, y + height / 2]; }})()"
     );
     let at = page.run(&middle).await;
+    page.draw().await;
     page.press(number(&at[0]), number(&at[1])).await;
 }
 
