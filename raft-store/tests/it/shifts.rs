@@ -116,7 +116,7 @@ fn p4_a_shift_is_opened_and_closed_once() {
     assert_eq!(go(6, close(5, none, 0)), Err(ErrorCode::Invalid));
     let all = world.state.shifts(HOUSE, Some(CLERK), (0, u64::MAX));
     let ended = |(key, it): &(RequestKey, Shift)| (key.0, it.end.map(|end| end.counted));
-    assert_eq!(all.iter().map(ended).collect::<Vec<_>>(), [(1, Some(600)), (5, None)]);
+    assert_eq!(all.iter().map(ended).collect::<Vec<_>>(), [(5, None), (1, Some(600))]);
     assert_eq!(world.state.shifts(HOUSE, Some(OTHER), (0, u64::MAX)), []);
 }
 
