@@ -227,7 +227,13 @@ impl Client {
             let (answer, at) = call.await?;
             let reply = match answer.body {
                 Some(v1::answer::Body::Reply(v1::Reply { kind: Some(reply) })) => read(reply),
-                _ => Err(Unreadable("reply")),
+                Some(
+                    v1::answer::Body::Reply(v1::Reply { kind: None })
+                    | v1::answer::Body::Result(_)
+                    | v1::answer::Body::Refusal(_)
+                    | v1::answer::Body::Retry(_),
+                )
+                | None => Err(Unreadable("reply")),
             };
             match reply {
                 Ok(value) => Ok(Answered { value, at }),

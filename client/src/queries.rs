@@ -306,7 +306,13 @@ impl Client {
         at.age_ms = at.age_ms.filter(|_| stale && query.age_max_ms != Some(0));
         let value = match answer.body {
             Some(v1::answer::Body::Result(v1::QueryReply { kind: Some(found) })) => read(found),
-            _ => None,
+            Some(
+                v1::answer::Body::Result(v1::QueryReply { kind: None })
+                | v1::answer::Body::Reply(_)
+                | v1::answer::Body::Refusal(_)
+                | v1::answer::Body::Retry(_),
+            )
+            | None => None,
         };
         match value.unwrap_or(Err(Unreadable("answer to another question"))) {
             Ok(value) => Ok(Answered { value, at }),

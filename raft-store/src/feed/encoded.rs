@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-/// Limit of changes kept for watchers that have not had them yet. Watchers read twenty times a second, so few are
-/// needed.
+/// Limit of changes kept for watchers that have not had them yet. Watchers read five to twenty times a second, so
+/// few are needed.
 const KEPT_CHANGES_MAX: usize = 8_192;
 
 /// Changes without a gap, the newest last.
