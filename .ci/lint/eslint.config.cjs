@@ -1,0 +1,19 @@
+// ESLint's rules. `.ci/lint-scripts` decides which files are checked.
+// This file is CommonJS, because only `require` finds the packages that `.ci/tool` names in NODE_PATH.
+
+const js = require("@eslint/js");
+const globals = require("globals");
+
+const WEB = "api-server/web/**";
+const SERVICE_WORKERS = "api-server/web/**/{sw,service-worker}.js";
+const WORKERS = "api-server/web/**/{worker,*-worker}.js";
+
+module.exports = [
+  // ESLint would not check a script without an extension otherwise.
+  { files: ["**/!(*.*)"] },
+  js.configs.recommended,
+  { ignores: [WEB], languageOptions: { globals: globals.node } },
+  { files: [WEB], ignores: [WORKERS, SERVICE_WORKERS], languageOptions: { globals: globals.browser } },
+  { files: [WORKERS], languageOptions: { globals: globals.worker } },
+  { files: [SERVICE_WORKERS], languageOptions: { globals: globals.serviceworker } },
+];
