@@ -10,7 +10,11 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .map(|name| format!("proto/rowlock/v1/{name}.proto"));
     let descriptors = protox::compile(files, ["proto"])?;
     // Few calls have a trace. In the others, it takes only the room of a pointer.
-    let builder = tonic_prost_build::configure().boxed(".rowlock.v1.Call.trace");
+    let mut builder = tonic_prost_build::configure().boxed(".rowlock.v1.Call.trace");
+    // `src/rounded_share.rs` defines these, and says why.
+    for name in ["Fee", "Promotion", "RefundPolicy", "RefundPolicySet"] {
+        builder = builder.extern_path(format!(".rowlock.v1.{name}"), format!("crate::v1::{name}"));
+    }
     builder.bytes(".").compile_fds(descriptors)?;
     Ok(())
 }

@@ -17,6 +17,8 @@ pub mod currency;
 pub mod error_code;
 pub mod ids;
 pub mod log;
+#[cfg(feature = "grpc")]
+mod rounded_share;
 pub mod seat_map;
 pub mod shard;
 
@@ -42,4 +44,8 @@ pub mod v1 {
         reason = "generated"
     )]
     tonic::include_proto!("rowlock.v1");
+
+    pub use crate::rounded_share::{
+        Fee, Promotion, RefundPolicy, RefundPolicySet, fee, promotion, refund_policy,
+    };
 }
