@@ -1,14 +1,21 @@
-# Thin: each target is one command that also works without make.
+# Thin: each target is a few commands that also work without make.
 
-.PHONY: up test bench jepsen package fix
+.PHONY: up build test bench jepsen package fix
 
-# What a shop runs. The fault suite takes as long to build as the three together.
+# What a shop runs.
 PROGRAMS = -p rowlock-node -p rowlock-api-server -p rowlock-cluster
+# What ships: optimised, with RocksDB compiled and linked statically.
+RELEASE = cargo --config .cargo/shipped.toml build --release --locked
+TARGET = $${CARGO_TARGET_DIR:-target}
 
-up:
+up: build
+	"$(TARGET)/debug/rowctl" playground --data data/playground --sample
+
+# With rowlock-features, the tests use these third-party crates as they are built here.
+build:
 	./.ci/install-build-tools
-	cargo build --release --locked $(PROGRAMS)
-	./target/release/rowctl playground --data data/playground --sample
+	./.ci/prebuilt-rocksdb
+	cargo build --locked $(PROGRAMS) -p rowlock-features
 
 test:
 	bash .ci/run
@@ -18,29 +25,32 @@ BENCH ?=
 
 bench:
 	./.ci/install-build-tools
-	cargo build --release --locked $(PROGRAMS) --bins
-	cargo build --release --locked -p rowlock-raft-store -p rowlock-api-server --examples
-	cargo build --release --locked --manifest-path scripts/comparison/Cargo.toml --target-dir "$${CARGO_TARGET_DIR:-target}"
+	$(RELEASE) $(PROGRAMS) --bins
+	$(RELEASE) -p rowlock-raft-store -p rowlock-api-server --examples
+	cargo build --release --locked --manifest-path scripts/comparison/Cargo.toml --target-dir "$(TARGET)"
 	bash scripts/bench $(BENCH)
 
-# `make jepsen JEPSEN="--minutes 3"` for a short one. The store and the decoders come first, for some minutes.
+# `make jepsen SEEDS=100 JEPSEN="--minutes 3"` for a short one. The store and the decoders come first, for some minutes.
+SEEDS ?= 1000
 JEPSEN ?= --minutes 20
 
 jepsen:
 	./.ci/install-build-tools
 	bash scripts/jepsen-tools
-	cargo build --release --locked $(PROGRAMS) -p rowlock-jepsen --bins
-	./target/release/rowlock-jepsen power --cuts 500 --flips 1000
-	./target/release/rowlock-jepsen fuzz --seconds 8
-	./target/release/rowlock-jepsen run $(JEPSEN)
+	$(RELEASE) $(PROGRAMS) -p rowlock-jepsen --bins
+	"$(TARGET)/release/rowlock-jepsen" power --cuts 500 --flips 1000
+	"$(TARGET)/release/rowlock-jepsen" fuzz --seconds 8
+	"$(TARGET)/release/rowlock-jepsen" sim --seeds $(SEEDS)
+	"$(TARGET)/release/rowlock-jepsen" run $(JEPSEN)
 
 # Writes a .tar.gz and a .deb to target/package: docs/INSTALL.md.
 package:
 	./.ci/install-build-tools
-	cargo build --release --locked $(PROGRAMS)
+	$(RELEASE) $(PROGRAMS)
 	bash scripts/package
 
 # Repairs what the checks complain of, where a tool can.
 fix:
 	cargo fmt --all
-	cargo clippy --release --workspace --all-targets --fix --allow-dirty --allow-staged
+	cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
+	./.ci/lint-scripts --fix

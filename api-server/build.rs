@@ -1,40 +1,40 @@
-//! Lists the files of `web/`, so that `src/web.rs` can build them into the server.
+//! Tells `src/web.rs` where the files of `web/` come from: a release has them built in, a development build reads them
+//! from disk.
+
+#[path = "src/web/listing.rs"]
+mod listing;
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    println!("cargo:rerun-if-changed=web");
-    println!("cargo:rerun-if-changed=build.rs");
-    let mut names = Vec::new();
-    find(Path::new("web"), &mut names)?;
-    names.sort();
-    let mut list = String::from("&[\n");
-    for name in names {
-        let file = format!("/web/{name}");
-        // Paths begin with `CARGO_MANIFEST_DIR` instead of being written out: clones may share a build directory.
-        writeln!(
-            list,
-            "({name:?}, include_bytes!(concat!(env!(\"CARGO_MANIFEST_DIR\"), {file:?})).as_slice()),"
-        )?;
+    let package = env::var("CARGO_MANIFEST_DIR")?;
+    // Clones may share a build directory, and cargo doesn't track `CARGO_MANIFEST_DIR`. It does compare the watched
+    // paths relative to the package, so an absolute one runs this script again in another clone.
+    println!("cargo:rerun-if-changed={package}/build.rs");
+    // Only the tests link RocksDB: see `raft-store/rpath.rs`.
+    println!("cargo:rerun-if-env-changed=ROCKSDB_LIB_DIR");
+    if let Ok(folder) = env::var("ROCKSDB_LIB_DIR") {
+        println!("cargo:rustc-link-arg-tests=-Wl,-rpath,{folder}");
     }
-    list.push_str("]\n");
-    let out = env::var_os("OUT_DIR").ok_or("cargo names the folder for what is made")?;
-    fs::write(PathBuf::from(out).join("web.rs"), list)?;
-    Ok(())
-}
-
-/// Adds all files below `folder`, by their paths below `web/`.
-fn find(folder: &Path, names: &mut Vec<String>) -> Result<(), Box<dyn std::error::Error>> {
-    for entry in fs::read_dir(folder)? {
-        let path = entry?.path();
-        if path.is_dir() {
-            find(&path, names)?;
-        } else {
-            let name = path.strip_prefix("web")?.to_str().ok_or("file names are text")?;
-            names.push(name.to_owned());
+    let web = format!("{package}/web");
+    let mut embedded = String::new();
+    // Not `debug_assertions`: they are off in every profile.
+    let folder = if env::var("PROFILE")? == "debug" {
+        Some(&web)
+    } else {
+        println!("cargo:rerun-if-changed=web");
+        for (name, _) in listing::files(Path::new(&web))? {
+            writeln!(embedded, "({name:?}, include_bytes!({:?})),", format!("{web}/{name}"))?;
         }
-    }
+        None
+    };
+    let code = format!(
+        "const FOLDER: Option<&str> = {folder:?};\n\
+         const EMBEDDED: &[(&str, &[u8])] = &[\n{embedded}];\n"
+    );
+    let out = env::var_os("OUT_DIR").ok_or("cargo names the folder for what is made")?;
+    fs::write(PathBuf::from(out).join("web.rs"), code)?;
     Ok(())
 }

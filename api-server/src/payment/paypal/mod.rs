@@ -25,7 +25,7 @@ use axum::http::{Method, Request, StatusCode, header};
 use base64::Engine;
 use bytes::Bytes;
 use http_body_util::Full;
-use rsa::RsaPublicKey;
+use rsa::PublicKey;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -74,7 +74,7 @@ pub struct PayPal {
     /// The access token, and the time of its expiry.
     token: Mutex<Option<(Secret, Instant)>>,
     /// Keys that notices are signed with, by the addresses of their certificates.
-    keys: std::sync::Mutex<BTreeMap<String, RsaPublicKey>>,
+    keys: std::sync::Mutex<BTreeMap<String, PublicKey>>,
 }
 
 impl PayPal {
@@ -85,7 +85,7 @@ impl PayPal {
         Ok(Self { http, config, token: Mutex::default(), keys: std::sync::Mutex::default() })
     }
 
-    fn keys(&self) -> std::sync::MutexGuard<'_, BTreeMap<String, RsaPublicKey>> {
+    fn keys(&self) -> std::sync::MutexGuard<'_, BTreeMap<String, PublicKey>> {
         self.keys.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 

@@ -8,11 +8,11 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use rsa::RsaPublicKey;
+use rsa::PublicKey;
 use rsa::pkcs1v15::{Signature, VerifyingKey};
 use rsa::pkcs8::DecodePublicKey as _;
-use rsa::sha2::Sha256;
 use rsa::signature::Verifier as _;
+use sha2::Sha256;
 use x509_cert::Certificate;
 use x509_cert::der::Encode as _;
 
@@ -53,7 +53,7 @@ impl<'a> Signed<'a> {
         })
     }
 
-    pub(super) fn is_good(self, webhook: &str, body: &[u8], key: &RsaPublicKey) -> bool {
+    pub(super) fn is_good(self, webhook: &str, body: &[u8], key: &PublicKey) -> bool {
         let Self { id, time, signature, .. } = self;
         let signed = format!("{id}|{time}|{webhook}|{}", crc32fast::hash(body));
         let signature = STANDARD.decode(signature).ok();
@@ -64,14 +64,14 @@ impl<'a> Signed<'a> {
 }
 
 /// Returns the key of a certificate, if it is valid now. The certificates after the first are those of its issuers.
-pub(super) fn key_of(pem: &[u8], now_s: u64) -> Option<RsaPublicKey> {
+pub(super) fn key_of(pem: &[u8], now_s: u64) -> Option<PublicKey> {
     let chain = Certificate::load_pem_chain(pem).ok()?;
     let certificate = &chain.first()?.tbs_certificate;
     let validity = certificate.validity;
     let from_s = validity.not_before.to_unix_duration().as_secs();
     let until_s = validity.not_after.to_unix_duration().as_secs();
     let der = certificate.subject_public_key_info.to_der().ok()?;
-    RsaPublicKey::from_public_key_der(&der).ok().filter(|_| (from_s..=until_s).contains(&now_s))
+    PublicKey::from_public_key_der(&der).ok().filter(|_| (from_s..=until_s).contains(&now_s))
 }
 
 #[cfg(test)]

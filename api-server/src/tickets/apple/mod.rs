@@ -13,7 +13,7 @@ use std::io::{Cursor, Write as _};
 use std::path::Path;
 use std::time::Duration;
 
-use rsa::RsaPrivateKey;
+use rsa::PrivateKey;
 use rsa::pkcs1::DecodeRsaPrivateKey as _;
 use rsa::pkcs8::{DecodePrivateKey as _, EncodePublicKey as _};
 use serde_json::{Value, json};
@@ -105,8 +105,8 @@ impl AppleWallet {
             return Err(Error::Chain);
         }
         let own = chain.remove(0);
-        let key = RsaPrivateKey::from_pkcs8_pem(key)
-            .or_else(|_| RsaPrivateKey::from_pkcs1_pem(key))
+        let key = PrivateKey::from_pkcs8_pem(key)
+            .or_else(|_| PrivateKey::from_pkcs1_pem(key))
             .map_err(|_| Error::Key)?;
         let public = key.to_public_key().to_public_key_der().map_err(|_| Error::Key)?;
         if own.tbs_certificate.subject_public_key_info.to_der()? != public.as_bytes() {

@@ -10,11 +10,10 @@ use cms::signed_data::{
     CertificateSet, EncapsulatedContentInfo, SignedAttributes, SignedData, SignerIdentifier,
     SignerInfo, SignerInfos,
 };
-use rsa::RsaPrivateKey;
+use rsa::PrivateKey;
 use rsa::pkcs1v15::SigningKey;
-use rsa::rand_core::OsRng;
-use rsa::sha2::{Digest as _, Sha256};
 use rsa::signature::{RandomizedSigner as _, SignatureEncoding as _};
+use sha2::{Digest as _, Sha256};
 use x509_cert::Certificate;
 use x509_cert::attr::Attribute;
 use x509_cert::der::asn1::{Any, Null, ObjectIdentifier, OctetString, SetOfVec, UtcTime};
@@ -47,7 +46,7 @@ fn attribute(oid: ObjectIdentifier, value: Any) -> Result<Attribute, Error> {
 }
 
 impl Signatory {
-    pub(super) fn new(key: RsaPrivateKey, own: Certificate, chain: Vec<Certificate>) -> Self {
+    pub(super) fn new(key: PrivateKey, own: Certificate, chain: Vec<Certificate>) -> Self {
         Self { key: SigningKey::new(key), own, chain }
     }
 
@@ -60,7 +59,7 @@ impl Signatory {
             attribute(MESSAGE_DIGEST, Any::encode_from(&digest)?)?,
         ])?;
         // With blinding, so that the time that it takes reveals nothing about the key.
-        let signature = self.key.sign_with_rng(&mut OsRng, &signed_attrs.to_der()?);
+        let signature = self.key.sign_with_rng(&mut rand::rng(), &signed_attrs.to_der()?);
         let digest_alg = AlgorithmIdentifierOwned { oid: SHA_256, parameters: None };
         let signer = SignerInfo {
             version: CmsVersion::V1,

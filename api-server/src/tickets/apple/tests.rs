@@ -8,10 +8,10 @@ use std::str::FromStr as _;
 use cms::content_info::ContentInfo;
 use cms::signed_data::SignedData;
 use rsa::pkcs1v15::{Signature, SigningKey, VerifyingKey};
-use rsa::pkcs8::LineEnding;
-use rsa::sha2::Sha256;
 use rsa::signature::{SignatureEncoding as _, Signer as _, Verifier as _};
+use sha2::Sha256;
 use x509_cert::der::asn1::{Any, BitString, Null, OctetString, UtcTime};
+use x509_cert::der::pem::LineEnding;
 use x509_cert::der::{Decode as _, EncodePem as _};
 use x509_cert::name::Name;
 use x509_cert::serial_number::SerialNumber;
@@ -28,8 +28,8 @@ const SUBJECT: &str = "UID=pass.org.example.tickets,OU=ABCDE12345,CN=Passes";
 const NOW: Duration = Duration::from_secs(1_800_000_000);
 const DAY: Duration = Duration::from_secs(86_400);
 
-fn key() -> RsaPrivateKey {
-    RsaPrivateKey::from_pkcs8_pem(KEY).or_else(|_| RsaPrivateKey::from_pkcs1_pem(KEY)).unwrap()
+fn key() -> PrivateKey {
+    PrivateKey::from_pkcs8_pem(KEY).or_else(|_| PrivateKey::from_pkcs1_pem(KEY)).unwrap()
 }
 
 /// Returns a self-signed certificate that is valid from yesterday until `until`.
@@ -143,13 +143,9 @@ fn the_manifest_is_signed_by_the_first_certificate() {
     public.verify(&attributes.to_der().unwrap(), &signature).unwrap();
 }
 
-/// Checks the signature with an independent program, if it is installed.
+/// Checks the signature with an independent program.
 #[test]
 fn openssl_takes_the_signature() {
-    if Command::new("openssl").arg("version").output().is_err() {
-        println!("not run: there is no openssl here");
-        return;
-    }
     let (files, dir) = (pass(), tempfile::tempdir().unwrap());
     let put = |name: &str, bytes: &[u8]| std::fs::write(dir.path().join(name), bytes).unwrap();
     put("signature", &files["signature"]);
@@ -165,7 +161,7 @@ fn openssl_takes_the_signature() {
             .args(trust)
             .current_dir(dir.path())
             .output()
-            .unwrap();
+            .expect("run openssl; install the package openssl");
         (command.status.success(), String::from_utf8_lossy(&command.stderr).into_owned())
     };
     let (good, told) = verify(&files["manifest.json"]);

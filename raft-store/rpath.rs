@@ -1,0 +1,28 @@
+//! Build script of the crates that link RocksDB. If it is prebuilt, this refuses any version but the bundled one, and
+//! lets programs find the library without `LD_LIBRARY_PATH`.
+//!
+//! Cargo passes linker arguments only to the package whose script names them, so each of these crates runs it.
+
+use std::env;
+use std::path::Path;
+
+/// The version that `librocksdb-sys` bundles. Its bindings come from that version's headers, and `src/engine/wal.rs`
+/// reads that version's write-ahead log.
+const LIBRARY: &str = "librocksdb.so.11.8.1";
+
+fn main() {
+    println!("cargo::rerun-if-env-changed=ROCKSDB_COMPILE");
+    println!("cargo::rerun-if-env-changed=ROCKSDB_LIB_DIR");
+    // The values that `librocksdb-sys` accepts.
+    let compiled = env::var("ROCKSDB_COMPILE")
+        .is_ok_and(|value| value == "1" || value.eq_ignore_ascii_case("true"));
+    let (false, Ok(folder)) = (compiled, env::var("ROCKSDB_LIB_DIR")) else { return };
+    let linked = Path::new(&folder).join("librocksdb.so").canonicalize();
+    if linked.is_ok_and(|path| path.ends_with(LIBRARY)) {
+        println!("cargo::rustc-link-arg=-Wl,-rpath,{folder}");
+    } else {
+        println!(
+            "cargo::error=librocksdb.so in {folder} is not {LIBRARY}: unset ROCKSDB_LIB_DIR and run .ci/prebuilt-rocksdb"
+        );
+    }
+}
