@@ -116,12 +116,14 @@ impl Browser {
             .expect("start .ci/browser");
         let mut lines = BufReader::new(process.stderr.take().unwrap()).lines();
         let address = async {
+            let mut output = Vec::new();
             while let Some(line) = lines.next_line().await.unwrap() {
                 if let Some((_, address)) = line.split_once("DevTools listening on ") {
                     return address.to_owned();
                 }
+                output.push(line);
             }
-            panic!("Chromium ended at once: run .ci/browser to see why");
+            panic!("Chromium did not start; install the package chromium:\n{}", output.join("\n"));
         };
         let address = tokio::time::timeout(START_TIME_MAX, address).await.expect("a browser");
         // Keeps reading the output, so that Chromium can go on writing.

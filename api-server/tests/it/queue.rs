@@ -144,7 +144,7 @@ async fn computed_outside(url: &str) -> Vec<(u64, u64)> {
         .env("no_proxy", "*")
         .output()
         .await
-        .expect("start python3");
+        .expect("run python3; install the package python3");
     assert!(python.status.success(), "{}", String::from_utf8_lossy(&python.stderr));
     let lines = String::from_utf8(python.stdout).unwrap();
     let words = lines.lines().map(|line| line.split(' ').collect::<Vec<_>>());

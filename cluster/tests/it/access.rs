@@ -13,7 +13,7 @@ use tonic::Code;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::playground::{PATIENCE, Running, free_ports, json};
-use crate::{has_node, rowctl};
+use crate::{require_servers, rowctl};
 
 /// A playground of one node.
 struct Place {
@@ -47,7 +47,7 @@ impl Place {
         let nonsense = self.data.join("nonsense");
         std::fs::write(&nonsense, "x".repeat(100)).unwrap();
         client.stdin(File::open(nonsense).unwrap()).stderr(Stdio::null());
-        client.output().expect("openssl").stdout
+        client.output().expect("run openssl; install the package openssl").stdout
     }
 
     async fn channel(&self, issued: &Issued) -> Channel {
@@ -67,9 +67,7 @@ fn start(data: &Path) -> Place {
 
 #[tokio::test]
 async fn strangers_get_no_answer_and_roles_only_their_own_calls() {
-    if !has_node() {
-        return;
-    }
+    require_servers();
     let dir = tempfile::tempdir().unwrap();
     let _running = Running(dir.path());
     let place = start(dir.path());
@@ -109,9 +107,7 @@ async fn strangers_get_no_answer_and_roles_only_their_own_calls() {
 
 #[tokio::test]
 async fn operators_are_logged_until_their_certificate_is_revoked() {
-    if !has_node() {
-        return;
-    }
+    require_servers();
     let dir = tempfile::tempdir().unwrap();
     let _running = Running(dir.path());
     let place = start(dir.path());

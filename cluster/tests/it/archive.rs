@@ -4,13 +4,11 @@ use indicatif::ProgressBar;
 use rowlock_cluster::workload::setup;
 
 use crate::playground::{Running, client, free_ports, json};
-use crate::{has_node, rowctl};
+use crate::{require_servers, rowctl};
 
 #[tokio::test]
 async fn what_the_feeds_said_is_kept_and_audits_read_it() {
-    if !has_node() {
-        return;
-    }
+    require_servers();
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("cluster");
     let _running = Running(&data);

@@ -9,8 +9,8 @@ use rowlock_client::Client;
 use rowlock_client::types::{Booking, BookingId, ShardId};
 use serde_json::Value;
 
-use crate::playground::{Running, client, free_ports, free_ports_for, json};
-use crate::{has_node, rowctl};
+use crate::playground::{Running, client, free_ports, json};
+use crate::{ports, require_servers, rowctl};
 
 /// Every booking of the cluster.
 async fn bookings(client: &Client) -> BTreeMap<BookingId, Booking> {
@@ -58,9 +58,7 @@ fn flip(file: &Path) {
 
 #[tokio::test]
 async fn a_backup_under_load_begins_a_cluster_of_another_size() {
-    if !has_node() {
-        return;
-    }
+    require_servers();
     let dir = tempfile::tempdir().unwrap();
     let (old, new, kept) =
         (dir.path().join("old"), dir.path().join("new"), dir.path().join("kept"));
@@ -98,7 +96,7 @@ async fn a_backup_under_load_begins_a_cluster_of_another_size() {
     assert!(sum(&verified, "bookings") >= before.len() as u64);
 
     let _running = Running(&new);
-    let grpc = free_ports_for(5).to_string();
+    let grpc = ports::reserve(5).to_string();
     let start = ["playground", "--nodes", "5", "--apis", "0", "--grpc-port", &grpc, "--detach"];
     json(&[&start[..], &["--restore", kept_name]].concat(), &new);
     let report = json(&["verify"], &new);

@@ -7,8 +7,8 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::analytics::agrees;
-use crate::has_node;
 use crate::playground::{PATIENCE, json as rowctl_json};
+use crate::require_servers;
 use crate::shop::{Shop, event, signed_in, text, token};
 
 /// The house's price for each of an event's four seats.
@@ -186,9 +186,7 @@ async fn called_off(house: &House) {
 
 #[tokio::test]
 async fn p6_a_house_runs_a_season_over_two_servers_and_three_nodes() {
-    if !has_node() {
-        return;
-    }
+    require_servers();
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path();
     let (_running, shop) = Shop::open(data);

@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use crate::playground::{PATIENCE, free_ports};
 use crate::shop::{Shop, buy_two};
-use crate::{beside, has_node, rowctl};
+use crate::{beside, require_servers, rowctl};
 
 struct Service<'a> {
     name: &'a str,
@@ -73,9 +73,7 @@ fn here(service: &Service<'_>, dir: &Path, grpc: u16, http: u16) -> Command {
 
 #[tokio::test]
 async fn the_services_of_the_compose_file_sell_tickets_together() {
-    if !has_node() {
-        return;
-    }
+    require_servers();
     let dir = tempfile::tempdir().unwrap();
     let (grpc, http) = (free_ports(), free_ports());
     let compose = std::fs::read_to_string("../deploy/docker/compose.yaml").unwrap();

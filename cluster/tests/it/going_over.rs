@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use crate::playground::{PATIENCE, free_ports};
-use crate::{beside, has_node, rowctl};
+use crate::{beside, require_servers, rowctl};
 
 const CLUSTER: &str = "000102030405060708090a0b0c0d0e0f";
 
@@ -98,9 +98,7 @@ impl Nodes {
 
 #[test]
 fn a_cluster_goes_over_to_tls_while_it_sells() {
-    if !has_node() {
-        return;
-    }
+    require_servers();
     let dir = tempfile::tempdir().unwrap();
     let (dir, port) = (dir.path().to_owned(), free_ports());
     let mut nodes = Nodes { dir: dir.clone(), port, running: BTreeMap::new() };

@@ -14,6 +14,8 @@ mod members;
 mod money;
 mod package;
 mod playground;
+#[path = "../../../node/tests/it/ports.rs"]
+mod ports;
 mod publish;
 mod schema;
 mod season;
@@ -35,7 +37,13 @@ fn beside(name: &str) -> PathBuf {
     Path::new(env!("CARGO_BIN_EXE_rowctl")).with_file_name(name)
 }
 
-/// Returns true if the server binary was built there too, as a build of the workspace does.
-fn has_node() -> bool {
-    beside("rowlock-node").is_file()
+/// Fails unless the servers were built there too. Cargo builds only this package's own binary for its tests.
+fn require_servers() {
+    for path in ["rowlock-node", "rowlock-api"].map(beside) {
+        assert!(
+            path.is_file(),
+            "{} is missing: run `cargo build --workspace --bins`",
+            path.display()
+        );
+    }
 }

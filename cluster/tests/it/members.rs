@@ -15,7 +15,7 @@ use rowlock_cluster::workload::setup;
 use serde_json::Value;
 
 use crate::playground::{Running, client, free_ports, json};
-use crate::{beside, has_node, rowctl};
+use crate::{beside, require_servers, rowctl};
 
 const SEATS: u32 = 2_000;
 
@@ -91,9 +91,7 @@ fn ids(data: &Path) -> Vec<u64> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn p10_nodes_come_and_go_and_are_lost_while_tickets_are_sold() {
-    if !has_node() {
-        return;
-    }
+    require_servers();
     let dir = tempfile::tempdir().unwrap();
     let data = &dir.path().join("playground");
     let _running = Running(data);

@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 
 use crate::playground::{Running, free_ports, json as rowctl_json};
 use crate::shop::{text, token};
-use crate::{beside, has_node};
+use crate::{beside, require_servers};
 
 const API_KEY: &str = "sk_test_of_a_playground";
 /// Includes the time to install the provider.
@@ -47,7 +47,10 @@ impl Bank {
         let input = process.stdin.take().unwrap();
         let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
         let port = tokio::time::timeout(START_TIME_MAX, lines.next_line()).await;
-        let port = port.expect("localstripe in time").unwrap().expect("localstripe is installed");
+        let port = port
+            .expect("localstripe in time")
+            .unwrap()
+            .expect("localstripe could not be installed; it needs python3-venv and PyPI");
         let url = format!("http://127.0.0.1:{port}");
         Self { url, http: Client::new(), _process: process, _input: input }
     }
@@ -232,9 +235,7 @@ async fn settled(customer: &Caller, server: u16, booking: &str) -> bool {
 
 #[tokio::test]
 async fn p6_a_server_that_is_killed_in_the_middle_of_payments_leaves_both_books_equal() {
-    if !has_node() || !beside("rowlock-api").is_file() {
-        return;
-    }
+    require_servers();
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path();
     let _running = Running(data);

@@ -5,7 +5,7 @@ use std::process::{Command, Output};
 
 use crate::playground::{Running, free_ports};
 use crate::shop::{Shop, buy_two, token};
-use crate::{beside, has_node};
+use crate::{beside, require_servers};
 
 fn run(command: &mut Command) -> Output {
     let output = command.output().unwrap();
@@ -17,7 +17,11 @@ fn run(command: &mut Command) -> Output {
 fn unpacked(dir: &Path) -> PathBuf {
     let (packages, elsewhere) = (dir.join("packages"), dir.join("else where"));
     let programs = beside("rowctl");
-    run(Command::new("../scripts/package").arg(programs.parent().unwrap()).arg(&packages));
+    let made =
+        run(Command::new("../scripts/package").arg(programs.parent().unwrap()).arg(&packages));
+    // The script succeeds without a .deb where the tools for one are missing.
+    let sums = String::from_utf8_lossy(&made.stdout);
+    assert!(sums.contains(".deb\n"), "no .deb was made; install the package dpkg-dev: {made:?}");
     run(Command::new("sha256sum").args(["--check", "SHA256SUMS"]).current_dir(&packages));
     std::fs::create_dir(&elsewhere).unwrap();
     let mut files = std::fs::read_dir(&packages).unwrap().map(|file| file.unwrap().path());
@@ -42,9 +46,7 @@ fn check_examples(folder: &Path) {
 
 #[tokio::test]
 async fn an_unpacked_package_sells_tickets_in_any_folder() {
-    if !has_node() {
-        return;
-    }
+    require_servers();
     let dir = tempfile::tempdir().unwrap();
     let folder = unpacked(dir.path());
     check_examples(&folder);

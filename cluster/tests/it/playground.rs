@@ -1,8 +1,6 @@
 use std::io::{BufRead as _, BufReader};
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::sync::Mutex;
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
@@ -11,7 +9,7 @@ use rowlock_client::tls::{Files, Tls};
 use rowlock_client::{Client, Config};
 use serde_json::Value;
 
-use crate::{has_node, rowctl};
+use crate::{ports, require_servers, rowctl};
 
 /// Longest wait for anything that works, even on a slow and busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
@@ -27,26 +25,7 @@ impl Drop for Running<'_> {
 
 /// Returns the first of three free ports in a row.
 pub(crate) fn free_ports() -> u16 {
-    free_ports_for(3)
-}
-
-/// Returns the first of `nodes` ports in a row that no other test of this process was given. They are below those that
-/// the kernel gives to outgoing connections: while a node is down, another node's attempt to reach it could otherwise
-/// be given the node's own port.
-pub(crate) fn free_ports_for(nodes: u16) -> u16 {
-    static NEXT: Mutex<Option<u16>> = Mutex::new(None);
-    let mut next = NEXT.lock().unwrap();
-    let first = 10_000 + u16::try_from(std::process::id() % 20_000).unwrap();
-    let start = next.unwrap_or(first);
-    let found = (start..32_000)
-        .chain(10_000..start)
-        .step_by(3)
-        .find(|&port| {
-            (port..port + nodes).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok())
-        })
-        .unwrap();
-    *next = Some(found + nodes);
-    found
+    ports::reserve(3)
 }
 
 /// Returns a client of the playground in `data`, made from `playground.json` as other programs do.
@@ -71,9 +50,7 @@ pub(crate) fn json(args: &[&str], data: &Path) -> Value {
 
 #[test]
 fn a_playground_in_the_foreground_ends_when_it_is_stopped_elsewhere() {
-    if !has_node() {
-        return;
-    }
+    require_servers();
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path();
     let _running = Running(data);
@@ -93,10 +70,7 @@ fn a_playground_in_the_foreground_ends_when_it_is_stopped_elsewhere() {
 
 #[test]
 fn a_playground_sells_each_seat_once_and_outlives_a_killed_leader() {
-    if !has_node() {
-        // The node's program is missing only if this package was built alone.
-        return;
-    }
+    require_servers();
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path();
     let _running = Running(data);

@@ -14,8 +14,11 @@ use rowlock_client::{CLUSTER, Client, key, subject};
 use rowlock_cluster::workload::setup;
 use serde_json::Value;
 
-use crate::playground::{PATIENCE, Running, client, free_ports_for, json};
-use crate::{has_node, rowctl};
+use crate::playground::{PATIENCE, Running, client, json};
+use crate::{ports, require_servers, rowctl};
+
+/// Includes the time to install a broker.
+const START_TIME_MAX: Duration = Duration::from_secs(600);
 
 /// A process that is killed however its test ends.
 struct Process(Child);
@@ -23,6 +26,21 @@ struct Process(Child);
 impl Process {
     fn start(command: &mut Command) -> Self {
         Self(command.stdin(Stdio::null()).spawn().unwrap())
+    }
+
+    /// Starts a message broker, and waits until it listens at `port`.
+    fn broker(args: &[&str], port: u16, log: &Path) -> Self {
+        let mut command = Command::new("../.ci/message-broker");
+        command.args(args).stdout(Stdio::null()).stderr(std::fs::File::create(log).unwrap());
+        let (mut broker, began) = (Self::start(&mut command), Instant::now());
+        let log = || std::fs::read_to_string(log).unwrap();
+        while TcpStream::connect(("127.0.0.1", port)).is_err() {
+            let is_running = broker.0.try_wait().unwrap().is_none();
+            assert!(is_running, "{command:?} ended; it needs python3-venv and PyPI: {}", log());
+            assert!(began.elapsed() < START_TIME_MAX, "no broker listens at {port}: {}", log());
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        broker
     }
 
     fn signal(&self, signal: Signal) {
@@ -56,16 +74,7 @@ impl Nats {
             "listen: \"127.0.0.1:{port}\"\nmax_payload: {max_payload}\njetstream {{ store_dir: {store:?} }}\n"
         );
         std::fs::write(&config, text).unwrap();
-        let log = std::fs::File::create(self.dir.join("nats.log")).unwrap();
-        let broker = Process::start(
-            Command::new("../.ci/message-broker").args(["nats", "-c"]).arg(config).stderr(log),
-        );
-        let began = Instant::now();
-        while TcpStream::connect(("127.0.0.1", port)).is_err() {
-            assert!(began.elapsed() < PATIENCE, "no broker listens at {port}");
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        broker
+        Process::broker(&["nats", "-c", config.to_str().unwrap()], port, &self.dir.join("nats.log"))
     }
 
     /// All messages in the order of the stream.
@@ -140,13 +149,11 @@ fn in_order(messages: &[Value]) -> BTreeMap<String, usize> {
 
 #[tokio::test]
 async fn events_reach_brokers_that_were_down_and_long_ones_wait_for_room() {
-    if !has_node() {
-        return;
-    }
+    require_servers();
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("cluster");
     let _running = Running(&data);
-    let port = free_ports_for(4);
+    let port = ports::reserve(4);
     let grpc = port.to_string();
     let start =
         ["playground", "--nodes", "1", "--apis", "0", "--shards", "2", "--grpc-port", &grpc];
@@ -216,9 +223,8 @@ async fn events_reach_brokers_that_were_down_and_long_ones_wait_for_room() {
     assert_eq!(key, format!("rowlock.seats.held.{event}"));
 
     // Kafka gets the same events, although its broker starts only now.
-    let mut broker = Command::new("../.ci/message-broker");
-    let _broker =
-        Process::start(broker.args(["kafka", &(port + 3).to_string()]).stdout(Stdio::null()));
+    let log = dir.path().join("kafka.log");
+    let _broker = Process::broker(&["kafka", &(port + 3).to_string()], port + 3, &log);
     caught_up(&client, "events-kafka").await;
     let kafka = read_back(&["kafka", &kafka, "rowlock"]);
     assert_eq!((in_order(&kafka), ids(&kafka)), (kinds, ids(&before)));

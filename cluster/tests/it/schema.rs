@@ -3,13 +3,11 @@
 use std::process::Command;
 
 use crate::playground::{Running, free_ports, json};
-use crate::{has_node, rowctl};
+use crate::{require_servers, rowctl};
 
 #[test]
 fn a_server_answers_as_its_document_says_and_outlives_all_that_is_wrong() {
-    if !has_node() {
-        return;
-    }
+    require_servers();
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path();
     let _running = Running(data);

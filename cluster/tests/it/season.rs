@@ -17,8 +17,8 @@ use rowlock_client::{Answered, Client, Error, Principal, key};
 use rowlock_cluster::workload::setup;
 use sha2::{Digest as _, Sha256};
 
-use crate::has_node;
 use crate::playground::{PATIENCE, Running, client, free_ports, json};
+use crate::require_servers;
 
 /// The cluster's own principal, for callers that have authenticated the user themselves.
 const HOUSE: UserId = UserId(0);
@@ -236,9 +236,7 @@ async fn desk_and_door(client: &Client, event: EventId) {
 
 #[tokio::test]
 async fn a_season_is_run_through_the_client_and_every_replica_agrees() {
-    if !has_node() {
-        return;
-    }
+    require_servers();
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path();
     let _running = Running(data);

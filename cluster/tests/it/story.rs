@@ -5,8 +5,8 @@ use std::time::Instant;
 
 use serde_json::{Value, json};
 
-use crate::has_node;
 use crate::playground::{PATIENCE, json as rowctl_json};
+use crate::require_servers;
 use crate::shop::{Shop, event, signed_in, text, token};
 
 /// Finds the event by a misspelt name, on both servers.
@@ -51,9 +51,7 @@ async fn bought(shop: &Shop, event: &str, seats: &[String], anna: &str) -> Value
 
 #[tokio::test]
 async fn p6_a_booking_goes_its_whole_way_over_two_servers_and_three_nodes() {
-    if !has_node() {
-        return;
-    }
+    require_servers();
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path();
     let (_running, shop) = Shop::open(data);

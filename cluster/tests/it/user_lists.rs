@@ -9,8 +9,8 @@ use rowlock_client::user_lists::{CONSUMER, Listing};
 use rowlock_client::{Client, key};
 use rowlock_cluster::workload::setup;
 
-use crate::has_node;
 use crate::playground::{PATIENCE, Running, client, free_ports, json};
+use crate::require_servers;
 
 const SHARDS: u32 = 4;
 const ANNA: UserId = UserId(0xa1 << 100 | 1);
@@ -44,9 +44,7 @@ async fn until(client: &Client, user: UserId, what: &str, good: impl Fn(&[Listin
 
 #[tokio::test]
 async fn lists_of_users_follow_their_bookings_over_all_shards() {
-    if !has_node() {
-        return;
-    }
+    require_servers();
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path();
     let _running = Running(data);

@@ -24,16 +24,31 @@ fn report(args: &[String]) -> Value {
     report
 }
 
+/// Returns true if this process has `CAP_SYS_ADMIN`, which root lacks in most containers.
+fn may_mount() -> bool {
+    const CAP_SYS_ADMIN: u64 = 1 << 21;
+    let status = std::fs::read_to_string("/proc/self/status").unwrap();
+    let effective = status.lines().find_map(|line| line.strip_prefix("CapEff:")).unwrap();
+    u64::from_str_radix(effective.trim(), 16).unwrap() & CAP_SYS_ADMIN != 0
+}
+
 #[test]
 fn p3_what_was_acknowledged_survives_power_cuts_and_no_wrong_bit_is_overlooked() {
     let args = ["power", "--cuts", &CUTS.to_string(), "--flips", &FLIPS.to_string()];
     let report = report(&args.map(str::to_owned));
     let shipped = &report["modes"]["shipped"];
-    if report["not_run"].as_array().is_some_and(Vec::is_empty) {
+    let not_run = report["not_run"].as_array().unwrap();
+    if may_mount() {
+        let needs = "power cuts need loop devices and the packages e2fsprogs, iproute2 and mount";
+        assert!(not_run.is_empty(), "{needs}: {not_run:?}");
         assert_eq!(shipped["cuts"]["whole"], CUTS, "{report:#}");
     } else {
-        // Only root can mount a disk.
-        println!("not run: {}", report["not_run"]);
+        // A user namespace would not help: it can't mount ext4. The report must name the missing privilege and count
+        // no cut. The flips below still kill a store while it writes, and check what it had acknowledged.
+        let [reason] = not_run.as_slice() else { panic!("{report:#}") };
+        let reason = reason.as_str().unwrap();
+        assert!(reason.starts_with("power cuts: ") && reason.contains("EPERM"), "{reason}");
+        assert_eq!(shipped["cuts"]["whole"], 0, "{report:#}");
     }
     let flips = &shipped["flips"];
     let count = |outcome: &str| flips[outcome].as_u64().unwrap();

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -19,6 +18,8 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tonic::transport::Channel;
+
+use crate::ports;
 
 pub(crate) const CLUSTER: ClusterId = ClusterId([0xc1; 16]);
 pub(crate) const SHARDS: u32 = 4;
@@ -165,16 +166,9 @@ impl Drop for Cluster {
     }
 }
 
-/// Listens on a port that nothing else in this process gets, below those that the kernel gives to outgoing
-/// connections: a node that starts again must find its port free.
+/// Listens on a reserved port: a node that starts again must find its port free.
 fn listener() -> TcpListener {
-    static GIVEN: AtomicU32 = AtomicU32::new(0);
-    let free = (0..1_000).find_map(|_| {
-        let number = std::process::id() + GIVEN.fetch_add(1, Ordering::Relaxed);
-        let port = u16::try_from(10_000 + number % 22_000).unwrap();
-        TcpListener::bind(("127.0.0.1", port)).ok()
-    });
-    free.expect("a free port")
+    TcpListener::bind(("127.0.0.1", ports::reserve(1))).expect("a reserved port is free")
 }
 
 pub(crate) fn channel(addr: SocketAddr) -> Channel {

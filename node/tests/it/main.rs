@@ -9,6 +9,7 @@ mod failure;
 mod holds;
 mod members;
 mod organisations;
+mod ports;
 mod transport;
 mod user_lists;
 mod watch;
