@@ -1,10 +1,10 @@
 //! The bytes of format version 1, held in place by files.
 //!
-//! A file of a released version is never edited: it tests that what that version wrote can still be read. While a
-//! version is unreleased, `UPDATE=1` rewrites its file.
+//! The files test that what a release wrote can still be read, so no line of them is ever changed or removed.
+//! `UPDATE=1` only adds: see `goldens_file.rs`. These files have whole states; `goldens_stored.rs` has every command
+//! and every kind of change.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::path::Path;
 
 use rowlock_proto::ids::{BookingId, EventId, RequestKey, SeatMapHash, UserId, VenueId};
@@ -15,6 +15,7 @@ use rowlock_raft_store::inventory::{
 };
 
 use super::fixture::{World, booking, map_hash, spec};
+use super::goldens_file::{self, LINES, hex, unhex};
 use super::{
     goldens_accounts, goldens_blocked, goldens_buyers, goldens_consumers, goldens_corrected,
     goldens_desk, goldens_doors, goldens_exchange, goldens_life, goldens_money,
@@ -24,30 +25,6 @@ use super::{
 };
 
 const DIR: &str = "tests/goldens";
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").unwrap();
-        text
-    })
-}
-
-pub(crate) fn unhex(text: &str) -> Vec<u8> {
-    let digits = text.as_bytes().chunks(2);
-    digits.map(|pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap()).collect()
-}
-
-/// Reads a file with `name = hex` on each line.
-fn read_file(path: &Path) -> BTreeMap<String, Vec<u8>> {
-    let text = std::fs::read_to_string(path).expect("the golden file is there; UPDATE=1 makes one");
-    let lines = text.lines().filter(|line| !line.starts_with('#'));
-    lines
-        .map(|line| {
-            let (name, bytes) = line.split_once(" = ").expect("name = hex");
-            (name.to_owned(), unhex(bytes))
-        })
-        .collect()
-}
 
 pub(crate) fn venue() -> Venue {
     Venue {
@@ -279,8 +256,8 @@ fn place_world() -> World {
     world
 }
 
-/// A golden file, and the values whose bytes it has. A file is never edited: additions in a version get a file of
-/// their own.
+/// A golden file, and the values whose bytes it has. Its `batch`, `feed` and `digest` cover all the values, so
+/// additions get a file of their own.
 pub(crate) struct Golden {
     pub(crate) file: &'static str,
     pub(crate) commands: fn() -> Vec<Command>,
@@ -489,22 +466,8 @@ fn written(golden: &Golden) -> BTreeMap<String, Vec<u8>> {
 }
 
 pub(crate) fn check_written(golden: &Golden) {
-    let written = written(golden);
-    let path = Path::new(DIR).join(golden.file);
-    if std::env::var_os("UPDATE").is_some() {
-        let mut text = String::from("# Format version 1. See tests/it/goldens.rs.\n");
-        for (name, bytes) in &written {
-            writeln!(text, "{name} = {}", hex(bytes)).unwrap();
-        }
-        std::fs::create_dir_all(DIR).unwrap();
-        std::fs::write(&path, text).unwrap();
-    }
-    let golden = read_file(&path);
-    for (name, bytes) in &written {
-        let expected = golden.get(name).unwrap_or_else(|| panic!("{name} is not in the file"));
-        assert_eq!(hex(bytes), hex(expected), "{name}");
-    }
-    assert_eq!(golden.len(), written.len(), "the file has more than is written");
+    let written = written(golden).into_iter().map(|(name, bytes)| (name, hex(&bytes)));
+    goldens_file::check(&Path::new(DIR).join(golden.file), &LINES, &written.collect::<Vec<_>>());
 }
 
 #[test]
@@ -513,7 +476,8 @@ fn bytes_are_those_of_the_golden_files() {
 }
 
 pub(crate) fn check_read(golden: &Golden) {
-    let lines = read_file(&Path::new(DIR).join(golden.file));
+    let lines = goldens_file::read(&Path::new(DIR).join(golden.file), &LINES).into_iter();
+    let lines: BTreeMap<_, _> = lines.map(|(name, bytes)| (name, unhex(&bytes))).collect();
     let read = codec::decode_batch(&lines["batch"]).unwrap();
     let commands = (golden.commands)();
     assert_eq!(read, Batch { stamp_ms: 1_800_000_000_000, commands });

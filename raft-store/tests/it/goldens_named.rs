@@ -8,7 +8,7 @@ use rowlock_raft_store::inventory::{
     Batch, Command, CommandKind, MoneyCommand, RefundOrder, SYSTEM,
 };
 
-use super::goldens::{hex, unhex};
+use super::goldens_file::{hex, unhex};
 
 const BYTES: &str = concat!(
     "02fb1027",

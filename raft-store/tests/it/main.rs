@@ -12,7 +12,7 @@
 //! - `waitlist`: ten thousand who wait for places of a sold-out house
 //! - `terms`: fees that were changed as often as they may be
 //! - `recorded`: recorded logs, and the state that they lead to
-//! - `recorded`: logs of before, and the state that they lead to
+//! - `goldens*`: the stored bytes of commands, changes and records, which never change
 //! - `storage`: logs, state and snapshots, on engines that lose power
 
 mod crowd;
@@ -24,12 +24,15 @@ mod goldens_accounts;
 mod goldens_blocked;
 mod goldens_buyers;
 mod goldens_capacities;
+mod goldens_changes;
 mod goldens_cluster;
+mod goldens_commands;
 mod goldens_consumers;
 mod goldens_corrected;
 mod goldens_desk;
 mod goldens_doors;
 mod goldens_exchange;
+mod goldens_file;
 mod goldens_languages;
 mod goldens_life;
 mod goldens_money;
@@ -41,9 +44,12 @@ mod goldens_requests;
 mod goldens_retention;
 mod goldens_returns;
 mod goldens_risk;
+mod goldens_samples;
+mod goldens_stored;
 mod goldens_terms;
 mod goldens_texts;
 mod goldens_types;
+mod goldens_update;
 mod goldens_user_lists;
 mod goldens_waitlist;
 mod goldens_webhooks;

@@ -1,16 +1,17 @@
 //! Logs as a version wrote them, and the state that they must lead to for ever: the effect of a command is part of the
 //! format.
 //!
-//! A changed effect shows here as another digest. Before the first release, `UPDATE=1` rewrites the file; after it,
-//! the change has to wait for a cluster version in which it is allowed.
+//! A changed effect shows here as another digest, and has to wait for a cluster version in which it is allowed.
+//! `UPDATE=1` records the scripts that have no log yet. It never records one again, even if its script has changed.
 
-use std::fmt::Write as _;
+use std::collections::BTreeMap;
+use std::path::Path;
 
 use rowlock_raft_store::codec;
 use rowlock_raft_store::inventory::{Config, State};
 
 use super::fixture::BOUND_MS;
-use super::goldens::{hex, unhex};
+use super::goldens_file::{self, Entry, Layout, hex, unhex};
 use super::script::played;
 
 const FILE: &str = "tests/goldens/v1-logs.txt";
@@ -31,40 +32,46 @@ const SCRIPTS: &[&str] = &[
     "waitlist.txt",
 ];
 
-fn write() {
-    let mut text = String::from("# Format version 1. See tests/it/recorded.rs.\n");
-    for name in SCRIPTS {
-        let world = played(name);
-        writeln!(text, "log {name}").unwrap();
-        world.log.iter().for_each(|entry| writeln!(text, "{}", hex(entry)).unwrap());
-        writeln!(text, "digest {}", hex(&world.state.digest())).unwrap();
+/// `log NAME`, then the log's entries and `digest HEX`, each on a line.
+pub(crate) const LOGS: Layout = Layout {
+    parse: |lines| {
+        let log = |lines: &[&str]| {
+            let name = lines[0].strip_prefix("log ").expect("log NAME");
+            (name.to_owned(), lines[1..].join("\n"))
+        };
+        lines.chunk_by(|_, next| !next.starts_with("log ")).map(log).collect()
+    },
+    print: |(name, log)| format!("log {name}\n{log}\n"),
+};
+
+fn record(script: &str) -> String {
+    let world = played(script);
+    let entries: Vec<String> = world.log.iter().map(|entry| hex(entry)).collect();
+    format!("{}\ndigest {}", entries.join("\n"), hex(&world.state.digest()))
+}
+
+/// Applies the entries of a log. Returns the log with the digest that they lead to now.
+fn replay(script: &str, log: &str) -> String {
+    let (entries, _) = log.rsplit_once("\ndigest ").expect("a log ends with its digest");
+    let mut state = State::new(Config { clock_bound_ms: BOUND_MS });
+    for (index, entry) in (1..).zip(entries.lines()) {
+        let batch = codec::decode_batch(&unhex(entry)).expect(script);
+        for command in &batch.commands {
+            state.apply(batch.stamp_ms, index, command);
+        }
     }
-    std::fs::write(FILE, text).unwrap();
+    assert_eq!(state.audit(), Vec::<String>::new(), "{script}");
+    format!("{entries}\ndigest {}", hex(&state.digest()))
 }
 
 #[test]
 fn recorded_logs_lead_to_the_state_that_they_led_to() {
-    if std::env::var_os("UPDATE").is_some() {
-        write();
-    }
-    let text = std::fs::read_to_string(FILE).unwrap();
-    let mut state = State::new(Config { clock_bound_ms: BOUND_MS });
-    let (mut name, mut index, mut logs) = ("", 0, 0);
-    for line in text.lines().filter(|line| !line.starts_with('#')) {
-        if let Some(next) = line.strip_prefix("log ") {
-            (name, index) = (next, 0);
-            state = State::new(Config { clock_bound_ms: BOUND_MS });
-        } else if let Some(digest) = line.strip_prefix("digest ") {
-            assert_eq!(hex(&state.digest()), digest, "{name}");
-            assert_eq!(state.audit(), Vec::<String>::new(), "{name}");
-            logs += 1;
-        } else {
-            index += 1;
-            let batch = codec::decode_batch(&unhex(line)).unwrap();
-            for command in &batch.commands {
-                state.apply(batch.stamp_ms, index, command);
-            }
-        }
-    }
-    assert_eq!(logs, SCRIPTS.len());
+    let path = Path::new(FILE);
+    let mut recorded: BTreeMap<_, _> = goldens_file::read(path, &LOGS).into_iter().collect();
+    let replayed = |&script: &&str| {
+        let log = recorded.remove(script).unwrap_or_else(|| record(script));
+        (script.to_owned(), replay(script, &log))
+    };
+    let logs: Vec<Entry> = SCRIPTS.iter().map(replayed).collect();
+    goldens_file::check(path, &LOGS, &logs);
 }

@@ -1,7 +1,18 @@
+use std::path::Path;
+
 use rowlock_proto::{BookingId, EventId, RequestKey, UserId};
 use rowlock_raft_store::inventory::CommandCode;
 
+use self::goldens_file::{LINES, hex, unhex};
 use super::*;
+
+// The same samples pin the stored bytes of changes.
+#[path = "../../../../raft-store/tests/it/goldens_changes.rs"]
+mod goldens_changes;
+#[path = "../../../../raft-store/tests/it/goldens_file.rs"]
+mod goldens_file;
+#[path = "../../../../raft-store/tests/it/goldens_samples.rs"]
+mod goldens_samples;
 
 fn bytes_of(kind: ChangeKind) -> String {
     let change = Change {
@@ -13,7 +24,7 @@ fn bytes_of(kind: ChangeKind) -> String {
         key: RequestKey(0xbb),
         kind,
     };
-    change_bytes(&change).iter().map(|byte| format!("{byte:02x}")).collect()
+    hex(&change_bytes(&change))
 }
 
 const HEAD: &str = "08f0a20410ac021880a0f1c2b1342210000000000000000000000000000000aa\
@@ -36,4 +47,17 @@ fn the_bytes_of_a_change_on_the_wire_are_what_they_were() {
     let hold = Returned { event, booking, seats: vec![7], state: BookingState::Expired };
     let expired = bytes_of(ChangeKind::HoldsExpired { holds: vec![hold] });
     assert_eq!(expired, format!("{HEAD}aa012b0a29{ids}1a01072005"));
+}
+
+/// Stored audit chains hash these bytes, so even an added field with a value would break them.
+#[test]
+fn every_change_encodes_to_its_golden_wire_bytes() {
+    let entry = |(name, change)| (name, hex(&change_bytes(&change)));
+    let entries: Vec<_> = goldens_changes::changes().into_iter().map(entry).collect();
+    goldens_file::check(Path::new("tests/goldens/wire-changes.txt"), &LINES, &entries);
+    // Readers of the feed decode a change and hash it encoded again.
+    for (name, bytes) in entries {
+        let decoded = v1::Change::decode(&unhex(&bytes)[..]).expect(&name);
+        assert_eq!(hex(&decoded.encode_to_vec()), bytes, "{name}");
+    }
 }
