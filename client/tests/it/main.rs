@@ -4,5 +4,6 @@
 mod calls;
 mod consume;
 mod fake;
+mod public_api;
 mod user_lists;
 mod watch;

@@ -1,0 +1,127 @@
+//! Compares the public items in the crate's sources with those that this folder lists.
+//!
+//! Both are read as text, which rustfmt keeps regular. The lint `unreachable_pub` makes sure that `pub` means public.
+//! The compiler finds new fields and variants, so they are not looked for here.
+
+use std::fs;
+use std::path::Path;
+
+use rowlock_client::types::ErrorCode;
+
+fn sources(dir: &Path) -> String {
+    let mut text = String::new();
+    for path in fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()) {
+        if path.is_dir() {
+            text += &sources(&path);
+        } else if path.extension().is_some_and(|it| it == "rs") && !path.ends_with("complete.rs") {
+            text += &fs::read_to_string(path).unwrap();
+        }
+    }
+    text
+}
+
+fn words(text: &str) -> impl DoubleEndedIterator<Item = &str> {
+    text.split(|letter: char| !letter.is_alphanumeric() && letter != '_')
+        .filter(|it| !it.is_empty())
+}
+
+/// Returns `Type::name` for a member of a type, and `name` for an item of a module.
+fn item(owner: &str, name: &str) -> String {
+    if owner.starts_with(char::is_uppercase) { format!("{owner}::{name}") } else { name.to_owned() }
+}
+
+/// Returns the last name of the path with which `text` begins, as [`item`] writes it.
+fn item_of_path(text: &str) -> String {
+    let path = text.split([' ', '<', '(']).next().unwrap();
+    let mut names = words(path).rev();
+    let name = names.next().unwrap_or_default();
+    item(names.next().unwrap_or_default(), name)
+}
+
+fn defined(source: &str) -> Vec<String> {
+    const KINDS: [&str; 8] = ["async", "const", "enum", "fn", "static", "struct", "trait", "type"];
+    let (mut owner, mut items) = (String::new(), Vec::new());
+    for line in source.lines() {
+        if let Some(rest) = line.strip_prefix("impl") {
+            let generics_end = rest.find("> ").filter(|_| rest.starts_with('<'));
+            owner = item_of_path(rest[generics_end.map_or(0, |at| at + 1)..].trim_start());
+        }
+        if line.ends_with('}') && !line.starts_with(' ') {
+            owner.clear();
+        }
+        if let Some(rest) = line.trim_start().strip_prefix("pub ")
+            && words(rest).next().is_some_and(|word| KINDS.contains(&word))
+        {
+            items.push(item(&owner, words(rest).find(|word| !KINDS.contains(word)).unwrap()));
+        }
+    }
+    items
+}
+
+/// Returns the names that `pub use` exports.
+fn reexported(source: &str) -> Vec<&str> {
+    let lists = source.split("pub use ").skip(1).map(|rest| rest.split(';').next().unwrap());
+    lists.flat_map(|list| list.split(',')).filter_map(|path| words(path).next_back()).collect()
+}
+
+fn listed(list: &str) -> Vec<String> {
+    const LISTS: [&str; 6] = ["aliases", "constants", "enums", "implements", "newtypes", "structs"];
+    let (mut block, mut owner, mut items) = ("", "", Vec::new());
+    for line in list.lines() {
+        if let Some(rest) = line.strip_prefix("impl ") {
+            items.push(item_of_path(rest));
+        }
+        if !line.starts_with(' ') {
+            block = line.split_once("! {").map_or("", |(name, _)| name);
+            owner = words(line).next_back().unwrap_or_default();
+        } else if let Some(row) = line.strip_prefix("    ")
+            && row.starts_with(char::is_alphabetic)
+        {
+            if block == "functions" {
+                items.push(item(owner, words(row).nth(1).unwrap()));
+            } else if LISTS.contains(&block) {
+                items.push(item_of_path(row));
+            }
+        }
+    }
+    items
+}
+
+fn missing(source: &str, list: &str) -> Vec<String> {
+    // Modules may have items of the same name, so each listed item counts only once.
+    let mut missing = defined(source);
+    for item in listed(list) {
+        if let Some(at) = missing.iter().position(|it| *it == item) {
+            missing.remove(at);
+        }
+    }
+    let unnamed = reexported(source).into_iter().filter(|name| words(list).all(|it| it != *name));
+    missing.extend(unnamed.map(str::to_owned));
+    missing
+}
+
+#[test]
+fn every_public_item_is_listed() {
+    let source = sources(Path::new("src"));
+    assert!(defined(&source).contains(&"Client::hold".to_owned()), "the sources were not read");
+    let missing = missing(&source, &sources(Path::new("tests/it/public_api")));
+    assert!(missing.is_empty(), "add these to tests/it/public_api: {missing:?}");
+}
+
+#[test]
+fn every_error_code_is_listed() {
+    let missing: Vec<_> = ErrorCode::ALL.iter().filter(|&&it| !super::ids::is_listed(it)).collect();
+    assert!(missing.is_empty(), "add these to tests/it/public_api/ids.rs: {missing:?}");
+}
+
+#[test]
+fn unlisted_item_is_reported_even_if_another_has_its_name() {
+    let source = "pub struct Seat;\npub struct Row;\npub(crate) struct Inner;\n\
+        impl<T: Copy> Seat<T> {\n    pub const fn new() {}\n}\n\
+        impl Row {\n    pub async fn new() {}\n}\n\
+        impl Eq for Row {}\npub fn parse() {}\npub fn parse() {}\n\
+        pub use other::{Seat, Old as Area};\n";
+    let list = "structs! {\n    plan::Seat: [Data] {}\n}\n\
+        functions! { plan::Seat:\n    const new();\n}\nfunctions! { plan:\n    fn parse();\n}\n";
+    assert_eq!(missing(source, list), ["Row", "Row::new", "parse", "Area"]);
+}

@@ -1,0 +1,185 @@
+//! Seat maps, and seating plans from files.
+
+use super::*;
+
+structs! {
+    plan::csv::ColumnMapping: [Data, Default, FromStr<Err = String>] {
+        section: Option<String>, row: Option<String>, seat: Option<String>,
+        last_seat: Option<String>, seats: Option<String>, grid_row: Option<String>,
+        grid_column: Option<String>, x_mm: Option<String>, y_mm: Option<String>,
+        kind: Option<String>, capacity: Option<String>, wheelchair: Option<String>,
+        companion: Option<String>, restricted_view: Option<String>,
+        categories: plan::csv::CategoryRule, arrangement: plan::layout::Arrangement,
+    }
+    plan::csv::KnownColumn: [Data] { meaning: &'static str, header: String }
+    plan::layout::Zone: [Data, Copy] { columns: u32, rows: u32 }
+    plan::pretix::Export: [Data] { plan: String, companion: String, dropped: Vec<String> }
+    plan::season::Season: [Data] {
+        events: Vec<Result<plan::season::Listed, plan::season::BadLine>>, columns: Vec<String>,
+    }
+    plan::season::Listed: [Data] {
+        line: u64, name: String, hall: String, day: jiff::civil::Date, time: jiff::civil::Time,
+        prices: Vec<(String, String)>,
+    }
+    plan::season::BadLine: [Data] { line: u64, reason: String }
+    plan::BestRow: [Data] { section: String, row: String, first_seat: String, last_seat: String }
+    plan::Problem: [Data, Display] { place: String, what: String }
+    plan::Plan: [Data] { name: String, map: seat_map::SeatMap, notes: Vec<String> }
+    seat_map::SeatMap: [Data, Default] {
+        width_mm: u32, height_mm: u32, focus_mm: Option<(i32, i32)>, categories: Vec<map::Category>,
+        sections: Vec<map::Section>, areas: Vec<map::Area>,
+    }
+    map::Section: [Data] { name: String, rows: Vec<map::Row> }
+    map::Row: [Data] { label: String, shape: map::Shape, seats: Vec<map::Seat> }
+    map::Seat: [Data] { label: String, x_mm: i32, y_mm: i32, category: u8, flags: u8 }
+    map::Category: [Data] { name: String, colour: u32 }
+    map::Area: [Data] {
+        name: String, category: u8, capacity: u32, x_mm: i32, y_mm: i32, width_mm: u32,
+        height_mm: u32,
+    }
+}
+
+enums! {
+    plan::csv::CategoryRule: [Data, Default, FromStr<Err = String>] {
+        Guess,
+        Column(String),
+        Section,
+        SectionPrefix(usize),
+        Single,
+    }
+    plan::layout::Arrangement: [Data, Copy, Default, FromStr<Err = String>] { Auto, Field, Grid }
+    map::Error: [Data, Display, std::error::Error] {
+        Truncated,
+        TrailingBytes,
+        Version(u8),
+        Text,
+        NotCanonical,
+        Focus,
+        Shape(u8),
+        Empty,
+        TooManySeats(usize),
+        Categories(usize),
+        UnknownCategory { place: String, category: u8, count: usize },
+        Flags(String),
+        Repeated(String),
+        TooLong(usize),
+    }
+    map::Shape: [Data, Copy, Default] { Line, Table }
+}
+
+implements! {
+    plan::companion::Companion: [Plain, Clone, PartialEq];
+    plan::layout::Placement: [Data, Copy];
+    plan::table::Table<'static>: [Data];
+    plan::table::Line: [Data];
+    plan::text::Encoding: [Data, Copy, FromStr<Err = String>];
+    plan::PlanErrors: [Data, Default, Display, std::error::Error];
+}
+
+public_fields! {
+    plan::table::Line { number: u64 }
+}
+
+constants! {
+    plan::companion::VERSION: u64;
+    plan::companion::JSON_BYTES_MAX: usize;
+    plan::companion::AREAS_MAX: usize;
+    plan::companion::CAPACITY_MAX: u32;
+    plan::csv::CSV_BYTES_MAX: u64;
+    plan::csv::RUN_SEATS_MAX: u64;
+    plan::layout::SEAT_PITCH_MM: i32;
+    plan::layout::ROW_PITCH_MM: i32;
+    plan::layout::AISLE_MM: i32;
+    plan::pretix::JSON_BYTES_MAX: usize;
+    plan::COORDINATE_MM_MAX: i32;
+}
+
+functions! { plan::companion::Companion:
+    fn parse(json: &str) -> Result<plan::companion::Companion, plan::PlanErrors>;
+}
+
+functions! { plan::csv:
+    fn parse(
+        reader: impl Read, mapping: &plan::csv::ColumnMapping,
+    ) -> Result<seat_map::SeatMap, plan::PlanErrors>;
+    fn parse_plan(
+        reader: impl Read, mapping: &plan::csv::ColumnMapping,
+    ) -> Result<plan::Plan, plan::PlanErrors>;
+    fn known_columns(
+        reader: impl Read, mapping: &plan::csv::ColumnMapping,
+    ) -> Result<Vec<plan::csv::KnownColumn>, plan::PlanErrors>;
+}
+
+functions! { plan::layout::Placement:
+    fn seat(it: &plan::layout::Placement, column: u32, row: u32) -> (i32, i32);
+}
+
+functions! { plan::layout:
+    fn place(
+        zones: &[plan::layout::Zone], arrangement: plan::layout::Arrangement,
+    ) -> Option<Vec<plan::layout::Placement>>;
+}
+
+functions! { plan::pretix:
+    fn export(
+        name: &str, map: &seat_map::SeatMap,
+    ) -> Result<plan::pretix::Export, plan::PlanErrors>;
+    fn parse(json: &str) -> Result<seat_map::SeatMap, plan::PlanErrors>;
+    fn parse_plan(json: &str) -> Result<plan::Plan, plan::PlanErrors>;
+    fn parse_with(
+        json: &str, companion: Option<&plan::companion::Companion>,
+    ) -> Result<plan::Plan, plan::PlanErrors>;
+}
+
+functions! { plan::season:
+    fn read(text: &str) -> Result<plan::season::Season, plan::PlanErrors>;
+}
+
+functions! { plan::table::Table:
+    fn find['a, T](
+        text: &'a str, understand: impl Fn(&csv::StringRecord) -> Result<T, plan::PlanErrors>,
+    ) -> Result<(plan::table::Table<'a>, T), plan::PlanErrors>;
+    fn headers['s, 'a](it: &'s plan::table::Table<'a>) -> &'s csv::StringRecord;
+    fn lines['a](
+        it: &plan::table::Table<'a>,
+    ) -> impl Iterator<Item = Result<plan::table::Line, plan::PlanErrors>>;
+}
+
+functions! { plan::table::Line:
+    fn cell(it: &plan::table::Line, column: usize) -> Cow<'_, str>;
+}
+
+functions! { plan::table:
+    fn plain(text: &str) -> String;
+    fn is_among(words: &str, word: &str) -> bool;
+}
+
+functions! { plan::text:
+    fn decode(
+        bytes: &[u8], encoding: Option<plan::text::Encoding>,
+    ) -> Result<String, plan::PlanErrors>;
+}
+
+functions! { plan:
+    fn best_rows(map: &seat_map::SeatMap, most: usize) -> Vec<plan::BestRow>;
+}
+
+functions! { plan::PlanErrors:
+    fn one(place: impl Into<String>, what: impl Into<String>) -> plan::PlanErrors;
+    fn problems(it: &plan::PlanErrors) -> &[plan::Problem];
+    fn total(it: &plan::PlanErrors) -> usize;
+}
+
+functions! { seat_map::SeatMap:
+    fn seats(
+        it: &seat_map::SeatMap,
+    ) -> impl Iterator<Item = (u32, &map::Section, &map::Row, &map::Seat)>;
+    fn seat_count(it: &seat_map::SeatMap) -> usize;
+    fn check(it: &seat_map::SeatMap) -> Result<(), map::Error>;
+    fn encode(it: &seat_map::SeatMap) -> Result<Vec<u8>, map::Error>;
+    fn decode(bytes: &[u8]) -> Result<seat_map::SeatMap, map::Error>;
+}
+
+functions! { seat_map:
+    fn index_of(map: &seat_map::SeatMap, section: &str, row: &str, number: &str) -> Option<u32>;
+}
