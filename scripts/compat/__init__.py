@@ -1,0 +1,20 @@
+"""Records what a release of Rowlock stored and answered, and checks that a later build keeps all of it.
+
+The package uses the standard library only, and reaches the programs as a user does: by their command lines and HTTP.
+
+    story/, recording.py               make the record of a release
+    releases/, records.py              the records, their checksums and their file formats
+    checks/                            open a record with the build under test
+    compare.py, answers.py             what counts as a difference in a value and in an HTTP answer
+    openapi.py, surface.py             what counts as a difference in routes, flags, JSON output and metrics
+    exceptions.py, exceptions.toml     corrected wrong results
+    report.py                          counts and prints findings
+    programs.py, playground.py, ports.py, api.py, webhooks.py
+                                       run the programs and talk to them
+
+Invariants:
+
+- A record is never edited, and never made again with a later build.
+- Additions are no difference. Anything that is gone or has another value is one.
+- Every process that is started is stopped again, also after an error or a signal.
+"""

@@ -1,0 +1,100 @@
+"""The command lines of `scripts/compat/check` and `scripts/compat/record`."""
+
+import argparse
+import os
+import signal
+import sys
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+from compat import exceptions, recording, records
+from compat.checks import first_release, recorded_release
+from compat.errors import Failure
+from compat.programs import Programs
+from compat.report import Report
+
+PACKAGE = Path(__file__).resolve().parent
+REPOSITORY = PACKAGE.parent.parent
+
+
+def parse_arguments() -> argparse.Namespace:
+    commands = (parser := argparse.ArgumentParser()).add_subparsers(dest="command", required=True)
+    check = commands.add_parser(
+        "check",
+        prog="scripts/compat/check",
+        description="Checks that a build opens the data of every release and answers as that release did.",
+    )
+    check.add_argument("releases", nargs="*", metavar="RELEASE", help="default: the unit tests, then all releases")
+    check.add_argument(
+        "--programs",
+        type=Path,
+        default=REPOSITORY / (os.environ.get("CARGO_TARGET_DIR") or "target") / "debug",
+        metavar="DIR",
+        help="the folder with rowctl, rowlock-node and rowlock-api (default: %(default)s)",
+    )
+    check.add_argument("--full-values", action="store_true", help="print all differences, with complete values")
+    record = commands.add_parser(
+        "record",
+        prog="scripts/compat/record",
+        description="Records what a release stores and answers into scripts/compat/releases, and pins the files.",
+    )
+    record.add_argument("release", metavar="RELEASE", help="the name of the new record, such as a version")
+    record.add_argument("--programs", type=Path, required=True, metavar="DIR", help="the release's own programs")
+    record.add_argument("--seed", type=int, default=1, help="varies the names and quantities in the record")
+    return parser.parse_args()
+
+
+def unit_tests_pass() -> bool:
+    tests = unittest.defaultTestLoader.discover(str(PACKAGE / "tests"), top_level_dir=str(PACKAGE.parent))
+    result = unittest.TextTestRunner(sys.stdout, buffer=True).run(tests)
+    return result.wasSuccessful() and result.testsRun > 0
+
+
+def check(programs: Programs, chosen: list[str], full_values: bool, scratch: Path) -> None:
+    began = time.monotonic()
+    releases = records.verified_releases()
+    if unknown := [name for name in chosen if name not in releases]:
+        raise Failure(f"unknown release {unknown[0]}; recorded are {', '.join(releases)}")
+    entries = exceptions.parse(exceptions.FILE.read_text(encoding="utf-8"), releases)
+    if not chosen and not unit_tests_pass():
+        raise Failure("the unit tests fail")
+    reports = [Report(name, entries, full_values) for name in dict.fromkeys(chosen or releases)]
+    failed = []
+    for report in reports:
+        run = first_release.check if report.release == first_release.NAME else recorded_release.check
+        run(programs, records.RELEASES / report.release, scratch / report.release, report)
+        if not report.finish():
+            failed.append(report.release)
+    if failed:
+        raise Failure(f"this build is not compatible with {', '.join(failed)}; see docs/COMPATIBILITY.md")
+    names, compared = ", ".join(it.release for it in reports), sum(it.compared for it in reports)
+    print(f"compat: compatible with {names} ({compared} comparisons, {time.monotonic() - began:.0f} s)")
+
+
+def main() -> int:
+    arguments = parse_arguments()
+    # The default action would skip the `finally` blocks that stop playgrounds.
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.default_int_handler)
+    programs = Programs(arguments.programs.resolve())
+    try:
+        programs.require()
+        with tempfile.TemporaryDirectory(prefix="rowlock-compat-") as folder:
+            scratch = Path(folder).resolve()
+            if arguments.command == "record":
+                recording.record(programs, arguments.release, arguments.seed, scratch)
+            else:
+                check(programs, arguments.releases, arguments.full_values, scratch)
+    except (Failure, OSError) as error:
+        print(f"compat: FAILED: {error}")
+        return 1
+    except KeyboardInterrupt:
+        print("compat: FAILED: interrupted")
+        return 1
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,11 @@
+"""Opens the data of a release with the build under test.
+
+A check is a list of steps. A step is a function that yields its findings, and its name is printed with each of them.
+
+    steps.py              runs steps on a playground
+    recorded_release.py   the order of steps for a release that `recording.py` recorded
+    session.py            a client that knows the record
+    reads.py              steps that compare stored state and interfaces with the record
+    writes.py             steps that continue to work with the stored state
+    first_release.py      the steps for 8b5baa8, which has no such record
+"""

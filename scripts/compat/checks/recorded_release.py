@@ -1,0 +1,78 @@
+"""Checks a build against a full record: first on the release's data directory, then on its restored backup."""
+
+import shutil
+import time
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import TypeAlias
+
+from compat import ports, records
+from compat.checks import reads, writes
+from compat.checks.session import Session
+from compat.checks.steps import replicas_agree, run_steps
+from compat.compare import Finding
+from compat.errors import Failure
+from compat.playground import Playground
+from compat.programs import Programs
+from compat.report import Report
+from compat.timing import rfc3339
+
+Step: TypeAlias = Callable[[Session], Iterable[Finding]]
+
+# Steps that only read come first: later ones change what was recorded.
+ON_THE_DATA: list[Step] = [
+    reads.answers_are_the_same,
+    reads.last_writes_are_there,
+    replicas_agree,
+    reads.audit_hashes_are_equal,
+    reads.histories_are_the_same,
+    reads.plan_is_the_same,
+    reads.refusals_are_the_same,
+    reads.repeats_get_first_answers,
+    reads.repeats_had_no_effect,
+    writes.webhooks_are_the_same,
+    writes.old_codes_admit_once,
+    writes.old_secrets_work,
+    writes.receipt_numbers_continue,
+    writes.holds_are_paid_or_lapse,
+    writes.queues_advance,
+    writes.open_shift_and_review_can_be_closed,
+    writes.archive_continues,
+    reads.no_route_is_gone,
+    reads.no_flag_is_gone,
+    reads.no_output_is_gone,
+    reads.no_metric_is_gone,
+    replicas_agree,
+]
+ON_THE_BACKUP: list[Step] = [
+    reads.backup_is_valid,
+    reads.answers_are_the_same,
+    reads.audit_hashes_are_restored,
+    reads.refusals_are_the_same,
+    reads.repeats_are_restored,
+    writes.old_codes_admit_once,
+    writes.old_secrets_work,
+    writes.receipt_numbers_continue,
+    replicas_agree,
+]
+
+
+def check(programs: Programs, source: Path, scratch: Path, report: Report) -> None:
+    record = records.read_json(source / "record.json.xz")
+    if rfc3339(time.time()) > record["goodUntil"]:
+        raise Failure(f"the record of {source.name} was valid until {record['goodUntil']}: its events are near or over")
+    record["openapi"] = records.read_json(source / "openapi.json.xz")
+    data = records.unpack(source / "data.tar.xz", scratch / "data")
+    backup = records.unpack(source / "backup.tar.xz", scratch / "backup")
+    # A backup has neither the keys of API servers nor the ledger of the payment provider.
+    restored = scratch / "restored"
+    shutil.copytree(data / "secrets", restored / "secrets")
+    shutil.copy(data / "sandbox-ledger.jsonl", restored)
+    with ports.reserve() as reserved:
+        playground = Playground(programs, reserved, data)
+        playground.adopt_ports()
+        run_steps("data", playground.running(), ON_THE_DATA, Session(playground, record, report), report)
+    with ports.reserve() as reserved:
+        playground = Playground(programs, reserved, restored)
+        session = Session(playground, record, report)
+        run_steps("backup", playground.running("--restore", backup), ON_THE_BACKUP, session, report)

@@ -1,0 +1,46 @@
+"""A client of the build under test, together with the record that it is compared with."""
+
+import re
+import time
+from collections.abc import Iterator
+
+from compat.answers import replay
+from compat.api import Api
+from compat.compare import Finding
+from compat.playground import Playground
+from compat.report import Report
+from compat.timing import MARGIN
+from compat.values import JsonObject
+
+# Lists that follow the change feeds may lag for a while. All other answers must be right at once.
+FOLLOWS_FEEDS = re.compile(r"/events/search|/events(\?|$)|/users/me/(guest-)?bookings")
+
+
+class Session(Api):
+    def __init__(self, playground: Playground, record: JsonObject, report: Report) -> None:
+        super().__init__(playground, record["callers"])
+        self.record = record
+        self.known: JsonObject = record["known"]
+        self.report = report
+
+    def is_younger(self, seconds: int) -> bool:
+        """Returns true if something in the record that lasts this long has not expired yet."""
+        return self.is_due({"until": self.record["began"] + seconds - MARGIN})
+
+    def is_due(self, request: JsonObject) -> bool:
+        """Returns true unless the recorded answer has expired. Counts it either way."""
+        if time.time() > (request.get("until") or float("inf")):
+            self.report.expired += 1
+            return False
+        self.report.compared += 1
+        return True
+
+    def compare(self, recorded: list[JsonObject], lag_seconds_max: float = 0) -> Iterator[Finding]:
+        deadline = time.monotonic() + lag_seconds_max
+        for request in filter(self.is_due, recorded):
+            found = replay(self, request)
+            may_lag = FOLLOWS_FEEDS.search(request["path"])
+            while may_lag and not all(map(self.report.is_excused, found)) and time.monotonic() < deadline:
+                time.sleep(0.5)
+                found = replay(self, request)
+            yield from self.report.shorten(found)

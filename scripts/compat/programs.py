@@ -1,0 +1,55 @@
+"""The programs of one build."""
+
+import contextlib
+import os
+import subprocess
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+from compat.errors import Failure
+from compat.timing import TIMEOUT
+
+NAMES = ("rowctl", "rowlock-node", "rowlock-api")
+RUN_TIMEOUT = 3 * TIMEOUT
+
+
+def environment() -> dict[str, str]:
+    """Returns the environment without the caller's settings for Rowlock, which could name another cluster."""
+    return {key: value for key, value in os.environ.items() if not key.startswith(("ROWLOCK_", "RUST_LOG"))}
+
+
+@dataclass(frozen=True)
+class Programs:
+    folder: Path
+
+    def require(self) -> None:
+        if missing := [name for name in NAMES if not os.access(self.folder / name, os.X_OK)]:
+            raise Failure(
+                f"{', '.join(missing)} not found in {self.folder}: "
+                "run `cargo build --workspace`, or name another folder with --programs"
+            )
+
+    def run(self, name: str, *arguments: object) -> str:
+        """Runs a program, and returns its output."""
+        words = [str(argument) for argument in arguments]
+        command = " ".join([name, *words[:2]])
+        try:
+            done = subprocess.run(
+                [self.folder / name, *words], capture_output=True, text=True, timeout=RUN_TIMEOUT, env=environment()
+            )
+        except subprocess.TimeoutExpired as error:
+            raise Failure(f"{command} timed out after {RUN_TIMEOUT} s") from error
+        if done.returncode:
+            raise Failure(f"{command} exited with {done.returncode}: {(done.stderr + done.stdout).strip()[-600:]}")
+        return done.stdout
+
+    @contextlib.contextmanager
+    def serving(self, name: str, *arguments: object, log: Path) -> Iterator[subprocess.Popen[bytes]]:
+        """Runs a server until the block ends."""
+        command = [str(word) for word in (self.folder / name, *arguments)]
+        with log.open("wb") as file, subprocess.Popen(command, stdout=file, stderr=file, env=environment()) as server:
+            try:
+                yield server
+            finally:
+                server.kill()

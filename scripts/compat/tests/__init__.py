@@ -1,0 +1,1 @@
+"""Unit tests. They need no built programs."""
