@@ -6,12 +6,12 @@ use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::middleware::{from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use rowlock_proto::ErrorCode;
 use tower_http::catch_panic::CatchPanicLayer;
 
 use crate::app::App;
 use crate::auth::bearer;
+use crate::http::handler::get;
 use crate::http::path::BASE;
 use crate::http::{body, rate_limit, reply};
 use crate::problem::Problem;

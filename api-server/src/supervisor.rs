@@ -15,10 +15,19 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 
 /// Runs `work` until it ends by itself, and never panics. `work` gets true if it is a restart: unfinished work of the
 /// last run may be lost.
-pub(crate) async fn supervise(
+pub(crate) fn supervise(
     app: App,
     task: &'static str,
     work: impl Fn(bool) -> BoxFuture<'static, ()> + Send + 'static,
+) -> BoxFuture<'static, ()> {
+    // Tokio's task code is compiled for each type of future, so all background tasks get the same type.
+    run(app, task, Box::new(work)).boxed()
+}
+
+async fn run(
+    app: App,
+    task: &'static str,
+    work: Box<dyn Fn(bool) -> BoxFuture<'static, ()> + Send>,
 ) {
     // The counter starts at 0, so that the first panic shows as an increase.
     app.metrics.panicked(task, 0);

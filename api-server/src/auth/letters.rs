@@ -79,13 +79,15 @@ where
         place.map_err(|_| Problem::new(ErrorCode::Overloaded, "too many emails are being sent"))?;
     // In the language of the request: as far as anybody knows, its sender is the reader.
     let job = Language::now().spoken_by(job(app.clone()));
-    tokio::spawn(async move {
+    let sending = async move {
         if let Err(problem) = job.await {
             // Never to whom.
             tracing::warn!(code = problem.code().as_str(), "send a letter");
         }
         drop(place);
-    });
+    };
+    // Boxed, so that tokio's task code is not compiled again for each kind of job.
+    tokio::spawn(futures_util::FutureExt::boxed(sending));
     Ok(())
 }
 

@@ -8,11 +8,14 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::{FromRequest, Request};
+use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
 use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
 use rowlock_proto::ErrorCode;
 use serde::de::DeserializeOwned;
+use serde_json::de::StrRead;
+use serde_path_to_error::Track;
 use sha2::{Digest, Sha256};
 
 use self::fields::{Described, Place, UNKNOWN_MAX};
@@ -42,13 +45,17 @@ impl<T: DeserializeOwned, S: Send + Sync, const MAX: usize> FromRequest<S> for J
     type Rejection = Problem;
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, Problem> {
-        check_type(request.headers())?;
-        let (parts, body) = request.into_parts();
-        let bytes = read(body, MAX).await?;
+        let (parts, bytes) = receive(request, MAX).await?;
         let cards = if MAX == VENUE_BYTES_MAX { Cards::Whole } else { Cards::Within };
-        let value = parse(&bytes, cards, || Described::of(&parts))?;
+        let value = parse(&bytes, cards, Some(&parts))?;
         Ok(Self { value, fingerprint: Sha256::digest(&bytes).into() })
     }
+}
+
+async fn receive(request: Request, max: usize) -> Result<(Parts, Bytes), Problem> {
+    check_type(request.headers())?;
+    let (parts, body) = request.into_parts();
+    Ok((parts, read(body, max).await?))
 }
 
 fn check_type(headers: &HeaderMap) -> Result<(), Problem> {
@@ -98,15 +105,46 @@ pub(crate) async fn read(body: Body, max: usize) -> Result<Bytes, Problem> {
 
 /// True if `bytes` are a body of this kind.
 pub(crate) fn is_of<T: DeserializeOwned>(bytes: &[u8]) -> bool {
-    parse::<T>(bytes, Cards::Within, || None).is_ok()
+    parse::<T>(bytes, Cards::Within, None).is_ok()
 }
 
-/// `described` returns the documented request. It is only called for errors and unknown fields.
+/// The deserializer of all bodies. Its type must not depend on the body's, as it would with a closure in a generic
+/// function: the code for strings, numbers and lists would then be compiled again for each kind of body.
+type Deserializer<'a, 'de> = serde_path_to_error::Deserializer<
+    'a,
+    'a,
+    serde_ignored::Deserializer<
+        'a,
+        'a,
+        &'a mut serde_json::Deserializer<StrRead<'de>>,
+        OnUnknown<'a>,
+    >,
+>;
+type OnUnknown<'a> = &'a mut dyn FnMut(serde_ignored::Path<'_>);
+
+/// Compiled once for each kind of body, so all that doesn't need `T` belongs in [`check`].
 fn parse<T: DeserializeOwned>(
     bytes: &[u8],
     cards: Cards,
-    described: impl Fn() -> Option<Described>,
+    request: Option<&Parts>,
 ) -> Result<T, Problem> {
+    let mut value = None;
+    check(bytes, cards, request, &mut |json| {
+        value = Some(T::deserialize(json)?);
+        Ok(())
+    })?;
+    Ok(value.expect("a body only passes the checks if it was deserialized"))
+}
+
+/// Checks the body before and after `deserialize` reads it. `request` is only looked up in the OpenAPI document for
+/// errors and unknown fields.
+fn check(
+    bytes: &[u8],
+    cards: Cards,
+    request: Option<&Parts>,
+    deserialize: &mut dyn FnMut(Deserializer<'_, '_>) -> serde_json::Result<()>,
+) -> Result<(), Problem> {
+    let described = || request.and_then(Described::of);
     let text =
         std::str::from_utf8(bytes).map_err(|_| Problem::malformed("the body is not UTF-8"))?;
     // Some editors and shells begin every file with a byte order mark.
@@ -134,13 +172,17 @@ fn parse<T: DeserializeOwned>(
             unknown.push(fields::place_of(&path));
         }
     };
+    let mut see: OnUnknown<'_> = &mut see;
+    let mut track = Track::new();
     let known = serde_ignored::Deserializer::new(&mut json, &mut see);
-    let value = serde_path_to_error::deserialize(known);
+    let outcome = deserialize(Deserializer::new(known, &mut track));
     // Reports a misspelt field first: that says more than that the right one is missing.
     if !unknown.is_empty() {
         fields::ignore(&unknown, described().as_ref())?;
     }
-    let value = value.map_err(|error| words::problem(error, described().as_ref()))?;
-    json.end().map_err(|error| Problem::malformed(error.to_string()))?;
-    Ok(value)
+    if let Err(error) = outcome {
+        let error = serde_path_to_error::Error::new(track.path(), error);
+        return Err(words::problem(error, described().as_ref()));
+    }
+    json.end().map_err(|error| Problem::malformed(error.to_string()))
 }

@@ -7,6 +7,7 @@ pub(crate) mod cache;
 pub(crate) mod caller;
 mod cards;
 pub(crate) mod gzip;
+pub(crate) mod handler;
 pub(crate) mod idempotency;
 mod numbers;
 pub(crate) mod path;

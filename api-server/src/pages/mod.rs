@@ -40,11 +40,11 @@ use axum::extract::Request;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
-use axum::routing::get;
 use rowlock_proto::ErrorCode;
 use serde_json::Value;
 
 use crate::app::App;
+use crate::http::handler::{get, post};
 use crate::http::path::BASE;
 use crate::http::rate_limit;
 use crate::payment::configured::RETURN_PATH;
@@ -60,43 +60,46 @@ pub(crate) fn router(app: &App) -> Router<App> {
         .route("/", get(events::list))
         .route("/events/{eventId}", get(event::show))
         .route("/events/{eventId}/hall/{hash}", get(hall::show))
-        .route("/events/{eventId}/hold", get(ways::up).post(event::hold))
+        .route("/events/{eventId}/hold", get(ways::up).merge(post(event::hold)))
         .route("/events/{eventId}/queue", get(queue::show))
-        .route("/events/{eventId}/queue/enter", get(ways::up).post(queue::enter))
-        .route("/events/{eventId}/queue/leave", get(ways::up).post(queue::leave))
+        .route("/events/{eventId}/queue/enter", get(ways::up).merge(post(queue::enter)))
+        .route("/events/{eventId}/queue/leave", get(ways::up).merge(post(queue::leave)))
         .route("/events/{eventId}/waitlist", get(waitlist::show))
-        .route("/events/{eventId}/waitlist/join", get(ways::up).post(waitlist::join))
-        .route("/events/{eventId}/waitlist/leave", get(ways::up).post(waitlist::leave))
-        .route("/events/{eventId}/waitlist/accept", get(ways::up).post(waitlist::accept))
+        .route("/events/{eventId}/waitlist/join", get(ways::up).merge(post(waitlist::join)))
+        .route("/events/{eventId}/waitlist/leave", get(ways::up).merge(post(waitlist::leave)))
+        .route("/events/{eventId}/waitlist/accept", get(ways::up).merge(post(waitlist::accept)))
         .route("/bookings", get(mine::list))
         .route("/bookings/{bookingId}", get(booking::show))
         .route("/bookings/{bookingId}/tickets.pdf", get(booking::paper))
         .route("/bookings/{bookingId}/visit.ics", get(booking::visit))
         .route("/bookings/{bookingId}/receipt.pdf", get(booking::receipt))
-        .route("/bookings/{bookingId}/extend", get(ways::up).post(more_time::extend))
-        .route("/bookings/{bookingId}/pay", get(ways::up).post(pay::pay))
-        .route("/bookings/{bookingId}/buyer", get(ways::up).post(guest::introduce))
-        .route("/bookings/{bookingId}/promotion", get(ways::up).post(booking::promote))
+        .route("/bookings/{bookingId}/extend", get(ways::up).merge(post(more_time::extend)))
+        .route("/bookings/{bookingId}/pay", get(ways::up).merge(post(pay::pay)))
+        .route("/bookings/{bookingId}/buyer", get(ways::up).merge(post(guest::introduce)))
+        .route("/bookings/{bookingId}/promotion", get(ways::up).merge(post(booking::promote)))
         .route(
             "/bookings/{bookingId}/ticket-types",
-            get(ticket_types::show).post(ticket_types::set),
+            get(ticket_types::show).merge(post(ticket_types::set)),
         )
-        .route("/bookings/{bookingId}/release", get(ways::up).post(booking::release))
-        .route("/bookings/{bookingId}/return", get(ways::up).post(booking::give_back))
+        .route("/bookings/{bookingId}/release", get(ways::up).merge(post(booking::release)))
+        .route("/bookings/{bookingId}/return", get(ways::up).merge(post(booking::give_back)))
         .route("/orders/{token}", get(guest::open))
-        .route("/find-booking", get(guest::find_form).post(guest::find))
+        .route("/find-booking", get(guest::find_form).merge(post(guest::find)))
         .route(RETURN_PATH, get(paid::come_back))
         .route("/tickets/{ticketId}", get(booking::show_ticket))
-        .route("/sandbox/challenges/{paymentId}", get(challenge::show).post(challenge::answer))
+        .route(
+            "/sandbox/challenges/{paymentId}",
+            get(challenge::show).merge(post(challenge::answer)),
+        )
         .route("/reference", get(reference::show))
         .route("/language/{language}", get(language::choose))
-        .route("/sign-in", get(account::sign_in_form).post(account::sign_in))
-        .route("/register", get(account::register_form).post(account::register))
-        .route("/sign-out", get(ways::up).post(account::sign_out))
-        .route("/verify-email", get(letters::verify_form).post(letters::verify))
-        .route("/forgotten-password", get(letters::forgotten_form).post(letters::forgotten))
-        .route("/reset-password", get(letters::reset_form).post(letters::reset))
-        .route("/join", get(invitation::form).post(invitation::accept))
+        .route("/sign-in", get(account::sign_in_form).merge(post(account::sign_in)))
+        .route("/register", get(account::register_form).merge(post(account::register)))
+        .route("/sign-out", get(ways::up).merge(post(account::sign_out)))
+        .route("/verify-email", get(letters::verify_form).merge(post(letters::verify)))
+        .route("/forgotten-password", get(letters::forgotten_form).merge(post(letters::forgotten)))
+        .route("/reset-password", get(letters::reset_form).merge(post(letters::reset)))
+        .route("/join", get(invitation::form).merge(post(invitation::accept)))
         .layer(from_fn_with_state(app.clone(), risk::layer))
         .layer(from_fn_with_state(app.limiter.clone(), rate_limit::layer))
         .layer(from_fn_with_state(app.clone(), visitor::present))

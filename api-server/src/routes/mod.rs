@@ -72,9 +72,10 @@ mod webhooks;
 
 use axum::Router;
 use axum::http::Method;
-use axum::routing::{MethodRouter, delete, get, patch, post, put};
+use axum::routing::MethodRouter;
 
 use crate::app::App;
+use crate::http::handler::{delete, get, patch, post, put};
 
 pub use bodies::body_kinds;
 pub use document::openapi;
