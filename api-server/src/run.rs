@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use futures_util::FutureExt as _;
+use futures_util::future::LocalBoxFuture;
 use rowlock_client::Client;
 use rowlock_client::tls::{Files, Tls};
 use tokio::net::TcpListener;
@@ -33,7 +34,7 @@ use crate::tickets::wallet::Wallet;
 use crate::traces::Traces;
 use crate::visits::{self, Visits};
 use crate::webhooks::{self, Sender};
-use crate::{overload, time, user_lists};
+use crate::{overload, time, user_lists, web};
 
 /// Timeout of calls to the cluster: shorter than that of a route, so that the call fails first.
 const CALL_TIME_MAX: Duration = Duration::from_secs(6);
@@ -53,7 +54,13 @@ const TRACES_TIME_MAX: Duration = Duration::from_secs(2);
 const YIELD_TIME_MAX: Duration = Duration::from_secs(3);
 
 /// Serves until `stop`, then accepts no more requests and finishes those that have begun.
-pub async fn run(config: Config, stop: CancellationToken) -> anyhow::Result<()> {
+pub fn run(config: Config, stop: CancellationToken) -> LocalBoxFuture<'static, anyhow::Result<()>> {
+    // An `async fn` is compiled in the crate that polls it, with all that it awaits. Boxed, it is compiled here.
+    Box::pin(serve_until(config, stop))
+}
+
+async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<()> {
+    web::check()?;
     let token_keys =
         config.token_key.iter().map(|path| keys::load(path)).collect::<Result<Vec<_>, _>>()?;
     let (first, older) = token_keys.split_first().context("read --token-key")?;

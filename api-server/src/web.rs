@@ -4,9 +4,15 @@
 //! Owns: how these files are served. `web/NAME/index.html` is the page `/NAME/`. It refers to its scripts and styles
 //! as `/web/…` and is sent with `/web/VERSION/…` instead. The version depends on the content of all files, so browsers
 //! cache them for good. Must not: put anything into a page that depends on the caller.
+//!
+//! A release has the files built in. A development build checks the folder on each request; only the list of pages is
+//! fixed when the server starts.
+
+mod folder;
+mod listing;
 
 use std::collections::BTreeMap;
-use std::sync::{LazyLock, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use axum::Router;
 use axum::http::{HeaderMap, HeaderValue, header};
@@ -16,13 +22,15 @@ use bytes::Bytes;
 use flate2::Compression;
 use sha2::{Digest as _, Sha256};
 
+use self::folder::Folder;
 use crate::app::App;
 use crate::http::cache::{self, Keep};
 use crate::http::{Path, gzip};
 use crate::problem::Problem;
 
-/// All files by their paths below `web/`.
-const FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/web.rs"));
+// `FOLDER`: the path of `web/` in a development build. `EMBEDDED`: in a release, all files by their paths below it.
+include!(concat!(env!("OUT_DIR"), "/web.rs"));
+
 const PAGE: &str = "/index.html";
 /// Prefix of scripts and styles in a page.
 const LINK: &str = "\"/web/";
@@ -69,29 +77,70 @@ impl File {
 #[derive(Debug)]
 struct Site {
     version: String,
-    files: BTreeMap<&'static str, File>,
+    files: BTreeMap<String, File>,
 }
 
-static SITE: LazyLock<Site> = LazyLock::new(|| {
-    let mut hash = Sha256::new();
-    for (name, bytes) in FILES {
-        hash.update(name);
-        hash.update((bytes.len() as u64).to_be_bytes());
-        hash.update(bytes);
-    }
-    let version = hex::encode(&hash.finalize()[..VERSION_CHARS / 2]);
-    let file = |&(name, bytes): &(&'static str, &'static [u8])| {
-        let bytes = match std::str::from_utf8(bytes) {
-            Ok(text) if name.ends_with(PAGE) => {
-                text.replace(LINK, &format!("{LINK}{version}/")).into()
-            }
-            _ => Bytes::from_static(bytes),
+impl Site {
+    /// `files` are sorted by name, so that all servers with the same files have the same version.
+    fn new(files: Vec<(String, Bytes)>) -> Self {
+        let mut hash = Sha256::new();
+        for (name, bytes) in &files {
+            hash.update(name);
+            hash.update((bytes.len() as u64).to_be_bytes());
+            hash.update(bytes);
+        }
+        let version = hex::encode(&hash.finalize()[..VERSION_CHARS / 2]);
+        let file = |(name, bytes): (String, Bytes)| {
+            let bytes = match std::str::from_utf8(&bytes) {
+                Ok(text) if name.ends_with(PAGE) => {
+                    text.replace(LINK, &format!("{LINK}{version}/")).into()
+                }
+                _ => bytes,
+            };
+            let file = File::new(&name, bytes);
+            (name, file)
         };
-        (name, File::new(name, bytes))
-    };
-    let files = FILES.iter().map(file).collect();
-    Site { version, files }
-});
+        let files = files.into_iter().map(file).collect();
+        Self { version, files }
+    }
+}
+
+#[derive(Debug)]
+enum Source {
+    Embedded(Arc<Site>),
+    Disk(Folder),
+}
+
+impl Source {
+    fn new(folder: Option<&str>, embedded: &[(&str, &'static [u8])]) -> Self {
+        if let Some(path) = folder {
+            return Self::Disk(Folder::new(path.into()));
+        }
+        let files = embedded.iter().map(|&(name, bytes)| (name.to_owned(), bytes.into()));
+        Self::Embedded(Arc::new(Site::new(files.collect())))
+    }
+
+    fn site(&self) -> Result<Arc<Site>, folder::Error> {
+        match self {
+            Self::Embedded(site) => Ok(Arc::clone(site)),
+            Self::Disk(folder) => folder.site(),
+        }
+    }
+}
+
+static SOURCE: LazyLock<Source> = LazyLock::new(|| Source::new(FOLDER, EMBEDDED));
+
+/// Fails if this is a development build whose folder can't be read.
+pub(crate) fn check() -> Result<(), folder::Error> {
+    SOURCE.site().map(drop)
+}
+
+fn site() -> Result<Arc<Site>, Problem> {
+    SOURCE.site().map_err(|error| {
+        tracing::error!(error = &error as &dyn std::error::Error, "read the web assets");
+        Problem::internal()
+    })
+}
 
 fn kind(name: &str) -> &'static str {
     match name.rsplit('.').next().unwrap_or("") {
@@ -107,21 +156,36 @@ fn kind(name: &str) -> &'static str {
     }
 }
 
-/// Address of a file of `web/` that browsers may cache for good.
-pub(crate) fn link(name: &str) -> String {
-    format!("/web/{}/{name}", SITE.version)
+/// Addresses of the files of `web/` that browsers may cache for good.
+#[derive(Debug)]
+pub(crate) struct Links(Option<Arc<Site>>);
+
+impl Links {
+    /// Lists the folder in a development build, so call it once for several links.
+    pub(crate) fn current() -> Self {
+        Self(site().ok())
+    }
+
+    pub(crate) fn to(&self, name: &str) -> String {
+        match &self.0 {
+            Some(site) => format!("/web/{}/{name}", site.version),
+            None => format!("/web/{name}"),
+        }
+    }
 }
 
 pub(crate) fn router() -> Router<App> {
-    let pages = FILES.iter().filter_map(|&(name, _)| name.strip_suffix(PAGE));
+    let site = site();
+    let names = site.iter().flat_map(|site| site.files.keys());
+    let pages = names.filter_map(|name| name.strip_suffix(PAGE));
     pages.fold(Router::new().route("/web/{*path}", get(asset)), |routes, page| {
-        let home = move || async move { Redirect::to(&format!("/{page}/")) };
-        let show = move |headers: HeaderMap| async move {
-            send(&headers, &format!("{page}{PAGE}"), Keep::Private)
-        };
+        let (path, index, prefix) =
+            (format!("/{page}/"), format!("{page}{PAGE}"), format!("{page}/"));
+        let home = move || async move { Redirect::to(&path) };
+        let show = move |headers: HeaderMap| async move { send_current(&headers, &index) };
         // For files that have to be below the page's own path, such as a service worker.
         let beside = move |Path(path): Path<String>, headers: HeaderMap| async move {
-            send(&headers, &format!("{page}/{path}"), Keep::Private)
+            send_current(&headers, &format!("{prefix}{path}"))
         };
         routes
             .route(&format!("/{page}"), get(home))
@@ -130,20 +194,26 @@ pub(crate) fn router() -> Router<App> {
     })
 }
 
-async fn asset(Path(path): Path<String>, headers: HeaderMap) -> Response {
+async fn asset(Path(path): Path<String>, headers: HeaderMap) -> Result<Response, Problem> {
+    let site = site()?;
     let (version, rest) = path.split_once('/').unwrap_or(("", &path));
-    if version == SITE.version {
-        return send(&headers, rest, Keep::Forever);
+    if version == site.version {
+        return Ok(send(&site, &headers, rest, Keep::Forever));
     }
     // A page from a server with another version gets the files of this one, and must not cache them under that
     // version.
     let is_version =
         version.len() == VERSION_CHARS && version.bytes().all(|byte| byte.is_ascii_hexdigit());
-    send(&headers, if is_version { rest } else { &path }, Keep::Private)
+    Ok(send(&site, &headers, if is_version { rest } else { &path }, Keep::Private))
 }
 
-fn send(request: &HeaderMap, name: &str, keep: Keep) -> Response {
-    let Some(file) = SITE.files.get(name) else { return Problem::nothing_here().into_response() };
+/// Sends a file whose address has no version.
+fn send_current(request: &HeaderMap, name: &str) -> Result<Response, Problem> {
+    Ok(send(&*site()?, request, name, Keep::Private))
+}
+
+fn send(site: &Site, request: &HeaderMap, name: &str, keep: Keep) -> Response {
+    let Some(file) = site.files.get(name) else { return Problem::nothing_here().into_response() };
     let is_packed = gzip::is_read(request) && !matches!(file.kind, "image/png" | "font/woff2");
     let body = if is_packed { file.packed() } else { file.bytes.clone() };
     let tag = format!("\"{}{}\"", file.tag, if is_packed { "-gzip" } else { "" });
@@ -156,4 +226,26 @@ fn send(request: &HeaderMap, name: &str, keep: Keep) -> Response {
         headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
     }
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn embedded_files_are_served_like_the_same_files_on_disk() {
+        let embedded: &[(&str, &[u8])] =
+            &[("app.js", b"script"), ("index.css", b"style"), ("z/index.html", b"\"/web/app.js\"")];
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::create_dir(folder.path().join("z")).unwrap();
+        for (name, bytes) in embedded {
+            std::fs::write(folder.path().join(name), bytes).unwrap();
+        }
+        let built_in = Source::new(None, embedded).site().unwrap();
+        let on_disk = Source::new(folder.path().to_str(), &[]).site().unwrap();
+        assert_eq!(built_in.version, on_disk.version);
+        for (name, _) in embedded {
+            assert_eq!(built_in.files[*name].bytes, on_disk.files[*name].bytes, "{name}");
+        }
+    }
 }

@@ -23,7 +23,7 @@ use crate::{money, web};
 fn scripts(cards: &CardForm) -> Markup {
     html! {
         script src=(cards.script_url) defer {}
-        script type="module" src=(web::link("shop/cards.js")) {}
+        script type="module" src=(web::Links::current().to("shop/cards.js")) {}
         noscript {
             p.notice { (t!("Cards are entered in a form of the payment provider's, which needs scripts.")) }
         }

@@ -51,6 +51,7 @@ fn document(
     here: Option<&str>,
     content: &Markup,
 ) -> Markup {
+    let links = web::Links::current();
     html! {
         (DOCTYPE)
         html lang=(Language::now().tag()) {
@@ -58,10 +59,10 @@ fn document(
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 title { (title) " · Rowlock" }
-                link rel="stylesheet" href=(web::link("shared/rowlock.css"));
-                link rel="stylesheet" href=(web::link("shop/shop.css"));
-                link rel="icon" type="image/svg+xml" href=(web::link("shared/icon.svg"));
-                script type="module" src=(web::link("shop/page.js")) {}
+                link rel="stylesheet" href=(links.to("shared/rowlock.css"));
+                link rel="stylesheet" href=(links.to("shop/shop.css"));
+                link rel="icon" type="image/svg+xml" href=(links.to("shared/icon.svg"));
+                script type="module" src=(links.to("shop/page.js")) {}
                 // Only without scripts: a script first checks whether there is another page, and may know a better
                 // time.
                 @if let Some(Next { path, after_s }) = next {
@@ -72,7 +73,7 @@ fn document(
                 a.skip href="#main" { (t!("Skip to content")) }
                 header.top {
                     a.brand href="/" {
-                        img src=(web::link("shared/icon.svg")) alt="" width="26" height="26";
+                        img src=(links.to("shared/icon.svg")) alt="" width="26" height="26";
                         span { "Rowlock" }
                     }
                     nav aria-label=(t!("Account")) { (header) }

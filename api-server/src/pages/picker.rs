@@ -84,14 +84,15 @@ fn map(
         "film" | "cinema" | "movies" | "kino" => t!("Screen"),
         _ => t!("Stage"),
     };
+    let links = web::Links::current();
     html! {
         // Preloaded, so that the modules are fetched at once and not one after the other.
-        @for script in MAP_SCRIPTS { link rel="modulepreload" href=(web::link(script)); }
+        @for script in MAP_SCRIPTS { link rel="modulepreload" href=(links.to(script)); }
         div #map hidden data-map=(super::hall::path(event)) data-live={ "/api/v1/events/" (event.id) "/seats/stream" }
             data-states=(super::hall::letters(states)) data-prices=(prices) data-currency=(spec.currency)
             data-section=[section] data-stage=(stage)
             data-chosen=(list(chosen.unwrap_or_default(), ".")) {}
-        script type="module" src=(web::link("shop/choosing.js")) {}
+        script type="module" src=(links.to("shop/choosing.js")) {}
     }
 }
 

@@ -53,3 +53,11 @@ async fn pages_find_their_files_on_a_server_of_another_version() {
         assert_eq!(get(&server, missing, &[]).await.status, 404, "{missing}");
     }
 }
+
+#[tokio::test]
+async fn path_outside_the_web_folder_is_not_found() {
+    let server = Server::new();
+    for path in ["/web/%2e%2e/Cargo.toml", "/web/..%2fCargo.toml", "/door/../../Cargo.toml"] {
+        assert_eq!(get(&server, path, &[]).await.status, 404, "{path}");
+    }
+}
