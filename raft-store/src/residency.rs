@@ -336,7 +336,7 @@ impl Group {
         failpoint::pass(Point::EventRead);
         let live = self.read();
         // A command may have loaded and changed it meanwhile.
-        Ok(if live.state.is_cold(no) { live.state.audit_cold(&event) } else { Vec::new() })
+        Ok(if live.state.is_cold(no) { live.state.audit_cold(event) } else { Vec::new() })
     }
 
     /// Loads the cold events whose sale begins soon. If memory is full, events whose sale does not begin soon are

@@ -300,10 +300,14 @@ impl State {
     }
 
     /// Checks every invariant of a cold event, which was read separately from this state.
-    pub fn audit_cold(&self, event: &Event) -> Vec<String> {
-        let mut found = audit_event(event);
+    pub fn audit_cold(&self, mut event: Event) -> Vec<String> {
+        // The invariants include the indexes that `take_in` would build.
+        if let Err(error) = event.rebuild_queue().and_then(|()| event.rebuild_waitlist()) {
+            return vec![format!("{}: its waiting room or waitlist is damaged: {error}", event.id)];
+        }
+        let mut found = audit_event(&event);
         let kept = self.events.get(&event.id);
-        if kept.is_some_and(|kept| !agree(event, kept)) {
+        if kept.is_some_and(|kept| !agree(&event, kept)) {
             found.push(format!("{}: its records and what is in memory of it disagree", event.id));
         }
         found

@@ -315,3 +315,20 @@ fn a_waiting_room_closes_with_the_sale_although_nobody_waits() {
     ask(&mut world, 0, QueueCommand::Step { event: EVENT });
     assert_eq!(world.state.queue_steps_due(world.now_ms, 2), []);
 }
+
+#[test]
+fn event_read_from_disk_with_a_closed_waiting_room_passes_the_audit() {
+    let mut world = World::on_sale(EVENT, 6, |_| ());
+    let rules = Box::new(QueueRules { draw_opens_ms: 0, opens_ms: 0, ..rules() });
+    world.done(CommandKind::Queue(QueueCommand::Open { event: EVENT, rules }));
+    for user in 1..=3 {
+        ask(&mut world, user, QueueCommand::Join { event: EVENT });
+    }
+    ask(&mut world, 0, QueueCommand::Close { event: EVENT });
+    let state = &world.state;
+    let no = state.event_number(EVENT).unwrap();
+    let keys = state.record_keys().into_iter().filter(|key| key.event() == Some(no));
+    let rows: Vec<_> = keys.filter_map(|key| Some((key, state.encode_record(key)?))).collect();
+    let event = state.apart(no).unwrap().read(&rows).unwrap();
+    assert_eq!(state.audit_cold(event), Vec::<String>::new());
+}

@@ -3,6 +3,7 @@
 use super::{ENTRIES_PER_BLOCK, LEFT_PER_BLOCK, PASSES_PER_BLOCK, Phase, Queue};
 use crate::codec::{BlockOfEntries, BlockOfLeft, BlockOfPasses, Error, QueueRecord};
 use crate::inventory::State;
+use crate::inventory::event::Event;
 use crate::inventory::record::{EventNo, RecordKey};
 
 const WORDS_PER_BLOCK: usize = (LEFT_PER_BLOCK / u64::BITS) as usize;
@@ -88,13 +89,18 @@ impl State {
     pub(in crate::inventory) fn finish_queue(&mut self, no: EventNo) -> Result<(), Error> {
         let event = self.loading(no)?;
         let id = event.id;
-        let Some(queue) = event.queue.as_deref_mut() else { return Ok(()) };
-        if !queue.rebuild() {
-            return Err(Error::Meaning);
-        }
-        if queue.phase != Phase::Closed {
+        event.rebuild_queue()?;
+        if event.queue.as_deref().is_some_and(|queue| queue.phase != Phase::Closed) {
             self.queues.insert(id);
         }
         Ok(())
+    }
+}
+
+impl Event {
+    /// Rebuilds the derived fields of the waiting room, once its records are loaded.
+    pub(in crate::inventory) fn rebuild_queue(&mut self) -> Result<(), Error> {
+        let is_sound = self.queue.as_deref_mut().is_none_or(|queue| queue.rebuild());
+        if is_sound { Ok(()) } else { Err(Error::Meaning) }
     }
 }

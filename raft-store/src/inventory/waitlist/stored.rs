@@ -58,23 +58,33 @@ impl State {
         Ok(())
     }
 
-    /// Rebuilds the derived fields of an event's waitlist, once its bookings are loaded.
+    /// Rebuilds an event's waitlist and schedules it, once its bookings are loaded.
     pub(in crate::inventory) fn finish_waitlist(&mut self, no: EventNo) -> Result<(), Error> {
         let event = self.loading(no)?;
         let id = event.id;
-        let Some(mut list) = event.waitlist.take() else { return Ok(()) };
+        if event.waitlist.is_some() {
+            event.rebuild_waitlist()?;
+            self.retime(id);
+        }
+        Ok(())
+    }
+}
+
+impl Event {
+    /// Rebuilds the derived fields of the waitlist, once the bookings are loaded.
+    pub(in crate::inventory) fn rebuild_waitlist(&mut self) -> Result<(), Error> {
+        let Some(mut list) = self.waitlist.take() else { return Ok(()) };
         for waiter in &list.entries {
             if let Kept::Offered(seq) = waiter.kept {
-                let booking = event.booking(seq).ok_or(Error::Orphan)?;
+                let booking = self.booking(seq).ok_or(Error::Orphan)?;
                 if booking.user != waiter.user {
                     return Err(Error::Meaning);
                 }
             }
         }
-        list.rebuild(|seq| event.booking(seq).is_some_and(is_open));
-        event.waitlist = Some(list);
-        event.rebar_all();
-        self.retime(id);
+        list.rebuild(|seq| self.booking(seq).is_some_and(is_open));
+        self.waitlist = Some(list);
+        self.rebar_all();
         Ok(())
     }
 }

@@ -30,7 +30,10 @@ impl Sleeper {
 
     fn wake(&mut self, no: (u16, u32)) {
         self.woken += 1;
-        self.state.wake(no, &rows_of(&self.disk, no)).unwrap();
+        let rows = rows_of(&self.disk, no);
+        let cold = self.state.apart(no).unwrap().read(&rows).unwrap();
+        assert_eq!(self.state.audit_cold(cold), Vec::<String>::new(), "audit of a cold event");
+        self.state.wake(no, &rows).unwrap();
         assert_eq!(self.state.cold_events().iter().find(|&&cold| cold == no), None);
     }
 
