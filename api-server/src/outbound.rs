@@ -58,6 +58,7 @@ impl Outbound {
         http.enforce_http(false);
         http.set_nodelay(true);
         http.set_connect_timeout(Some(CONNECT_TIME_MAX));
+        #[expect(deprecated, reason = "only for its lack of post-quantum key exchange")]
         let provider = rustls::crypto::ring::default_provider();
         let builder = HttpsConnectorBuilder::new();
         let builder = if tls {

@@ -51,6 +51,7 @@ impl Server {
     pub(crate) async fn secure(&self, plain: TcpStream) -> anyhow::Result<Box<dyn Duplex>> {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        #[expect(deprecated, reason = "only for its lack of post-quantum key exchange")]
         let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
             .with_safe_default_protocol_versions()?
             .with_root_certificates(roots)

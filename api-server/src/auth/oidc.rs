@@ -432,7 +432,8 @@ mod tests {
         for (kid, secret) in [("a", public.as_slice()), ("s", b"secret")] {
             let mut header = Header::new(Algorithm::HS256);
             header.kid = Some(kid.to_owned());
-            let forged = jsonwebtoken::encode(&header, &claims, &EncodingKey::from_secret(secret));
+            let key = EncodingKey::from_secret(secret).unwrap();
+            let forged = jsonwebtoken::encode(&header, &claims, &key);
             assert_eq!(issuers.verify(&forged.unwrap()).await, Err(Invalid::Forged), "{kid}");
         }
         let none = URL_SAFE_NO_PAD.encode(r#"{"alg":"none","kid":"a"}"#);

@@ -81,6 +81,7 @@ pub(crate) struct Material {
 impl Material {
     pub(crate) fn load(files: &Files) -> Result<Self, Error> {
         let Files { ca, cert, key } = files;
+        #[expect(deprecated, reason = "only for its lack of post-quantum key exchange")]
         let provider = Arc::new(ring::default_provider());
 
         let bytes = read(ca)?;
