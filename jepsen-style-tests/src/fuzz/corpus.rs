@@ -36,6 +36,17 @@ const GOLDENS: &[&str] = &[
     include_str!("../../../raft-store/tests/goldens/v1-zones.txt"),
 ];
 
+/// Golden files without a state: a batch for every command, and a feed row for every kind of change.
+pub(super) const EVERY_COMMAND: &str =
+    include_str!("../../../raft-store/tests/goldens/v1-every-command.txt");
+pub(super) const EVERY_CHANGE: &str =
+    include_str!("../../../raft-store/tests/goldens/v1-every-change.txt");
+
+/// Returns all values of a golden file.
+pub(super) fn values(golden: &'static str) -> impl Iterator<Item = Vec<u8>> {
+    lines(golden).map(|(_, bytes)| bytes)
+}
+
 /// Name and bytes of each line of a file.
 fn lines(golden: &'static str) -> impl Iterator<Item = (&'static str, Vec<u8>)> {
     golden.lines().filter_map(|line| {
@@ -130,6 +141,7 @@ mod tests {
         let files = std::fs::read_dir("../raft-store/tests/goldens")
             .unwrap()
             .map(|entry| entry.unwrap().file_name());
-        assert_eq!(files.filter(|name| name != LOGS).count(), GOLDENS.len());
+        let used = GOLDENS.len() + [EVERY_COMMAND, EVERY_CHANGE].len();
+        assert_eq!(files.filter(|name| name != LOGS).count(), used);
     }
 }

@@ -90,6 +90,7 @@ pub(super) fn raft_value(input: &[u8]) -> Checked {
 pub(super) fn batches() -> Vec<Vec<u8>> {
     let mut batches = corpus::named("command ");
     batches.extend(corpus::named("batch"));
+    batches.extend(corpus::values(corpus::EVERY_COMMAND));
     let calls = super::wire::commands();
     let commands = calls.iter().filter_map(|call| rowlock_node::rim::command(call));
     let stamp_ms = world().clock_ms();
@@ -127,6 +128,7 @@ pub(super) fn batch(input: &[u8]) -> Checked {
 pub(super) fn feeds() -> Vec<Vec<u8>> {
     let mut feeds = corpus::named("change ");
     feeds.extend(corpus::named("feed"));
+    feeds.extend(corpus::values(corpus::EVERY_CHANGE));
     let rows: Vec<Vec<u8>> = feeds
         .iter()
         .filter_map(|feed| {
