@@ -20,14 +20,15 @@ use crate::{health, layers, pages, risk, routes, web};
 /// Returns the routes of the API and the shop's pages.
 pub fn router(app: App) -> Router {
     // Unknown paths of the API must not fall through to the pages.
-    let api = routes::api()
-        .fallback(no_such_path)
-        .method_not_allowed_fallback(no_such_method)
-        .layer(from_fn(|request, next| body::layer(routes::openapi, request, next)))
-        .layer(from_fn_with_state(app.clone(), bearer::session_layer))
-        .layer(from_fn_with_state(app.clone(), risk::layer))
-        .layer(from_fn_with_state(app.limiter.clone(), rate_limit::layer))
-        .layer(from_fn_with_state(app.clone(), bearer::layer));
+    let api = routes::api().fallback(no_such_path).method_not_allowed_fallback(no_such_method);
+    // A request passes the layers of a tuple from first to last. Each call of `layer` wraps every route again.
+    let api = api.layer((
+        from_fn_with_state(app.clone(), bearer::layer),
+        from_fn_with_state(app.limiter.clone(), rate_limit::layer),
+        from_fn_with_state(app.clone(), risk::layer),
+        from_fn_with_state(app.clone(), bearer::session_layer),
+        from_fn(|request, next| body::layer(routes::openapi, request, next)),
+    ));
     let open = Router::new()
         .nest(BASE, api)
         .route("/.well-known/jwks.json", get(jwks))
@@ -41,15 +42,14 @@ pub fn router(app: App) -> Router {
         .route("/metrics", get(health::metrics_here))
         .fallback(nothing_here)
         .method_not_allowed_fallback(no_such_method);
-    let surrounded = |routes: Router<App>| {
-        routes
-            .layer(CatchPanicLayer::custom(layers::panicked))
-            .layer(from_fn(pages::problem_as_page))
-            .layer(from_fn_with_state(app.clone(), layers::outer))
-    };
-    // Outside of all middleware that may answer instead of a route: browsers hide answers without these headers from
-    // scripts.
-    surrounded(open).layer(layers::cors()).merge(surrounded(own)).with_state(app)
+    let around = (
+        from_fn_with_state(app.clone(), layers::outer),
+        from_fn(pages::problem_as_page),
+        CatchPanicLayer::custom(layers::panicked),
+    );
+    // CORS is outside of all middleware that may answer instead of a route: browsers hide answers without its headers
+    // from scripts.
+    open.layer((layers::cors(), around.clone())).merge(own.layer(around)).with_state(app)
 }
 
 /// Returns the routes of the separate address for machines that look after this server.

@@ -100,9 +100,11 @@ pub(crate) fn router(app: &App) -> Router<App> {
         .route("/forgotten-password", get(letters::forgotten_form).merge(post(letters::forgotten)))
         .route("/reset-password", get(letters::reset_form).merge(post(letters::reset)))
         .route("/join", get(invitation::form).merge(post(invitation::accept)))
-        .layer(from_fn_with_state(app.clone(), risk::layer))
-        .layer(from_fn_with_state(app.limiter.clone(), rate_limit::layer))
-        .layer(from_fn_with_state(app.clone(), visitor::present))
+        .layer((
+            from_fn_with_state(app.clone(), visitor::present),
+            from_fn_with_state(app.limiter.clone(), rate_limit::layer),
+            from_fn_with_state(app.clone(), risk::layer),
+        ))
 }
 
 /// Uses the reader's language in pages, letters and documents; programs get the same from the API in all languages.

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::Router;
@@ -42,7 +42,8 @@ pub(crate) struct Server {
     pub(crate) cluster: Cluster,
     pub(crate) app: App,
     pub(crate) reconciler: Reconciler,
-    router: Router,
+    /// Built for the first request: that takes longer than the rest of a server, and many servers get none.
+    router: OnceLock<Router>,
     tokens: Tokens,
     dir: tempfile::TempDir,
     stop: CancellationToken,
@@ -183,7 +184,7 @@ impl Server {
         let (stop, reconciler) = (CancellationToken::new(), Reconciler::default());
         let keeper = rowlock_api_server::search::start(&app, &reconciler, &stop);
         Self {
-            router: rowlock_api_server::router(app.clone()),
+            router: OnceLock::new(),
             tokens: Tokens::new(&key),
             cluster,
             app,
@@ -194,11 +195,15 @@ impl Server {
         }
     }
 
+    fn router(&self) -> Router {
+        self.router.get_or_init(|| rowlock_api_server::router(self.app.clone())).clone()
+    }
+
     /// Serves on a real socket as well, and returns its address.
     pub(crate) async fn serve(&self) -> String {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
-        let (router, stop) = (self.router.clone(), self.stop.clone());
+        let (router, stop) = (self.router(), self.stop.clone());
         tokio::spawn(async move {
             let served = axum::serve(listener, router);
             served.with_graceful_shutdown(stop.cancelled_owned()).await.unwrap();
@@ -247,7 +252,7 @@ impl Server {
     }
 
     pub(crate) async fn raw(&self, request: Request<Body>) -> Reply {
-        let response = self.router.clone().oneshot(request).await.unwrap();
+        let response = self.router().oneshot(request).await.unwrap();
         let (parts, body) = response.into_parts();
         let bytes = axum::body::to_bytes(body, usize::MAX).await.unwrap();
         let text = String::from_utf8_lossy(&bytes).into_owned();

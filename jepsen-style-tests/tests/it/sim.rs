@@ -6,8 +6,8 @@ use rowlock_jepsen::sim::{Plan, Sweep, simulate, sweep};
 
 use crate::machine;
 
-/// Seeds of every test run. Longer sweeps begin at another seed.
-const SEEDS: u64 = 200;
+/// Seeds of every test run, enough for every kind of fault. `make jepsen` sweeps more.
+const SEEDS: u64 = 30;
 const OFFICE_SEEDS: u64 = 12;
 
 #[test]
@@ -52,9 +52,10 @@ fn p1_p2_p3_p4_p5_p6_hold_over_simulated_faults() {
     let swept = sweep(&seeds).unwrap();
     assert_eq!(swept.verdict.failures, []);
     assert_eq!(swept.verdict.not_run, Vec::<String>::new(), "every kind of fault happened");
-    assert_eq!(swept.traces.len(), usize::try_from(SEEDS).unwrap());
+    let count = usize::try_from(SEEDS).unwrap();
+    assert_eq!(swept.traces.len(), count);
     let operations = swept.verdict.operations;
-    assert!(operations > 100_000, "{operations} operations");
-    assert!(swept.charges > 500, "{} charges", swept.charges);
-    assert!(swept.undecided < 20, "{} events not decided", swept.undecided);
+    assert!(operations > 500 * count, "{operations} operations");
+    assert!(swept.charges > 5 * SEEDS / 2, "{} charges", swept.charges);
+    assert!(swept.undecided < count / 10, "{} events not decided", swept.undecided);
 }

@@ -11,6 +11,17 @@ use rowlock_raft_store::teeth::{self, Mistake, Tooth};
 use crate::machine;
 
 const SEEDS_MAX: u64 = 100;
+/// Seeds that revealed the rarer faults, and are tried first. A change of the plans moves them: the search then goes on
+/// with the other seeds, and prints the one to write here.
+const FIRST_SEEDS: &[(&str, u64)] = &[
+    ("empty disk under an old id", 3),
+    ("late listing taken", 6),
+    ("members forgotten with a snapshot", 3),
+    ("overtaken attempt obeyed", 12),
+    ("read not confirmed", 49),
+    ("vote behind an append", 12),
+    ("vote not awaited", 7),
+];
 /// Last byte of the keys of a vote and of an applied record.
 const VOTE: u8 = 1;
 const APPLIED: u8 = 3;
@@ -37,7 +48,8 @@ enum Who {
 /// Prints the first seed that reveals the planted fault, and the violation.
 fn found(name: &str, kinds: &[Kind], who: Who, tooth: Option<Tooth>, sabotage: Option<Sabotage>) {
     let _machine = machine::beside_others();
-    for seed in 1..=SEEDS_MAX {
+    let first = FIRST_SEEDS.iter().find(|(of, _)| *of == name).map_or(1, |&(_, seed)| seed);
+    for seed in (first..=SEEDS_MAX).chain(1..first) {
         let mut plan = Plan::about(seed, kinds);
         match who {
             Who::Workers => {}

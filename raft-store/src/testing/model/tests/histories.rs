@@ -133,10 +133,36 @@ fn shown_by(mistake: planted::Mistake) -> Option<fn() -> Histories> {
     }
 }
 
+/// Returns the seed that showed a rare mistake, to be tried first. If the histories change, the search goes on with the
+/// other seeds.
+fn first_seed(mistake: planted::Mistake) -> u64 {
+    use planted::Mistake;
+    match mistake {
+        Mistake::FormerHolderStays
+        | Mistake::KeptSold
+        | Mistake::KeyComesBack
+        | Mistake::ReturnedByExchange
+        | Mistake::VoidLetIn => 2,
+        Mistake::AttemptUnchecked
+        | Mistake::LastFirst
+        | Mistake::LeftOverKept
+        | Mistake::LinkUsedAgain
+        | Mistake::ReturnFeeForgotten => 3,
+        Mistake::RejoinedTwice => 11,
+        Mistake::OfferUnlimited => 19,
+        Mistake::CaptureNotAwaited => 20,
+        Mistake::LateSaleKept => 21,
+        Mistake::ExchangeUnfenced => 41,
+        Mistake::ArchivedOwing => 158,
+        _ => 0,
+    }
+}
+
 fn find<'a>(mistakes: impl Iterator<Item = &'a planted::Mistake>) {
     for &mistake in mistakes {
         planted::tests::plant(Some(mistake));
-        let found = (0..SEEDS_MAX).any(|seed| {
+        let first = first_seed(mistake);
+        let found = (first..SEEDS_MAX).chain(0..first).any(|seed| {
             if let Some(steps) = shown_by(mistake) {
                 return shows(&[steps], 20, 0xbad_5eed + seed * 1_000);
             }
