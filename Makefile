@@ -11,11 +11,12 @@ TARGET = $${CARGO_TARGET_DIR:-target}
 up: build
 	"$(TARGET)/debug/rowctl" playground --data data/playground --sample
 
-# With rowlock-features, the tests use these third-party crates as they are built here.
+# With the features that tests ask for, so that `make test` compiles none of this again.
 build:
 	./.ci/install-build-tools
 	./.ci/prebuilt-rocksdb
-	cargo build --locked $(PROGRAMS) -p rowlock-features
+	cargo build --locked $(PROGRAMS) -p rowlock-features -p rowlock-raft-store \
+		--features rowlock-raft-store/teeth,rowlock-raft-store/testing
 
 test:
 	bash .ci/run

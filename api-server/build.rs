@@ -13,7 +13,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     // Clones may share a build directory, and cargo doesn't track `CARGO_MANIFEST_DIR`. It does compare the watched
     // paths relative to the package, so an absolute one runs this script again in another clone.
     println!("cargo:rerun-if-changed={package}/build.rs");
-    // Only the tests link RocksDB: see `raft-store/rpath.rs`.
+    // Only the tests link RocksDB: see `raft-store/build.rs`.
     println!("cargo:rerun-if-env-changed=ROCKSDB_LIB_DIR");
     if let Ok(folder) = env::var("ROCKSDB_LIB_DIR") {
         println!("cargo:rustc-link-arg-tests=-Wl,-rpath,{folder}");
