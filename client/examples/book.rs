@@ -1,7 +1,7 @@
 //! Books seats by section, row and number, as on their tickets, and pays for them with play money:
 //!
 //! ```sh
-//! cargo run --release -p rowlock-client --example book -- \
+//! cargo run -p rowlock-client --example book -- \
 //!     127.0.0.1:7001 "$EVENT" "Stalls Centre" A 11 12
 //! ```
 //!
