@@ -6,6 +6,10 @@
 PROGRAMS = -p rowlock-node -p rowlock-api-server -p rowlock-cluster
 # What ships: optimised, with RocksDB compiled and linked statically.
 RELEASE = cargo --config .cargo/shipped.toml build --release --locked
+# RUSTFLAGS replaces the flags of .cargo/config.toml, which give RocksDB hardware CRC32.
+ifneq ($(and $(RUSTFLAGS),$(filter x86_64,$(shell uname -m))),)
+RELEASE := RUSTFLAGS="-C target-cpu=x86-64-v2 $$RUSTFLAGS" $(RELEASE)
+endif
 TARGET = $${CARGO_TARGET_DIR:-target}
 
 up: build

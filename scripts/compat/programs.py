@@ -27,7 +27,7 @@ class Programs:
         if missing := [name for name in NAMES if not os.access(self.folder / name, os.X_OK)]:
             raise Failure(
                 f"{', '.join(missing)} not found in {self.folder}: "
-                "run `cargo build --workspace`, or name another folder with --programs"
+                "run `make build`, or name another folder with --programs"
             )
 
     def run(self, name: str, *arguments: object) -> str:

@@ -40,10 +40,6 @@ fn beside(name: &str) -> PathBuf {
 /// Fails unless the servers were built there too. Cargo builds only this package's own binary for its tests.
 fn require_servers() {
     for path in ["rowlock-node", "rowlock-api"].map(beside) {
-        assert!(
-            path.is_file(),
-            "{} is missing: run `cargo build --workspace --bins`",
-            path.display()
-        );
+        assert!(path.is_file(), "{} is missing: run `make build`", path.display());
     }
 }

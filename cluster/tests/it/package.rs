@@ -18,10 +18,7 @@ fn unpacked(dir: &Path) -> PathBuf {
     let (packages, elsewhere) = (dir.join("packages"), dir.join("else where"));
     let programs = beside("rowctl");
     let mut package = Command::new("../scripts/package");
-    // The programs of a test build may link to a prebuilt RocksDB, which is in no Debian package.
-    package.env("SHLIBDEPS_OPTION", "--ignore-missing-info");
-    // They are large, too.
-    package.env("GZIP_LEVEL", "1");
+    package.env("PACKAGE_TEST_BUILD", "1");
     let made = run(package.arg(programs.parent().unwrap()).arg(&packages));
     // The script succeeds without a .deb where the tools for one are missing.
     let sums = String::from_utf8_lossy(&made.stdout);

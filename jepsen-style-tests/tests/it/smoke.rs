@@ -34,7 +34,7 @@ fn p3_a_cluster_that_is_killed_and_cut_off_answers_rightly() {
 }
 
 async fn break_and_judge() {
-    let binary = sibling("rowlock-node").expect("run `cargo build --workspace --bins` first");
+    let binary = sibling("rowlock-node").expect("run `make build` first");
     let dir = tempfile::tempdir().unwrap();
     let options = |seed: u64| Options {
         binary: binary.clone(),

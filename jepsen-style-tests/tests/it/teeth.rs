@@ -45,7 +45,7 @@ enum Who {
     Shoppers(u32),
 }
 
-/// Prints the first seed that reveals the planted fault, and the violation.
+/// Prints a seed that reveals the planted fault, and the violation.
 fn found(name: &str, kinds: &[Kind], who: Who, tooth: Option<Tooth>, sabotage: Option<Sabotage>) {
     let _machine = machine::beside_others();
     let first = FIRST_SEEDS.iter().find(|(of, _)| *of == name).map_or(1, |&(_, seed)| seed);

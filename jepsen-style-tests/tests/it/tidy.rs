@@ -194,6 +194,15 @@ fn nothing_that_is_shipped_has_teeth() {
 }
 
 #[test]
+fn prebuilt_rocksdb_is_accepted_only_in_the_bundled_version() {
+    let packages = metadata().packages;
+    let bindings = packages.iter().find(|package| package.name == "librocksdb-sys").unwrap();
+    let library = format!("\"librocksdb.so.{}\"", bindings.version.build);
+    let script = fs::read_to_string(root().join("raft-store/build.rs")).unwrap();
+    assert!(script.contains(&library), "raft-store/build.rs must name {library}");
+}
+
+#[test]
 fn source_files_are_short() {
     let exempt: BTreeMap<&str, &str> = LONG_FILES.iter().copied().collect();
     let mut wrong = Vec::new();
