@@ -89,6 +89,12 @@ impl Server {
         Self::build(cluster.clone(), Index::in_directory(dir, IDENTITY).unwrap(), |_| {})
     }
 
+    /// Stops the commits to the search index, whose threads cost more than the rest of a server that never searches.
+    pub(crate) fn without_search(self) -> Self {
+        self.keeper.abort();
+        self
+    }
+
     /// Ends the server as a signal does.
     pub(crate) async fn end(mut self) {
         self.stop.cancel();

@@ -151,7 +151,7 @@ pub(crate) struct Scene<'a, B> {
 impl<'a, B: Bank> Scene<'a, B> {
     pub(crate) async fn new(bank: &'a B, apart: bool, answers: Option<bool>, what: String) -> Self {
         bank.fresh().await;
-        let alive = Server::with_provider(bank.client(apart).await);
+        let alive = Server::with_provider(bank.client(apart).await).without_search();
         let event = alive.event().await;
         let booking = alive.book(&event, "alice").await.word("/bookingId").to_owned();
         Self { bank, alive, event, booking, what, answers }
@@ -163,7 +163,7 @@ impl<'a, B: Bank> Scene<'a, B> {
         let inner = Arc::clone(&self.alive.app.provider);
         let gated = Gated { inner, gate: Arc::clone(&gate), create, mood };
         let server = Server::over(self.alive.cluster.gated(&gate), Arc::new(gated));
-        (gate, server)
+        (gate, server.without_search())
     }
 
     pub(crate) fn id(&self) -> BookingId {

@@ -52,7 +52,7 @@ impl Bank {
             .unwrap()
             .expect("localstripe could not be installed; it needs python3-venv and PyPI");
         let url = format!("http://127.0.0.1:{port}");
-        Self { url, http: Client::new(), _process: process, _input: input }
+        Self { url, http: crate::http_client(), _process: process, _input: input }
     }
 
     async fn list(&self, path: &str) -> Vec<Value> {
@@ -134,7 +134,7 @@ struct Caller {
 
 impl Caller {
     fn new(data: &Path, role: &str, subject: &str) -> Self {
-        Self { http: Client::new(), token: token(data, role, subject) }
+        Self { http: crate::http_client(), token: token(data, role, subject) }
     }
 
     /// Returns `None` if there was no answer.

@@ -30,7 +30,7 @@ impl Shop {
     /// Two servers that run already, by their ports on this machine.
     pub(crate) fn at(ports: [u16; 2]) -> Self {
         let servers = ports.map(|port| format!("http://127.0.0.1:{port}"));
-        Self { http: Client::new(), servers, asked: Cell::new(0) }
+        Self { http: crate::http_client(), servers, asked: Cell::new(0) }
     }
 
     pub(crate) async fn call(
