@@ -13,7 +13,7 @@ const HEADER: &str = "# Golden values. Entries may be added, but never changed o
 /// A name and its value.
 pub(crate) type Entry = (String, String);
 
-/// How a file writes its entries.
+/// Text format of a golden file.
 pub(crate) struct Layout {
     /// Takes the lines of a file without its comments.
     pub(crate) parse: fn(&[&str]) -> Vec<Entry>,
