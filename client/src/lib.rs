@@ -96,7 +96,6 @@ pub mod money;
 pub mod organisations;
 mod patches;
 mod places;
-pub mod plan;
 mod principal;
 mod queries;
 pub mod queue;
@@ -127,5 +126,7 @@ mod wire;
 pub use client::{Client, Config};
 pub use error::{Error, Refusal};
 pub use principal::{CLUSTER, Principal};
+#[doc(inline)]
+pub use rowlock_plan as plan;
 pub use types::{Answered, Position};
 pub use watch::{Watch, WatchError};

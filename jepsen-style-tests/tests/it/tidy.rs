@@ -20,7 +20,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("rowlock-tls", &[]),
     ("rowlock-raft-store", &["rowlock-proto"]),
     ("rowlock-node", &["rowlock-proto", "rowlock-tls", "rowlock-raft-store"]),
-    ("rowlock-client", &["rowlock-proto", "rowlock-tls"]),
+    ("rowlock-plan", &["rowlock-proto"]),
+    ("rowlock-client", &["rowlock-proto", "rowlock-tls", "rowlock-plan"]),
     ("rowlock-api-server", &["rowlock-proto", "rowlock-client"]),
     ("rowlock-cluster", &["rowlock-proto", "rowlock-tls", "rowlock-client"]),
     (

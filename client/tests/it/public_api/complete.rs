@@ -102,7 +102,7 @@ fn missing(source: &str, list: &str) -> Vec<String> {
 
 #[test]
 fn every_public_item_is_listed() {
-    let source = sources(Path::new("src"));
+    let source = sources(Path::new("src")) + &sources(Path::new("plan/src"));
     assert!(defined(&source).contains(&"Client::hold".to_owned()), "the sources were not read");
     let missing = missing(&source, &sources(Path::new("tests/it/public_api")));
     assert!(missing.is_empty(), "add these to tests/it/public_api: {missing:?}");

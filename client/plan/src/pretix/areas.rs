@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use rowlock_proto::seat_map::Area;
 
 use super::{UNIT_MM, file};
-use crate::plan::companion::CAPACITY_MAX;
-use crate::plan::to_mm;
+use crate::companion::CAPACITY_MAX;
+use crate::to_mm;
 
 /// The side of an area that has no outline, in units of the plan.
 const SIDE: f64 = 200.0;

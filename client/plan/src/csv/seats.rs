@@ -8,7 +8,7 @@ use rowlock_proto::seat_map::{
 
 use super::line::{Entry, Place, Spellings};
 use super::standing::Standing;
-use crate::plan::{PlanErrors, frame, labels, layout, pretix::colour};
+use crate::{PlanErrors, frame, labels, layout, pretix::colour};
 
 /// Space around the outermost seats.
 const MARGIN_MM: i32 = 2_000;

@@ -4,9 +4,9 @@ use std::str::FromStr;
 
 use rowlock_proto::seat_map::{TEXT_MAX, flag};
 
-use crate::plan::table::{is_among, plain};
-use crate::plan::words::{self, Headers};
-use crate::plan::{PlanErrors, layout::Arrangement};
+use crate::table::{is_among, plain};
+use crate::words::{self, Headers};
+use crate::{PlanErrors, layout::Arrangement};
 
 /// Column headers of a list, by meaning. `None` is guessed from the headers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

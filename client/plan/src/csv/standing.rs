@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use rowlock_proto::seat_map::{Area, SeatMap};
 
-use crate::plan::PlanErrors;
-use crate::plan::companion::{AREAS_MAX, CAPACITY_MAX};
-use crate::plan::layout::{self, AISLE_MM, Arrangement, ROW_PITCH_MM, SEAT_PITCH_MM, Zone};
+use crate::PlanErrors;
+use crate::companion::{AREAS_MAX, CAPACITY_MAX};
+use crate::layout::{self, AISLE_MM, Arrangement, ROW_PITCH_MM, SEAT_PITCH_MM, Zone};
 
 /// The shortest side of an area, in places: its name has to fit.
 const SIDE_MIN: u32 = 4;

@@ -98,7 +98,7 @@ fn front_middle(map: &SeatMap) -> (i32, i32) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::csv::{ColumnMapping, parse};
+    use crate::csv::{ColumnMapping, parse};
 
     #[test]
     fn rows_are_ranked_as_they_are_sold() {

@@ -6,7 +6,7 @@ const DEFAULTS: [u32; 8] =
     [0x1f77b4, 0xb8450a, 0x2a8a2a, 0xa51d2d, 0x6f4fa0, 0x7a4a3e, 0xb0408c, 0x5c6670];
 
 /// The colour of the `index`-th category if the plan names none.
-pub(in crate::plan) fn default(index: u8) -> u32 {
+pub(crate) fn default(index: u8) -> u32 {
     DEFAULTS[usize::from(index) % DEFAULTS.len()]
 }
 

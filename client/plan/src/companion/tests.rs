@@ -1,5 +1,5 @@
 use super::*;
-use crate::plan::pretix;
+use crate::pretix;
 use rowlock_proto::seat_map::{Category, Row, Section};
 
 /// Two rows of three and a row of two that is a table, in units of ten millimetres.

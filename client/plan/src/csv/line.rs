@@ -6,10 +6,10 @@ use rowlock_proto::seat_map::{TEXT_MAX, flag};
 
 use super::RUN_SEATS_MAX;
 use super::mapping::{CategoryRule, ColumnMapping, Columns, SeatCells};
-use crate::plan::companion::CAPACITY_MAX;
-use crate::plan::table::{Line, Table, is_among, plain};
-use crate::plan::words;
-use crate::plan::{PlanErrors, cell, labels, to_mm};
+use crate::companion::CAPACITY_MAX;
+use crate::table::{Line, Table, is_among, plain};
+use crate::words;
+use crate::{PlanErrors, cell, labels, to_mm};
 
 /// Largest place in a zone's grid.
 const GRID_MAX: u32 = 10_000;

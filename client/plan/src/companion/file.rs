@@ -79,10 +79,10 @@ pub(super) struct RowName {
 
 /// Millimetres, written in units of the plan: a whole number where it is one.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::plan) struct Units(pub(in crate::plan) i32);
+pub(crate) struct Units(pub(crate) i32);
 
 impl Units {
-    pub(in crate::plan) fn number(self) -> f64 {
+    pub(crate) fn number(self) -> f64 {
         f64::from(self.0) / UNIT_MM
     }
 }

@@ -16,9 +16,9 @@ pub(super) struct Plan {
 }
 
 #[derive(Clone, Copy, Debug, Default, serde::Deserialize)]
-pub(in crate::plan) struct Size {
-    pub(in crate::plan) width: Option<f64>,
-    pub(in crate::plan) height: Option<f64>,
+pub(crate) struct Size {
+    pub(crate) width: Option<f64>,
+    pub(crate) height: Option<f64>,
 }
 
 #[derive(Debug, serde::Deserialize)]

@@ -1,7 +1,7 @@
 use rowlock_proto::seat_map::flag;
 
 use super::*;
-use crate::plan::layout::Arrangement;
+use crate::layout::Arrangement;
 
 /// A hundred lines of a real list: see the file beside it for whose it is.
 const STADIUM_CUT: &str = include_str!("testdata/stadium-cut.csv");

@@ -2,9 +2,9 @@
 
 use rowlock_proto::seat_map::SeatMap;
 
-use crate::plan::table::{is_among, plain};
-use crate::plan::words::{self, Headers};
-use crate::plan::{PlanErrors, labels};
+use crate::table::{is_among, plain};
+use crate::words::{self, Headers};
+use crate::{PlanErrors, labels};
 
 /// A row whose words say more than its numbers.
 #[derive(Debug)]
