@@ -67,13 +67,13 @@ pub(crate) fn decode(wire: v1::Command) -> Result<Command, Refusal> {
         return Err(malformed("`by` is said only with the cluster's own principal"));
     }
     let key = id("key", &wire.key, RequestKey::from_slice)?;
-    let kind = kind(wire.kind.ok_or_else(|| malformed("a command of no kind"))?)?;
+    let kind = kind(wire.kind)?;
     kind.check()?;
     Ok(Command { principal, by, key, kind })
 }
 
-fn kind(kind: Kind) -> Result<CommandKind, Refusal> {
-    Ok(match kind {
+fn kind(kind: Option<Kind>) -> Result<CommandKind, Refusal> {
+    Ok(match kind.ok_or_else(|| malformed("a command of no kind"))? {
         Kind::PutSeatMapPart(v1::PutSeatMapPart { map, part, parts, data }) => {
             CommandKind::PutSeatMapPart { map: map_hash(&map)?, part, parts, data: data.into() }
         }
@@ -322,3 +322,6 @@ fn user_doc(doc: v1::User) -> User {
         created_ms: 0,
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -562,4 +562,4 @@ fn venue_entry(id: VenueId, doc: Venue) -> v1::VenueEntry {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

@@ -10,7 +10,7 @@ use super::*;
 #[path = "../../../../raft-store/tests/it/goldens_changes.rs"]
 mod goldens_changes;
 #[path = "../../../../raft-store/tests/it/goldens_file.rs"]
-mod goldens_file;
+pub(crate) mod goldens_file;
 #[path = "../../../../raft-store/tests/it/goldens_samples.rs"]
 mod goldens_samples;
 
