@@ -1,4 +1,4 @@
-# What pages somebody, and what can wait until morning. docs/OPERATIONS.md says for each what to do.
+# What pages somebody, and what can wait until morning. docs/ALERTS.md says for each what to do.
 groups:
   - name: ticketing_alerts
     rules:

@@ -176,10 +176,14 @@ fn alerts_fire_when_they_should() {
 
 #[test]
 fn every_alert_and_metric_of_the_documents_is_there() {
-    let (exported, text) = (all_exported(), read("docs/OPERATIONS.md"));
+    let runbook = read("docs/ALERTS.md");
     for (name, _) in alerts() {
-        assert!(text.contains(&format!("`{name}`")), "nobody is told what to do about {name}");
+        assert!(runbook.contains(&format!("`{name}`")), "nobody is told what to do about {name}");
     }
+    let manuals =
+        ["ALERTS", "API_SERVER", "BACKUPS", "CLUSTER", "COMPATIBILITY", "FEEDS", "PAYMENTS"];
+    let text = manuals.map(|name| read(&format!("docs/{name}.md"))).join("\n");
+    let exported = all_exported();
     let is_part = |it: char| it.is_ascii_alphanumeric() || it == '_';
     for word in text.split(|it| !is_part(it)).filter(|word| word.starts_with("rowlock_")) {
         assert!(exported.iter().any(|name| name.starts_with(word)), "{word} is not exported");

@@ -1,4 +1,4 @@
-//! A cluster without TLS gets it while it sells, step by step as docs/OPERATIONS.md says.
+//! A cluster without TLS gets it while it sells, step by step as docs/COMPATIBILITY.md says.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
