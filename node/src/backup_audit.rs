@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use openraft::storage::RaftStateMachine as _;
+use rowlock_core::State;
 use rowlock_proto::{EventId, NodeId, OrganisationId, ReplicaId, ShardId, VenueId, backup};
-use rowlock_raft_store::inventory::State;
 use rowlock_raft_store::store::{self, Identity, Store, Tuning};
 use serde::Serialize;
 

@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use prost::Message as _;
+use rowlock_core::State;
 use rowlock_proto::v1::ClusterRecord;
 use rowlock_proto::{NodeId, ShardId, v1};
-use rowlock_raft_store::inventory::State;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 

@@ -10,10 +10,10 @@ use anyhow::Context as _;
 use openraft::SnapshotPolicy;
 use rowlock_proto::{NodeId, ShardId};
 use rowlock_raft_store::audit::ChangeBytes;
+use rowlock_raft_store::feed;
 use rowlock_raft_store::runtime::on_this_machine;
 use rowlock_raft_store::store::{self, Store};
 use rowlock_raft_store::types::{Incarnation, Place, Raft};
-use rowlock_raft_store::{feed, inventory};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -155,7 +155,7 @@ pub(crate) fn tuning(config: &Config, groups: usize) -> store::Tuning {
         feed,
         change_bytes: ChangeBytes(grpc::change_bytes),
         event_cache_bytes: (config.event_cache_mib << 20) / groups,
-        inventory: inventory::Config { clock_bound_ms },
+        inventory: rowlock_core::Config { clock_bound_ms },
         ..store::Tuning::default()
     }
 }

@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use prost::Message as _;
 use rowlock_proto::v1;
-use rowlock_raft_store::inventory::Command;
+use rowlock_types::Command;
 
 use crate::grpc;
 use crate::net::wire;

@@ -13,17 +13,15 @@ mod memory;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
+use rowlock_core::{Config, RecordKey, State};
 use rowlock_proto::ids::{EventId, RequestKey, SeatMapHash, UserId, VenueId};
 use rowlock_proto::seat_map::{Category, Row, Seat, SeatMap, Section, Shape};
 use rowlock_proto::shard::{ShardId, hash64, mix64};
 use rowlock_raft_store::engine::rocks::RocksEngine;
 use rowlock_raft_store::engine::{Batch, Engine as _};
-use rowlock_raft_store::inventory::queue::{Admission, Phase, QueueRules};
-use rowlock_raft_store::inventory::{
-    Cart, Command, CommandKind, Config, EventSpec, QueueCommand, RecordKey, Reply, SYSTEM, State,
-    Wanted,
-};
 use rowlock_raft_store::keys::{self, Generation, Space};
+use rowlock_types::waiting_room::{Admission, Phase, QueueRules};
+use rowlock_types::{Cart, Command, CommandKind, EventSpec, QueueCommand, Reply, SYSTEM, Wanted};
 use sha2::{Digest as _, Sha256};
 
 use self::memory::resident;

@@ -9,15 +9,14 @@ mod memory;
 
 use std::time::{Duration, Instant};
 
+use rowlock_core::{Config, RecordKey, State};
 use rowlock_proto::ids::{EventId, RequestKey, SeatMapHash, UserId, VenueId};
 use rowlock_proto::seat_map::{Category, Row, Seat, SeatMap, Section, Shape};
 use rowlock_proto::shard::{ShardId, mix64};
 use rowlock_raft_store::engine::rocks::RocksEngine;
 use rowlock_raft_store::engine::{Batch, Engine as _};
-use rowlock_raft_store::inventory::{
-    Command, CommandKind, Config, EventSpec, RecordKey, Reply, SYSTEM, State,
-};
 use rowlock_raft_store::keys::{self, Generation, Space};
+use rowlock_types::{Command, CommandKind, EventSpec, Reply, SYSTEM};
 use sha2::{Digest as _, Sha256};
 
 use self::memory::resident;

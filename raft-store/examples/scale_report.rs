@@ -7,14 +7,15 @@
 
 use std::time::{Duration, Instant};
 
+use rowlock_core::{Config, State};
 use rowlock_proto::ids::{BookingId, EventId, RequestKey, SeatMapHash, UserId, VenueId};
 use rowlock_proto::seat_map::{Category, Row, Seat, SeatMap, Section, Shape};
 use rowlock_proto::shard::mix64;
-use rowlock_raft_store::inventory::terms::{Channel, Limits};
-use rowlock_raft_store::inventory::waitlist::Wish;
-use rowlock_raft_store::inventory::{
-    Answer, Cart, Command, CommandKind, Config, EXPIRE_MAX, EventSpec, EventView, LifeCommand,
-    Reply, SYSTEM, State, TEND_MAX, TermsCommand, WaitlistCommand, Wanted,
+use rowlock_types::terms::{Channel, Limits};
+use rowlock_types::waitlist::Wish;
+use rowlock_types::{
+    Answer, Cart, Command, CommandKind, EXPIRE_MAX, EventSpec, EventView, LifeCommand, Reply,
+    SYSTEM, TEND_MAX, TermsCommand, WaitlistCommand, Wanted,
 };
 use sha2::{Digest as _, Sha256};
 

@@ -15,17 +15,18 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use rowlock_core::codec::ChainRecord;
+use rowlock_core::codec::record_key::EventNo;
+use rowlock_core::{RecordKey, codec};
 use rowlock_proto::ids::EventId;
 use rowlock_proto::shard::ShardId;
+use rowlock_types::{About, Change};
 use sha2::{Digest as _, Sha256};
 
-use crate::codec::{self, ChainRecord};
 use crate::engine::Batch;
 use crate::fault::{Disk, Fault};
-use crate::inventory::change::About;
-use crate::inventory::record::EventNo;
-use crate::inventory::{Change, RecordKey};
-use crate::keys::{self, Generation, Space};
+use crate::keys;
+use crate::keys::{Generation, Space};
 
 /// Heads that are kept in memory between two flushes.
 const HEADS_MAX: usize = 4_096;

@@ -8,9 +8,9 @@ use std::io;
 use openraft::storage::{IOFlushed, RaftLogReader, RaftLogStorage, RaftStateMachine};
 use openraft::type_config::TypeConfigExt;
 use openraft::{EntryPayload as Payload, RaftSnapshotBuilder};
+use rowlock_core::codec;
+use rowlock_types::Batch;
 
-use crate::codec;
-use crate::inventory::Batch;
 use crate::log::GroupLog;
 use crate::state_machine::StateMachine;
 use crate::types::{Entry, EntryPayload, LogId, TypeConfig, Vote};

@@ -7,11 +7,11 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
+use rowlock_core::teeth::{Tooth, planted};
 use tokio::sync::watch;
 
 use crate::engine::{Batch, Engine, Error, View};
 use crate::keys::{KeyRange, Space};
-use crate::teeth::{Tooth, planted};
 
 /// Fault for which this node must stop. Clones share the cause.
 #[derive(Clone, Debug, thiserror::Error)]

@@ -21,19 +21,18 @@ use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+pub(crate) use encoded::Encoded;
+use rowlock_core::codec;
+use rowlock_core::teeth::{Tooth, planted};
 use rowlock_proto::shard::ShardId;
+use rowlock_types::Change;
 
-use crate::codec;
 use crate::engine::Batch;
 use crate::fault::{Disk, Fault};
-use crate::inventory::Change;
-use crate::keys::{self, Generation, KeyRange, Space};
-use crate::seal;
-use crate::teeth::{Tooth, planted};
+use crate::keys::{Generation, KeyRange, Space};
+use crate::{keys, seal};
 
 mod encoded;
-
-pub(crate) use encoded::Encoded;
 
 /// Rows of the first version have no commands.
 const VERSION_1: u8 = 1;

@@ -20,29 +20,29 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use bytes::Bytes;
+use rowlock_core::codec::record_key::EventNo;
+use rowlock_core::events::eviction::Left;
+use rowlock_core::teeth::{Tooth, planted};
+use rowlock_core::{RecordKey, State, codec};
 use rowlock_proto::ids::EventId;
 use rowlock_proto::shard::ShardId;
+use rowlock_types::About;
 use tokio::sync::watch;
 
-use crate::applied::{self, Applied};
-use crate::audit::{self, Chains, ChangeBytes};
-use crate::codec;
+use crate::applied::Applied;
+use crate::audit::{Chains, ChangeBytes};
 use crate::engine::Batch;
-use crate::failpoint::{self, Point};
+use crate::failpoint::Point;
 use crate::fault::{Disk, Fault};
-use crate::feed::{self, Encoded, Retention, Rows, Tail};
-use crate::inventory::change::About;
-use crate::inventory::cold::Left;
-use crate::inventory::record::EventNo;
-use crate::inventory::{self, RecordKey, State};
-use crate::keys::{self, Generation, Meta, Space};
+use crate::feed::{Encoded, Retention, Rows, Tail};
+use crate::keys::{Generation, Meta, Space};
 use crate::log::GroupLog;
 use crate::log_writer::Syncer;
-use crate::residency::{self, Cache, load_state};
+use crate::residency::{Cache, load_state};
 use crate::state_machine::{Halted, Progress};
-use crate::teeth::{Tooth, planted};
 use crate::types::{LogId, StoredMembership};
 use crate::write_behind::Waker;
+use crate::{applied, audit, failpoint, feed, keys, residency};
 
 /// Size of a group's entries since the last flush at which it is flushed early.
 const DIRTY_BYTES_MAX: usize = 8 << 20;
@@ -123,7 +123,7 @@ pub(crate) struct Group {
     pub(crate) disk: Disk,
     pub(crate) syncer: Syncer,
     pub(crate) log: GroupLog,
-    pub(crate) config: inventory::Config,
+    pub(crate) config: rowlock_core::Config,
     pub(crate) retention: Retention,
     pub(crate) change_bytes: ChangeBytes,
     /// Memory limit for events.
@@ -147,7 +147,7 @@ pub(crate) struct Parts {
     pub(crate) id: ShardId,
     pub(crate) disk: Disk,
     pub(crate) syncer: Syncer,
-    pub(crate) config: inventory::Config,
+    pub(crate) config: rowlock_core::Config,
     pub(crate) retention: Retention,
     pub(crate) change_bytes: ChangeBytes,
     pub(crate) event_cache_bytes: u64,

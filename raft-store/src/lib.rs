@@ -3,7 +3,7 @@
 //! ```text
 //!              openraft (one task set per group)
 //!        append, vote |                  | apply, snapshot
-//!                  log.rs            state_machine.rs --- inventory/ (pure)
+//!                  log.rs            state_machine.rs --- rowlock-core (pure)
 //!                     |                  |      \
 //!               log_writer.rs        write_behind.rs  snapshot.rs
 //!         (one sync for all groups)      |              |
@@ -11,7 +11,7 @@
 //! ```
 //!
 //! Invariants:
-//! - `inventory/` is pure: what it does depends on the log alone.
+//! - `rowlock-core` is pure: what it does depends on the log alone.
 //! - A reply leaves only after its entry was synced by a majority and applied here.
 //! - The log is never purged past the last entry that the state on disk includes.
 //! - A failed write or sync is final: every later one fails too and the process must stop.
@@ -19,13 +19,11 @@
 mod applied;
 pub mod audit;
 pub mod by_hand;
-pub mod codec;
 pub mod engine;
 pub mod failpoint;
 pub mod fault;
 pub mod feed;
 mod group;
-pub mod inventory;
 pub mod keys;
 pub mod log;
 pub mod log_writer;
@@ -37,8 +35,5 @@ pub mod seal;
 pub mod snapshot;
 pub mod state_machine;
 pub mod store;
-pub mod teeth;
-#[cfg(any(test, feature = "testing"))]
-pub mod testing;
 pub mod types;
 mod write_behind;

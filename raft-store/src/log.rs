@@ -20,18 +20,17 @@ use bytes::Bytes;
 use futures_util::Stream;
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
+use rowlock_core::teeth::{Tooth, planted};
 use rowlock_proto::shard::ShardId;
+use tail::Tail;
 
 use crate::engine::Batch;
-use crate::failpoint::{self, Point};
+use crate::failpoint::Point;
 use crate::fault::{Disk, Fault};
-use crate::keys::{self, Meta, Space};
+use crate::keys::{Meta, Space};
 use crate::log_writer::Syncer;
-use crate::raft_bytes;
-use crate::seal;
-use crate::teeth::{Tooth, planted};
 use crate::types::{Entry, LogId, TypeConfig, Vote};
-use tail::Tail;
+use crate::{failpoint, keys, raft_bytes, seal};
 
 /// Version of an entry, a vote and a purge mark on disk.
 const VERSION: u8 = 1;

@@ -17,20 +17,21 @@
 
 use std::ops::ControlFlow;
 
+use rowlock_core::codec::ShardRecord;
+use rowlock_core::codec::record_key::{BODY_TAGS, EventNo, event_prefixes};
+use rowlock_core::events::eviction::Left;
+use rowlock_core::{RecordKey, State, codec};
 use rowlock_proto::shard::ShardId;
+use rowlock_types::Subject;
 use sha2::{Digest as _, Sha256};
 
-use crate::applied::{self, Applied};
-use crate::codec::{self, ShardRecord};
-use crate::engine;
-use crate::failpoint::{self, Point};
+use crate::applied::Applied;
+use crate::failpoint::Point;
 use crate::fault::{Disk, Fault};
 use crate::group::{Damage, Group, Live};
-use crate::inventory::cold::Left;
-use crate::inventory::record::{BODY_TAGS, EventNo, event_prefixes};
-use crate::inventory::{self, RecordKey, State, Subject};
-use crate::keys::{self, Generation, KeyRange, Meta, Space};
+use crate::keys::{Generation, KeyRange, Meta, Space};
 use crate::state_machine::Halted;
+use crate::{applied, engine, failpoint, keys};
 
 /// Bytes of rows that a digest reads at a time.
 const DIGEST_BYTES: usize = 1 << 20;
@@ -167,7 +168,7 @@ fn load_rows(state: &mut State, disk: &Disk, prefix: &[u8], range: &KeyRange) ->
 /// than that.
 pub(crate) fn load_state(
     disk: &Disk,
-    config: inventory::Config,
+    config: rowlock_core::Config,
     group: ShardId,
     generation: Generation,
     revision: u64,

@@ -20,28 +20,25 @@ mod backup;
 mod install;
 mod receive;
 
-use std::fmt;
-use std::io;
 use std::sync::Arc;
-
-use bytes::Bytes;
-use openraft::RaftSnapshotBuilder;
-use rowlock_proto::shard::ShardId;
-
-use crate::applied::{self, Applied};
-use crate::codec;
-use crate::engine::{self, View};
-use crate::fault::Fault;
-use crate::group::Group;
-use crate::keys::{self, Generation, KeyRange, Meta, Space};
-use crate::raft_bytes;
-use crate::seal;
-use crate::types::{Snapshot, SnapshotMeta, TypeConfig};
+use std::{fmt, io};
 
 pub(crate) use backup::save;
 pub use backup::{Moment, has_never_been};
+use bytes::Bytes;
 pub(crate) use install::install;
+use openraft::RaftSnapshotBuilder;
 pub use receive::{Received, SnapshotReceiver};
+use rowlock_core::codec;
+use rowlock_proto::shard::ShardId;
+
+use crate::applied::Applied;
+use crate::engine::View;
+use crate::fault::Fault;
+use crate::group::Group;
+use crate::keys::{Generation, KeyRange, Meta, Space};
+use crate::types::{Snapshot, SnapshotMeta, TypeConfig};
+use crate::{applied, engine, keys, raft_bytes, seal};
 
 /// Bytes of rows in one chunk, at most, plus one more row.
 pub const CHUNK_BYTES_MAX: usize = 1 << 20;

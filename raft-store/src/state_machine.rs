@@ -16,26 +16,21 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload as Payload, OptionalSend};
+use rowlock_core::teeth::{Tooth, planted};
+use rowlock_core::{AUDIT_EVERY, State, codec};
 use rowlock_proto::ids::EventId;
+use rowlock_types::{Change, Subject};
 use tokio::sync::watch;
 
-use crate::audit;
-use crate::codec;
-use crate::failpoint::{self, Point};
+use crate::failpoint::Point;
 use crate::fault::Fault;
-use crate::feed;
 use crate::group::{Group, Live};
-use crate::inventory::{AUDIT_EVERY, Change, State, Subject};
-use crate::raft_bytes;
-use crate::repair;
-use crate::residency::{self, Residency, StateDigest};
-use crate::snapshot::{
-    self, Moment, SnapshotBuilder, SnapshotData, SnapshotReader, SnapshotReceiver,
-};
-use crate::teeth::{Tooth, planted};
+use crate::residency::{Residency, StateDigest};
+use crate::snapshot::{Moment, SnapshotBuilder, SnapshotData, SnapshotReader, SnapshotReceiver};
 use crate::types::{
     BatchAnswers, Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig,
 };
+use crate::{audit, failpoint, feed, raft_bytes, repair, residency, snapshot};
 
 /// Bytes of entries applied under one lock, at most, plus one more entry.
 const APPLY_BYTES_MAX: usize = 1 << 20;

@@ -16,19 +16,17 @@ use tokio::sync::watch;
 
 use crate::audit::ChangeBytes;
 use crate::engine::rocks::{OPEN_FILES_MAX, RocksEngine, Setup};
-use crate::engine::{self, Batch, Engine};
+use crate::engine::{Batch, Engine};
 use crate::fault::{Disk, Fault};
 use crate::feed::Retention;
-use crate::group;
-use crate::inventory;
-use crate::keys::{self, KeyRange, Space};
+use crate::keys::{KeyRange, Space};
 use crate::log::GroupLog;
 use crate::log_writer::{LogWriter, Rounds, Totals};
 use crate::runtime::Random;
-use crate::seal;
 use crate::state_machine::{StateHandle, StateMachine};
 use crate::types::Incarnation;
 use crate::write_behind::WriteBehind;
+use crate::{engine, group, keys, seal};
 
 /// Version of the identity row.
 const VERSION: u8 = 2;
@@ -76,7 +74,7 @@ pub struct Tuning {
     pub checked: bool,
     /// Files that the engine may keep open.
     pub open_files_max: u32,
-    pub inventory: inventory::Config,
+    pub inventory: rowlock_core::Config,
 }
 
 impl Default for Tuning {
@@ -89,7 +87,7 @@ impl Default for Tuning {
             event_cache_bytes: 1 << 30,
             checked: false,
             open_files_max: OPEN_FILES_MAX,
-            inventory: inventory::Config::default(),
+            inventory: rowlock_core::Config::default(),
         }
     }
 }

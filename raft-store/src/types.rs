@@ -8,8 +8,7 @@ use std::fmt;
 
 use bytes::Bytes;
 use openraft::RaftTypeConfig;
-
-use crate::inventory::Applied;
+use rowlock_types::Applied;
 
 /// Payload of a log entry: one batch of commands, encoded once by the leader's proposer and never again. The bytes are
 /// shared by the log's tail cache, the write to disk and the replication streams.

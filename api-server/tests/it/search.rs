@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::{HeaderMap, Method, Request, header};
-use rowlock_raft_store::inventory::ARCHIVE_AFTER_MS;
+use rowlock_core::ARCHIVE_AFTER_MS;
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;

@@ -1,46 +1,46 @@
 //! Valid inputs to begin with: the golden files of the formats, and output of the encoders.
 
-use rowlock_raft_store::inventory::{Config, RecordKey, State};
+use rowlock_core::{Config, RecordKey, State};
 
 /// Golden files that pin the format, each a state with records of its kinds.
 const GOLDENS: &[&str] = &[
-    include_str!("../../../raft-store/tests/goldens/v1.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-accounts.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-blocked.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-buyers.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-capacities.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-cluster.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-consumers.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-corrected.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-desk.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-doors.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-exchange.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-languages.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-life.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-money.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-organisations.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-papers.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-places.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-queue.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-requests.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-retention.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-returns.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-risk.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-shifts.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-terms.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-texts.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-types.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-user-lists.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-waitlist.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-webhooks.txt"),
-    include_str!("../../../raft-store/tests/goldens/v1-zones.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-accounts.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-blocked.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-buyers.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-capacities.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-cluster.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-consumers.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-corrected.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-desk.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-doors.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-exchange.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-languages.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-life.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-money.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-organisations.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-papers.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-places.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-queue.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-requests.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-retention.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-returns.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-risk.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-shifts.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-terms.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-texts.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-types.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-user-lists.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-waitlist.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-webhooks.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v1-zones.txt"),
 ];
 
 /// Golden files without a state: a batch for every command, and a feed row for every kind of change.
 pub(super) const EVERY_COMMAND: &str =
-    include_str!("../../../raft-store/tests/goldens/v1-every-command.txt");
+    include_str!("../../../raft-store/core/tests/goldens/v1-every-command.txt");
 pub(super) const EVERY_CHANGE: &str =
-    include_str!("../../../raft-store/tests/goldens/v1-every-change.txt");
+    include_str!("../../../raft-store/core/tests/goldens/v1-every-change.txt");
 
 /// Returns all values of a golden file.
 pub(super) fn values(golden: &'static str) -> impl Iterator<Item = Vec<u8>> {
@@ -138,7 +138,7 @@ mod tests {
 
     #[test]
     fn no_golden_file_is_left_out() {
-        let files = std::fs::read_dir("../raft-store/tests/goldens")
+        let files = std::fs::read_dir("../raft-store/core/tests/goldens")
             .unwrap()
             .map(|entry| entry.unwrap().file_name());
         let used = GOLDENS.len() + [EVERY_COMMAND, EVERY_CHANGE].len();

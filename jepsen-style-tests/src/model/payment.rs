@@ -17,7 +17,8 @@
 mod server;
 
 use rowlock_api_server::payment::saga::{Seen, Step};
-use rowlock_raft_store::inventory::{BookingState, CommandKind};
+use rowlock_proto::BookingState;
+use rowlock_types::CommandKind;
 
 pub use self::server::Mistake;
 use self::server::{Work, is_command};

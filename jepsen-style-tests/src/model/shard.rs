@@ -7,12 +7,11 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use rowlock_core::codec::encode_batch;
+use rowlock_core::{Config, RecordKey, State};
 use rowlock_proto::seat_map::{Category, Row, Seat, SeatMap, Section, Shape};
 use rowlock_proto::{BookingId, EventId, RequestKey, SeatMapHash, UserId, VenueId};
-use rowlock_raft_store::codec::encode_batch;
-use rowlock_raft_store::inventory::{
-    Answer, BookingView, Command, CommandKind, Config, EventSpec, RecordKey, Reply, SYSTEM, State,
-};
+use rowlock_types::{Answer, BookingView, Command, CommandKind, EventSpec, Reply, SYSTEM};
 use sha2::{Digest as _, Sha256};
 
 const EVENT: EventId = EventId(1);

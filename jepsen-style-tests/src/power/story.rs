@@ -2,13 +2,12 @@
 //!
 //! Must not: read anything of a store. The state at an index is computed from the entries alone.
 
+use rowlock_core::{Config, State};
 use rowlock_proto::shard::{ShardId, mix64};
 use rowlock_proto::{EventId, ReplicaId, RequestKey, SeatMapHash, UserId, VenueId};
 use rowlock_raft_store::by_hand;
-use rowlock_raft_store::inventory::{
-    Batch, Command, CommandKind, Config, EventSpec, SYSTEM, State,
-};
 use rowlock_raft_store::types::{Entry, LeaderId, LogId};
+use rowlock_types::{Batch, Command, CommandKind, EventSpec, SYSTEM};
 use sha2::{Digest as _, Sha256};
 
 use crate::workload::stage;

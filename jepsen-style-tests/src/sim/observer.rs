@@ -16,11 +16,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use rowlock_core::State;
 use rowlock_node::simulated::{Node, Standing};
 use rowlock_proto::{EventId, NodeId, ShardId};
 use rowlock_raft_store::engine::Engine as _;
 use rowlock_raft_store::engine::memory::MemEngine;
-use rowlock_raft_store::inventory::State;
 use rowlock_raft_store::keys::{self, Space};
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::types::LogId;

@@ -1,10 +1,11 @@
 //! The models keep their promises, and planted mistakes are found.
 
+use rowlock_core::teeth;
+use rowlock_core::teeth::Tooth;
 use rowlock_jepsen::model::explore::{Explored, explore};
 use rowlock_jepsen::model::moving::{self, Moving};
 use rowlock_jepsen::model::payment::{self, Payment, Word};
 use rowlock_jepsen::model::{MODELS, Named, Search, by_stateright};
-use rowlock_raft_store::teeth::{self, Tooth};
 
 use crate::machine;
 

@@ -2,11 +2,12 @@
 //!
 //! Each is searched for in up to [`SEEDS_MAX`] seeds, with the kinds of faults that reveal it.
 
+use rowlock_core::teeth;
+use rowlock_core::teeth::{Mistake, Tooth};
 use rowlock_jepsen::sim::parts::Part;
 use rowlock_jepsen::sim::{Kind, Plan, Sabotage, simulate};
 use rowlock_raft_store::engine::memory::Lie;
 use rowlock_raft_store::keys::Space;
-use rowlock_raft_store::teeth::{self, Mistake, Tooth};
 
 use crate::machine;
 

@@ -29,8 +29,8 @@ pub use judge::{Judgement, Sample, judge};
 pub use jump::JUMP_MAX;
 use jump::jump;
 use nix::time::{ClockId, clock_gettime};
+use rowlock_core::teeth::{Tooth, planted};
 use rowlock_proto::NodeId;
-use rowlock_raft_store::teeth::{Tooth, planted};
 
 /// Age of a judgement at which a leader stops proposing. Crystals drift by some 50 us a second, so what may be lost in
 /// this time is far below the bound.

@@ -4,8 +4,8 @@
 //! event would wait for it. So the leader reads the event first, and then proposes or answers. An event that has left
 //! memory again by that time is read by apply after all: being on disk never changes an answer.
 
-use rowlock_raft_store::inventory::Subject;
 use rowlock_raft_store::state_machine::StateHandle;
+use rowlock_types::Subject;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 

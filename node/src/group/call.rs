@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use rowlock_proto::{NodeId, ShardId};
-use rowlock_raft_store::inventory::{Refusal, Reply};
+use rowlock_types::{Refusal, Reply};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 

@@ -1,6 +1,6 @@
 //! Lag of a group's named consumers.
 
-use rowlock_raft_store::inventory::ConsumerView;
+use rowlock_types::ConsumerView;
 
 use super::Group;
 

@@ -59,7 +59,7 @@ use crate::net::Transports;
 use aside::{Aside, aside};
 use current::Current;
 use leadership::Leadership;
-use rowlock_raft_store::inventory::Command;
+use rowlock_types::Command;
 
 /// Commands of one group that wait to be proposed.
 const QUEUE_MAX: usize = 16_384;

@@ -9,10 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::errors::{ClientWriteError, ForwardReason, RaftError};
+use rowlock_core::codec;
 use rowlock_proto::{NodeId, ShardId};
-use rowlock_raft_store::codec;
-use rowlock_raft_store::inventory::{Batch, Command, Subject};
 use rowlock_raft_store::types::{BatchAnswers, EntryPayload, Raft};
+use rowlock_types::{Batch, Command, Subject};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -321,7 +321,7 @@ enum Proposed {
 #[cfg(test)]
 mod tests {
     use rowlock_proto::RequestKey;
-    use rowlock_raft_store::inventory::{CommandKind, SYSTEM};
+    use rowlock_types::{CommandKind, SYSTEM};
 
     use super::*;
     use crate::group::queue::{Sender, queue};

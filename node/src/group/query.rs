@@ -2,21 +2,23 @@
 
 use std::collections::BTreeSet;
 
+use rowlock_core::directory::organisations::receipt_numbers::RunningNumber;
+use rowlock_core::directory::organisations::shifts::Shift;
+use rowlock_core::directory::user_lists::{Age, RowKey};
+use rowlock_core::{Blocked, RefundLine, State, Takings};
 use rowlock_proto::{
     BookingId, BookingLocator, ErrorCode, EventId, OrganisationId, RequestKey, SeatMapHash, UserId,
     VenueId,
 };
 use rowlock_raft_store::audit;
-use rowlock_raft_store::inventory::money::Paper;
-use rowlock_raft_store::inventory::organisations::series::RunningNumber;
-use rowlock_raft_store::inventory::organisations::shifts::{Shift, Till};
-use rowlock_raft_store::inventory::queue::{PlaceView, QueueView};
-use rowlock_raft_store::inventory::risk::RiskView;
-use rowlock_raft_store::inventory::user_lists::{Age, RowKey};
-use rowlock_raft_store::inventory::waitlist::{WaiterView, WaitlistView};
-use rowlock_raft_store::inventory::{
-    AccountView, Blocked, BookingView, ConsumerView, DoorCounts, EventView, OrganisationView,
-    RefundLine, State, Stats, Subject, Takings, TermsView, User, UserListView, Venue,
+use rowlock_types::money::Paper;
+use rowlock_types::risk::RiskView;
+use rowlock_types::shifts::Till;
+use rowlock_types::waiting_room::{PlaceView, QueueView};
+use rowlock_types::waitlist::{WaiterView, WaitlistView};
+use rowlock_types::{
+    AccountView, BookingView, ConsumerView, DoorCounts, EventView, OrganisationView, Stats,
+    Subject, TermsView, User, UserListView, Venue,
 };
 
 /// A question about the state of one shard.

@@ -14,7 +14,7 @@ use std::collections::hash_map::Entry;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rowlock_proto::EventId;
-use rowlock_raft_store::inventory::Subject;
+use rowlock_types::Subject;
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::TrySendError;
 

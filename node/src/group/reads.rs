@@ -10,12 +10,13 @@ use std::time::Duration;
 use openraft::ReadPolicy;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::{LinearizableReadError, RaftError};
+use rowlock_core::State;
+use rowlock_core::teeth::{Tooth, planted};
 use rowlock_proto::{ErrorCode, EventId, NodeId, ReplicaId, ShardId};
-use rowlock_raft_store::inventory::{Refusal, State};
 use rowlock_raft_store::residency;
 use rowlock_raft_store::state_machine::{Progress, StateHandle};
-use rowlock_raft_store::teeth::{Tooth, planted};
 use rowlock_raft_store::types::Raft;
+use rowlock_types::Refusal;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 

@@ -8,10 +8,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use rowlock_core::State;
 use rowlock_proto::RequestKey;
-use rowlock_raft_store::inventory::{
-    COLLECT_MAX, Command, CommandKind, EXPIRE_MAX, LifeCommand, QueueCommand, SYSTEM, State,
-    TEND_MAX,
+use rowlock_types::{
+    COLLECT_MAX, Command, CommandKind, EXPIRE_MAX, LifeCommand, QueueCommand, SYSTEM, TEND_MAX,
 };
 use tokio_util::sync::CancellationToken;
 

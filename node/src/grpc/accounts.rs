@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use rowlock_proto::v1;
-use rowlock_raft_store::inventory::accounts::{ApiKey, Proof, Purpose, SecretHash, SessionView};
-use rowlock_raft_store::inventory::{AccountCommand, AccountView, Refusal};
+use rowlock_types::accounts::{ApiKey, Proof, Purpose, SecretHash, SessionView};
+use rowlock_types::{AccountCommand, AccountView, Refusal};
 
 use super::command::{malformed, user};
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use rowlock_core::Blocked;
 use rowlock_proto::v1;
-use rowlock_raft_store::inventory::Blocked;
 
 /// Seats are gathered by reason.
 pub(super) fn view(blocked: &Blocked) -> v1::Blocked {

@@ -3,10 +3,10 @@
 use rowlock_proto::{
     BookingId, ErrorCode, EventId, OrganisationId, RequestKey, SeatMapHash, UserId, VenueId, v1,
 };
-use rowlock_raft_store::inventory::{
+use rowlock_types::doors::{DoorCommand, Scan};
+use rowlock_types::{
     Buyer, Cart, Command, CommandKind, EventPatch, EventPlace, EventSpec, RefundOrder, Refusal,
     SYSTEM, Together, User, UserPatch, Venue, Wanted,
-    door::{DoorCommand, Scan},
 };
 
 use super::{money, queue, waitlist};

@@ -1,7 +1,7 @@
 //! Converts named consumers of the feed from and to wire messages.
 
 use rowlock_proto::v1;
-use rowlock_raft_store::inventory::{ConsumerChange, ConsumerCommand, ConsumerView, Refusal};
+use rowlock_types::{ConsumerChange, ConsumerCommand, ConsumerView, Refusal};
 
 use super::command::malformed;
 

@@ -23,7 +23,7 @@ use crate::group::{
     connection,
 };
 use crate::meta::{CurrentMap, Replica, Shard};
-use rowlock_raft_store::inventory::Refusal;
+use rowlock_types::Refusal;
 
 /// Answers of one message.
 const ANSWERS_PER_BATCH_MAX: usize = 1024;

@@ -1,8 +1,9 @@
 //! Converts the life cycle of events from and to wire messages.
 
 use bytes::Bytes;
+use rowlock_core::RefundLine;
 use rowlock_proto::v1;
-use rowlock_raft_store::inventory::{LifeCommand, LifeView, RefundLine, Refusal};
+use rowlock_types::{LifeCommand, LifeView, Refusal};
 
 use super::command::{event, malformed};
 use v1::command::Kind;

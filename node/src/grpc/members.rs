@@ -15,7 +15,7 @@ use rowlock_proto::v1::members_client::MembersClient;
 use rowlock_proto::v1::members_server::Members;
 use rowlock_proto::v1::{ClusterRecord, LookRequest};
 use rowlock_proto::{NodeId, RequestKey, ShardId, v1};
-use rowlock_raft_store::inventory::{Command, CommandKind, SYSTEM};
+use rowlock_types::{Command, CommandKind, SYSTEM};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 use tonic::transport::Channel;

@@ -1,12 +1,13 @@
 //! Converts commands and sums of money, except payments through the fence, from and to wire messages.
 
 use bytes::Bytes;
+use rowlock_core::Takings;
 use rowlock_proto::{BookingId, v1};
-use rowlock_raft_store::inventory::money::{
+use rowlock_types::MoneyView;
+use rowlock_types::money::{
     Chargeback, ChargebackOrder, DirectSale, ExchangeOrder, Paper, Receipt, ReturnOrder,
 };
-use rowlock_raft_store::inventory::reply::MoneyView;
-use rowlock_raft_store::inventory::{MoneyChange, MoneyCommand, Refusal, Takings, Tender};
+use rowlock_types::{MoneyChange, MoneyCommand, Refusal, Tender};
 
 use super::command::{booking as booking_id, cart, malformed};
 

@@ -1,14 +1,10 @@
 //! Converts organisations from and to wire messages.
 
 use bytes::Bytes;
+use rowlock_core::directory::organisations::receipt_numbers::RunningNumber;
 use rowlock_proto::{UserId, v1};
-use rowlock_raft_store::inventory::organisations::series::RunningNumber;
-use rowlock_raft_store::inventory::organisations::{
-    Invitation, Invite, Legal, MemberRole, Membership,
-};
-use rowlock_raft_store::inventory::{
-    OrganisationChange, OrganisationCommand, OrganisationView, Refusal,
-};
+use rowlock_types::organisations::{Invitation, Invite, Legal, MemberRole, Membership};
+use rowlock_types::{OrganisationChange, OrganisationCommand, OrganisationView, Refusal};
 
 use super::accounts::{api_key, api_key_out, number, secret};
 use super::command::{booking, malformed, organisation, user};

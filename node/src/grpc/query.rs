@@ -1,7 +1,7 @@
 //! Decodes queries from wire messages.
 
 use rowlock_proto::{BookingLocator, v1};
-use rowlock_raft_store::inventory::Refusal;
+use rowlock_types::Refusal;
 
 use super::command::{booking, event, malformed, map_hash, organisation, user, venue};
 use super::user_lists;

@@ -4,10 +4,10 @@ use bytes::Bytes;
 use rowlock_proto::v1;
 use rowlock_proto::v1::passes_ended::Why;
 use rowlock_proto::{EventId, UserId};
-use rowlock_raft_store::inventory::queue::{
+use rowlock_types::waiting_room::{
     Admission, PassEnd, Phase, PlaceView, QueueRules, QueueView, Standing,
 };
-use rowlock_raft_store::inventory::{QueueChange, QueueCommand, Refusal};
+use rowlock_types::{QueueChange, QueueCommand, Refusal};
 
 use super::command::{event, malformed};
 

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use openraft::EntryPayload as Payload;
+use rowlock_core::codec;
 use rowlock_proto::v1::repair_server::Repair;
 use rowlock_proto::{ShardId, v1};
-use rowlock_raft_store::codec;
-use rowlock_raft_store::inventory::Command;
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::types::Entry;
+use rowlock_types::Command;
 use tonic::{Request, Response, Status};
 
 use super::cluster::blocking;

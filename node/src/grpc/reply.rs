@@ -2,13 +2,14 @@
 
 use bytes::Bytes;
 use prost::Message as _;
+use rowlock_proto::BookingState;
 use rowlock_proto::{OrganisationId, VenueId, v1};
 use rowlock_raft_store::feed;
-use rowlock_raft_store::inventory::door::Void;
-use rowlock_raft_store::inventory::{
-    AreaCounts, AreaLine, BookingState, BookingView, Buyer, Change, ChangeKind, DoorChange,
-    DoorCounts, EventSpec, EventState, EventView, QueueReply, Refund, Refusal, Reply, Returned,
-    ScanOutcome, Ticket, User, Venue,
+use rowlock_types::doors::Void;
+use rowlock_types::{
+    AreaCounts, AreaLine, BookingView, Buyer, Change, ChangeKind, DoorChange, DoorCounts,
+    EventSpec, EventState, EventView, QueueReply, Refund, Refusal, Reply, Returned, ScanOutcome,
+    Ticket, User, Venue,
 };
 use tonic::Status;
 

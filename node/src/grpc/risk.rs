@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use rowlock_proto::v1;
-use rowlock_raft_store::inventory::Refusal;
-use rowlock_raft_store::inventory::risk::{Reason, RiskCommand, RiskLimits, RiskNote, RiskView};
+use rowlock_types::Refusal;
+use rowlock_types::risk::{Reason, RiskCommand, RiskLimits, RiskNote, RiskView};
 
 use super::command::{booking, event, malformed};
 

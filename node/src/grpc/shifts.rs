@@ -1,9 +1,10 @@
 //! Converts tills and shifts from and to wire messages.
 
 use bytes::Bytes;
+use rowlock_core::directory::organisations::shifts::{Shift, ShiftEnd};
 use rowlock_proto::{OrganisationId, RequestKey, UserId, v1};
-use rowlock_raft_store::inventory::organisations::shifts::{Opening, Shift, ShiftEnd, Till};
-use rowlock_raft_store::inventory::{OrganisationCommand, Refusal};
+use rowlock_types::shifts::{Opening, Till};
+use rowlock_types::{OrganisationCommand, Refusal};
 
 use super::command::{malformed, user};
 

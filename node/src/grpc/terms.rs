@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use rowlock_proto::v1;
-use rowlock_raft_store::inventory::terms::{
+use rowlock_types::terms::{
     Capacity, Channel, ChannelView, CodeView, Day, Discount, Fee, FeeKind, Limits, Promotion,
     PromotionView, RefundPolicy, Tax, TaxLine, TicketType, TypePrice,
 };
-use rowlock_raft_store::inventory::{Refusal, TermsChange, TermsCommand, TermsView};
+use rowlock_types::{Refusal, TermsChange, TermsCommand, TermsView};
 
 use super::command::{booking, cart, event, malformed, user};
 use v1::terms_changed::Kind as Changed;

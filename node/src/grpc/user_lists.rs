@@ -1,11 +1,10 @@
 //! Converts lists of users from and to wire messages.
 
 use bytes::Bytes;
+use rowlock_core::directory::user_lists::RowKey;
+use rowlock_proto::BookingState;
 use rowlock_proto::{BookingId, v1};
-use rowlock_raft_store::inventory::user_lists::RowKey;
-use rowlock_raft_store::inventory::{
-    BookingState, Listing, Refusal, UserListCommand, UserListView,
-};
+use rowlock_types::{Listing, Refusal, UserListCommand, UserListView};
 
 use super::command::{booking, event, malformed, user};
 use super::reply::booking_state;

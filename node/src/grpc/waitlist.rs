@@ -2,10 +2,8 @@
 
 use bytes::Bytes;
 use rowlock_proto::v1;
-use rowlock_raft_store::inventory::waitlist::{
-    WaitStanding, WaiterView, WaitlistRules, WaitlistView, Wish,
-};
-use rowlock_raft_store::inventory::{Refusal, WaitlistChange, WaitlistCommand};
+use rowlock_types::waitlist::{WaitStanding, WaiterView, WaitlistRules, WaitlistView, Wish};
+use rowlock_types::{Refusal, WaitlistChange, WaitlistCommand};
 
 use super::command::{event, malformed};
 

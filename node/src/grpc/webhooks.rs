@@ -2,10 +2,8 @@
 
 use bytes::Bytes;
 use rowlock_proto::v1;
-use rowlock_raft_store::inventory::Refusal;
-use rowlock_raft_store::inventory::organisations::webhooks::{
-    Delivery, Endpoint, Late, Progress, Report, Webhook,
-};
+use rowlock_types::Refusal;
+use rowlock_types::webhooks::{Delivery, Endpoint, Late, Progress, Report, Webhook};
 
 use super::accounts::number;
 

@@ -20,8 +20,8 @@
 //! greeting keeps an empty node from bootstrapping a group again.
 
 use bytes::Bytes;
+use rowlock_core::teeth::{Tooth, planted};
 use rowlock_proto::{NodeId, v1};
-use rowlock_raft_store::teeth::{Tooth, planted};
 use rowlock_raft_store::types::Incarnation;
 
 use super::PROTOCOL_VERSION;

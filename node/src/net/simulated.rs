@@ -12,10 +12,10 @@ use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use openraft::errors::Unreachable;
 use openraft::raft::SnapshotResponse;
+use rowlock_core::teeth::{Tooth, planted};
 use rowlock_proto::v1::frame::Kind;
 use rowlock_proto::{NodeId, v1};
 use rowlock_raft_store::raft_bytes;
-use rowlock_raft_store::teeth::{Tooth, planted};
 use rowlock_raft_store::types::{Incarnation, Snapshot, TypeConfig, Vote};
 
 use super::hello::Here;

@@ -1,11 +1,12 @@
 use std::sync::Arc;
 
+use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, BookingLocator, RequestKey, UserId};
 use rowlock_proto::shard::Slot;
+use rowlock_types::{ChangeKind, CommandCode, EventState, Returned};
 
 use super::*;
 use crate::engine::memory::MemEngine;
-use crate::inventory::{BookingState, ChangeKind, CommandCode, EventState, Returned};
 
 const GROUP: ShardId = ShardId(3);
 

@@ -1,10 +1,10 @@
 use std::sync::Arc;
 
 use rowlock_proto::ids::{RequestKey, UserId, VenueId};
+use rowlock_types::{ChangeKind, CommandCode};
 
 use super::*;
 use crate::engine::memory::MemEngine;
-use crate::inventory::{ChangeKind, CommandCode};
 
 const GROUP: ShardId = ShardId(3);
 

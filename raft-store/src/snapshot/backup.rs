@@ -12,15 +12,15 @@
 
 use std::collections::BTreeMap;
 
+use rowlock_core::RecordKey;
+use rowlock_core::codec::ShardRecord;
 use rowlock_proto::backup::REVISIONS_SKIPPED;
 
 use super::{
     Error, Received, SnapshotData, SnapshotReader, SnapshotReceiver, current, state_prefix,
 };
-use crate::codec::ShardRecord;
 use crate::engine::Batch;
 use crate::group::Group;
-use crate::inventory::RecordKey;
 use crate::keys::{Generation, Space};
 use crate::types::{
     LeaderId, LogId, Membership, Place, Snapshot, SnapshotMeta, StoredMembership, Vote,

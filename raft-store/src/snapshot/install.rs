@@ -3,22 +3,23 @@
 
 use std::sync::Arc;
 
+use rowlock_core::State;
+use rowlock_core::teeth::{Tooth, planted};
 use tokio::sync::oneshot;
 
 use super::{Error, Received, SnapshotData, SnapshotReader, SnapshotReceiver};
 use crate::applied::Applied;
 use crate::audit::Chains;
 use crate::engine::Batch;
-use crate::failpoint::{self, Point};
+use crate::failpoint::Point;
 use crate::fault::Fault;
 use crate::feed::{Rows, Tail};
 use crate::group::Group;
-use crate::inventory::State;
-use crate::keys::{self, Space};
+use crate::keys::Space;
 use crate::residency::load_state;
 use crate::state_machine::Progress;
-use crate::teeth::{Tooth, planted};
 use crate::types::{SnapshotMeta, StoredMembership};
+use crate::{failpoint, keys};
 
 /// Replaces the group's state by the snapshot's.
 pub(crate) async fn install(

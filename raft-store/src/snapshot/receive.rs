@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
+use rowlock_core::teeth::{Tooth, planted};
+
 use super::{END, Error, HEAD, ROWS, SnapshotData, VERSION, state_prefix};
 use crate::engine::Batch;
-use crate::failpoint::{self, Point};
+use crate::failpoint::Point;
 use crate::group::Group;
 use crate::keys::{Generation, KeyRange, Space};
-use crate::raft_bytes;
-use crate::seal;
-use crate::teeth::{Tooth, planted};
 use crate::types::SnapshotMeta;
+use crate::{failpoint, raft_bytes, seal};
 
 /// Writes a snapshot's rows as they arrive, and deletes them if dropped before the end.
 #[derive(Debug)]

@@ -23,7 +23,7 @@ use rowlock_client::organisations::{MemberRole, OrganisationOrder};
 use rowlock_client::transport::Transport;
 use rowlock_client::types::{Booking, BookingId, Change, OrganisationId, ShardId, User, UserId};
 use rowlock_client::{CLUSTER, Client, Config, key, subject};
-use rowlock_raft_store::inventory::{RecordKey, State};
+use rowlock_core::{RecordKey, State};
 
 use self::site::{ADDRESS, Site};
 pub(crate) use self::way::{BEHIND_MS, Faults, PANIC};

@@ -6,16 +6,18 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use bytes::Bytes;
+use rowlock_core::codec;
+use rowlock_core::{RecordKey, State};
 use rowlock_proto::seat_map::SeatMap;
 use rowlock_proto::{NodeId, ReplicaId, ShardId};
 use rowlock_raft_store::engine::memory::MemEngine;
 use rowlock_raft_store::engine::wal;
-use rowlock_raft_store::inventory::{CommandKind, RecordKey, State};
 use rowlock_raft_store::snapshot::SnapshotReceiver;
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::store::{Identity, Store, Tuning};
 use rowlock_raft_store::types::{LeaderId, LogId, SnapshotMeta, Vote};
-use rowlock_raft_store::{codec, raft_bytes, seal};
+use rowlock_raft_store::{raft_bytes, seal};
+use rowlock_types::CommandKind;
 
 use super::{Checked, must};
 use crate::fuzz::corpus::{self, Rows};

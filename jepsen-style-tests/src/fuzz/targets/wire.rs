@@ -3,8 +3,8 @@
 use std::sync::OnceLock;
 
 use rowlock_client::types::Change;
+use rowlock_core::codec;
 use rowlock_node::rim;
-use rowlock_raft_store::codec;
 
 use super::store::world;
 use super::{Checked, must};

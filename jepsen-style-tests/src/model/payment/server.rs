@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use rowlock_api_server::payment::saga::{self, Look, Seen, Step};
 use rowlock_api_server::payment::{Intent, IntentState};
-use rowlock_raft_store::inventory::{Answer, BookingState, CommandKind, MoneyCommand, Reply};
+use rowlock_proto::BookingState;
+use rowlock_types::{Answer, CommandKind, MoneyCommand, Reply};
 
 use super::{Hour, Payment, State};
 use crate::model::bank::{Money, Word};

@@ -7,7 +7,8 @@
 use std::collections::BTreeMap;
 
 use rowlock_proto::BookingId;
-use rowlock_raft_store::inventory::{BookingState, Returned};
+use rowlock_proto::BookingState;
+use rowlock_types::Returned;
 
 /// Twice the clock bound of a simulated node.
 const BEYOND_MS: u64 = 500;

@@ -18,8 +18,9 @@ mod waitlist;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rowlock_proto::BookingState;
 use rowlock_proto::{BookingId, EventId, UserId};
-use rowlock_raft_store::inventory::{BookingState, Change, ChangeKind, Returned, TermsChange};
+use rowlock_types::{Change, ChangeKind, Returned, TermsChange};
 
 use deadlines::Deadlines;
 use room::Room;

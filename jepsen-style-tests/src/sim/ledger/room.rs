@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_proto::UserId;
-use rowlock_raft_store::inventory::QueueChange;
-use rowlock_raft_store::inventory::queue::Admission;
+use rowlock_types::QueueChange;
+use rowlock_types::waiting_room::Admission;
 
 const MINUTE_MS: u64 = 60_000;
 /// Unused admissions can be made up for within this time.

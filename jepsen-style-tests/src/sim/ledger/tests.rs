@@ -1,7 +1,8 @@
 use rowlock_proto::RequestKey;
-use rowlock_raft_store::inventory::queue::{Admission, QueueRules};
-use rowlock_raft_store::inventory::waitlist::{WaitlistChange, Wish};
-use rowlock_raft_store::inventory::{CommandCode, QueueChange, SYSTEM};
+use rowlock_types::WaitlistChange;
+use rowlock_types::waiting_room::{Admission, QueueRules};
+use rowlock_types::waitlist::Wish;
+use rowlock_types::{CommandCode, QueueChange, SYSTEM};
 
 use super::*;
 
@@ -179,7 +180,7 @@ fn p8_who_enters_first_is_let_in_first_and_no_faster_than_told() {
     };
     let over = |entries: &[u32]| {
         let users = entries.iter().map(|&entry| user(entry)).collect();
-        let why = rowlock_raft_store::inventory::queue::PassEnd::Over;
+        let why = rowlock_types::waiting_room::PassEnd::Over;
         queue(QueueChange::PassesEnded { users, why })
     };
     let with = |more: Vec<ChangeKind>| begun().chain(more).collect::<Vec<_>>();

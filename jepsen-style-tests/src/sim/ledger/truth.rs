@@ -5,10 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rowlock_proto::BookingState;
 use rowlock_proto::{NodeId, ShardId};
 use rowlock_raft_store::feed::{self, READ_CHANGES_MAX};
-use rowlock_raft_store::inventory::{BookingState, Change, ChangeKind};
 use rowlock_raft_store::state_machine::StateHandle;
+use rowlock_types::{Change, ChangeKind};
 
 use crate::checker::feed::Line;
 use crate::sim::world::World;
@@ -118,7 +119,7 @@ fn line(shard: ShardId, session: u64, change: &Change, asked: &BTreeSet<String>)
 #[cfg(test)]
 mod tests {
     use rowlock_proto::RequestKey;
-    use rowlock_raft_store::inventory::{CommandCode, SYSTEM};
+    use rowlock_types::{CommandCode, SYSTEM};
 
     use super::*;
     use crate::checker::feed::{self, Evidence};

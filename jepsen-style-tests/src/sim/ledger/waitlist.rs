@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use rowlock_proto::{BookingId, UserId};
-use rowlock_raft_store::inventory::{Change, ChangeKind, WaitlistChange};
+use rowlock_types::{Change, ChangeKind, WaitlistChange};
 
 #[derive(Debug, Default)]
 pub(super) struct Waitlist {

@@ -1,17 +1,17 @@
 use std::path::Path;
 
 use rowlock_proto::{BookingId, EventId, RequestKey, UserId};
-use rowlock_raft_store::inventory::CommandCode;
+use rowlock_types::CommandCode;
 
 use self::goldens_file::{LINES, hex, unhex};
 use super::*;
 
 // The same samples pin the stored bytes of changes.
-#[path = "../../../../raft-store/tests/it/goldens_changes.rs"]
+#[path = "../../../../raft-store/core/tests/it/goldens_changes.rs"]
 mod goldens_changes;
-#[path = "../../../../raft-store/tests/it/goldens_file.rs"]
+#[path = "../../../../raft-store/core/tests/it/goldens_file.rs"]
 pub(crate) mod goldens_file;
-#[path = "../../../../raft-store/tests/it/goldens_samples.rs"]
+#[path = "../../../../raft-store/core/tests/it/goldens_samples.rs"]
 mod goldens_samples;
 
 fn bytes_of(kind: ChangeKind) -> String {

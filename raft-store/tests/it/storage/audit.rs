@@ -7,10 +7,10 @@ use openraft::EntryPayload as Payload;
 use openraft::storage::{RaftSnapshotBuilder as _, RaftStateMachine as _};
 use rowlock_raft_store::audit::{ChangeBytes, fold};
 use rowlock_raft_store::engine::memory::MemEngine;
-use rowlock_raft_store::inventory::change::About;
-use rowlock_raft_store::inventory::{Batch, Change, CommandKind, ConsumerCommand};
 use rowlock_raft_store::store::{Store, Tuning};
 use rowlock_raft_store::types::Entry;
+use rowlock_types::About;
+use rowlock_types::{Batch, Change, CommandKind, ConsumerCommand};
 use sha2::{Digest as _, Sha256};
 
 use super::replica::{

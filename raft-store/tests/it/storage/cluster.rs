@@ -7,11 +7,12 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use openraft::{Config, SnapshotPolicy};
+use rowlock_core::State;
 use rowlock_proto::ids::BookingId;
 use rowlock_raft_store::engine::memory::{Kept, MemEngine, Trouble};
-use rowlock_raft_store::inventory::{Batch, Reply, State};
 use rowlock_raft_store::store::Store;
 use rowlock_raft_store::types::{BatchAnswers, EntryPayload, Place, Raft};
+use rowlock_types::{Batch, Reply};
 use tokio::time::timeout;
 
 use super::net::Net;

@@ -5,16 +5,16 @@ use std::sync::{Arc, Mutex};
 use openraft::EntryPayload as Payload;
 use openraft::RaftSnapshotBuilder;
 use openraft::storage::RaftStateMachine;
+use rowlock_core::{ARCHIVE_AFTER_MS, State};
 use rowlock_proto::ids::EventId;
 use rowlock_raft_store::engine::memory::MemEngine;
 use rowlock_raft_store::failpoint::{self, Point};
-use rowlock_raft_store::inventory::{
-    ARCHIVE_AFTER_MS, Batch, COLLECT_MAX, Command, CommandKind, EventPatch, EventState,
-    LifeCommand, State, Subject,
-};
 use rowlock_raft_store::residency::Residency;
 use rowlock_raft_store::store::{Store, Tuning};
 use rowlock_raft_store::types::Entry;
+use rowlock_types::{
+    Batch, COLLECT_MAX, Command, CommandKind, EventPatch, EventState, LifeCommand, Subject,
+};
 
 use super::replica::{
     EVENT, Replica, STORY, by_hand, entry, hold, identity, log_id, opening, payload, run, system,

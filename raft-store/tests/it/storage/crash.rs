@@ -117,7 +117,7 @@ async fn check(engine: MemEngine, told: &Told, digests: &[[u8; 32]], context: &s
             digests[usize::try_from(applied).unwrap()],
             "{context}: replayed to {applied}"
         );
-        let audit = replica.state.read(rowlock_raft_store::inventory::State::audit).unwrap();
+        let audit = replica.state.read(rowlock_core::State::audit).unwrap();
         assert_eq!(audit, Vec::<String>::new(), "{context}");
         check_feed(&replica, context);
     }
@@ -125,7 +125,7 @@ async fn check(engine: MemEngine, told: &Told, digests: &[[u8; 32]], context: &s
 
 /// Checks that the feed has no gap from its oldest revision to the state's.
 fn check_feed(replica: &Replica, context: &str) {
-    let last = replica.state.read(rowlock_raft_store::inventory::State::revision).unwrap();
+    let last = replica.state.read(rowlock_core::State::revision).unwrap();
     let mut revision = 0;
     while revision < last {
         let changes = replica.state.feed_after(revision, 7).unwrap();

@@ -6,15 +6,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftStateMachine};
 use openraft::{EntryPayload, RaftSnapshotBuilder};
+use rowlock_core::State;
 use rowlock_proto::backup::REVISIONS_SKIPPED;
 use rowlock_raft_store::engine::Engine;
 use rowlock_raft_store::engine::memory::{Kept, MemEngine, Trouble};
 use rowlock_raft_store::engine::rocks::RocksEngine;
 use rowlock_raft_store::failpoint::{self, Point};
 use rowlock_raft_store::feed;
-use rowlock_raft_store::inventory::{Batch, CommandKind, State};
 use rowlock_raft_store::keys::{KeyRange, Space};
 use rowlock_raft_store::types::{Entry, Place, SnapshotMeta};
+use rowlock_types::{Batch, CommandKind};
 use tempfile::TempDir;
 
 use super::replica::{Replica, SHARD, STORY, digests, entry, log_id, payload, run, system, term};

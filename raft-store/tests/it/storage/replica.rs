@@ -10,11 +10,11 @@ use rowlock_proto::ids::{EventId, NodeId, ReplicaId, RequestKey, UserId};
 use rowlock_proto::shard::ShardId;
 pub(crate) use rowlock_raft_store::by_hand::payload;
 use rowlock_raft_store::engine::Engine;
-use rowlock_raft_store::inventory::{Batch, Command, CommandKind, SYSTEM};
 use rowlock_raft_store::log::GroupLog;
 use rowlock_raft_store::state_machine::{StateHandle, StateMachine};
 use rowlock_raft_store::store::{self, Config, Identity, Store, Tuning};
 use rowlock_raft_store::types::{Entry, LeaderId, LogId, Membership, Place};
+use rowlock_types::{Batch, Command, CommandKind, SYSTEM};
 
 use crate::fixture;
 
@@ -74,7 +74,7 @@ impl Replica {
     }
 
     pub(crate) fn digest(&self) -> [u8; 32] {
-        self.state.read(rowlock_raft_store::inventory::State::digest).unwrap()
+        self.state.read(rowlock_core::State::digest).unwrap()
     }
 }
 

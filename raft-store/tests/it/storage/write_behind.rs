@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use openraft::EntryPayload as Payload;
 use rowlock_raft_store::engine::memory::MemEngine;
-use rowlock_raft_store::inventory::Batch;
 use rowlock_raft_store::store::{Store, Tuning};
 use rowlock_raft_store::types::Entry;
+use rowlock_types::Batch;
 
 use super::replica::{Replica, entry, hold, identity, log_id, payload};
 

@@ -1,0 +1,210 @@
+//! Accounts: sessions, emailed links and API keys.
+
+use rowlock_proto::ids::UserId;
+
+use crate::command::invalid;
+use crate::reply::Refusal;
+
+/// Limits of a session's idle timeout.
+pub const SESSION_MS_MIN: u64 = 60_000;
+pub const SESSION_MS_MAX: u64 = 400 * 24 * 60 * 60 * 1_000;
+/// Limits of a link's lifetime.
+pub const LINK_MS_MIN: u64 = 60_000;
+pub const LINK_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1_000;
+/// Bytes of a password's hash.
+const PASSWORD_HASH_BYTES_MAX: usize = 512;
+/// Largest size of the name, the role and each scope of a key, and its largest number of scopes.
+const WORD_BYTES_MAX: usize = 64;
+const SCOPES_MAX: usize = 16;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum AccountCommand {
+    /// Starts a session for a user who signed in with the password of number `passwords`.
+    StartSession {
+        user: UserId,
+        session: u128,
+        secret: SecretHash,
+        ttl_ms: u64,
+        passwords: u32,
+    },
+    /// Exchanges a session's secret for the next one. `keyed`: the request has a key that only its sender knows.
+    RotateSession {
+        user: UserId,
+        session: u128,
+        from: SecretHash,
+        to: SecretHash,
+        ttl_ms: u64,
+        keyed: bool,
+    },
+    /// Ends one session, or all of them.
+    EndSessions {
+        user: UserId,
+        session: Option<u128>,
+    },
+    /// Sets a password, and ends all sessions of the old one. If the proof is a letter, it also removes all that
+    /// others may have left in the account.
+    SetPassword {
+        user: UserId,
+        password_hash: String,
+        proof: Proof,
+    },
+    /// Issues a link, which replaces the earlier one for the same purpose.
+    IssueLink {
+        user: UserId,
+        purpose: Purpose,
+        secret: SecretHash,
+        ttl_ms: u64,
+    },
+    VerifyEmail {
+        user: UserId,
+        secret: SecretHash,
+    },
+    /// Deletes all that is known of a user, but for what they bought.
+    DeleteUser {
+        user: UserId,
+    },
+    /// Grants or revokes an API key of the user.
+    SetApiKey {
+        user: UserId,
+        key: u128,
+        grant: Option<Box<ApiKey>>,
+    },
+    /// Turns text messages to the user on or off.
+    SetTexts {
+        user: UserId,
+        wanted: bool,
+    },
+}
+
+/// Permission for a program to act for a user or an organisation. The servers decide what roles and scopes mean.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ApiKey {
+    pub secret: SecretHash,
+    pub name: String,
+    pub role: String,
+    pub scopes: Vec<String>,
+    /// Time at which the key expires; 0: never.
+    pub until_ms: u64,
+}
+
+impl ApiKey {
+    pub fn check(&self) -> Result<(), Refusal> {
+        let word = |text: &String| !text.is_empty() && text.len() <= WORD_BYTES_MAX;
+        if !word(&self.name) || !word(&self.role) || !self.scopes.iter().all(word) {
+            return Err(invalid(format!(
+                "names, roles and scopes have 1 to {WORD_BYTES_MAX} bytes"
+            )));
+        }
+        if self.scopes.is_empty() || self.scopes.len() > SCOPES_MAX {
+            return Err(invalid(format!("a key has 1 to {SCOPES_MAX} scopes")));
+        }
+        Ok(())
+    }
+}
+
+/// Purpose of an email to the user.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Purpose {
+    Verify,
+    Reset,
+}
+
+/// Proof that a password may be changed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Proof {
+    /// The old password was shown: the one with this number.
+    Passwords(u32),
+    /// The secret of a letter was shown.
+    Link(SecretHash),
+}
+
+fn within(what: &str, ms: u64, min_ms: u64, max_ms: u64) -> Result<(), Refusal> {
+    if (min_ms..=max_ms).contains(&ms) {
+        return Ok(());
+    }
+    Err(invalid(format!("{what} lasts {min_ms} to {max_ms} ms")))
+}
+
+impl AccountCommand {
+    pub const fn user(&self) -> UserId {
+        match self {
+            Self::StartSession { user, .. }
+            | Self::RotateSession { user, .. }
+            | Self::EndSessions { user, .. }
+            | Self::SetPassword { user, .. }
+            | Self::IssueLink { user, .. }
+            | Self::VerifyEmail { user, .. }
+            | Self::SetApiKey { user, .. }
+            | Self::SetTexts { user, .. }
+            | Self::DeleteUser { user } => *user,
+        }
+    }
+
+    pub fn check(&self) -> Result<(), Refusal> {
+        match self {
+            Self::StartSession { ttl_ms, .. } => {
+                within("a session", *ttl_ms, SESSION_MS_MIN, SESSION_MS_MAX)
+            }
+            Self::RotateSession { from, to, ttl_ms, .. } => {
+                if from == to {
+                    return Err(invalid("a secret is exchanged for itself"));
+                }
+                within("a session", *ttl_ms, SESSION_MS_MIN, SESSION_MS_MAX)
+            }
+            Self::SetPassword { password_hash, .. } => {
+                if password_hash.is_empty() || password_hash.len() > PASSWORD_HASH_BYTES_MAX {
+                    let what = format!("a password hash has 1 to {PASSWORD_HASH_BYTES_MAX} bytes");
+                    return Err(invalid(what));
+                }
+                Ok(())
+            }
+            Self::IssueLink { ttl_ms, .. } => within("a link", *ttl_ms, LINK_MS_MIN, LINK_MS_MAX),
+            Self::SetApiKey { grant, .. } => grant.as_ref().map_or(Ok(()), |grant| grant.check()),
+            Self::EndSessions { .. }
+            | Self::VerifyEmail { .. }
+            | Self::DeleteUser { .. }
+            | Self::SetTexts { .. } => Ok(()),
+        }
+    }
+}
+
+impl ApiKey {
+    /// Returns the tombstone of a key that was taken back. No key that was given is without a role.
+    pub const fn taken_back(now_ms: u64) -> Self {
+        Self {
+            secret: [0; 32],
+            name: String::new(),
+            role: String::new(),
+            scopes: Vec::new(),
+            until_ms: now_ms,
+        }
+    }
+
+    pub const fn is_taken_back(&self) -> bool {
+        self.role.is_empty()
+    }
+}
+
+/// The name of a secret: its SHA-256.
+pub type SecretHash = [u8; 32];
+
+/// An account as readers see it: without hashes of secrets, except those of API keys, which servers compare.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AccountView {
+    pub passwords: u32,
+    pub verified_ms: u64,
+    pub deleted: bool,
+    /// Live sessions, by number.
+    pub sessions: Vec<SessionView>,
+    /// API keys by number, including expired ones.
+    pub api_keys: Vec<(u128, ApiKey)>,
+    pub texts: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SessionView {
+    pub session: u128,
+    pub started_ms: u64,
+    pub used_ms: u64,
+    pub until_ms: u64,
+}

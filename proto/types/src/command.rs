@@ -1,0 +1,628 @@
+//! Commands of the inventory, and the checks that need no state.
+//!
+//! Commands are verbs. [`CommandKind::check`] checks input once, where it enters. `apply` still handles every command,
+//! since an entry in a log stays there.
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::{
+    BookingId, BookingLocator, EventId, RequestKey, SeatMapHash, UserId, VenueId,
+};
+use rowlock_proto::seat_map;
+
+use crate::accounts::AccountCommand;
+use crate::booking::Buyer;
+use crate::consumers::ConsumerCommand;
+use crate::documents::{EventPatch, EventSpec, User, UserPatch, Venue};
+use crate::doors::DoorCommand;
+use crate::lifecycle::LifeCommand;
+use crate::money::MoneyCommand;
+use crate::organisations::OrganisationCommand;
+use crate::reply::Refusal;
+use crate::risk::RiskCommand;
+use crate::terms::{TYPE_BYTES_MAX, TermsCommand};
+use crate::user_lists::UserListCommand;
+use crate::waiting_room::QueueCommand;
+use crate::waitlist::WaitlistCommand;
+
+/// Seats of one hold.
+pub const SEATS_PER_HOLD_MAX: usize = 100;
+/// Seats that one command blocks or unblocks.
+pub const SEATS_PER_BLOCKING_MAX: usize = 10_000;
+/// Bytes of a name, city or the like.
+pub const NAME_BYTES_MAX: usize = 255;
+/// Bytes of a description.
+pub const DESCRIPTION_BYTES_MAX: usize = 16_384;
+/// Bytes of a URL, an intent, a reason, a password hash.
+pub const TEXT_BYTES_MAX: usize = 1_024;
+/// Highest price of a seat, in minor units: the sum of a hundred such prices still fits everywhere.
+pub const PRICE_MAX: u64 = 100_000_000_000;
+pub const HOLD_TTL_MS_MIN: u64 = 1_000;
+pub const HOLD_TTL_MS_MAX: u64 = 2 * 60 * 60 * 1_000;
+/// Bytes of one part of a seat map.
+pub const MAP_PART_BYTES_MAX: usize = 1 << 20;
+/// Parts of one seat map.
+pub const MAP_PARTS_MAX: u32 = 64;
+/// Holds that one `ExpireDue` retires: bounds how long it keeps the shard.
+pub const EXPIRE_MAX: u32 = 1_000;
+/// Bytes of the cluster's own record: thousands of nodes and shards fit.
+pub const CLUSTER_RECORD_BYTES_MAX: usize = 1 << 20;
+
+const _: () = assert!(seat_map::BYTES_MAX <= MAP_PART_BYTES_MAX * MAP_PARTS_MAX as usize);
+const _: () = assert!(PRICE_MAX as u128 * (SEATS_PER_HOLD_MAX as u128) < u64::MAX as u128);
+
+/// The principal of commands that no user gave.
+pub const SYSTEM: UserId = UserId(0);
+
+/// Content of one log entry: commands that one leader took together at one time.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Batch {
+    /// The leader's checked clock, milliseconds since 1970.
+    pub stamp_ms: u64,
+    pub commands: Vec<Command>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Command {
+    /// The caller. [`SYSTEM`] is the cluster itself.
+    pub principal: UserId,
+    /// User who asked, if the rights are [`SYSTEM`]'s: the feed and the audit name them.
+    pub by: Option<UserId>,
+    /// Names the request, within its principal and event.
+    pub key: RequestKey,
+    pub kind: CommandKind,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CommandKind {
+    PutSeatMapPart {
+        map: SeatMapHash,
+        part: u32,
+        parts: u32,
+        data: Vec<u8>,
+    },
+    PutVenue {
+        venue: VenueId,
+        doc: Box<Venue>,
+    },
+    CreateEvent {
+        event: EventId,
+        spec: Box<EventSpec>,
+    },
+    UpdateEvent {
+        event: EventId,
+        patch: Box<EventPatch>,
+    },
+    PublishEvent {
+        event: EventId,
+    },
+    CancelEvent {
+        event: EventId,
+    },
+    HoldSeats {
+        event: EventId,
+        seats: Vec<u32>,
+    },
+    ReleaseHold {
+        booking: BookingId,
+    },
+    BeginPayment {
+        booking: BookingId,
+        amount: u64,
+    },
+    AttachIntent {
+        booking: BookingId,
+        attempt: u32,
+        intent: String,
+    },
+    ConfirmPayment {
+        booking: BookingId,
+        attempt: u32,
+        intent: String,
+    },
+    FailPayment {
+        booking: BookingId,
+        attempt: u32,
+        reason: String,
+    },
+    RegisterUser {
+        user: UserId,
+        doc: Box<User>,
+    },
+    UpdateUser {
+        user: UserId,
+        patch: Box<UserPatch>,
+    },
+    ExpireDue {
+        max: u32,
+    },
+    Checksum {
+        nonce: u64,
+    },
+    /// Several kinds of places at once, all or nothing.
+    HoldCart {
+        event: EventId,
+        cart: Box<Cart>,
+    },
+    /// Restarts the full time of a hold from now; possible only once.
+    ExtendHold {
+        booking: BookingId,
+    },
+    /// Gives some places of a hold back, by their numbers in the booking.
+    ReleasePlaces {
+        booking: BookingId,
+        places: Vec<u32>,
+    },
+    /// Takes free seats out of sale.
+    BlockSeats {
+        event: EventId,
+        seats: Vec<u32>,
+        reason: String,
+    },
+    UnblockSeats {
+        event: EventId,
+        seats: Vec<u32>,
+    },
+    /// Sets the number of an area's places that are blocked for this reason; 0: puts them back on sale.
+    BlockPlaces {
+        event: EventId,
+        area: u16,
+        count: u32,
+        reason: String,
+    },
+    /// Takes sold places back and owes their price; all that are left if `places` is empty.
+    RefundPlaces {
+        booking: BookingId,
+        refund: Box<RefundOrder>,
+    },
+    /// The provider has paid refund number `refund`, counted from 0, of a booking. A payment that came when
+    /// its seats were gone is number 0.
+    SettleRefund {
+        booking: BookingId,
+        refund: u32,
+        reference: String,
+    },
+    /// Passes a ticket on to another user; codes printed before are dead.
+    TransferTicket {
+        booking: BookingId,
+        place: u32,
+        version: u32,
+        to: UserId,
+    },
+    /// Lets a ticket in.
+    RedeemTicket {
+        booking: BookingId,
+        place: u32,
+        version: u32,
+        door: String,
+    },
+    /// Undoes a redemption that was a mistake.
+    UnredeemTicket {
+        booking: BookingId,
+        place: u32,
+    },
+    /// Sets the buyer of a booking that belongs to somebody else; `None` deletes it.
+    SetBuyer {
+        booking: BookingId,
+        buyer: Option<Box<Buyer>>,
+    },
+    /// The waiting room of an event.
+    Queue(QueueCommand),
+    /// Pauses, ends and tends events.
+    Life(LifeCommand),
+    Door(DoorCommand),
+    /// Sales without a payment provider, and other commands about money.
+    Money(MoneyCommand),
+    /// Named consumers of the feed.
+    Consumer(ConsumerCommand),
+    /// Waitlist of an event.
+    Waitlist(WaitlistCommand),
+    /// Terms on which an event is sold.
+    Terms(TermsCommand),
+    /// Users' lists of their bookings in all shards.
+    UserList(UserListCommand),
+    Account(AccountCommand),
+    /// Organisations: people who sell together.
+    Organisation(OrganisationCommand),
+    /// Replaces the cluster's own record, if it is still of this epoch.
+    SetClusterRecord {
+        epoch: u64,
+        record: Vec<u8>,
+    },
+    /// Orders that may be fraud.
+    Risk(RiskCommand),
+}
+
+/// Places that one hold takes.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Cart {
+    /// These very seats.
+    pub seats: Vec<u32>,
+    /// The best available seats.
+    pub best: Option<Wanted>,
+    /// Places in areas without seats: area and count.
+    pub areas: Vec<(u16, u32)>,
+    /// Names of the ticket types of all these places in this order, one for each. An empty name, or no names at all:
+    /// the event's first.
+    pub types: Vec<String>,
+}
+
+impl Cart {
+    /// Places that are asked for.
+    pub fn count(&self) -> u32 {
+        let seats = u32::try_from(self.seats.len()).unwrap_or(u32::MAX);
+        let best = self.best.as_ref().map_or(0, |best| best.quantity);
+        let areas = self.areas.iter().fold(0_u32, |sum, (_, count)| sum.saturating_add(*count));
+        seats.saturating_add(best).saturating_add(areas)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct RefundOrder {
+    /// Numbers of places in the booking, and seats of it; none of either: all that are left.
+    pub places: Vec<u32>,
+    pub seats: Vec<u32>,
+    pub reason: String,
+    /// The places don't go back on sale.
+    pub block: bool,
+}
+
+pub fn invalid(detail: impl Into<String>) -> Refusal {
+    Refusal { detail: detail.into(), ..Refusal::of(ErrorCode::Invalid) }
+}
+
+pub fn text(what: &str, text: &str, bytes_max: usize) -> Result<(), Refusal> {
+    if text.len() > bytes_max {
+        return Err(invalid(format!("{what} is longer than {bytes_max} bytes")));
+    }
+    Ok(())
+}
+
+pub fn required(what: &str, value: &str) -> Result<(), Refusal> {
+    if value.trim().is_empty() {
+        return Err(invalid(format!("{what} is empty")));
+    }
+    text(what, value, NAME_BYTES_MAX)
+}
+
+fn check_cluster_record(bytes: &[u8]) -> Result<(), Refusal> {
+    if bytes.is_empty() || bytes.len() > CLUSTER_RECORD_BYTES_MAX {
+        return Err(invalid(format!(
+            "a cluster's record has 1 to {CLUSTER_RECORD_BYTES_MAX} bytes"
+        )));
+    }
+    Ok(())
+}
+
+fn hold_ttl(ttl_ms: u64) -> Result<(), Refusal> {
+    if !(HOLD_TTL_MS_MIN..=HOLD_TTL_MS_MAX).contains(&ttl_ms) {
+        return Err(invalid(format!(
+            "a hold lasts {} to {} seconds",
+            HOLD_TTL_MS_MIN / 1_000,
+            HOLD_TTL_MS_MAX / 1_000
+        )));
+    }
+    Ok(())
+}
+
+pub fn prices(prices: &[u64]) -> Result<(), Refusal> {
+    match prices.iter().find(|&&price| price > PRICE_MAX) {
+        Some(price) => Err(invalid(format!("price {price} is over {PRICE_MAX} minor units"))),
+        None => Ok(()),
+    }
+}
+
+/// Event whose records a command or a reader looks into.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Subject {
+    /// Only the part of the event that stays in memory until it is archived.
+    EventAlone(EventId),
+    Event(EventId),
+    /// The event that the booking belongs to.
+    Booking(BookingLocator),
+}
+
+impl CommandKind {
+    /// Returns the event that the command needs in memory. `None`: it needs none, or only events with places on hold,
+    /// which are always in memory.
+    pub const fn subject(&self) -> Option<Subject> {
+        match self {
+            Self::CreateEvent { event, .. }
+            | Self::UpdateEvent { event, .. }
+            | Self::PublishEvent { event }
+            | Self::CancelEvent { event }
+            | Self::HoldSeats { event, .. }
+            | Self::HoldCart { event, .. }
+            | Self::BlockSeats { event, .. }
+            | Self::UnblockSeats { event, .. }
+            | Self::BlockPlaces { event, .. } => Some(Subject::Event(*event)),
+            Self::ReleaseHold { booking }
+            | Self::BeginPayment { booking, .. }
+            | Self::AttachIntent { booking, .. }
+            | Self::ConfirmPayment { booking, .. }
+            | Self::FailPayment { booking, .. }
+            | Self::ExtendHold { booking }
+            | Self::ReleasePlaces { booking, .. }
+            | Self::RefundPlaces { booking, .. }
+            | Self::SettleRefund { booking, .. }
+            | Self::TransferTicket { booking, .. }
+            | Self::RedeemTicket { booking, .. }
+            | Self::UnredeemTicket { booking, .. }
+            | Self::SetBuyer { booking, .. } => Some(Subject::Booking(booking.locator())),
+            Self::Door(DoorCommand::Void { booking, .. }) => {
+                Some(Subject::Booking(booking.locator()))
+            }
+            Self::Door(DoorCommand::Merge { event, .. }) => Some(Subject::Event(*event)),
+            Self::Money(money) => Some(Subject::Booking(money.booking().locator())),
+            // Events with timed work are whole, or need nothing from disk for it.
+            Self::Life(LifeCommand::Tend { .. }) => None,
+            Self::Life(
+                LifeCommand::Pause { event, .. }
+                | LifeCommand::Resume { event }
+                | LifeCommand::End { event }
+                | LifeCommand::SetEnd { event, .. }
+                | LifeCommand::SetTimes { event, .. }
+                | LifeCommand::Collect { event, .. },
+            ) => Some(Subject::Event(*event)),
+            Self::Queue(queue) => Some(Subject::Event(queue.event())),
+            Self::Waitlist(waitlist) => Some(Subject::Event(waitlist.event())),
+            Self::Terms(terms) => Some(terms.subject()),
+            Self::Risk(risk) => Some(risk.subject()),
+            Self::Consumer(_)
+            | Self::UserList(_)
+            | Self::Account(_)
+            | Self::Organisation(_)
+            | Self::PutSeatMapPart { .. }
+            | Self::PutVenue { .. }
+            | Self::RegisterUser { .. }
+            | Self::UpdateUser { .. }
+            | Self::ExpireDue { .. }
+            | Self::SetClusterRecord { .. }
+            | Self::Checksum { .. } => None,
+        }
+    }
+
+    /// Refuses a command that is wrong whatever the state is.
+    pub fn check(&self) -> Result<(), Refusal> {
+        match self {
+            Self::PutSeatMapPart { part, parts, data, .. } => {
+                if *parts == 0 || *parts > MAP_PARTS_MAX || part >= parts {
+                    return Err(invalid(format!("part {part} of {parts} is not allowed")));
+                }
+                if data.is_empty() || data.len() > MAP_PART_BYTES_MAX {
+                    return Err(invalid(format!("a part has 1 to {MAP_PART_BYTES_MAX} bytes")));
+                }
+                Ok(())
+            }
+            Self::PutVenue { doc, .. } => {
+                required("name", &doc.name)?;
+                text("city", &doc.city, NAME_BYTES_MAX)?;
+                text("country", &doc.country, NAME_BYTES_MAX)?;
+                text("timeZone", &doc.time_zone, NAME_BYTES_MAX)?;
+                text("address", &doc.address, TEXT_BYTES_MAX)
+            }
+            Self::CreateEvent { spec, .. } => {
+                required("name", &spec.name)?;
+                text("description", &spec.description, DESCRIPTION_BYTES_MAX)?;
+                text("category", &spec.category, NAME_BYTES_MAX)?;
+                text("imageUrl", &spec.image_url, TEXT_BYTES_MAX)?;
+                text("timeZone", &spec.time_zone, NAME_BYTES_MAX)?;
+                if !spec.currency.iter().all(u8::is_ascii_uppercase) {
+                    return Err(invalid("currency is not three capital letters"));
+                }
+                prices(&spec.prices)?;
+                hold_ttl(spec.hold_ttl_ms)
+            }
+            Self::UpdateEvent { patch, .. } => {
+                if let Some(name) = &patch.name {
+                    required("name", name)?;
+                }
+                text(
+                    "description",
+                    patch.description.as_deref().unwrap_or(""),
+                    DESCRIPTION_BYTES_MAX,
+                )?;
+                text("category", patch.category.as_deref().unwrap_or(""), NAME_BYTES_MAX)?;
+                text("imageUrl", patch.image_url.as_deref().unwrap_or(""), TEXT_BYTES_MAX)?;
+                if let Some(place) = &patch.place {
+                    required("venueName", &place.venue_name)?;
+                    text("city", &place.city, NAME_BYTES_MAX)?;
+                    text("country", &place.country, NAME_BYTES_MAX)?;
+                    text("timeZone", &place.time_zone, NAME_BYTES_MAX)?;
+                }
+                prices(&patch.prices)?;
+                patch.hold_ttl_ms.map_or(Ok(()), hold_ttl)
+            }
+            Self::HoldSeats { seats, .. } => check_seats(seats),
+            Self::AttachIntent { intent, .. } | Self::ConfirmPayment { intent, .. } => {
+                required("intent", intent)
+            }
+            Self::FailPayment { reason, .. } => text("reason", reason, TEXT_BYTES_MAX),
+            Self::RegisterUser { doc, .. } => {
+                required("email", &doc.email)?;
+                text("password hash", &doc.password_hash, TEXT_BYTES_MAX)?;
+                text("first name", &doc.first_name, NAME_BYTES_MAX)?;
+                text("last name", &doc.last_name, NAME_BYTES_MAX)?;
+                text("phone", &doc.phone, NAME_BYTES_MAX)
+            }
+            Self::UpdateUser { patch, .. } => {
+                text("first name", patch.first_name.as_deref().unwrap_or(""), NAME_BYTES_MAX)?;
+                text("last name", patch.last_name.as_deref().unwrap_or(""), NAME_BYTES_MAX)?;
+                text("phone", patch.phone.as_deref().unwrap_or(""), NAME_BYTES_MAX)?;
+                text("password hash", patch.password_hash.as_deref().unwrap_or(""), TEXT_BYTES_MAX)
+            }
+            Self::ExpireDue { max } => {
+                if *max == 0 || *max > EXPIRE_MAX {
+                    return Err(invalid(format!("1 to {EXPIRE_MAX} holds are retired at once")));
+                }
+                Ok(())
+            }
+            Self::HoldCart { cart, .. } => check_cart(cart),
+            Self::Life(life) => life.check(),
+            Self::ReleasePlaces { places, .. } => check_places(places),
+            Self::BlockSeats { seats, reason, .. } => {
+                text("reason", reason, NAME_BYTES_MAX)?;
+                check_seat_list(seats, SEATS_PER_BLOCKING_MAX)
+            }
+            Self::UnblockSeats { seats, .. } => check_seat_list(seats, SEATS_PER_BLOCKING_MAX),
+            Self::BlockPlaces { reason, .. } => text("reason", reason, NAME_BYTES_MAX),
+            Self::RefundPlaces { refund, .. } => {
+                text("reason", &refund.reason, NAME_BYTES_MAX)?;
+                check_named(&refund.places, &refund.seats)
+            }
+            Self::SettleRefund { reference, .. } => {
+                required("reference", reference)?;
+                text("reference", reference, NAME_BYTES_MAX)
+            }
+            Self::Risk(risk) => risk.check(),
+            Self::SetBuyer { buyer, .. } => buyer.as_ref().map_or(Ok(()), |buyer| buyer.check()),
+            Self::Queue(queue) => queue.check(),
+            Self::Door(command) => command.check(),
+            Self::Money(money) => money.check(),
+            Self::Consumer(command) => command.check(),
+            Self::Waitlist(waitlist) => waitlist.check(),
+            Self::Terms(terms) => terms.check(),
+            Self::UserList(list) => list.check(),
+            Self::Account(account) => account.check(),
+            Self::Organisation(organisation) => organisation.check(),
+            Self::SetClusterRecord { record, .. } => check_cluster_record(record),
+            Self::RedeemTicket { door, .. } => text("door", door, NAME_BYTES_MAX),
+            Self::ExtendHold { .. }
+            | Self::TransferTicket { .. }
+            | Self::UnredeemTicket { .. }
+            | Self::PublishEvent { .. }
+            | Self::CancelEvent { .. }
+            | Self::ReleaseHold { .. }
+            | Self::BeginPayment { .. }
+            | Self::Checksum { .. } => Ok(()),
+        }
+    }
+}
+
+/// Requires at least one seat, no duplicates, and no more seats than a booking may have.
+pub fn check_seats(seats: &[u32]) -> Result<(), Refusal> {
+    check_seat_list(seats, SEATS_PER_HOLD_MAX)
+}
+
+pub fn check_seat_list(seats: &[u32], most: usize) -> Result<(), Refusal> {
+    if seats.is_empty() {
+        return Err(Refusal::of(ErrorCode::NoSeats));
+    }
+    too_many(seats.len(), most)?;
+    let repeated = repeated(seats);
+    if repeated.is_empty() {
+        Ok(())
+    } else {
+        Err(Refusal { seats: repeated, ..Refusal::of(ErrorCode::SeatRepeated) })
+    }
+}
+
+fn too_many(count: usize, most: usize) -> Result<(), Refusal> {
+    if count > most {
+        return Err(Refusal { limit: most as u64, ..Refusal::of(ErrorCode::TooManySeats) });
+    }
+    Ok(())
+}
+
+/// Returns the items that a list has more than once: of a short list in the order in which they come up, else sorted.
+pub fn repeated(list: &[u32]) -> Vec<u32> {
+    // A hold names a few seats: looking through them is quicker than sorting.
+    if list.len() <= SEATS_PER_HOLD_MAX {
+        let mut repeated: Vec<u32> = Vec::new();
+        let mut rest = list;
+        while let Some((item, tail)) = rest.split_first() {
+            if tail.contains(item) && !repeated.contains(item) {
+                repeated.push(*item);
+            }
+            rest = tail;
+        }
+        return repeated;
+    }
+    let mut sorted = list.to_vec();
+    sorted.sort_unstable();
+    let twice = sorted.chunk_by(|a, b| a == b).filter(|same| same.len() > 1);
+    twice.filter_map(|same| same.first().copied()).collect()
+}
+
+/// Requires at least one place of a booking, by number, and no duplicates.
+pub fn check_places(places: &[u32]) -> Result<(), Refusal> {
+    if places.is_empty() {
+        return Err(Refusal::of(ErrorCode::NoSeats));
+    }
+    too_many(places.len(), SEATS_PER_HOLD_MAX)?;
+    match repeated(places).first() {
+        None => Ok(()),
+        Some(place) => Err(invalid(format!("place {place} is named twice"))),
+    }
+}
+
+/// Checks places of a booking, given by number and by seat. Both lists may be empty.
+pub fn check_named(places: &[u32], seats: &[u32]) -> Result<(), Refusal> {
+    if !places.is_empty() {
+        check_places(places)?;
+    }
+    if seats.is_empty() { Ok(()) } else { check_seats(seats) }
+}
+
+/// Requires at least one place, no duplicates, and no more places than a booking may have.
+pub fn check_cart(cart: &Cart) -> Result<(), Refusal> {
+    let count = usize::try_from(cart.count()).unwrap_or(usize::MAX);
+    if count == 0 {
+        return Err(Refusal::of(ErrorCode::NoSeats));
+    }
+    too_many(count, SEATS_PER_HOLD_MAX)?;
+    if !cart.seats.is_empty() {
+        check_seats(&cart.seats)?;
+    }
+    if cart.best.as_ref().is_some_and(|best| best.quantity == 0) {
+        return Err(invalid("the quantity of best available seats is 0"));
+    }
+    if let Some(best) = &cart.best {
+        let sections: Vec<u32> = best.sections.iter().map(|&section| section.into()).collect();
+        let categories: Vec<u32> = best.categories.iter().map(|&it| it.into()).collect();
+        for (what, named) in [("section", sections), ("category", categories)] {
+            if let Some(number) = repeated(&named).first() {
+                return Err(invalid(format!("{what} {number} is named twice")));
+            }
+        }
+    }
+    if !cart.types.is_empty() && cart.types.len() != count {
+        let what = format!("{} ticket types are named for {count} places", cart.types.len());
+        return Err(invalid(what));
+    }
+    cart.types.iter().try_for_each(|name| text("ticket type", name, TYPE_BYTES_MAX))?;
+    let areas: Vec<u32> = cart.areas.iter().map(|&(area, _)| area.into()).collect();
+    if let Some(area) = repeated(&areas).first() {
+        return Err(invalid(format!("area {area} is named twice")));
+    }
+    if let Some((area, _)) = cart.areas.iter().find(|(_, count)| *count == 0) {
+        return Err(invalid(format!("no places are asked for in area {area}")));
+    }
+    Ok(())
+}
+
+/// Required closeness of a party's seats.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub enum Together {
+    /// As near to one another as possible.
+    #[default]
+    Preferred,
+    /// All in one row.
+    SameRow,
+    /// All side by side.
+    Adjacent,
+}
+
+/// Seats that a party asks for.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Wanted {
+    pub quantity: u32,
+    /// Indexes into the map's categories; none: any.
+    pub categories: Vec<u8>,
+    /// Indexes into the map's sections; none: any.
+    pub sections: Vec<u16>,
+    /// Highest price of a seat, in minor units.
+    pub price_max: Option<u64>,
+    pub together: Together,
+    /// At least one wheelchair place, and companion seats for the others, as far as there are some.
+    pub accessible: bool,
+}

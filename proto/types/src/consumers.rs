@@ -1,0 +1,91 @@
+//! Named consumers of the change feed.
+
+use crate::command::{invalid, required};
+use crate::reply::Refusal;
+
+/// Bytes of a consumer's name: it is a label of metrics too.
+pub const CONSUMER_NAME_BYTES_MAX: usize = 64;
+/// Bytes of the name that a holder gives itself.
+pub const HOLDER_BYTES_MAX: usize = 128;
+pub const LEASE_MS_MIN: u64 = 1_000;
+pub const LEASE_MS_MAX: u64 = 10 * 60 * 1_000;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ConsumerCommand {
+    /// Registers a consumer, for which the feed is kept after revision `after`. `None`: from the next change on.
+    Register { name: String, after: Option<u64> },
+    /// Takes the lease, or renews the holder's own.
+    Lease { name: String, holder: String, ttl_ms: u64 },
+    /// Acknowledges all changes up to `revision`.
+    Acknowledge { name: String, holder: String, lease: u64, revision: u64 },
+    /// Gives the lease back before its time.
+    Yield { name: String, holder: String, lease: u64 },
+    /// Removes a consumer: the feed is no longer kept for it.
+    Unregister { name: String },
+}
+
+fn name(name: &str) -> Result<(), Refusal> {
+    let allowed = |byte: &u8| {
+        byte.is_ascii_lowercase() || byte.is_ascii_digit() || matches!(byte, b'-' | b'.' | b'_')
+    };
+    if name.is_empty()
+        || name.len() > CONSUMER_NAME_BYTES_MAX
+        || !name.as_bytes().iter().all(allowed)
+    {
+        return Err(invalid(format!(
+            "a consumer is named by 1 to {CONSUMER_NAME_BYTES_MAX} of a-z, 0-9, '-', '.' and '_'"
+        )));
+    }
+    Ok(())
+}
+
+fn holder(holder: &str) -> Result<(), Refusal> {
+    required("holder", holder)?;
+    if holder.len() > HOLDER_BYTES_MAX {
+        return Err(invalid(format!("holder is longer than {HOLDER_BYTES_MAX} bytes")));
+    }
+    Ok(())
+}
+
+impl ConsumerCommand {
+    pub fn check(&self) -> Result<(), Refusal> {
+        match self {
+            Self::Register { name: its, .. } | Self::Unregister { name: its } => name(its),
+            Self::Lease { name: its, holder: by, ttl_ms } => {
+                name(its)?;
+                holder(by)?;
+                if !(LEASE_MS_MIN..=LEASE_MS_MAX).contains(ttl_ms) {
+                    return Err(invalid(format!(
+                        "a lease lasts {} to {} seconds",
+                        LEASE_MS_MIN / 1_000,
+                        LEASE_MS_MAX / 1_000
+                    )));
+                }
+                Ok(())
+            }
+            Self::Acknowledge { name: its, holder: by, .. }
+            | Self::Yield { name: its, holder: by, .. } => {
+                name(its)?;
+                holder(by)
+            }
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Lease {
+    pub holder: String,
+    pub number: u64,
+    /// End of the lease as told to the holder. The shard itself waits for twice the clock bound more.
+    pub until_ms: u64,
+}
+
+/// A consumer as readers see it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ConsumerView {
+    pub name: String,
+    pub position: u64,
+    pub moved_ms: u64,
+    /// May have ended.
+    pub lease: Option<Lease>,
+}

@@ -1,0 +1,42 @@
+//! Commands, changes and replies of the inventory, each defined once for the core, the node and the client.
+//!
+//! Owns: the data that crosses a process boundary or enters the log, its limits, and the checks that need no state.
+//! Must not: know the state of a shard, or do I/O.
+
+#![deny(clippy::float_arithmetic, clippy::indexing_slicing, clippy::wildcard_enum_match_arm)]
+
+pub mod accounts;
+mod booking;
+mod change;
+mod command;
+mod command_code;
+pub mod consumers;
+mod documents;
+pub mod doors;
+pub mod lifecycle;
+pub mod money;
+pub mod organisations;
+mod reply;
+pub mod risk;
+pub mod shifts;
+pub mod terms;
+pub mod user_lists;
+pub mod waiting_room;
+pub mod waitlist;
+pub mod webhooks;
+
+pub use self::accounts::{AccountCommand, AccountView};
+pub use self::booking::*;
+pub use self::change::*;
+pub use self::command::*;
+pub use self::command_code::*;
+pub use self::consumers::{ConsumerCommand, ConsumerView};
+pub use self::documents::*;
+pub use self::lifecycle::{COLLECT_MAX, LifeCommand, TEND_MAX};
+pub use self::money::{MoneyChange, MoneyCommand, Tender};
+pub use self::organisations::{OrganisationChange, OrganisationCommand, OrganisationView};
+pub use self::reply::*;
+pub use self::terms::{TermsCommand, TermsView};
+pub use self::user_lists::{Listing, UserListCommand, UserListView};
+pub use self::waiting_room::{QueueChange, QueueCommand, QueueReply};
+pub use self::waitlist::{WaitlistChange, WaitlistCommand};

@@ -1,0 +1,77 @@
+//! The lifecycle of a published event: pausing, ending and garbage collection.
+
+use rowlock_proto::ids::EventId;
+
+use crate::command::{NAME_BYTES_MAX, invalid, text};
+use crate::reply::Refusal;
+
+/// Steps of one `Tend`: bounds how long it keeps the shard. A step is an event that ends, or a booking
+/// of a cancelled one that is looked at.
+pub const TEND_MAX: u32 = 256;
+
+/// The longest event, and the longest time that doors are open before it.
+const LASTS_MS_MAX: u64 = 90 * 24 * 60 * 60 * 1_000;
+/// Bookings that one `Collect` looks at: limits how long it blocks the shard.
+pub const COLLECT_MAX: u32 = 4_096;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LifeCommand {
+    /// Stops new holds until the event is resumed; existing holds may be paid.
+    Pause {
+        event: EventId,
+        reason: String,
+    },
+    Resume {
+        event: EventId,
+    },
+    /// Ends the sale for good; payments that were begun may finish.
+    End {
+        event: EventId,
+    },
+    /// Sets the time at which the sale ends; 0: none.
+    SetEnd {
+        event: EventId,
+        ends_ms: u64,
+    },
+    /// Sets how long before the beginning doors open, and how long the event lasts; 0: not set. Both move with its
+    /// date.
+    SetTimes {
+        event: EventId,
+        doors_before_ms: u64,
+        lasts_ms: u64,
+    },
+    /// Does the work that is due by time or after cancellations, in at most `max` steps.
+    Tend {
+        max: u32,
+    },
+    /// Deletes data that the event no longer needs, looking at no more than `max` of its bookings.
+    Collect {
+        event: EventId,
+        max: u32,
+    },
+}
+
+impl LifeCommand {
+    pub fn check(&self) -> Result<(), Refusal> {
+        match self {
+            Self::Pause { reason, .. } => text("reason", reason, NAME_BYTES_MAX),
+            Self::Tend { max } if *max == 0 || *max > TEND_MAX => {
+                Err(invalid(format!("1 to {TEND_MAX} steps are done at once")))
+            }
+            Self::Collect { max, .. } if *max == 0 || *max > COLLECT_MAX => {
+                Err(invalid(format!("1 to {COLLECT_MAX} bookings are looked at")))
+            }
+            Self::SetTimes { doors_before_ms, lasts_ms, .. }
+                if *doors_before_ms > LASTS_MS_MAX || *lasts_ms > LASTS_MS_MAX =>
+            {
+                Err(invalid("an event and the time before it last 90 days at most"))
+            }
+            Self::SetTimes { .. }
+            | Self::Resume { .. }
+            | Self::End { .. }
+            | Self::SetEnd { .. }
+            | Self::Tend { .. }
+            | Self::Collect { .. } => Ok(()),
+        }
+    }
+}

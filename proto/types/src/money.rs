@@ -1,0 +1,264 @@
+//! Money outside the payment fence: desk sales, captures, chargebacks, exchanges, returns and receipts.
+
+use rowlock_proto::ids::{BookingId, RequestKey};
+
+use crate::command::{
+    Cart, NAME_BYTES_MAX, PRICE_MAX, SEATS_PER_HOLD_MAX, TEXT_BYTES_MAX, check_cart, check_named,
+    invalid, required, text,
+};
+use crate::reply::Refusal;
+
+/// The most that one booking costs.
+const AMOUNT_MAX: u64 = PRICE_MAX * SEATS_PER_HOLD_MAX as u64;
+
+pub const PAPER_BYTES_MAX: usize = 64 << 10;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MoneyCommand {
+    /// Sells what is held without a payment provider.
+    ConfirmDirect { booking: BookingId, sale: Box<DirectSale> },
+    /// The provider has authorised the attempt, and is about to be asked to capture it.
+    CommitAuthorized { booking: BookingId, attempt: u32, intent: String },
+    /// Exchanges some places of a hold, or of a sold booking, for others: all or nothing.
+    Exchange { booking: BookingId, order: Box<ExchangeOrder> },
+    /// The customer gives sold places back, by the refund policy that they were sold under.
+    ReturnPlaces { booking: BookingId, order: Box<ReturnOrder> },
+    /// Records a chargeback: a bank took money back.
+    MarkChargeback { booking: BookingId, order: Box<ChargebackOrder> },
+    /// Reverses a chargeback: its money was returned.
+    ReverseChargeback { booking: BookingId, reference: String },
+    /// Keeps a receipt or a credit note, as it was issued.
+    KeepPaper { booking: BookingId, paper: Box<Paper> },
+}
+
+/// Money that a bank took back.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ChargebackOrder {
+    /// The provider's ID for it.
+    pub reference: String,
+    pub amount: u64,
+    pub reason: String,
+    /// True: no ticket of the booking is valid while the chargeback stands.
+    pub void: bool,
+}
+
+/// Places to give up, and the cart to take for them.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct ExchangeOrder {
+    /// Places to give up, by number and by seat; both empty: all that are left. Tickets that were passed on move to
+    /// the new places in the same order: the first to the first, and so on.
+    pub give: Vec<u32>,
+    pub give_seats: Vec<u32>,
+    pub take: Cart,
+    /// Payment at the desk for dearer places.
+    pub paid: Option<Box<DirectSale>>,
+}
+
+/// Sold places that a customer gives back.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct ReturnOrder {
+    /// Numbers of places in the booking, and seats of it; none of either: all that are left.
+    pub places: Vec<u32>,
+    pub seats: Vec<u32>,
+    /// May be empty.
+    pub reason: String,
+}
+
+/// Sale of a hold without a payment provider.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DirectSale {
+    pub tender: Tender,
+    /// Amount taken: the price, or nothing.
+    pub amount: u64,
+    /// Reference in the seller's own books.
+    pub reference: String,
+    pub reason: String,
+}
+
+impl MoneyCommand {
+    /// The booking that the command is about.
+    pub const fn booking(&self) -> BookingId {
+        match self {
+            Self::ConfirmDirect { booking, .. }
+            | Self::CommitAuthorized { booking, .. }
+            | Self::Exchange { booking, .. }
+            | Self::ReturnPlaces { booking, .. }
+            | Self::MarkChargeback { booking, .. }
+            | Self::ReverseChargeback { booking, .. }
+            | Self::KeepPaper { booking, .. } => *booking,
+        }
+    }
+
+    pub fn check(&self) -> Result<(), Refusal> {
+        match self {
+            Self::ConfirmDirect { sale, .. } => sale.check(),
+            Self::Exchange { order, .. } => order.check(),
+            Self::ReturnPlaces { order, .. } => {
+                text("reason", &order.reason, NAME_BYTES_MAX)?;
+                check_named(&order.places, &order.seats)
+            }
+            Self::CommitAuthorized { intent, .. } => text("intent", intent, TEXT_BYTES_MAX),
+            Self::MarkChargeback { order, .. } => {
+                required("reference", &order.reference)?;
+                text("reason", &order.reason, NAME_BYTES_MAX)?;
+                if order.amount == 0 {
+                    return Err(invalid("nothing was charged back"));
+                }
+                Ok(())
+            }
+            Self::ReverseChargeback { reference, .. } => required("reference", reference),
+            Self::KeepPaper { paper, .. } => paper.check(),
+        }
+    }
+}
+
+impl ExchangeOrder {
+    pub fn check(&self) -> Result<(), Refusal> {
+        check_named(&self.give, &self.give_seats)?;
+        check_cart(&self.take)?;
+        match &self.paid {
+            None => Ok(()),
+            Some(sale) => match sale.tender {
+                Tender::Free | Tender::Complimentary => {
+                    Err(invalid("a difference is paid in cash, by card or on invoice"))
+                }
+                Tender::Cash | Tender::Card | Tender::Invoice => sale.check(),
+            },
+        }
+    }
+}
+
+impl DirectSale {
+    fn check(&self) -> Result<(), Refusal> {
+        text("reference", &self.reference, NAME_BYTES_MAX)?;
+        text("reason", &self.reason, NAME_BYTES_MAX)?;
+        if self.amount > AMOUNT_MAX {
+            return Err(invalid(format!(
+                "amount {} is over {AMOUNT_MAX} minor units",
+                self.amount
+            )));
+        }
+        match self.tender {
+            Tender::Free | Tender::Complimentary if self.amount != 0 => {
+                Err(invalid("nothing is paid for what is given away"))
+            }
+            Tender::Free => Ok(()),
+            // Tickets are not given away without a reason.
+            Tender::Complimentary => required("reason", &self.reason),
+            // Payments at the desk need a reference, by which the desk's books can be searched.
+            Tender::Cash | Tender::Card | Tender::Invoice => required("reference", &self.reference),
+        }
+    }
+}
+
+/// Payment method of a booking that was paid for without a payment provider.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Tender {
+    /// It costs nothing.
+    Free,
+    /// Given away, whatever the price.
+    Complimentary,
+    Cash,
+    Card,
+    Invoice,
+}
+
+/// Money that was taken without a payment provider.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Receipt {
+    /// The request that it came from, for its repeats (P4).
+    pub key: RequestKey,
+    pub tender: Tender,
+    pub amount: u64,
+    /// Reference in the seller's own books.
+    pub reference: String,
+    pub reason: String,
+    pub at_ms: u64,
+}
+
+/// Money that a bank took back from the seller.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Chargeback {
+    /// The provider's ID for it; no two of a booking have the same.
+    pub reference: String,
+    pub amount: u64,
+    pub reason: String,
+    /// True: no ticket is valid while the chargeback stands.
+    pub void: bool,
+    pub at_ms: u64,
+    /// Time at which the money came back; `None`: the chargeback stands.
+    pub reversed_ms: Option<u64>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MoneyChange {
+    /// A hold was sold without a payment provider.
+    SoldDirect {
+        booking: BookingId,
+        tender: Tender,
+        amount: u64,
+        reference: String,
+        reason: String,
+    },
+    /// Money that was taken at the desk is owed there, under refund number `refund`.
+    DeskRefundOwed {
+        booking: BookingId,
+        refund: u32,
+        amount: u64,
+    },
+    /// The payment is authorised, and about to be captured: the seats now belong to the booking.
+    PaymentCommitted {
+        booking: BookingId,
+        attempt: u32,
+        intent: String,
+    },
+    ChargedBack {
+        booking: BookingId,
+        reference: String,
+        amount: u64,
+        reason: String,
+        void: bool,
+    },
+    ChargebackReversed {
+        booking: BookingId,
+        reference: String,
+    },
+    /// Places of a booking were exchanged for others, all by their numbers in it. Changes about the seats come before
+    /// this one; the change about money owed, if any, comes after it.
+    PlacesExchanged {
+        booking: BookingId,
+        gone: Vec<u32>,
+        came: Vec<u32>,
+        /// Amount paid on top, at the desk.
+        amount: u64,
+    },
+    /// A refund that was still owed was reduced by a chargeback: only this amount is left of it.
+    RefundCut {
+        booking: BookingId,
+        refund: u32,
+        amount: u64,
+    },
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub struct Paper {
+    /// Its place among the papers of its booking, chosen by the servers.
+    pub place: u32,
+    pub content: Vec<u8>,
+}
+
+impl std::fmt::Debug for Paper {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        // Names and addresses stay out of logs.
+        f.debug_struct("Paper").field("place", &self.place).finish_non_exhaustive()
+    }
+}
+
+impl Paper {
+    pub fn check(&self) -> Result<(), Refusal> {
+        if (1..=PAPER_BYTES_MAX).contains(&self.content.len()) {
+            return Ok(());
+        }
+        Err(invalid(format!("a paper has 1 to {PAPER_BYTES_MAX} bytes")))
+    }
+}

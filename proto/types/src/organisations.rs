@@ -1,0 +1,249 @@
+//! Organisations, their members and invitations.
+
+use rowlock_proto::ids::{BookingId, OrganisationId, RequestKey, UserId};
+
+use crate::accounts::{ApiKey, SecretHash};
+use crate::command::{NAME_BYTES_MAX, TEXT_BYTES_MAX, invalid, required, text};
+use crate::reply::Refusal;
+use crate::shifts::{Opening, Till, check_currency};
+use crate::webhooks::{Endpoint, Report, Webhook};
+
+/// Bytes of a language's tag, such as `de` or `pt-BR`.
+const LANGUAGE_BYTES_MAX: usize = 16;
+/// Shortest and longest lifetime of an invitation.
+pub const INVITATION_MS_MIN: u64 = 60_000;
+pub const INVITATION_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1_000;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum OrganisationCommand {
+    Create {
+        organisation: OrganisationId,
+        /// Its first member.
+        owner: UserId,
+        name: String,
+    },
+    Rename {
+        organisation: OrganisationId,
+        name: String,
+    },
+    /// Invites somebody, by a letter.
+    Invite {
+        organisation: OrganisationId,
+        invitation: u128,
+        invite: Box<Invite>,
+    },
+    Withdraw {
+        organisation: OrganisationId,
+        invitation: u128,
+    },
+    /// Accepts an invitation: the user has read the letter, and becomes a member.
+    Accept {
+        organisation: OrganisationId,
+        invitation: u128,
+        secret: SecretHash,
+        user: UserId,
+    },
+    /// Changes the role of a member.
+    SetRole {
+        organisation: OrganisationId,
+        user: UserId,
+        role: MemberRole,
+    },
+    /// Removes a member, or lets one leave.
+    Remove {
+        organisation: OrganisationId,
+        user: UserId,
+    },
+    /// Grants or revokes an API key of the organisation.
+    SetApiKey {
+        organisation: OrganisationId,
+        key: u128,
+        grant: Option<Box<ApiKey>>,
+    },
+    /// Sets or removes an endpoint for webhooks.
+    SetWebhook {
+        organisation: OrganisationId,
+        webhook: u128,
+        endpoint: Option<Box<Endpoint>>,
+    },
+    /// Reports deliveries to a webhook. Only the cluster itself may do so.
+    ReportWebhook {
+        organisation: OrganisationId,
+        webhook: u128,
+        report: Box<Report>,
+    },
+    /// Tells the shard of a user about a membership, so that users find their organisations.
+    Note(Membership),
+    SetLegal {
+        organisation: OrganisationId,
+        legal: Box<Legal>,
+    },
+    /// The language of letters and papers to customers. Empty: that of the place.
+    SetLanguage {
+        organisation: OrganisationId,
+        language: String,
+    },
+    /// Gives a paper the next running number of a year. Only the cluster itself may do so.
+    NumberPaper {
+        /// The seller; 0: no organisation.
+        organisation: OrganisationId,
+        booking: BookingId,
+        /// Its place among the papers of the booking.
+        paper: u32,
+        year: u16,
+    },
+    /// Opens a till, which adds up what a clerk takes at the desk from now on. Only the cluster itself may send this
+    /// command and the next two.
+    OpenTill {
+        organisation: OrganisationId,
+        clerk: UserId,
+        currency: [u8; 3],
+    },
+    OpenShift {
+        organisation: OrganisationId,
+        opening: Box<Opening>,
+    },
+    CloseShift {
+        organisation: OrganisationId,
+        shift: RequestKey,
+        /// Sums of the clerk's tills in all shards.
+        after: Box<Till>,
+        counted: u64,
+    },
+}
+
+/// Legal details of a seller. Each part may be empty.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Legal {
+    pub name: String,
+    /// As it stands on an envelope, in lines.
+    pub address: String,
+    pub tax_id: String,
+    pub email: String,
+    pub terms_url: String,
+}
+
+impl Legal {
+    fn check(&self) -> Result<(), Refusal> {
+        text("legalName", &self.name, NAME_BYTES_MAX)?;
+        text("address", &self.address, TEXT_BYTES_MAX)?;
+        text("taxId", &self.tax_id, NAME_BYTES_MAX)?;
+        text("email", &self.email, NAME_BYTES_MAX)?;
+        text("termsUrl", &self.terms_url, TEXT_BYTES_MAX)
+    }
+}
+
+/// Recipient of an invitation, and the role that it gives.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Invite {
+    pub email: String,
+    pub role: MemberRole,
+    /// Hash of the secret in the letter.
+    pub secret: SecretHash,
+    pub ttl_ms: u64,
+}
+
+impl std::fmt::Debug for Invite {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        // An address is personal, and stays out of logs.
+        f.debug_struct("Invite").field("role", &self.role).finish_non_exhaustive()
+    }
+}
+
+/// Membership of a user, or its absence, at a revision of the organisation's shard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Membership {
+    pub user: UserId,
+    pub organisation: OrganisationId,
+    pub revision: u64,
+    pub member: bool,
+}
+
+impl OrganisationCommand {
+    pub fn check(&self) -> Result<(), Refusal> {
+        match self {
+            Self::Create { name, .. } | Self::Rename { name, .. } => required("name", name),
+            Self::Invite { invite, .. } => {
+                required("email", &invite.email)?;
+                if (INVITATION_MS_MIN..=INVITATION_MS_MAX).contains(&invite.ttl_ms) {
+                    return Ok(());
+                }
+                let what =
+                    format!("an invitation lasts {INVITATION_MS_MIN} to {INVITATION_MS_MAX} ms");
+                Err(invalid(what))
+            }
+            Self::SetApiKey { grant, .. } => grant.as_ref().map_or(Ok(()), |grant| grant.check()),
+            Self::SetWebhook { endpoint, .. } => endpoint.as_ref().map_or(Ok(()), |it| it.check()),
+            Self::ReportWebhook { report, .. } => report.check(),
+            Self::SetLegal { legal, .. } => legal.check(),
+            Self::SetLanguage { language, .. } => text("language", language, LANGUAGE_BYTES_MAX),
+            Self::OpenTill { currency, .. } => check_currency(currency),
+            Self::OpenShift { opening, .. } => check_currency(&opening.currency),
+            Self::Withdraw { .. }
+            | Self::Accept { .. }
+            | Self::SetRole { .. }
+            | Self::Remove { .. }
+            | Self::NumberPaper { .. }
+            | Self::CloseShift { .. }
+            | Self::Note(_) => Ok(()),
+        }
+    }
+}
+
+/// Roles of members, from most rights to least. The servers decide what a role means for events.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum MemberRole {
+    /// May do everything, including managing members.
+    Owner,
+    Manager,
+    Seller,
+    Door,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub struct Invitation {
+    /// Empty once it was used or withdrawn.
+    pub email: String,
+    pub role: MemberRole,
+    pub secret: SecretHash,
+    pub until_ms: u64,
+}
+
+impl std::fmt::Debug for Invitation {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let mut out = f.debug_struct("Invitation");
+        out.field("role", &self.role).field("until_ms", &self.until_ms).finish_non_exhaustive()
+    }
+}
+
+impl Invitation {
+    /// Returns true if it was neither used nor withdrawn.
+    pub const fn is_open(&self) -> bool {
+        !self.email.is_empty()
+    }
+}
+
+/// An organisation as readers see it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OrganisationView {
+    pub organisation: OrganisationId,
+    pub name: String,
+    pub created_ms: u64,
+    pub members: Vec<(UserId, MemberRole)>,
+    /// Invitations that can still be accepted.
+    pub invitations: Vec<(u128, Invitation)>,
+    /// API keys by number, including expired ones.
+    pub api_keys: Vec<(u128, ApiKey)>,
+    pub webhooks: Vec<(u128, Webhook)>,
+    pub legal: Legal,
+    pub language: String,
+}
+
+/// Changes to an organisation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OrganisationChange {
+    /// Its name, its legal details, its language, its invitations, its keys or its webhooks.
+    Changed { organisation: OrganisationId },
+    /// Without a role: the user is no member any more.
+    MemberSet { organisation: OrganisationId, user: UserId, role: Option<MemberRole> },
+}

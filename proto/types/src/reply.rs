@@ -1,0 +1,274 @@
+//! Replies of the inventory: past facts, and refusals named after their reason.
+
+use rowlock_proto::BookingState;
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::{BookingId, EventId, UserId};
+
+use crate::booking::{AreaLine, Buyer, Refund, Ticket};
+use crate::consumers::ConsumerView;
+use crate::documents::EventSpec;
+use crate::doors::Void;
+use crate::money::{Chargeback, Receipt};
+use crate::risk::RiskNote;
+use crate::terms::KeptPlaces;
+use crate::terms::{RefundPolicy, TaxLine};
+use crate::waiting_room::QueueReply;
+use crate::waitlist::WaiterView;
+
+/// The outcome of one applied command. A refusal is replicated like any other outcome.
+pub type Answer = Result<Reply, Refusal>;
+
+/// Result of applying one command.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Applied {
+    pub answer: Answer,
+    /// Log index at which this answer was first given, if it repeats an earlier one; otherwise 0.
+    pub first_index: u64,
+    /// The shard's revision after the command.
+    pub revision: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Reply {
+    Done,
+    Booking(Box<BookingView>),
+    PaymentBegun {
+        booking: Box<BookingView>,
+        attempt: u32,
+    },
+    /// The payment succeeded and its seats are gone: the money must go back.
+    RefundDue(Box<BookingView>),
+    /// Money is refunded to the customer: the booking, and the number of the refund.
+    Refund {
+        booking: Box<BookingView>,
+        refund: u32,
+    },
+    Expired {
+        retired: u32,
+        more: bool,
+    },
+    Queue(QueueReply),
+    /// Result of one `Tend`, and whether more is to be done now.
+    Tended {
+        steps: u32,
+        more: bool,
+    },
+    /// Outcome of each scan of a batch, in its order.
+    Scans(Vec<ScanOutcome>),
+    Consumer(Box<ConsumerView>),
+    /// An entry of a waitlist.
+    Waiter(Box<WaiterView>),
+    /// State of a session: alive, or ended.
+    Session {
+        alive: bool,
+    },
+}
+
+/// Outcome of a scan that a door made on its own.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ScanOutcome {
+    Taken,
+    /// The scan was known already, and changed nothing.
+    Repeat,
+    /// The ticket was used before: at which door, and when.
+    Conflict {
+        door: String,
+        at_ms: u64,
+    },
+    /// The ticket was transferred, and this is its old code.
+    Replaced,
+    /// Not paid, given back, refunded, or voided.
+    Void,
+    /// There is no such ticket of this event.
+    Unknown,
+}
+
+/// Tickets that were let in.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct DoorCounts {
+    pub total: u32,
+    /// Tickets per door, for the first thousand doors by name.
+    pub doors: Vec<(String, u32)>,
+}
+
+/// Reason why a command changed nothing. Due holds that it met are retired even so, and a refused hold is remembered
+/// for retries.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Refusal {
+    pub code: ErrorCode,
+    /// Seats that caused the refusal, if any.
+    pub seats: Vec<u32>,
+    /// Number that explains the refusal, such as the limit that was exceeded.
+    pub limit: u64,
+    /// Text for people and logs; may be empty.
+    pub detail: String,
+}
+
+impl Refusal {
+    pub const fn of(code: ErrorCode) -> Self {
+        Self { code, seats: Vec::new(), limit: 0, detail: String::new() }
+    }
+}
+
+impl std::fmt::Display for Refusal {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.code.fmt(f)?;
+        if self.detail.is_empty() { Ok(()) } else { write!(f, ": {}", self.detail) }
+    }
+}
+
+/// A booking as readers see it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BookingView {
+    pub booking: BookingId,
+    pub event: EventId,
+    pub user: UserId,
+    pub state: BookingState,
+    pub seats: Vec<u32>,
+    /// Minor units, as they were when the seats were held.
+    pub prices: Vec<u64>,
+    pub total: u64,
+    pub currency: [u8; 3],
+    pub created_ms: u64,
+    /// End of the hold as told to the customer.
+    pub expires_ms: u64,
+    pub payment_deadline_ms: u64,
+    pub attempt: u32,
+    pub intent: String,
+    pub confirmed_ms: u64,
+    pub decline_reason: String,
+    /// Places in areas, without those that were given back.
+    pub areas: Vec<AreaLine>,
+    /// Numbers of the places that were given back while the rest stayed.
+    pub gone: Vec<u32>,
+    /// Numbers of the places: first of the seats, then of the places in areas, in the order listed here. If empty,
+    /// they are counted from 0, skipping those in `gone`.
+    pub numbers: Vec<u32>,
+    /// Names of their ticket types, in the same order; empty if they have none.
+    pub types: Vec<String>,
+    pub extended: bool,
+    pub refunds: Vec<Refund>,
+    /// Tickets that something happened to, by the number of their place.
+    pub tickets: Vec<(u32, Ticket)>,
+    /// Tickets that were voided, by the number of their place.
+    pub voids: Vec<(u32, Void)>,
+    /// Of few bookings.
+    pub money: Option<Box<MoneyView>>,
+    /// Waitlist entry to which this booking was offered.
+    pub waiter: Option<u32>,
+    /// Discount of the promotion, and fees on top of the places: both are in `total`.
+    pub discount: u64,
+    pub fees: u64,
+    /// Tax in `total`, by rate.
+    pub taxes: Vec<TaxLine>,
+    /// Code of its promotion; empty: it has none.
+    pub promotion: String,
+    /// The channel that it was made through; empty: none.
+    pub channel: String,
+    /// Policy for places that the customer gives back; `None`: not allowed.
+    pub refund_policy: Option<RefundPolicy>,
+    /// Amount that a payment provider charged for it, whatever became of that since.
+    pub charged: u64,
+    /// The buyer, if the booking belongs to somebody else.
+    pub buyer: Option<Box<Buyer>>,
+    /// Signs of fraud, if there are any.
+    pub risk: Option<Box<RiskNote>>,
+}
+
+/// A booking's money as readers see it, besides its one payment.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct MoneyView {
+    /// Sold without a payment provider: the first receipt says how.
+    pub direct: bool,
+    pub receipts: Vec<Receipt>,
+    /// Numbers of the refunds that are paid at the desk.
+    pub desk_refunds: Vec<u32>,
+    pub chargebacks: Vec<Chargeback>,
+    /// Amount kept of the price of places that the customer gave back.
+    pub return_fees: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum EventState {
+    Draft,
+    Published,
+    Cancelled,
+    /// No more holds, for now.
+    Paused,
+    /// No more holds, for good.
+    Ended,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct SeatCounts {
+    pub total: u32,
+    pub available: u32,
+    pub held: u32,
+    pub sold: u32,
+    pub blocked: u32,
+}
+
+/// Places of one area without seats.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct AreaCounts {
+    pub capacity: u32,
+    pub held: u32,
+    pub sold: u32,
+    pub blocked: u32,
+}
+
+impl AreaCounts {
+    pub const fn available(&self) -> u32 {
+        let taken = self.held.saturating_add(self.sold).saturating_add(self.blocked);
+        self.capacity.saturating_sub(taken)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EventView {
+    pub event: EventId,
+    pub spec: EventSpec,
+    pub state: EventState,
+    pub counts: SeatCounts,
+    /// In the order of the map's areas.
+    pub areas: Vec<AreaCounts>,
+    /// Free places that are kept for channels; `None`: none of its places is, free or not.
+    pub kept: Option<KeptPlaces>,
+    pub event_no: u32,
+    pub created_ms: u64,
+    /// Revision at the last change of the event itself.
+    pub revision: u64,
+    pub life: LifeView,
+}
+
+/// Life cycle data of an event besides its state.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct LifeView {
+    /// Why it is paused; empty if it is not.
+    pub pause_reason: String,
+    /// 0: the sale ends at no set time.
+    pub sale_ends_ms: u64,
+    /// Time from the opening of the doors to the beginning, and duration; 0: not set.
+    pub doors_before_ms: u64,
+    pub lasts_ms: u64,
+    /// On sale, but the only free places are kept for channels.
+    pub sold_out: bool,
+    /// Cancelled, and some refunds are not decided yet.
+    pub refunding: bool,
+    /// Time of archiving; 0 if not archived.
+    pub archived_ms: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct Stats {
+    /// Without archived events.
+    pub events: u64,
+    pub archived: u64,
+    pub bookings: u64,
+    pub holds_live: u64,
+    pub holds_due: u64,
+    /// 0: no hold is waiting.
+    pub next_deadline_ms: u64,
+    pub users: u64,
+    pub venues: u64,
+}

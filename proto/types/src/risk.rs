@@ -1,0 +1,99 @@
+//! Fraud review of orders.
+
+use rowlock_proto::ids::{BookingId, EventId};
+
+use crate::command::{Subject, invalid, required};
+use crate::reply::Refusal;
+
+/// Rules that speak against one order.
+pub const REASONS_MAX: usize = 16;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RiskCommand {
+    SetLimits {
+        event: EventId,
+        limits: RiskLimits,
+    },
+    /// Notes the risk of a hold that is about to be paid for, or of a paid booking when the provider has assessed it.
+    Note {
+        booking: BookingId,
+        reasons: Vec<Reason>,
+        /// The order must be reviewed before its tickets are valid.
+        look: bool,
+    },
+    /// Somebody has looked.
+    Judge {
+        booking: BookingId,
+        fine: bool,
+    },
+}
+
+/// Points from which an order is reviewed, or refused; 0: never.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct RiskLimits {
+    pub look_from: u32,
+    pub refuse_from: u32,
+}
+
+/// A rule that speaks against an order.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reason {
+    pub rule: String,
+    pub points: u32,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct RiskNote {
+    pub reasons: Vec<Reason>,
+    pub look: bool,
+    /// Verdict of somebody who has looked, and its time.
+    pub judged: Option<(bool, u64)>,
+}
+
+impl RiskNote {
+    /// Returns true if the tickets are not valid, or not before a review.
+    pub const fn bars_tickets(&self) -> bool {
+        match self.judged {
+            Some((fine, _)) => !fine,
+            None => self.look,
+        }
+    }
+}
+
+/// A page of notes, with the limits.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct RiskView {
+    pub limits: RiskLimits,
+    pub notes: Vec<(BookingId, RiskNote)>,
+    /// 0: there are no more.
+    pub next_seq: u32,
+}
+
+impl RiskCommand {
+    pub const fn subject(&self) -> Subject {
+        match self {
+            Self::SetLimits { event, .. } => Subject::Event(*event),
+            Self::Note { booking, .. } | Self::Judge { booking, .. } => {
+                Subject::Booking(booking.locator())
+            }
+        }
+    }
+
+    pub fn check(&self) -> Result<(), Refusal> {
+        match self {
+            Self::SetLimits { limits: RiskLimits { look_from, refuse_from }, .. } => {
+                if *refuse_from != 0 && look_from > refuse_from {
+                    return Err(invalid("orders are looked at from fewer points on than refused"));
+                }
+                Ok(())
+            }
+            Self::Note { reasons, .. } => {
+                if reasons.len() > REASONS_MAX {
+                    return Err(invalid(format!("there are more than {REASONS_MAX} reasons")));
+                }
+                reasons.iter().try_for_each(|reason| required("rule", &reason.rule))
+            }
+            Self::Judge { .. } => Ok(()),
+        }
+    }
+}

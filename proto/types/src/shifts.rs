@@ -1,0 +1,66 @@
+//! Tills and shifts at the desk.
+
+use rowlock_proto::ids::UserId;
+
+use crate::command::invalid;
+use crate::money::Tender;
+use crate::reply::Refusal;
+
+/// Sums of what a clerk took at the desk, in minor units.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct Till {
+    /// Sales and exchanges that were paid at the desk.
+    pub sales: u64,
+    pub cash: u64,
+    pub card: u64,
+    pub invoice: u64,
+    pub cash_refunds: u64,
+    /// Refunds that were paid at the desk in another way.
+    pub other_refunds: u64,
+}
+
+impl Till {
+    pub const fn sums(&self) -> [u64; 6] {
+        let Self { sales, cash, card, invoice, cash_refunds, other_refunds } = *self;
+        [sales, cash, card, invoice, cash_refunds, other_refunds]
+    }
+
+    pub const fn of_sums(
+        [sales, cash, card, invoice, cash_refunds, other_refunds]: [u64; 6],
+    ) -> Self {
+        Self { sales, cash, card, invoice, cash_refunds, other_refunds }
+    }
+
+    pub fn take(&mut self, tender: Tender, amount: u64) {
+        let sum = match tender {
+            Tender::Cash => &mut self.cash,
+            Tender::Card => &mut self.card,
+            Tender::Invoice => &mut self.invoice,
+            Tender::Free | Tender::Complimentary => return,
+        };
+        *sum = sum.saturating_add(amount);
+        self.sales = self.sales.saturating_add(1);
+    }
+
+    pub fn pay_back(&mut self, tender: Tender, amount: u64) {
+        let sum =
+            if tender == Tender::Cash { &mut self.cash_refunds } else { &mut self.other_refunds };
+        *sum = sum.saturating_add(amount);
+    }
+}
+
+/// Data that a shift is opened with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Opening {
+    pub clerk: UserId,
+    pub currency: [u8; 3],
+    pub float: u64,
+    pub before: Till,
+}
+
+pub fn check_currency(currency: &[u8; 3]) -> Result<(), Refusal> {
+    if currency.iter().all(u8::is_ascii_uppercase) {
+        return Ok(());
+    }
+    Err(invalid("a currency has three capitals"))
+}

@@ -1,0 +1,359 @@
+//! Commands that set the terms of an event, and the checks that need no state.
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::{BookingId, EventId, UserId};
+
+use super::{
+    Capacity, Channel, Discount, Fee, FeeKind, Limits, Promotion, RefundPolicy, Tax, TicketType,
+    TypePrice, WHOLE_RATE,
+};
+use crate::command::{
+    Cart, NAME_BYTES_MAX, PRICE_MAX, SEATS_PER_BLOCKING_MAX, Subject, check_cart, check_seat_list,
+    invalid, prices, required, text,
+};
+use crate::reply::Refusal;
+
+/// Quotas of a channel, categories of a fee or a promotion.
+const ITEMS_MAX: usize = 256;
+/// Fees of one version. All versions stand in one record, which must stay small enough to be read back.
+const FEES_PER_VERSION_MAX: usize = 32;
+/// Ticket types that are on sale at one time, and rates of tax.
+const TYPES_ON_SALE_MAX: usize = 32;
+const TAXES_MAX: usize = 16;
+const CAPACITIES_MAX: usize = 32;
+/// Bytes of the name of a ticket type: it stands on tickets.
+pub const TYPE_BYTES_MAX: usize = 64;
+/// Access codes of one command.
+const CODES_PER_COMMAND_MAX: usize = 1_000;
+/// Bytes of an access or promotion code.
+pub const CODE_BYTES_MAX: usize = 64;
+/// 100 %, in hundredths of a percent.
+pub const WHOLE: u32 = 10_000;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TermsCommand {
+    SetLimits {
+        event: EventId,
+        limits: Limits,
+    },
+    /// Sets the fees of new bookings; existing ones keep theirs.
+    SetFees {
+        event: EventId,
+        fees: Vec<Fee>,
+    },
+    /// Sets the taxes on places that are held from now on.
+    SetTaxes {
+        event: EventId,
+        taxes: Vec<Tax>,
+    },
+    /// Ticket types on sale from now on, in order; none: there are no types. Places held or sold keep theirs.
+    SetTicketTypes {
+        event: EventId,
+        types: Vec<TicketType>,
+    },
+    /// Limits how many tickets of some types may be held or sold together; none: as many as there are places.
+    SetCapacities {
+        event: EventId,
+        capacities: Vec<Capacity<String>>,
+    },
+    /// Refund policy for places that are held from now on; `None`: nothing may be given back.
+    SetRefundPolicy {
+        event: EventId,
+        policy: Option<RefundPolicy>,
+    },
+    /// Places that are held or sold keep their price.
+    Reprice {
+        event: EventId,
+        prices: Vec<u64>,
+    },
+    /// Adds a channel, or moves the times of one.
+    PutChannel {
+        event: EventId,
+        channel: Box<Channel>,
+    },
+    /// Keeps free seats for a channel.
+    KeepSeats {
+        event: EventId,
+        channel: String,
+        seats: Vec<u32>,
+    },
+    /// Opens kept seats to all buyers.
+    FreeSeats {
+        event: EventId,
+        seats: Vec<u32>,
+    },
+    /// Opens all that is kept for a channel to all buyers, and closes the channel for good.
+    ReleaseChannel {
+        event: EventId,
+        channel: String,
+    },
+    AddCodes {
+        event: EventId,
+        channel: String,
+        /// Live bookings that each code may have; 0: any number.
+        uses_max: u32,
+        codes: Vec<String>,
+    },
+    /// Refuses new holds with these codes; existing holds and bookings stay.
+    RevokeCodes {
+        event: EventId,
+        codes: Vec<String>,
+    },
+    AddPromotion {
+        event: EventId,
+        promotion: Box<Promotion>,
+    },
+    /// Closes a promotion for new bookings; those that have it keep it.
+    ClosePromotion {
+        event: EventId,
+        code: String,
+    },
+    /// Puts a promotion on a hold, in place of the one that it had; empty: takes it off.
+    ApplyPromotion {
+        booking: BookingId,
+        code: String,
+    },
+    /// A hold by somebody who has an access code.
+    Hold {
+        event: EventId,
+        cart: Box<Cart>,
+        code: String,
+    },
+    /// Holds places for a customer at the desk. The hold belongs to the seller, without counting towards a user's
+    /// limits. Only for the cluster itself, which has checked that the seller may sell.
+    HoldAtDesk {
+        event: EventId,
+        seller: UserId,
+        cart: Box<Cart>,
+        /// Access code to a channel; empty: none.
+        code: String,
+    },
+}
+
+fn code(what: &str, code: &str) -> Result<(), Refusal> {
+    required(what, code)?;
+    text(what, code, CODE_BYTES_MAX)
+}
+
+fn few(what: &str, count: usize, most: usize) -> Result<(), Refusal> {
+    if count > most {
+        return Err(invalid(format!("there are {count} {what}, and {most} are allowed")));
+    }
+    Ok(())
+}
+
+fn share(what: &str, hundredths: u32) -> Result<(), Refusal> {
+    if hundredths > WHOLE {
+        return Err(invalid(format!(
+            "{what}: {hundredths} is over {WHOLE} hundredths of a percent"
+        )));
+    }
+    Ok(())
+}
+
+fn amount(what: &str, amount: u64) -> Result<(), Refusal> {
+    if amount > PRICE_MAX {
+        return Err(invalid(format!("{what}: {amount} is over {PRICE_MAX} minor units")));
+    }
+    Ok(())
+}
+
+fn window(from_ms: u64, until_ms: u64) -> Result<(), Refusal> {
+    if until_ms != 0 && until_ms <= from_ms {
+        return Err(invalid("it ends before it begins"));
+    }
+    Ok(())
+}
+
+fn check_fee(fee: &Fee) -> Result<(), Refusal> {
+    required("fee", &fee.name)?;
+    few("categories of a fee", fee.categories.len(), ITEMS_MAX)?;
+    check_fee_kind(fee.kind)
+}
+
+fn check_fee_kind(kind: FeeKind) -> Result<(), Refusal> {
+    match kind {
+        FeeKind::PerPlace(minor) | FeeKind::PerBooking(minor) => amount("fee", minor),
+        FeeKind::Share(hundredths) | FeeKind::RoundedShare(hundredths) => share("fee", hundredths),
+    }
+}
+
+fn check_taxes(taxes: &[Tax]) -> Result<(), Refusal> {
+    few("taxes", taxes.len(), TAXES_MAX)?;
+    for tax in taxes {
+        required("tax", &tax.name)?;
+        if tax.rate > WHOLE_RATE {
+            let what = format!("tax: {} is over {WHOLE_RATE} thousandths of a percent", tax.rate);
+            return Err(invalid(what));
+        }
+        few("categories of a tax", tax.categories.len(), ITEMS_MAX)?;
+        few("fees of a tax", tax.fees.len(), FEES_PER_VERSION_MAX)?;
+        tax.fees.iter().try_for_each(|fee| required("fee", fee))?;
+    }
+    Ok(())
+}
+
+fn check_types(types: &[TicketType]) -> Result<(), Refusal> {
+    few("ticket types", types.len(), TYPES_ON_SALE_MAX)?;
+    for it in types {
+        required("ticket type", &it.name)?;
+        text("ticket type", &it.name, TYPE_BYTES_MAX)?;
+        text("condition", &it.condition, NAME_BYTES_MAX)?;
+        match &it.price {
+            TypePrice::Fixed(fixed) => prices(fixed)?,
+            TypePrice::Share(hundredths) => share("price of a ticket type", *hundredths)?,
+        }
+    }
+    let names: std::collections::BTreeSet<&String> = types.iter().map(|it| &it.name).collect();
+    if names.len() < types.len() {
+        return Err(invalid("two ticket types have the same name"));
+    }
+    Ok(())
+}
+
+fn check_capacities(capacities: &[Capacity<String>]) -> Result<(), Refusal> {
+    few("capacities", capacities.len(), CAPACITIES_MAX)?;
+    for it in capacities {
+        required("capacity", &it.name)?;
+        few("ticket types of a capacity", it.types.len(), ITEMS_MAX)?;
+        if it.types.is_empty() {
+            return Err(invalid("no ticket types count towards a capacity"));
+        }
+        it.types.iter().try_for_each(|name| text("ticket type", name, TYPE_BYTES_MAX))?;
+        if it.day.is_some_and(|day| day.until_ms <= day.from_ms) {
+            return Err(invalid("the day of a capacity ends before it begins"));
+        }
+        let types: std::collections::BTreeSet<&String> = it.types.iter().collect();
+        if types.len() < it.types.len() {
+            return Err(invalid("a capacity names a ticket type twice"));
+        }
+    }
+    let names: std::collections::BTreeSet<&String> = capacities.iter().map(|it| &it.name).collect();
+    if names.len() < capacities.len() {
+        return Err(invalid("two capacities have the same name"));
+    }
+    Ok(())
+}
+
+fn check_promotion(promotion: &Promotion) -> Result<(), Refusal> {
+    code("promotion code", &promotion.code)?;
+    few("categories of a promotion", promotion.categories.len(), ITEMS_MAX)?;
+    window(promotion.from_ms, promotion.until_ms)?;
+    match promotion.discount {
+        Discount::Share(hundredths) | Discount::RoundedShare(hundredths) => {
+            share("discount", hundredths)
+        }
+        Discount::PerPlace(minor) | Discount::PerBooking(minor) => amount("discount", minor),
+    }
+}
+
+fn check_channel(channel: &Channel) -> Result<(), Refusal> {
+    required("channel", &channel.name)?;
+    few("quotas of a channel", channel.quotas.len(), ITEMS_MAX)?;
+    window(channel.opens_ms, channel.closes_ms)?;
+    let mut categories: Vec<u8> = channel.quotas.iter().map(|&(category, _)| category).collect();
+    categories.sort_unstable();
+    let twice = categories.windows(2).find_map(|pair| match pair {
+        [a, b] if a == b => Some(*a),
+        _ => None,
+    });
+    if let Some(category) = twice {
+        return Err(invalid(format!("category {category} has two quotas")));
+    }
+    let kept = channel.quotas.iter().fold(0_u32, |sum, (_, count)| sum.saturating_add(*count));
+    let most = channel.places_max;
+    if most != 0 && kept > most {
+        // The places above the channel's limit could never be bought.
+        return Err(invalid(format!("{kept} places are kept for a channel that sells {most}")));
+    }
+    Ok(())
+}
+
+fn check_codes(codes: &[String]) -> Result<(), Refusal> {
+    if codes.is_empty() {
+        return Err(invalid("no codes are named"));
+    }
+    few("codes", codes.len(), CODES_PER_COMMAND_MAX)?;
+    codes.iter().try_for_each(|it| code("access code", it))?;
+    let distinct: std::collections::BTreeSet<&String> = codes.iter().collect();
+    if distinct.len() < codes.len() {
+        return Err(invalid("a code is named twice"));
+    }
+    Ok(())
+}
+
+impl TermsCommand {
+    pub const fn subject(&self) -> Subject {
+        match self {
+            Self::SetLimits { event, .. }
+            | Self::SetFees { event, .. }
+            | Self::SetTaxes { event, .. }
+            | Self::SetTicketTypes { event, .. }
+            | Self::SetCapacities { event, .. }
+            | Self::SetRefundPolicy { event, .. }
+            | Self::Reprice { event, .. }
+            | Self::PutChannel { event, .. }
+            | Self::KeepSeats { event, .. }
+            | Self::FreeSeats { event, .. }
+            | Self::ReleaseChannel { event, .. }
+            | Self::AddCodes { event, .. }
+            | Self::RevokeCodes { event, .. }
+            | Self::AddPromotion { event, .. }
+            | Self::ClosePromotion { event, .. }
+            | Self::Hold { event, .. }
+            | Self::HoldAtDesk { event, .. } => Subject::Event(*event),
+            Self::ApplyPromotion { booking, .. } => Subject::Booking(booking.locator()),
+        }
+    }
+
+    /// Refuses a command that is invalid whatever the state is.
+    pub fn check(&self) -> Result<(), Refusal> {
+        match self {
+            Self::SetLimits { .. } => Ok(()),
+            Self::SetFees { fees, .. } => {
+                few("fees", fees.len(), FEES_PER_VERSION_MAX)?;
+                fees.iter().try_for_each(check_fee)
+            }
+            Self::SetTaxes { taxes, .. } => check_taxes(taxes),
+            Self::SetTicketTypes { types, .. } => check_types(types),
+            Self::SetCapacities { capacities, .. } => check_capacities(capacities),
+            Self::SetRefundPolicy { policy, .. } => {
+                policy.map_or(Ok(()), |policy| check_fee_kind(policy.fee))
+            }
+            Self::Reprice { prices: new, .. } => {
+                if new.is_empty() {
+                    return Err(invalid("no prices are given"));
+                }
+                prices(new)
+            }
+            Self::PutChannel { channel, .. } => check_channel(channel),
+            Self::KeepSeats { channel, seats, .. } => {
+                required("channel", channel)?;
+                check_seat_list(seats, SEATS_PER_BLOCKING_MAX)
+            }
+            Self::FreeSeats { seats, .. } => check_seat_list(seats, SEATS_PER_BLOCKING_MAX),
+            Self::ReleaseChannel { channel, .. } => text("channel", channel, NAME_BYTES_MAX),
+            Self::AddCodes { channel, codes, .. } => {
+                required("channel", channel)?;
+                check_codes(codes)
+            }
+            Self::RevokeCodes { codes, .. } => check_codes(codes),
+            Self::AddPromotion { promotion, .. } => check_promotion(promotion),
+            Self::ClosePromotion { code: it, .. } => code("promotion code", it),
+            Self::ApplyPromotion { code, .. } => text("promotion code", code, CODE_BYTES_MAX),
+            Self::Hold { cart, code: it, .. } => {
+                code("access code", it)?;
+                check_cart(cart)
+            }
+            Self::HoldAtDesk { cart, code, .. } => {
+                text("access code", code, CODE_BYTES_MAX)?;
+                check_cart(cart)
+            }
+        }
+    }
+}
+
+/// Returns a refusal with this detail, such as the code that it is about.
+pub fn about(code: ErrorCode, detail: &str) -> Refusal {
+    Refusal { detail: detail.to_owned(), ..Refusal::of(code) }
+}

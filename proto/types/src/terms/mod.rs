@@ -1,0 +1,252 @@
+//! Terms of sale of an event: limits, fees, taxes, ticket types, promotions, channels and refund policies.
+
+mod command;
+mod view;
+
+pub use self::command::*;
+pub use self::view::*;
+
+use std::sync::Arc;
+
+use rowlock_proto::currency::{Steps, steps};
+
+/// 100 %, in thousandths of a percent.
+pub const WHOLE_RATE: u32 = 100_000;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Capacity<Type> {
+    pub name: String,
+    /// Tickets that may be held or sold at one time.
+    pub places: u32,
+    /// Ticket types that count towards it: by name in requests and views, by number in the state.
+    pub types: Vec<Type>,
+    /// Period in which these tickets are valid; `None`: not limited by this capacity.
+    pub day: Option<Day>,
+}
+
+/// Start and end of the time in which a ticket admits once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Day {
+    pub from_ms: u64,
+    pub until_ms: u64,
+}
+
+impl Channel {
+    /// Returns true if its closing time has passed; without one it sells for as long as the event does.
+    pub const fn has_closed(&self, clock_ms: u64) -> bool {
+        self.closes_ms != 0 && self.closes_ms <= clock_ms
+    }
+}
+
+/// 0 means no limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct Limits {
+    /// Places of one hold.
+    pub places_per_order_max: u32,
+    /// Places that one user may have on hold at one time, including those in payment.
+    pub held_places_max: u32,
+    /// Holds of one user that may end unpaid; after that, new ones are refused.
+    pub lapsed_holds_max: u32,
+    /// Refuses named seats that would leave a single free seat, if that can be avoided.
+    pub no_single_seats: bool,
+}
+
+/// A charge on top of the prices of places.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Fee {
+    pub name: String,
+    pub kind: FeeKind,
+    /// Categories of places that it is for; none: all.
+    pub categories: Vec<u8>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FeeKind {
+    /// Minor units for each place.
+    PerPlace(u64),
+    /// Minor units, once for a booking with any such place.
+    PerBooking(u64),
+    /// Hundredths of a percent of what the places cost after the discount, rounded half up.
+    Share(u32),
+    /// The same, rounded to what can be charged in the currency.
+    RoundedShare(u32),
+}
+
+/// A discount code. Never changes: bookings refer to it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Promotion {
+    pub code: String,
+    pub discount: Discount,
+    /// Categories of places that it is for; none: all.
+    pub categories: Vec<u8>,
+    /// Live bookings that may have it; 0: any number.
+    pub uses_max: u32,
+    /// Live bookings of one user that may have it; 0: any number.
+    pub uses_per_user_max: u32,
+    /// Places that a booking must have for it.
+    pub places_min: u32,
+    /// Start and end of the time in which it may be applied; 0: no limit.
+    pub from_ms: u64,
+    pub until_ms: u64,
+    pub closed: bool,
+}
+
+impl Promotion {
+    /// Returns the fewest places that a booking needs for it.
+    pub const fn least(&self) -> u32 {
+        if self.places_min == 0 { 1 } else { self.places_min }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Discount {
+    /// Hundredths of a percent of the places that it is for, rounded down.
+    Share(u32),
+    /// The same, rounded so that what is left of their price can be charged in the currency.
+    RoundedShare(u32),
+    /// Minor units off each place, down to nothing.
+    PerPlace(u64),
+    /// Minor units off all of them together, down to nothing.
+    PerBooking(u64),
+}
+
+/// A way to buy: a presale, a sponsor, the box office.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Channel {
+    pub name: String,
+    /// Start of sale through this channel; 0: that of the event.
+    pub opens_ms: u64,
+    /// Places that are kept for it open to all buyers then.
+    pub closes_ms: u64,
+    /// Places that may be held or sold through it at one time; 0: any number.
+    pub places_max: u32,
+    /// Places that are kept for it: category and count.
+    pub quotas: Vec<(u8, u32)>,
+    /// It is closed, and the places kept for it were opened to all buyers.
+    pub released: bool,
+}
+
+/// Code that lets a buyer into a channel.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct AccessCode {
+    pub code: String,
+    /// Counted from 1.
+    pub channel: u8,
+    /// Live bookings that may have it; 0: any number.
+    pub uses_max: u32,
+    pub revoked: bool,
+}
+
+/// A fraction, rounded half up to a multiple of `step`.
+pub fn to_step(numerator: u128, denominator: u128, step: u64) -> u64 {
+    let whole = denominator * u128::from(step);
+    let count = (numerator + whole / 2) / whole;
+    u64::try_from(count * u128::from(step)).unwrap_or(u64::MAX)
+}
+
+/// `hundredths` of a percent of an amount, rounded half up to a multiple of `step`.
+pub fn part(amount: u64, hundredths: u32, step: u64) -> u64 {
+    to_step(u128::from(amount) * u128::from(hundredths), WHOLE.into(), step)
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RefundPolicy {
+    /// Time before the event's date at which refunds end.
+    pub notice_ms: u64,
+    /// Fee, each time that places are given back; never more than they cost.
+    pub fee: FeeKind,
+}
+
+impl RefundPolicy {
+    /// Returns the fee for giving back so many places that cost `price` together, in this currency.
+    pub fn fee_of(&self, price: u64, places: usize, currency: [u8; 3]) -> u64 {
+        let fee = match self.fee {
+            FeeKind::PerPlace(minor) => minor.saturating_mul(places as u64),
+            FeeKind::PerBooking(minor) => minor,
+            FeeKind::Share(hundredths) => part(price, hundredths, 1),
+            FeeKind::RoundedShare(hundredths) => part(price, hundredths, steps(&currency).charged),
+        };
+        fee.min(price)
+    }
+}
+
+/// A tax rate, and what it applies to. If several fit, the first one counts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Tax {
+    pub name: Arc<str>,
+    /// Thousandths of a percent.
+    pub rate: u32,
+    /// True if prices and fees include the tax; otherwise it comes on top.
+    pub included: bool,
+    /// Categories of places, and names of fees, that are taxed. If both are empty, everything is.
+    pub categories: Vec<u8>,
+    pub fees: Vec<String>,
+}
+
+/// Amount that is paid or refunded at one rate.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TaxLine {
+    pub name: Arc<str>,
+    /// Thousandths of a percent.
+    pub rate: u32,
+    pub included: bool,
+    /// Minor units, including the tax. Negative if an exchange brought dearer places at this rate.
+    pub gross: i64,
+    pub tax: i64,
+}
+
+impl TaxLine {
+    pub fn is_at(&self, other: &Self) -> bool {
+        (&self.name, self.rate, self.included) == (&other.name, other.rate, other.included)
+    }
+}
+
+impl Tax {
+    pub fn is_on_place(&self, category: Option<u8>) -> bool {
+        let is_named = category.is_some_and(|category| self.categories.contains(&category));
+        is_named || self.is_on_all()
+    }
+
+    pub fn is_on_fee(&self, fee: &Fee) -> bool {
+        self.fees.contains(&fee.name) || self.is_on_all()
+    }
+
+    const fn is_on_all(&self) -> bool {
+        self.categories.is_empty() && self.fees.is_empty()
+    }
+
+    pub fn is_at(&self, other: &Self) -> bool {
+        (&self.name, self.rate, self.included) == (&other.name, other.rate, other.included)
+    }
+
+    /// The tax in an amount, or on top of it.
+    pub fn of(&self, amount: u64, steps: Steps) -> u64 {
+        let part = u128::from(amount) * u128::from(self.rate);
+        if self.included {
+            let whole = u128::from(WHOLE_RATE) + u128::from(self.rate);
+            to_step(part, whole, steps.counted).min(amount)
+        } else {
+            to_step(part, WHOLE_RATE.into(), steps.charged)
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TicketType {
+    pub name: String,
+    /// Condition for buyers to read.
+    pub condition: String,
+    pub price: TypePrice,
+    /// Places of this type in one booking; 0: any number.
+    pub per_booking_max: u32,
+    /// For companions of wheelchair users: a booking can't have more of these than wheelchair places.
+    pub companion: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TypePrice {
+    /// Minor units, for each category of the map.
+    Fixed(Vec<u64>),
+    /// Hundredths of a percent of the category's price, rounded half up to what can be charged.
+    Share(u32),
+}

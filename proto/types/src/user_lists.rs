@@ -1,0 +1,80 @@
+//! Each user's list of bookings across all shards.
+
+use rowlock_proto::BookingState;
+use rowlock_proto::ids::{BookingId, EventId, UserId};
+
+use crate::command::invalid;
+use crate::reply::Refusal;
+
+/// Listings of one command: limits how long it blocks the shard.
+pub const LISTINGS_MAX: usize = 256;
+/// Tickets of one listing: more than a booking can have.
+pub const LISTED_TICKETS_MAX: usize = 1_000;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum UserListCommand {
+    /// Brings bookings of the shard `source` to the lists of users of this shard.
+    Apply { source: u32, listings: Vec<Listing> },
+    /// Deletes the user's list for good.
+    Forget { user: UserId },
+}
+
+/// A booking in the list of one of its users: the buyer, or somebody who has or had tickets of it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Listing {
+    pub user: UserId,
+    pub booking: BookingId,
+    pub event: EventId,
+    /// Revision of the booking's shard at which the booking was read.
+    pub revision: u64,
+    pub created_ms: u64,
+    pub state: BookingState,
+    pub buyer: bool,
+    /// Places that it still has.
+    pub places: u32,
+    /// Minor units; 0 for everybody but the buyer.
+    pub total: u64,
+    pub currency: [u8; 3],
+    /// Numbers of the places whose tickets the user has; in order.
+    pub tickets: Vec<u32>,
+}
+
+fn check_listing(listing: &Listing) -> Result<(), Refusal> {
+    let booking = listing.booking;
+    if listing.tickets.len() > LISTED_TICKETS_MAX {
+        return Err(invalid(format!("{booking} lists more than {LISTED_TICKETS_MAX} tickets")));
+    }
+    if !listing.tickets.is_sorted_by(|a, b| a < b) {
+        return Err(invalid(format!("the tickets of {booking} are out of order")));
+    }
+    if !listing.currency.iter().all(u8::is_ascii_uppercase) {
+        return Err(invalid(format!("the currency of {booking} is not three capital letters")));
+    }
+    Ok(())
+}
+
+impl UserListCommand {
+    pub fn check(&self) -> Result<(), Refusal> {
+        match self {
+            Self::Apply { listings, .. } => {
+                if listings.is_empty() || listings.len() > LISTINGS_MAX {
+                    return Err(invalid(format!("1 to {LISTINGS_MAX} listings are taken at once")));
+                }
+                listings.iter().try_for_each(check_listing)
+            }
+            Self::Forget { .. } => Ok(()),
+        }
+    }
+}
+
+/// A page of a user's list.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct UserListView {
+    /// The newest first.
+    pub listings: Vec<Listing>,
+    /// Number of listings on all pages.
+    pub total: u64,
+    pub more: bool,
+    /// Nothing is listed for the user any more.
+    pub forgotten: bool,
+}

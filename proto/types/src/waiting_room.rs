@@ -1,0 +1,305 @@
+//! The waiting room of an event. Its changes suffice to compute the order of its draw from the feed alone.
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::{EventId, UserId};
+
+use crate::reply::Refusal;
+
+/// Entries of one event's queue.
+pub const ENTRIES_MAX: u32 = 10_000_000;
+/// Limit of entries of one user. Users who leave and come back more often are refused, or the queue could be grown
+/// without end.
+pub const ENTRIES_PER_USER_MAX: u8 = 16;
+/// Users that one command admits, and passes that one command ends: bounds how long it keeps the shard.
+pub const ADMIT_MAX: u32 = 1_000;
+/// Entries that left before the draw, whose places one command looks up.
+pub const PLACE_MAX: u32 = 2_000;
+/// Time for which unused admissions add up, since a leader may be replaced meanwhile.
+pub const BURST_MS: u64 = 5_000;
+/// Bytes of a public value, and of the text that says where it comes from.
+pub const PUBLIC_VALUE_BYTES_MAX: usize = 256;
+pub const RATE_PER_MINUTE_MAX: u32 = 1_000_000;
+pub const SHOPPING_MAX: u32 = 1_000_000;
+pub const PASS_MS_MIN: u64 = 10_000;
+pub const PASS_MS_MAX: u64 = 24 * 60 * 60 * 1_000;
+
+/// Rules of a queue, fixed when it is opened, since entries count on them. Only `admission` may change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct QueueRules {
+    /// Time from which users may enter.
+    pub draw_opens_ms: u64,
+    /// Users who enter before then are drawn, later ones are served first in, first out. Equal to `draw_opens_ms`:
+    /// there is no draw.
+    pub opens_ms: u64,
+    /// Deadline for revealing the secret. After it the draw is made without the secret.
+    pub reveal_by_ms: u64,
+    /// SHA-256 of the secret, which has 32 bytes.
+    pub commitment: [u8; 32],
+    /// Source of the public value, such as a round of a public randomness beacon: named beforehand, so that it can't
+    /// be picked afterwards.
+    pub public_source: String,
+    /// Lifetime of the token that a server gives to a waiting user.
+    pub token_ms: u64,
+    pub admission: Admission,
+}
+
+/// Rules for letting users in. May change at any time, for those who are not let in yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Admission {
+    /// 0: as many as there is room for.
+    pub rate_per_minute: u32,
+    /// Limit of users who shop at once; 0: any number.
+    pub shopping_max: u32,
+    pub pass_ms: u64,
+    pub paused: bool,
+}
+
+impl Default for Admission {
+    fn default() -> Self {
+        Self { rate_per_minute: 1_000, shopping_max: 0, pass_ms: 15 * 60 * 1_000, paused: false }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum QueueCommand {
+    /// Opens the waiting room of an event: from now on holds need a pass.
+    Open {
+        event: EventId,
+        rules: Box<QueueRules>,
+    },
+    SetAdmission {
+        event: EventId,
+        admission: Admission,
+    },
+    /// The caller enters. One place a user; again: the same place.
+    Join {
+        event: EventId,
+    },
+    /// The caller gives up the place, or the pass.
+    Leave {
+        event: EventId,
+    },
+    /// Fixes the public value, after entries for the draw have closed.
+    FixPublicValue {
+        event: EventId,
+        value: Vec<u8>,
+    },
+    /// Reveals the secret, after the public value was fixed.
+    Reveal {
+        event: EventId,
+        secret: [u8; 32],
+    },
+    /// Does what is due: closes the draw, ends passes, admits. Proposed by a leader.
+    Step {
+        event: EventId,
+    },
+    /// Closes the waiting room: holds need no pass any more, and entries are dropped.
+    Close {
+        event: EventId,
+    },
+}
+
+fn invalid(detail: impl Into<String>) -> Refusal {
+    Refusal { detail: detail.into(), ..Refusal::of(ErrorCode::Invalid) }
+}
+
+impl Admission {
+    fn check(&self) -> Result<(), Refusal> {
+        if self.rate_per_minute == 0 && self.shopping_max == 0 {
+            return Err(invalid("neither a rate nor a number of shoppers bounds the admission"));
+        }
+        if self.rate_per_minute > RATE_PER_MINUTE_MAX || self.shopping_max > SHOPPING_MAX {
+            return Err(invalid(format!("more than {RATE_PER_MINUTE_MAX} users at once")));
+        }
+        if !(PASS_MS_MIN..=PASS_MS_MAX).contains(&self.pass_ms) {
+            let (least, most) = (PASS_MS_MIN / 1_000, PASS_MS_MAX / 1_000);
+            return Err(invalid(format!("a pass lasts {least} to {most} seconds")));
+        }
+        Ok(())
+    }
+}
+
+impl QueueRules {
+    fn check(&self) -> Result<(), Refusal> {
+        if self.draw_opens_ms > self.opens_ms {
+            return Err(invalid("the draw opens after the sale"));
+        }
+        if self.reveal_by_ms < self.opens_ms {
+            return Err(invalid("the secret is to be revealed before entries close"));
+        }
+        if self.public_source.len() > PUBLIC_VALUE_BYTES_MAX {
+            return Err(invalid(format!("the source is over {PUBLIC_VALUE_BYTES_MAX} bytes long")));
+        }
+        if !(PASS_MS_MIN..=PASS_MS_MAX).contains(&self.token_ms) {
+            let (least, most) = (PASS_MS_MIN / 1_000, PASS_MS_MAX / 1_000);
+            return Err(invalid(format!("a token lasts {least} to {most} seconds")));
+        }
+        self.admission.check()
+    }
+}
+
+impl QueueCommand {
+    pub const fn event(&self) -> EventId {
+        match self {
+            Self::Open { event, .. }
+            | Self::SetAdmission { event, .. }
+            | Self::Join { event }
+            | Self::Leave { event }
+            | Self::FixPublicValue { event, .. }
+            | Self::Reveal { event, .. }
+            | Self::Step { event }
+            | Self::Close { event } => *event,
+        }
+    }
+
+    /// Refuses a command that is wrong whatever the state is.
+    pub fn check(&self) -> Result<(), Refusal> {
+        match self {
+            Self::Open { rules, .. } => rules.check(),
+            Self::SetAdmission { admission, .. } => admission.check(),
+            Self::FixPublicValue { value, .. } => {
+                if value.is_empty() || value.len() > PUBLIC_VALUE_BYTES_MAX {
+                    let most = PUBLIC_VALUE_BYTES_MAX;
+                    return Err(invalid(format!("a public value has 1 to {most} bytes")));
+                }
+                Ok(())
+            }
+            Self::Join { .. }
+            | Self::Leave { .. }
+            | Self::Reveal { .. }
+            | Self::Step { .. }
+            | Self::Close { .. } => Ok(()),
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum QueueChange {
+    Opened {
+        rules: Box<QueueRules>,
+    },
+    AdmissionSet {
+        admission: Admission,
+    },
+    /// A new entry, or one that left before the draw and is back.
+    Joined {
+        user: UserId,
+        entry: u32,
+    },
+    /// Gave up while waiting.
+    Left {
+        user: UserId,
+        entry: u32,
+    },
+    /// Entries 0 to `entries` are drawn; later ones come behind them.
+    EntriesClosed {
+        entries: u32,
+    },
+    PublicValueFixed {
+        value: Vec<u8>,
+    },
+    /// The order is final. If there is no secret, it was not revealed in time.
+    Drawn {
+        secret: Option<[u8; 32]>,
+        public_value: Vec<u8>,
+        seed: [u8; 32],
+    },
+    /// Users who were admitted, in this order, with their entries.
+    Admitted {
+        users: Vec<(UserId, u32)>,
+        until_ms: u64,
+    },
+    PassesEnded {
+        users: Vec<(UserId, u32)>,
+        why: PassEnd,
+    },
+    Closed,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PassEnd {
+    /// The pass expired.
+    Over,
+    Left,
+    /// A booking was paid.
+    Bought,
+}
+
+/// Phase of a queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Phase {
+    /// Users who enter are in the draw.
+    Entering,
+    /// The draw is not made yet.
+    Drawing,
+    Admitting,
+    Closed,
+}
+
+/// Data of a draw, as far as it is known.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Drawn {
+    /// Number of entries in the draw.
+    pub entries: u32,
+    /// Empty: not fixed yet.
+    pub public_value: Vec<u8>,
+    pub secret: Option<[u8; 32]>,
+    pub seed: Option<[u8; 32]>,
+}
+
+/// Status of a user's entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Standing {
+    /// In the draw, which is not made yet, or behind it.
+    InDraw,
+    Waiting,
+    /// May hold.
+    Admitted,
+    /// Had a pass: its time is over, something was bought, or it was given back.
+    Over,
+    /// Gave up while waiting.
+    Left,
+}
+
+/// A user's place in a queue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PlaceView {
+    pub event: EventId,
+    pub user: UserId,
+    pub entry: u32,
+    pub standing: Standing,
+    /// From 1; 0: not known, or not waiting.
+    pub position: u32,
+    /// Number of entries that wait before this one.
+    pub ahead: u32,
+    /// Estimated wait, if all goes on as it does; `None`: can't be said.
+    pub wait_ms: Option<u64>,
+    /// End of the pass as told to the user; 0: not admitted.
+    pub admitted_until_ms: u64,
+}
+
+/// A queue as a whole.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct QueueView {
+    pub event: EventId,
+    pub rules: QueueRules,
+    pub phase: Phase,
+    pub drawn: Drawn,
+    /// Entries that were ever made, those that left too.
+    pub entries: u32,
+    pub waiting: u32,
+    pub shopping: u32,
+    pub admitted: u64,
+}
+
+/// Replies to commands for a queue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum QueueReply {
+    Place(Box<PlaceView>),
+    /// Result of a step, and whether more is due.
+    Stepped {
+        admitted: u32,
+        ended: u32,
+        more: bool,
+    },
+}

@@ -1,0 +1,206 @@
+//! The waitlist of an event. The outcome of an offer is the outcome of its booking.
+
+use rowlock_proto::ids::{BookingId, EventId, UserId};
+
+use crate::command::invalid;
+use crate::reply::Refusal;
+
+/// Places of one entry: as many as are searched for side by side.
+pub const QUANTITY_MAX: u32 = 32;
+
+/// Entries of one event, including those that are over.
+pub const ENTRIES_MAX: u32 = 1_000_000;
+/// Entries of one user: a user who leaves and comes back more often is refused, or the list could grow without end.
+pub const ENTRIES_PER_USER_MAX: usize = 32;
+/// Different wishes on one waitlist: each is checked when places come back.
+pub const WISHES_MAX: usize = 512;
+/// Offers that are made at one time: limits how long a command blocks the shard.
+pub const OFFERS_MAX: u32 = 64;
+pub const OFFER_MS_MIN: u64 = 10_000;
+pub const OFFER_MS_MAX: u64 = 7 * 24 * 60 * 60 * 1_000;
+const OFFER_MS: u64 = 30 * 60 * 1_000;
+
+/// The organiser's settings of a waitlist. Every event has one, with the defaults unless others were set.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WaitlistRules {
+    /// Duration of an offer.
+    pub offer_ms: u64,
+    /// Refuses new entries; existing ones stay.
+    pub closed: bool,
+}
+
+impl Default for WaitlistRules {
+    fn default() -> Self {
+        Self { offer_ms: OFFER_MS, closed: false }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum WaitlistCommand {
+    /// Sets the rules for offers that are made from now on.
+    Set { event: EventId, rules: WaitlistRules },
+    /// Puts the caller on the waitlist for places of which there are not enough.
+    Join { event: EventId, wish: Wish },
+    /// Gives up an entry, or declines its offer.
+    Leave { event: EventId, entry: u32 },
+    /// Extends an offer, once, by giving it the duration of a hold from now on.
+    Accept { event: EventId, entry: u32 },
+}
+
+impl WaitlistCommand {
+    pub const fn event(&self) -> EventId {
+        match self {
+            Self::Set { event, .. }
+            | Self::Join { event, .. }
+            | Self::Leave { event, .. }
+            | Self::Accept { event, .. } => *event,
+        }
+    }
+
+    /// Refuses a command that is invalid whatever the state is.
+    pub fn check(&self) -> Result<(), Refusal> {
+        match self {
+            Self::Set { rules, .. } => {
+                if !(OFFER_MS_MIN..=OFFER_MS_MAX).contains(&rules.offer_ms) {
+                    let (least, most) = (OFFER_MS_MIN / 1_000, OFFER_MS_MAX / 1_000);
+                    return Err(invalid(format!("an offer lasts {least} to {most} seconds")));
+                }
+                Ok(())
+            }
+            Self::Join { wish, .. } => wish.check(),
+            Self::Leave { .. } | Self::Accept { .. } => Ok(()),
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum WaitlistChange {
+    RulesSet {
+        event: EventId,
+        rules: WaitlistRules,
+    },
+    Joined {
+        event: EventId,
+        user: UserId,
+        entry: u32,
+        wish: Wish,
+    },
+    /// Gave up while waiting.
+    Left {
+        event: EventId,
+        user: UserId,
+        entry: u32,
+    },
+    /// The booking is held for the user until `until_ms`.
+    Offered {
+        event: EventId,
+        user: UserId,
+        entry: u32,
+        booking: BookingId,
+        until_ms: u64,
+    },
+    /// The entry's turn came, but its user may have no more places.
+    PassedOver {
+        event: EventId,
+        user: UserId,
+        entry: u32,
+    },
+}
+
+impl WaitlistChange {
+    pub const fn event(&self) -> EventId {
+        match self {
+            Self::RulesSet { event, .. }
+            | Self::Joined { event, .. }
+            | Self::Left { event, .. }
+            | Self::Offered { event, .. }
+            | Self::PassedOver { event, .. } => *event,
+        }
+    }
+}
+
+/// Status of an entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WaitStanding {
+    Waiting,
+    /// Its places are held, and can be paid for.
+    Offered,
+    Bought,
+    /// The offer was given back.
+    Declined,
+    /// The offer was not taken in time.
+    RanOut,
+    /// The entry's turn came, but its user may have no more places.
+    PassedOver,
+    Left,
+    /// The event was over before its turn came.
+    Closed,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WaiterView {
+    pub event: EventId,
+    pub user: UserId,
+    pub entry: u32,
+    pub wish: Wish,
+    pub joined_ms: u64,
+    pub standing: WaitStanding,
+    /// Position among all waiting entries, from 1; 0 if it does not wait.
+    pub position: u32,
+    /// The booking that it was offered.
+    pub booking: Option<BookingId>,
+    /// End of the offer, as the customer was told; 0 if there is none.
+    pub until_ms: u64,
+}
+
+/// A waitlist as a whole.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WaitlistView {
+    pub event: EventId,
+    pub rules: WaitlistRules,
+    /// Entries that were ever made.
+    pub entries: u32,
+    pub waiting: u32,
+    /// Offers that are neither paid nor over.
+    pub offered: u32,
+}
+
+/// A number of places together, of any or of some categories. Entries with equal wishes form one line.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Wish {
+    pub quantity: u32,
+    /// Indexes into the map's categories, in order; none: any.
+    pub categories: Vec<u8>,
+    /// True: side by side, or in one area. False: as near to each other as possible.
+    pub adjacent: bool,
+    /// At least one wheelchair place, and companion seats for the others.
+    pub accessible: bool,
+}
+
+impl Wish {
+    pub fn check(&self) -> Result<(), Refusal> {
+        if self.quantity == 0 || self.quantity > QUANTITY_MAX {
+            return Err(invalid(format!("1 to {QUANTITY_MAX} places are waited for together")));
+        }
+        Ok(())
+    }
+
+    /// Returns the wish in its canonical form, for a map with this many categories.
+    pub fn plain(&self, categories: usize) -> Result<Self, Refusal> {
+        let mut wish = self.clone();
+        wish.categories.sort_unstable();
+        wish.categories.dedup();
+        if let Some(odd) = wish.categories.iter().find(|&&it| usize::from(it) >= categories) {
+            return Err(invalid(format!("the map has no category {odd}")));
+        }
+        if wish.categories.len() == categories {
+            wish.categories.clear();
+        }
+        Ok(wish)
+    }
+
+    /// Returns true if places of this category will do.
+    pub fn may_be_of(&self, category: u8) -> bool {
+        self.categories.is_empty() || self.categories.binary_search(&category).is_ok()
+    }
+}

@@ -1,0 +1,201 @@
+//! Webhook endpoints of an organisation, and their delivery progress.
+
+use std::collections::BTreeMap;
+
+use crate::command::invalid;
+use crate::reply::Refusal;
+
+/// Limit of deliveries that are remembered of each endpoint, and that one report may have.
+pub const DELIVERIES_MAX: usize = 32;
+/// Secrets of one endpoint that are known at a time.
+pub const SECRETS_MAX: usize = 4;
+/// An endpoint that has taken nothing for so long is disabled.
+pub const FAILING_MS_MAX: u64 = 5 * 24 * 60 * 60 * 1_000;
+const URL_BYTES_MAX: usize = 1_024;
+const KINDS_MAX: usize = 32;
+const KIND_BYTES_MAX: usize = 64;
+
+/// Settings of an endpoint, made by owners.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Endpoint {
+    /// Incremented by each change.
+    pub edition: u32,
+    pub url: String,
+    /// Kinds of changes that it is told of; none: all.
+    pub kinds: Vec<String>,
+    pub enabled: bool,
+    /// Numbers from which its secrets are derived, the newest last, each with the time until which it signs; 0:
+    /// without end.
+    pub secrets: Vec<(u128, u64)>,
+}
+
+impl std::fmt::Debug for Endpoint {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        // A URL may contain a secret.
+        let mut out = f.debug_struct("Endpoint");
+        out.field("edition", &self.edition).field("enabled", &self.enabled).finish_non_exhaustive()
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Webhook {
+    pub endpoint: Endpoint,
+    /// Changes that it has not taken yet, by the shard of their feed.
+    pub late: BTreeMap<u32, Late>,
+    /// Time of the last successful delivery.
+    pub taken_ms: u64,
+    /// The newest last.
+    pub deliveries: Vec<Delivery>,
+}
+
+/// Changes of one feed that an endpoint has not taken: those after `after`, up to `until`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Late {
+    pub after: u64,
+    pub until: u64,
+    /// Time since which the endpoint takes nothing.
+    pub since_ms: u64,
+    pub tried_ms: u64,
+    /// Number of attempts since it last took something.
+    pub tries: u32,
+}
+
+/// One message to an endpoint, and its result. Shard and revision name the message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Delivery {
+    pub shard: u32,
+    pub revision: u64,
+    pub kind: String,
+    pub at_ms: u64,
+    /// HTTP status of the answer; 0: there was none.
+    pub status: u32,
+}
+
+impl Delivery {
+    const fn was_taken(&self) -> bool {
+        self.status >= 200 && self.status < 300
+    }
+}
+
+/// Report of a server on an endpoint and the feed of one shard.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Report {
+    pub shard: u32,
+    pub progress: Progress,
+    pub deliveries: Vec<Delivery>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Progress {
+    /// The endpoint took all that there was.
+    Taken,
+    /// The endpoint has yet to take the changes after `after`, up to `until`.
+    Missed { after: u64, until: u64 },
+    /// Nothing is left of the missed changes up to `to`.
+    CaughtUp { to: u64 },
+}
+
+impl Endpoint {
+    pub fn check(&self) -> Result<(), Refusal> {
+        let word = |kind: &String| !kind.is_empty() && kind.len() <= KIND_BYTES_MAX;
+        if self.url.is_empty() || self.url.len() > URL_BYTES_MAX {
+            return Err(invalid(format!(
+                "the address of a webhook has 1 to {URL_BYTES_MAX} bytes"
+            )));
+        }
+        if self.kinds.len() > KINDS_MAX || !self.kinds.iter().all(word) {
+            return Err(invalid(format!("a webhook is told of at most {KINDS_MAX} kinds")));
+        }
+        if self.secrets.is_empty() || self.secrets.len() > SECRETS_MAX {
+            return Err(invalid(format!("a webhook has 1 to {SECRETS_MAX} secrets")));
+        }
+        Ok(())
+    }
+}
+
+impl Report {
+    pub fn check(&self) -> Result<(), Refusal> {
+        let word = |it: &Delivery| !it.kind.is_empty() && it.kind.len() <= KIND_BYTES_MAX;
+        if self.deliveries.len() > DELIVERIES_MAX || !self.deliveries.iter().all(word) {
+            return Err(invalid(format!("a report has at most {DELIVERIES_MAX} deliveries")));
+        }
+        Ok(())
+    }
+}
+
+impl Webhook {
+    /// Returns the tombstone of a removed webhook: only tombstones have no address.
+    pub const fn gone(now_ms: u64) -> Self {
+        Self {
+            endpoint: Endpoint {
+                edition: 0,
+                url: String::new(),
+                kinds: Vec::new(),
+                enabled: false,
+                secrets: Vec::new(),
+            },
+            late: BTreeMap::new(),
+            taken_ms: now_ms,
+            deliveries: Vec::new(),
+        }
+    }
+
+    pub const fn is_gone(&self) -> bool {
+        self.endpoint.url.is_empty()
+    }
+
+    /// Replaces the endpoint. The new one is tried at once, and has the full time before it counts as failing.
+    pub fn set(&mut self, now_ms: u64, endpoint: &Endpoint) {
+        self.endpoint = endpoint.clone();
+        if !endpoint.enabled {
+            self.late.clear();
+        }
+        for late in self.late.values_mut() {
+            (late.since_ms, late.tried_ms, late.tries) = (now_ms, 0, 0);
+        }
+    }
+
+    /// Takes in a report. Returns true if that disables the endpoint.
+    pub fn hear(&mut self, now_ms: u64, report: &Report) -> bool {
+        self.deliveries.extend_from_slice(&report.deliveries);
+        let old = self.deliveries.len().saturating_sub(DELIVERIES_MAX);
+        self.deliveries.drain(..old);
+        let took = report.deliveries.iter().any(Delivery::was_taken);
+        if took {
+            self.taken_ms = now_ms;
+        }
+        match report.progress {
+            Progress::Taken => {}
+            Progress::Missed { after, until } => {
+                let (since_ms, tried_ms) = (now_ms, now_ms);
+                let first = Late { after, until, since_ms, tried_ms, tries: 0 };
+                let late = self.late.entry(report.shard).or_insert(first);
+                late.until = late.until.max(until);
+            }
+            Progress::CaughtUp { to } => {
+                if let Some(late) = self.late.get_mut(&report.shard) {
+                    late.after = late.after.max(to);
+                    late.tried_ms = now_ms;
+                    late.tries = if took { 0 } else { late.tries.saturating_add(1) };
+                    late.since_ms = if took { now_ms } else { late.since_ms };
+                }
+            }
+        }
+        self.late.retain(|_, late| late.after < late.until);
+        self.give_up(now_ms)
+    }
+
+    fn give_up(&mut self, now_ms: u64) -> bool {
+        let is_over = |late: &Late| now_ms.saturating_sub(late.since_ms) >= FAILING_MS_MAX;
+        // The endpoint works, but refuses these changes: they are given up.
+        let taken_ms = self.taken_ms;
+        self.late.retain(|_, late| !is_over(late) || taken_ms <= late.since_ms);
+        let fails = self.late.values().any(is_over);
+        if fails {
+            self.late.clear();
+            self.endpoint.enabled = false;
+            self.endpoint.edition = self.endpoint.edition.saturating_add(1);
+        }
+        fails
+    }
+}

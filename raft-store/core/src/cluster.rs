@@ -1,0 +1,37 @@
+//! The cluster's own record: nodes, their addresses, and where replicas should be.
+//!
+//! One shard stores the record, as text that it does not read: rules about nodes belong to the node (`node/src/meta`),
+//! so that they can change without changing what a command does. It is only replaced as a whole, by a caller that has
+//! seen the latest version: of two callers at once, one is refused and reads it again.
+//!
+//! Invariant: the epoch counts the replacements, and never goes back.
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_types::{Answer, Refusal, Reply};
+
+use crate::State;
+use crate::codec::record_key::RecordKey;
+
+/// The record, and how often it was replaced. Epoch 0: there is none.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ClusterRecord {
+    pub epoch: u64,
+    pub bytes: Vec<u8>,
+}
+
+impl State {
+    /// Replaces the record if it is still of `epoch`. Adds no change to the feed, since it is about no event.
+    pub(crate) fn set_cluster_record(&mut self, epoch: u64, bytes: &[u8]) -> Answer {
+        if self.cluster.epoch != epoch {
+            let detail = format!("the record is of epoch {}, not {epoch}", self.cluster.epoch);
+            return Err(Refusal { detail, ..Refusal::of(ErrorCode::Invalid) });
+        }
+        self.cluster = ClusterRecord { epoch: epoch + 1, bytes: bytes.to_vec() };
+        self.log.touch(RecordKey::Cluster);
+        Ok(Reply::Done)
+    }
+
+    pub const fn cluster_record(&self) -> &ClusterRecord {
+        &self.cluster
+    }
+}

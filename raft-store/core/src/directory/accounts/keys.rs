@@ -1,0 +1,79 @@
+//! API keys: permission for programs to act for a user or an organisation.
+//!
+//! A key and its secret are derived from the request that asked for them. A key that was revoked because it leaked
+//! must not be issued again by a repeat of that request: its tombstone refuses that.
+//!
+//! Invariant: at most [`API_KEYS_MAX`] keys are valid or expired, and at most [`TAKEN_BACK_MAX`] are tombstones of
+//! revoked ones.
+
+use std::collections::BTreeMap;
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_types::Refusal;
+use rowlock_types::accounts::ApiKey;
+
+use crate::planted::{Mistake, planted};
+
+/// Limit of keys of one user or organisation.
+pub const API_KEYS_MAX: usize = 16;
+/// Limit of tombstones. Past it the one that was revoked first is dropped.
+pub const TAKEN_BACK_MAX: usize = 64;
+
+/// By their numbers.
+pub type Keys = BTreeMap<u128, ApiKey>;
+
+/// Returns the keys that were not taken back.
+pub(crate) fn shown(keys: &Keys) -> Vec<(u128, ApiKey)> {
+    let here = keys.iter().filter(|(_, key)| !key.is_taken_back());
+    here.map(|(&number, key)| (number, key.clone())).collect()
+}
+
+/// Grants or revokes a key. Returns true if the keys changed.
+pub(crate) fn change(
+    keys: &mut Keys,
+    now_ms: u64,
+    number: u128,
+    grant: Option<&ApiKey>,
+) -> Result<bool, Refusal> {
+    let known = keys.get(&number);
+    match grant {
+        Some(grant) if known == Some(grant) => Ok(false),
+        Some(_) if known.is_some() => Err(Refusal::of(ErrorCode::IdempotencyKeyReused)),
+        Some(_) if shown(keys).len() >= API_KEYS_MAX => {
+            let refusal = Refusal::of(ErrorCode::ApiKeyLimitReached);
+            Err(Refusal { limit: API_KEYS_MAX as u64, ..refusal })
+        }
+        Some(grant) => Ok(keys.insert(number, grant.clone()).is_none()),
+        None if known.is_none_or(ApiKey::is_taken_back) => Ok(false),
+        None => {
+            take_back(keys, now_ms, number);
+            Ok(true)
+        }
+    }
+}
+
+/// Revokes all keys: nobody is left for whom programs could act, or the account has another owner than before.
+pub(crate) fn take_all_back(keys: &mut Keys, now_ms: u64) {
+    for (number, _) in shown(keys) {
+        take_back(keys, now_ms, number);
+    }
+}
+
+fn take_back(keys: &mut Keys, now_ms: u64, number: u128) {
+    if planted(Mistake::KeyComesBack) {
+        keys.remove(&number);
+        return;
+    }
+    keys.insert(number, ApiKey::taken_back(now_ms));
+    let left = keys.iter().filter(|(_, key)| key.is_taken_back());
+    let first = left.clone().map(|(&number, key)| (key.until_ms, number)).min();
+    if let Some((_, first)) = first.filter(|_| left.count() > TAKEN_BACK_MAX) {
+        keys.remove(&first);
+    }
+}
+
+/// Returns true if there are more keys than allowed.
+pub(crate) fn too_many(keys: &Keys) -> bool {
+    let here = shown(keys).len();
+    here > API_KEYS_MAX || keys.len() - here > TAKEN_BACK_MAX
+}

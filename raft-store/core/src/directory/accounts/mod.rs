@@ -1,0 +1,420 @@
+//! Protection of a user's account: sessions, links that were sent by mail, and deletion.
+//!
+//! ```text
+//!   Start --> session --Rotate--> session with the next secret --...--> ended: End, SetPassword,
+//!                                                                       time, or a secret used twice
+//!   IssueLink --> link --VerifyEmail | SetPassword--> used
+//!   Delete: the user and all of this are gone; the id is never used again
+//! ```
+//!
+//! Secrets are stored only as hashes; the secrets themselves are with their users. The code handles these failures:
+//! - A secret was stolen and used, and its owner uses it too, or the other way round: the second use of a
+//!   secret that was already exchanged ends the session, for both.
+//! - The answer to an exchange was lost, and its sender asks again: that is no theft. The next secret is
+//!   made from the old one, so the same request asks for the same; it gets it within [`GRACE_MS`], or as
+//!   long as the next one is unused if the request has a key, which a thief does not know.
+//! - Somebody signs in with a password that is being changed: a session is only started for the password
+//!   that was seen, by its number.
+//! - The request that started a session comes again after it has ended, by whatever way: refused. Sessions that ended
+//!   with their password need no mark, since nothing is started with that any more.
+//! - A link is used twice: the same request again is answered as the first was, another is refused.
+//! - Somebody opened the account with another's address, or stole it: who sets a password by a letter has it
+//!   for themselves, without the keys of programs and the telephone number that were there before.
+//! - A deleted id is registered again by a request that was held up: refused.
+//!
+//! The feed has no changes for sessions that start or go on, only for all that an owner should hear of.
+//!
+//! Invariants:
+//! - At most [`SESSIONS_MAX`] sessions of a user, [`ENDED_MAX`] that are known to have ended, [`LINKS_MAX`] links, and
+//!   the keys of `keys.rs`.
+//! - A deleted account has none of these, and there is no such user. Sessions and links are a user's.
+
+pub(crate) mod keys;
+
+use std::collections::BTreeMap;
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::UserId;
+use rowlock_types::accounts::{ApiKey, Proof, Purpose, SecretHash, SessionView};
+use rowlock_types::{AccountCommand, AccountView, Answer, ChangeKind, Reply, SYSTEM};
+
+pub use self::keys::{API_KEYS_MAX, Keys, TAKEN_BACK_MAX};
+use crate::codec::record_key::RecordKey;
+use crate::planted::{Mistake, planted};
+use crate::{State, refuse};
+
+/// Sessions of one user; one more ends the one that was not used for longest.
+pub const SESSIONS_MAX: usize = 16;
+/// Limit of remembered sessions that ended under the current password; past it the first is forgotten. All may end at
+/// once, and as many again while a request is under way.
+pub const ENDED_MAX: usize = 2 * SESSIONS_MAX;
+/// Links of one user: one of each purpose.
+pub const LINKS_MAX: usize = 2;
+/// Time in which the exchange of a session's secret may be repeated without a key.
+pub const GRACE_MS: u64 = 10_000;
+
+/// Data of a user's account, apart from their profile.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Account {
+    /// Number of password changes. Sessions belong to the password they were started with.
+    pub passwords: u32,
+    /// Time at which the address was verified; 0: it was not.
+    pub verified_ms: u64,
+    pub sessions: BTreeMap<u128, Session>,
+    pub links: BTreeMap<Purpose, Link>,
+    /// The user was deleted, and the ID is never given to another.
+    pub deleted: bool,
+    /// API keys of the user. Users of other issuers, who are not registered here, have them too.
+    pub api_keys: Keys,
+    /// The user wants to hear of their tickets by text messages too.
+    pub texts: bool,
+    /// Sessions that ended since the password was set, in that order: none of them is started again.
+    pub ended: Vec<u128>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Session {
+    pub secret: SecretHash,
+    /// The previous secret. A request that shows it is a repeat, or comes from a thief.
+    pub before: Option<SecretHash>,
+    pub started_ms: u64,
+    pub used_ms: u64,
+    pub until_ms: u64,
+}
+
+/// A secret that was sent to the user's address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Link {
+    pub secret: SecretHash,
+    pub until_ms: u64,
+    pub used: bool,
+}
+
+impl Account {
+    fn end_session(&mut self, id: u128) {
+        if self.sessions.remove(&id).is_none() || planted(Mistake::SessionComesBack) {
+            return;
+        }
+        if self.ended.len() >= ENDED_MAX {
+            self.ended.remove(0);
+        }
+        self.ended.push(id);
+    }
+
+    fn end_sessions(&mut self, which: impl Fn(&Session) -> bool) {
+        let over = self.sessions.iter().filter(|(_, session)| which(session));
+        let over: Vec<u128> = over.map(|(id, _)| *id).collect();
+        over.into_iter().for_each(|id| self.end_session(id));
+    }
+
+    /// The session that was not used for longest.
+    fn oldest(&self) -> Option<u128> {
+        let by_use = |(id, session): &(&u128, &Session)| (session.used_ms, **id);
+        self.sessions.iter().min_by_key(by_use).map(|(id, _)| *id)
+    }
+}
+
+impl State {
+    pub(crate) fn account_command(
+        &mut self,
+        principal: UserId,
+        command: &AccountCommand,
+    ) -> Answer {
+        let user = command.user();
+        if principal != user && principal != SYSTEM {
+            return refuse(ErrorCode::NotAllowed);
+        }
+        match command {
+            AccountCommand::StartSession { session, secret, ttl_ms, passwords, .. } => {
+                self.start_session(user, *session, *secret, *ttl_ms, *passwords)
+            }
+            AccountCommand::RotateSession { session, from, to, ttl_ms, keyed, .. } => {
+                let alive = self.rotate_session(user, *session, [*from, *to], *ttl_ms, *keyed);
+                Ok(Reply::Session { alive })
+            }
+            AccountCommand::EndSessions { session, .. } => {
+                self.end_sessions(user, *session);
+                Ok(Reply::Done)
+            }
+            AccountCommand::SetPassword { password_hash, proof, .. } => {
+                self.set_password(user, password_hash, *proof)
+            }
+            AccountCommand::IssueLink { purpose, secret, ttl_ms, .. } => {
+                self.issue_link(user, *purpose, *secret, *ttl_ms)
+            }
+            AccountCommand::VerifyEmail { secret, .. } => self.verify_email(user, secret),
+            AccountCommand::DeleteUser { .. } => self.delete_user(user),
+            AccountCommand::SetApiKey { key, grant, .. } => {
+                self.set_api_key(user, *key, grant.as_deref())
+            }
+            AccountCommand::SetTexts { wanted, .. } => self.set_texts(user, *wanted),
+        }
+    }
+
+    fn start_session(
+        &mut self,
+        user: UserId,
+        id: u128,
+        secret: SecretHash,
+        ttl_ms: u64,
+        passwords: u32,
+    ) -> Answer {
+        if !self.users.contains_key(&user) {
+            return refuse(ErrorCode::UserNotFound);
+        }
+        let now_ms = self.log.clock_ms;
+        let account = self.accounts.entry(user).or_default();
+        if account.passwords != passwords && !planted(Mistake::OldPasswordSignsIn) {
+            return refuse(ErrorCode::CredentialsChanged);
+        }
+        // The same request again, perhaps after the session went on.
+        if account.sessions.contains_key(&id) {
+            return Ok(Reply::Done);
+        }
+        if account.ended.contains(&id) {
+            return refuse(ErrorCode::SessionEnded);
+        }
+        account.end_sessions(|session| session.until_ms <= now_ms);
+        if account.sessions.len() >= SESSIONS_MAX
+            && let Some(oldest) = account.oldest()
+        {
+            account.end_session(oldest);
+        }
+        let until_ms = now_ms.saturating_add(ttl_ms);
+        let session =
+            Session { secret, before: None, started_ms: now_ms, used_ms: now_ms, until_ms };
+        account.sessions.insert(id, session);
+        self.account_touched(user);
+        Ok(Reply::Done)
+    }
+
+    /// Exchanges the session's secret for `to`. Returns true if the session goes on.
+    fn rotate_session(
+        &mut self,
+        user: UserId,
+        id: u128,
+        [from, to]: [SecretHash; 2],
+        ttl_ms: u64,
+        keyed: bool,
+    ) -> bool {
+        let now_ms = self.log.clock_ms;
+        let Some(account) = self.accounts.get_mut(&user) else { return false };
+        let Some(session) = account.sessions.get_mut(&id) else { return false };
+        if session.until_ms <= now_ms {
+            account.end_session(id);
+            self.account_touched(user);
+            return false;
+        }
+        if session.secret == from {
+            session.before = Some(from);
+            session.secret = to;
+            session.used_ms = now_ms;
+            session.until_ms = now_ms.saturating_add(ttl_ms);
+            self.account_touched(user);
+            return true;
+        }
+        let asked_again = session.before == Some(from) && session.secret == to;
+        if asked_again && (keyed || now_ms.saturating_sub(session.used_ms) <= GRACE_MS) {
+            return true;
+        }
+        // An exchanged secret is used again, and not by a repeated request: one of its two holders is a thief, and it
+        // is unknown which.
+        if !planted(Mistake::StolenSecretKept) {
+            account.end_session(id);
+            self.account_changed(user);
+        }
+        false
+    }
+
+    fn end_sessions(&mut self, user: UserId, session: Option<u128>) {
+        let Some(account) = self.accounts.get_mut(&user) else { return };
+        let before = account.sessions.len();
+        match session {
+            Some(session) => account.end_session(session),
+            None => account.end_sessions(|_| true),
+        }
+        if account.sessions.len() != before {
+            self.account_changed(user);
+        }
+    }
+
+    fn set_password(&mut self, user: UserId, password_hash: &str, proof: Proof) -> Answer {
+        let now_ms = self.log.clock_ms;
+        let Some(doc) = self.users.get_mut(&user) else {
+            return refuse(ErrorCode::UserNotFound);
+        };
+        let account = self.accounts.entry(user).or_default();
+        let same = doc.password_hash == password_hash;
+        match proof {
+            Proof::Passwords(seen) if seen == account.passwords => {}
+            // The same request again.
+            Proof::Passwords(seen) if seen.saturating_add(1) == account.passwords && same => {
+                return Ok(Reply::Done);
+            }
+            Proof::Passwords(_) => return refuse(ErrorCode::CredentialsChanged),
+            Proof::Link(secret) => {
+                let link = account.links.get_mut(&Purpose::Reset);
+                match link.filter(|link| link.secret == secret) {
+                    Some(link) if link.used && same => return Ok(Reply::Done),
+                    Some(link) if is_good(link, now_ms) => link.used = true,
+                    Some(_) | None => return refuse(ErrorCode::LinkUnknown),
+                }
+                // Reading the letter proves that the address is the user's.
+                if account.verified_ms == 0 {
+                    account.verified_ms = now_ms;
+                }
+            }
+        }
+        password_hash.clone_into(&mut doc.password_hash);
+        account.passwords = account.passwords.saturating_add(1);
+        if !planted(Mistake::SessionsOutlivePassword) {
+            account.sessions.clear();
+        }
+        account.ended.clear();
+        if matches!(proof, Proof::Link(_)) && !planted(Mistake::FormerHolderStays) {
+            keys::take_all_back(&mut account.api_keys, now_ms);
+            account.texts = false;
+            doc.phone.clear();
+        }
+        self.log.touch(RecordKey::User(user));
+        self.account_changed(user);
+        Ok(Reply::Done)
+    }
+
+    fn issue_link(
+        &mut self,
+        user: UserId,
+        purpose: Purpose,
+        secret: SecretHash,
+        ttl_ms: u64,
+    ) -> Answer {
+        if !self.users.contains_key(&user) {
+            return refuse(ErrorCode::UserNotFound);
+        }
+        let until_ms = self.log.clock_ms.saturating_add(ttl_ms);
+        let account = self.accounts.entry(user).or_default();
+        // A repeated request must not make a used link valid again, or valid for longer than promised.
+        if account.links.get(&purpose).is_none_or(|link| link.secret != secret) {
+            account.links.insert(purpose, Link { secret, until_ms, used: false });
+            self.account_touched(user);
+        }
+        Ok(Reply::Done)
+    }
+
+    fn verify_email(&mut self, user: UserId, secret: &SecretHash) -> Answer {
+        let now_ms = self.log.clock_ms;
+        let Some(account) = self.accounts.get_mut(&user) else {
+            return refuse(ErrorCode::LinkUnknown);
+        };
+        let link = account.links.get_mut(&Purpose::Verify);
+        match link.filter(|link| link.secret == *secret) {
+            Some(link) if link.used => return Ok(Reply::Done),
+            Some(link) if is_good(link, now_ms) => link.used = true,
+            Some(_) | None => return refuse(ErrorCode::LinkUnknown),
+        }
+        if account.verified_ms == 0 {
+            account.verified_ms = now_ms;
+        }
+        self.account_changed(user);
+        Ok(Reply::Done)
+    }
+
+    /// Bookings stay, under an ID that identifies nobody. The list of them is deleted separately, once nothing is
+    /// added to it any more.
+    fn delete_user(&mut self, user: UserId) -> Answer {
+        if self.accounts.get(&user).is_some_and(|account| account.deleted) {
+            return Ok(Reply::Done);
+        }
+        let Some(doc) = self.users.remove(&user) else {
+            return refuse(ErrorCode::UserNotFound);
+        };
+        self.by_email.remove(&doc.email);
+        self.accounts.insert(user, Account { deleted: true, ..Account::default() });
+        self.drop_memberships(user);
+        self.log.touch(RecordKey::User(user));
+        self.account_changed(user);
+        Ok(Reply::Done)
+    }
+
+    fn set_api_key(&mut self, user: UserId, key: u128, grant: Option<&ApiKey>) -> Answer {
+        if self.is_deleted(user) {
+            return refuse(ErrorCode::UserNotFound);
+        }
+        let account = self.accounts.entry(user).or_default();
+        if keys::change(&mut account.api_keys, self.log.clock_ms, key, grant)? {
+            self.account_changed(user);
+        }
+        Ok(Reply::Done)
+    }
+
+    fn set_texts(&mut self, user: UserId, wanted: bool) -> Answer {
+        if !self.users.contains_key(&user) {
+            return refuse(ErrorCode::UserNotFound);
+        }
+        if self.accounts.get(&user).is_some_and(|account| account.texts) != wanted {
+            self.accounts.entry(user).or_default().texts = wanted;
+            self.account_changed(user);
+        }
+        Ok(Reply::Done)
+    }
+
+    /// Returns true if the id was that of a user who is gone.
+    pub(crate) fn is_deleted(&self, user: UserId) -> bool {
+        self.accounts.get(&user).is_some_and(|account| account.deleted)
+    }
+
+    fn account_changed(&mut self, user: UserId) {
+        self.log.note(ChangeKind::UserChanged { user });
+        self.account_touched(user);
+    }
+
+    fn account_touched(&mut self, user: UserId) {
+        if !planted(Mistake::AccountNotWritten) {
+            self.log.touch(RecordKey::Account(user));
+        }
+    }
+
+    /// A user who never signed in has no record, and is shown as an account in which nothing happened.
+    pub fn account(&self, user: UserId) -> AccountView {
+        let Some(account) = self.accounts.get(&user) else { return AccountView::default() };
+        let alive = |(_, session): &(&u128, &Session)| session.until_ms > self.log.clock_ms;
+        let view = |(&session, it): (&u128, &Session)| SessionView {
+            session,
+            started_ms: it.started_ms,
+            used_ms: it.used_ms,
+            until_ms: it.until_ms,
+        };
+        AccountView {
+            passwords: account.passwords,
+            verified_ms: account.verified_ms,
+            deleted: account.deleted,
+            sessions: account.sessions.iter().filter(alive).map(view).collect(),
+            api_keys: keys::shown(&account.api_keys),
+            texts: account.texts,
+        }
+    }
+
+    pub(crate) fn audit_accounts(&self, found: &mut Vec<String>) {
+        for (user, account) in &self.accounts {
+            if account.sessions.len() > SESSIONS_MAX
+                || account.ended.len() > ENDED_MAX
+                || account.links.len() > LINKS_MAX
+                || keys::too_many(&account.api_keys)
+            {
+                found.push(format!("the account of {user}: has more than it may"));
+            }
+            let bare = account.sessions.is_empty() && account.links.is_empty();
+            let has_keys = !account.api_keys.is_empty();
+            if account.deleted && (!bare || has_keys || self.users.contains_key(user)) {
+                found.push(format!("the account of {user}: is deleted, and something is left"));
+            }
+            if !account.deleted && !bare && !self.users.contains_key(user) {
+                found.push(format!("the account of {user}: is nobody's"));
+            }
+        }
+    }
+}
+
+fn is_good(link: &Link, now_ms: u64) -> bool {
+    (!link.used || planted(Mistake::LinkUsedAgain)) && link.until_ms > now_ms
+}

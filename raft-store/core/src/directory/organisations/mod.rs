@@ -1,0 +1,452 @@
+//! Organisations: people who sell together, each with a role.
+//!
+//! ```text
+//!   Create --> its first owner --Invite--> invitation --Accept--> member --Remove--> gone
+//!                                               '--Withdraw, time--> of no use
+//! ```
+//!
+//! An organisation is stored in the shard of its own id; events and venues refer to it. The servers decide what a role
+//! allows with those. This module decides who may change the organisation itself: its owners, and the cluster, for its
+//! administrators. The code handles these failures:
+//! - Nobody is left who may ask others in: the last owner can't leave, nor become something else. Only a user
+//!   who is alone in it, and whose account ends, may be taken out; nobody is left whom it could lock out, and
+//!   the first to come in again must be an owner.
+//! - A letter is read twice, or by somebody who was removed since: an invitation is good once. It stays
+//!   until its time is over, so that the same request again is answered as the first was.
+//! - A user looks for their organisations, which are in other shards: their own shard keeps a note of each. It
+//!   says where to look, not who is a member, so that a note which comes late does no harm.
+//!
+//! Changes carry ids of users, never addresses.
+//!
+//! Invariants:
+//! - An organisation that has members has an owner.
+//! - At most [`MEMBERS_MAX`] members, [`INVITATIONS_MAX`] open invitations, and the keys of `accounts/keys.rs`;
+//!   without members no key is good, and nobody is called (`webhooks.rs`).
+//! - A deleted user has no notes.
+
+pub mod receipt_numbers;
+pub mod shifts;
+pub mod webhooks;
+
+use std::collections::BTreeMap;
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::{OrganisationId, UserId};
+use rowlock_types::accounts::SecretHash;
+use rowlock_types::organisations::{Invitation, Invite, Legal, MemberRole, Membership};
+use rowlock_types::{
+    Answer, ChangeKind, OrganisationChange, OrganisationCommand, OrganisationView, Refusal, Reply,
+    SYSTEM,
+};
+
+use self::webhooks::Webhooks;
+use super::accounts::{Keys, keys};
+use crate::codec::record_key::RecordKey;
+use crate::planted::{Mistake, planted};
+use crate::query::{PAGE_MAX, after};
+use crate::{State, refuse};
+
+pub const MEMBERS_MAX: usize = 256;
+/// Limit of invitations that can still be accepted.
+pub const INVITATIONS_MAX: usize = 64;
+/// Limit of used or withdrawn invitations, kept for the repeats of their requests. Past it the first to expire goes.
+const CLOSED_MAX: usize = 256;
+/// Limit of organisations noted for one user. Members of more have to know them by name.
+pub const MEMBERSHIPS_MAX: usize = 256;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Organisation {
+    pub name: String,
+    pub created_ms: u64,
+    pub members: BTreeMap<UserId, MemberRole>,
+    pub invitations: BTreeMap<u128, Invitation>,
+    pub api_keys: Keys,
+    pub webhooks: Webhooks,
+    pub legal: Legal,
+    /// Tag of the language that letters and papers are in, or empty.
+    pub language: String,
+}
+
+/// Change that a command made, if any.
+type Changed = Result<Option<OrganisationChange>, Refusal>;
+
+/// Returns the refusal for when there are `most` of something already.
+fn full(most: usize) -> Refusal {
+    Refusal { limit: most as u64, ..Refusal::of(ErrorCode::OrganisationFull) }
+}
+
+impl Organisation {
+    /// Applies a command of `principal` to an existing organisation.
+    fn obey(&mut self, now_ms: u64, principal: UserId, command: &OrganisationCommand) -> Changed {
+        let is_owner = self.members.get(&principal) == Some(&MemberRole::Owner);
+        let leads = is_owner || principal == SYSTEM || planted(Mistake::StrangerLeads);
+        match command {
+            OrganisationCommand::Accept { organisation, invitation, secret, user }
+                if principal == *user || principal == SYSTEM =>
+            {
+                self.accept(*organisation, now_ms, *invitation, secret, *user)
+            }
+            // Everybody may leave.
+            OrganisationCommand::Remove { organisation, user } if leads || principal == *user => {
+                self.remove(*organisation, now_ms, *user, principal)
+            }
+            OrganisationCommand::Rename { organisation, name } if leads => {
+                let same = std::mem::replace(&mut self.name, name.clone()) == *name;
+                let organisation = *organisation;
+                Ok((!same).then_some(OrganisationChange::Changed { organisation }))
+            }
+            OrganisationCommand::SetLegal { organisation, legal } if leads => {
+                let same = std::mem::replace(&mut self.legal, legal.as_ref().clone()) == **legal;
+                let organisation = *organisation;
+                Ok((!same).then_some(OrganisationChange::Changed { organisation }))
+            }
+            OrganisationCommand::SetLanguage { organisation, language } if leads => {
+                let same = std::mem::replace(&mut self.language, language.clone()) == *language;
+                let organisation = *organisation;
+                Ok((!same).then_some(OrganisationChange::Changed { organisation }))
+            }
+            OrganisationCommand::Invite { organisation, invitation, invite } if leads => {
+                self.invite(*organisation, now_ms, *invitation, invite)
+            }
+            OrganisationCommand::Withdraw { organisation, invitation } if leads => {
+                let known = self.invitations.get_mut(invitation);
+                let open = known.filter(|known| known.is_open());
+                let organisation = *organisation;
+                Ok(open.map(|known| {
+                    known.email.clear();
+                    OrganisationChange::Changed { organisation }
+                }))
+            }
+            OrganisationCommand::SetRole { organisation, user, role } if leads => {
+                self.set_role(*organisation, *user, *role)
+            }
+            OrganisationCommand::SetApiKey { organisation, key, grant } if leads => {
+                let organisation = *organisation;
+                let changed = keys::change(&mut self.api_keys, now_ms, *key, grant.as_deref())?;
+                Ok(changed.then_some(OrganisationChange::Changed { organisation }))
+            }
+            OrganisationCommand::SetWebhook { organisation, webhook, endpoint } if leads => {
+                let (organisation, endpoint) = (*organisation, endpoint.as_deref());
+                let changed = webhooks::change(&mut self.webhooks, now_ms, *webhook, endpoint)?;
+                Ok(changed.then_some(OrganisationChange::Changed { organisation }))
+            }
+            OrganisationCommand::Create { .. }
+            | OrganisationCommand::Rename { .. }
+            | OrganisationCommand::SetLegal { .. }
+            | OrganisationCommand::SetLanguage { .. }
+            | OrganisationCommand::NumberPaper { .. }
+            | OrganisationCommand::OpenTill { .. }
+            | OrganisationCommand::OpenShift { .. }
+            | OrganisationCommand::CloseShift { .. }
+            | OrganisationCommand::Invite { .. }
+            | OrganisationCommand::Withdraw { .. }
+            | OrganisationCommand::Accept { .. }
+            | OrganisationCommand::SetRole { .. }
+            | OrganisationCommand::Remove { .. }
+            | OrganisationCommand::SetApiKey { .. }
+            | OrganisationCommand::SetWebhook { .. }
+            | OrganisationCommand::ReportWebhook { .. }
+            | OrganisationCommand::Note(_) => Err(Refusal::of(ErrorCode::NotAllowed)),
+        }
+    }
+
+    fn invite(
+        &mut self,
+        organisation: OrganisationId,
+        now_ms: u64,
+        invitation: u128,
+        invite: &Invite,
+    ) -> Changed {
+        let live = |known: &&Invitation| known.until_ms > now_ms;
+        if let Some(known) = self.invitations.get(&invitation).filter(live) {
+            // A repeated request must not make a used letter valid again.
+            let same = known.secret == invite.secret;
+            return if same { Ok(None) } else { Err(Refusal::of(ErrorCode::IdempotencyKeyReused)) };
+        }
+        let open = self.invitations.values().filter(live).filter(|known| known.is_open());
+        if open.count() >= INVITATIONS_MAX {
+            return Err(full(INVITATIONS_MAX));
+        }
+        // Nothing was changed until here, so a refusal needs no write.
+        self.invitations.retain(|_, known| known.until_ms > now_ms);
+        let closed = self.invitations.iter().filter(|(_, known)| !known.is_open());
+        let first = closed.clone().map(|(&number, known)| (known.until_ms, number)).min();
+        if let Some((_, first)) = first.filter(|_| closed.count() >= CLOSED_MAX) {
+            self.invitations.remove(&first);
+        }
+        let Invite { email, role, secret, ttl_ms } = invite.clone();
+        let until_ms = now_ms.saturating_add(ttl_ms);
+        self.invitations.insert(invitation, Invitation { email, role, secret, until_ms });
+        Ok(Some(OrganisationChange::Changed { organisation }))
+    }
+
+    fn accept(
+        &mut self,
+        organisation: OrganisationId,
+        now_ms: u64,
+        invitation: u128,
+        secret: &SecretHash,
+        user: UserId,
+    ) -> Changed {
+        let is_member = self.members.contains_key(&user);
+        let known = self.invitations.get_mut(&invitation);
+        let known = known.filter(|known| known.secret == *secret && known.until_ms > now_ms);
+        let known = known.ok_or(Refusal::of(ErrorCode::InvitationUnknown))?;
+        if !known.is_open() && !planted(Mistake::InvitationUsedAgain) {
+            // The same request again, or somebody who comes too late.
+            return if is_member {
+                Ok(None)
+            } else {
+                Err(Refusal::of(ErrorCode::InvitationUnknown))
+            };
+        }
+        if !is_member && self.members.len() >= MEMBERS_MAX {
+            return Err(full(MEMBERS_MAX));
+        }
+        if self.members.is_empty() && known.role != MemberRole::Owner {
+            return Err(Refusal::of(ErrorCode::LastOwner));
+        }
+        known.email.clear();
+        // Somebody who is a member already keeps their role: only owners change that.
+        if is_member {
+            return Ok(Some(OrganisationChange::Changed { organisation }));
+        }
+        let role = known.role;
+        self.members.insert(user, role);
+        Ok(Some(OrganisationChange::MemberSet { organisation, user, role: Some(role) }))
+    }
+
+    fn set_role(
+        &mut self,
+        organisation: OrganisationId,
+        user: UserId,
+        role: MemberRole,
+    ) -> Changed {
+        match self.members.get(&user) {
+            None => return Err(Refusal::of(ErrorCode::MemberNotFound)),
+            Some(known) if *known == role => return Ok(None),
+            Some(_) if self.is_last_owner(user) => return Err(Refusal::of(ErrorCode::LastOwner)),
+            Some(_) => {}
+        }
+        self.members.insert(user, role);
+        Ok(Some(OrganisationChange::MemberSet { organisation, user, role: Some(role) }))
+    }
+
+    fn remove(
+        &mut self,
+        organisation: OrganisationId,
+        now_ms: u64,
+        user: UserId,
+        principal: UserId,
+    ) -> Changed {
+        // A user whose account ends may leave if nobody is left behind.
+        let goes = principal == SYSTEM && self.members.len() == 1;
+        if self.is_last_owner(user) && !goes {
+            return Err(Refusal::of(ErrorCode::LastOwner));
+        }
+        let gone = self.members.remove(&user).is_some();
+        if gone && self.members.is_empty() && !planted(Mistake::KeysOutliveMembers) {
+            keys::take_all_back(&mut self.api_keys, now_ms);
+            webhooks::take_all_away(&mut self.webhooks, now_ms);
+        }
+        Ok(gone.then_some(OrganisationChange::MemberSet { organisation, user, role: None }))
+    }
+
+    /// Returns true if `user` is the only owner: nobody else could invite others.
+    fn is_last_owner(&self, user: UserId) -> bool {
+        let owners = self.members.iter().filter(|(_, role)| **role == MemberRole::Owner);
+        let is_last = owners.map(|(owner, _)| *owner).eq([user]);
+        is_last && !planted(Mistake::NoOwnerLeft)
+    }
+}
+
+impl State {
+    pub(crate) fn organisation_command(
+        &mut self,
+        principal: UserId,
+        command: &OrganisationCommand,
+    ) -> Answer {
+        let id = match command {
+            OrganisationCommand::Create { organisation, owner, name } => {
+                return self.create_organisation(principal, *organisation, *owner, name);
+            }
+            OrganisationCommand::Note(note) => return self.note_membership(principal, note),
+            OrganisationCommand::ReportWebhook { organisation, webhook, report } => {
+                return self.hear_of_webhook(principal, *organisation, *webhook, report);
+            }
+            OrganisationCommand::NumberPaper { organisation, booking, paper, year } => {
+                return self.number_paper(principal, *organisation, (*booking, *paper), *year);
+            }
+            OrganisationCommand::OpenTill { .. }
+            | OrganisationCommand::OpenShift { .. }
+            | OrganisationCommand::CloseShift { .. }
+                if principal != SYSTEM =>
+            {
+                return refuse(ErrorCode::NotAllowed);
+            }
+            OrganisationCommand::OpenTill { organisation, clerk, currency } => {
+                return self.open_till((*organisation, *clerk, *currency));
+            }
+            OrganisationCommand::OpenShift { organisation, opening } => {
+                return self.open_shift(*organisation, opening);
+            }
+            OrganisationCommand::CloseShift { organisation, shift, after, counted } => {
+                return self.close_shift(*organisation, *shift, **after, *counted);
+            }
+            OrganisationCommand::Rename { organisation, .. }
+            | OrganisationCommand::SetLegal { organisation, .. }
+            | OrganisationCommand::SetLanguage { organisation, .. }
+            | OrganisationCommand::Invite { organisation, .. }
+            | OrganisationCommand::Withdraw { organisation, .. }
+            | OrganisationCommand::Accept { organisation, .. }
+            | OrganisationCommand::SetRole { organisation, .. }
+            | OrganisationCommand::Remove { organisation, .. }
+            | OrganisationCommand::SetApiKey { organisation, .. }
+            | OrganisationCommand::SetWebhook { organisation, .. } => *organisation,
+        };
+        let Some(organisation) = self.organisations.get_mut(&id) else {
+            return refuse(ErrorCode::OrganisationNotFound);
+        };
+        if let Some(change) = organisation.obey(self.log.clock_ms, principal, command)? {
+            self.organisation_changed(id, change);
+        }
+        Ok(Reply::Done)
+    }
+
+    fn create_organisation(
+        &mut self,
+        principal: UserId,
+        organisation: OrganisationId,
+        owner: UserId,
+        name: &str,
+    ) -> Answer {
+        if principal != owner && principal != SYSTEM {
+            return refuse(ErrorCode::NotAllowed);
+        }
+        if let Some(known) = self.organisations.get(&organisation) {
+            // Ids are made from the request, so the same id and name is the same request again.
+            let same = known.name == name;
+            return if same { Ok(Reply::Done) } else { refuse(ErrorCode::IdempotencyKeyReused) };
+        }
+        let made = Organisation {
+            name: name.to_owned(),
+            created_ms: self.log.clock_ms,
+            members: BTreeMap::from([(owner, MemberRole::Owner)]),
+            invitations: BTreeMap::new(),
+            api_keys: Keys::new(),
+            webhooks: Webhooks::new(),
+            legal: Legal::default(),
+            language: String::new(),
+        };
+        self.organisations.insert(organisation, made);
+        let role = Some(MemberRole::Owner);
+        let change = OrganisationChange::MemberSet { organisation, user: owner, role };
+        self.organisation_changed(organisation, change);
+        Ok(Reply::Done)
+    }
+
+    fn organisation_changed(&mut self, id: OrganisationId, change: OrganisationChange) {
+        self.log.note(ChangeKind::Organisation(change));
+        if !planted(Mistake::OrganisationNotWritten) {
+            self.log.touch(RecordKey::Organisation(id));
+        }
+    }
+
+    /// Notes a membership. Adds no change to the feed: the process that follows the feed to bring notes would
+    /// otherwise make work for itself.
+    fn note_membership(&mut self, principal: UserId, note: &Membership) -> Answer {
+        if principal != SYSTEM {
+            return refuse(ErrorCode::NotAllowed);
+        }
+        let Membership { user, organisation, revision, member } = *note;
+        if self.is_deleted(user) {
+            return Ok(Reply::Done);
+        }
+        let mut notes = self.memberships.remove(&user).unwrap_or_default();
+        let news = match notes.get(&organisation) {
+            Some(&known) => known < revision || planted(Mistake::OldMembershipNoted),
+            None => member && notes.len() < MEMBERSHIPS_MAX,
+        };
+        if news && member {
+            notes.insert(organisation, revision);
+        } else if news {
+            notes.remove(&organisation);
+        }
+        if news {
+            self.log.touch(RecordKey::Memberships(user));
+        }
+        if !notes.is_empty() {
+            self.memberships.insert(user, notes);
+        }
+        Ok(Reply::Done)
+    }
+
+    /// Deletes the notes of a deleted user, who looks for nothing any more.
+    pub(crate) fn drop_memberships(&mut self, user: UserId) {
+        if self.memberships.remove(&user).is_some() {
+            self.log.touch(RecordKey::Memberships(user));
+        }
+    }
+
+    fn organisation_view(&self, id: OrganisationId, it: &Organisation) -> OrganisationView {
+        let good = |(_, known): &(&u128, &Invitation)| {
+            known.is_open() && known.until_ms > self.log.clock_ms
+        };
+        let invitations = it.invitations.iter().filter(good);
+        OrganisationView {
+            organisation: id,
+            name: it.name.clone(),
+            created_ms: it.created_ms,
+            members: it.members.iter().map(|(&user, &role)| (user, role)).collect(),
+            invitations: invitations.map(|(&id, known)| (id, known.clone())).collect(),
+            api_keys: keys::shown(&it.api_keys),
+            webhooks: webhooks::shown(&it.webhooks),
+            legal: it.legal.clone(),
+            language: it.language.clone(),
+        }
+    }
+
+    pub fn organisation(&self, id: OrganisationId) -> Option<OrganisationView> {
+        Some(self.organisation_view(id, self.organisations.get(&id)?))
+    }
+
+    /// A page of organisations by id, and whether there are more.
+    pub fn organisations_after(
+        &self,
+        from: Option<OrganisationId>,
+        limit: usize,
+    ) -> (Vec<OrganisationView>, bool) {
+        let mut rest = self.organisations.range(after(from));
+        let page = rest.by_ref().take(limit.min(PAGE_MAX));
+        let page = page.map(|(&id, it)| self.organisation_view(id, it)).collect();
+        (page, rest.next().is_some())
+    }
+
+    /// Returns the organisations that a user may be in: only their own records say for sure.
+    pub fn memberships(&self, user: UserId) -> Vec<OrganisationId> {
+        self.memberships.get(&user).map(|notes| notes.keys().copied().collect()).unwrap_or_default()
+    }
+
+    pub(crate) fn audit_organisations(&self, found: &mut Vec<String>) {
+        receipt_numbers::audit(self, found);
+        shifts::audit(self, found);
+        for (id, it) in &self.organisations {
+            if it.members.len() > MEMBERS_MAX
+                || it.invitations.len() > INVITATIONS_MAX + CLOSED_MAX
+                || keys::too_many(&it.api_keys)
+                || webhooks::too_many(&it.webhooks)
+            {
+                found.push(format!("{id}: has more than it may"));
+            }
+            let has_owner = it.members.values().any(|role| *role == MemberRole::Owner);
+            if !it.members.is_empty() && !has_owner {
+                found.push(format!("{id}: has members and no owner"));
+            }
+        }
+        for (user, notes) in &self.memberships {
+            if notes.len() > MEMBERSHIPS_MAX || (self.is_deleted(*user) && !notes.is_empty()) {
+                found.push(format!("the organisations of {user}: there are more than may be"));
+            }
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Running numbers of receipts and credit notes, by seller and year, without gaps.
+//!
+//! A number belongs to a paper for good. It is given to papers that are kept already (`money/papers.rs`). The code
+//! handles these failures:
+//! - The answer is lost, or two servers ask for the same paper: it has its number, and gets no other.
+//! - A paper of last year gets its number in January: it is the next one of last year.
+//!
+//! Numbers are in the shard of the seller's id. Papers that belong to no organisation have a series of their own,
+//! under the id 0.
+//!
+//! Invariant: of each year all numbers from 1 to the last are given, each once.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::{BookingId, OrganisationId, UserId};
+use rowlock_types::{Answer, Reply, SYSTEM};
+
+use crate::codec::record_key::RecordKey;
+use crate::{State, refuse};
+
+/// A paper that has a number, by its booking and its place there.
+pub type Numbered = (BookingId, u32);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RunningNumber {
+    pub year: u16,
+    pub number: u32,
+}
+
+/// The numbers of one seller.
+#[derive(Clone, Debug, Default)]
+pub struct Series {
+    papers: BTreeMap<Numbered, RunningNumber>,
+    /// By year.
+    last: BTreeMap<u16, u32>,
+}
+
+impl Series {
+    pub(crate) fn put(&mut self, paper: Numbered, given: RunningNumber) {
+        self.papers.insert(paper, given);
+        let last = self.last.entry(given.year).or_default();
+        *last = given.number.max(*last);
+    }
+
+    pub(crate) fn get(&self, paper: Numbered) -> Option<RunningNumber> {
+        self.papers.get(&paper).copied()
+    }
+
+    pub(crate) fn papers(&self) -> impl Iterator<Item = Numbered> + '_ {
+        self.papers.keys().copied()
+    }
+
+    fn has_gaps(&self) -> bool {
+        let given: BTreeSet<RunningNumber> = self.papers.values().copied().collect();
+        let counted = self.last.iter().flat_map(|(&year, &last)| {
+            (1..=last).map(move |number| RunningNumber { year, number })
+        });
+        given.len() != self.papers.len() || !given.into_iter().eq(counted)
+    }
+}
+
+impl State {
+    pub(super) fn number_paper(
+        &mut self,
+        principal: UserId,
+        seller: OrganisationId,
+        (booking, place): Numbered,
+        year: u16,
+    ) -> Answer {
+        if principal != SYSTEM {
+            return refuse(ErrorCode::NotAllowed);
+        }
+        let series = self.series.entry(seller).or_default();
+        if series.get((booking, place)).is_none() {
+            let number = series.last.get(&year).map_or(1, |last| last + 1);
+            series.put((booking, place), RunningNumber { year, number });
+            self.log.touch(RecordKey::PaperNumber(seller, booking, place));
+        }
+        Ok(Reply::Done)
+    }
+
+    /// Numbers of the papers of one booking, by their places.
+    pub fn paper_numbers(
+        &self,
+        seller: OrganisationId,
+        id: BookingId,
+    ) -> Vec<(u32, RunningNumber)> {
+        let papers = self.series.get(&seller).map(|series| &series.papers);
+        let its = papers.into_iter().flat_map(|papers| papers.range((id, 0)..=(id, u32::MAX)));
+        its.map(|(&(_, place), &given)| (place, given)).collect()
+    }
+}
+
+pub(super) fn audit(state: &State, found: &mut Vec<String>) {
+    for (seller, _) in state.series.iter().filter(|(_, series)| series.has_gaps()) {
+        found.push(format!("{seller}: the running numbers of its papers have gaps"));
+    }
+}

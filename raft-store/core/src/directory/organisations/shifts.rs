@@ -1,0 +1,175 @@
+//! Shifts at the desk: a clerk begins with some cash in the drawer, sells, and ends with a count.
+//!
+//! ```text
+//!   shard of an event    OpenTill --> each payment and refund at the desk is added to the till of its clerk
+//!   shard of the seller  OpenShift (sums of all tills, float) --> open --CloseShift (sums again, count)--> closed
+//! ```
+//!
+//! A shift took the difference between its two sums. The code handles these failures:
+//! - An answer is lost: a shift has the key of the request that opened it, and knows the one that closed it.
+//! - Two shifts share a drawer: a clerk has one open shift of a seller and currency.
+//! - The clerk sells while the shift is being closed: the sale is in its sums or not, never twice.
+//! - Events are archived, and feeds end: tills are kept apart from both.
+//! - Logs of before have sales at the desk: only a till that was opened counts, so they lead to the same state.
+//!
+//! Invariants:
+//! - A till only grows.
+//! - At most one shift of a clerk, seller and currency is open.
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::{EventId, OrganisationId, RequestKey, UserId};
+use rowlock_types::shifts::{Opening, Till};
+use rowlock_types::{Answer, Reply, Tender, invalid};
+
+use crate::codec::record_key::RecordKey;
+use crate::{State, refuse};
+
+/// Shifts of one answer.
+pub const SHIFTS_MAX: usize = 1_000;
+
+/// Seller (0: no organisation), clerk, currency.
+pub type TillKey = (OrganisationId, UserId, [u8; 3]);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Shift {
+    pub clerk: UserId,
+    pub currency: [u8; 3],
+    pub opened_ms: u64,
+    /// Cash in the drawer at the beginning.
+    pub float: u64,
+    /// Sums of the clerk's tills in all shards at the beginning.
+    pub before: Till,
+    /// `None` while it is open.
+    pub end: Option<ShiftEnd>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ShiftEnd {
+    /// The request that closed it.
+    pub key: RequestKey,
+    pub at_ms: u64,
+    pub after: Till,
+    /// Cash in the drawer at the end.
+    pub counted: u64,
+}
+
+/// Shifts of one seller, by the keys of the requests that opened them.
+pub type Shifts = BTreeMap<RequestKey, Shift>;
+
+impl State {
+    /// Opens a clerk's till: from now on it adds up their money at the desk in this shard.
+    pub(super) fn open_till(&mut self, key: TillKey) -> Answer {
+        if let Entry::Vacant(place) = self.tills.entry(key) {
+            place.insert(Till::default());
+            self.log.touch(RecordKey::Till(key.0, key.1, key.2));
+        }
+        Ok(Reply::Done)
+    }
+
+    /// Adds money that was paid at the desk to the till of the clerk who took it, if that till is open.
+    pub(crate) fn ring_up(&mut self, event: EventId, tender: Tender, amount: u64) {
+        self.ring(event, |till| till.take(tender, amount));
+    }
+
+    /// Does the same for money that was paid back at the desk.
+    pub(crate) fn ring_back(&mut self, event: EventId, tender: Tender, amount: u64) {
+        self.ring(event, |till| till.pay_back(tender, amount));
+    }
+
+    fn ring(&mut self, event: EventId, change: impl FnOnce(&mut Till)) {
+        let Some(event) = self.events.get(&event) else { return };
+        let seller = event.spec.organisation.unwrap_or(OrganisationId(0));
+        let key = (seller, self.log.principal, event.spec.currency);
+        if let Some(till) = self.tills.get_mut(&key) {
+            change(till);
+            self.log.touch(RecordKey::Till(key.0, key.1, key.2));
+        }
+    }
+
+    pub(super) fn open_shift(&mut self, seller: OrganisationId, opening: &Opening) -> Answer {
+        let key = self.log.key;
+        let Opening { clerk, currency, float, before } = *opening;
+        let shifts = self.shifts.entry(seller).or_default();
+        if let Some(known) = shifts.get(&key) {
+            // A repeated request may have greater sums, so they are not compared.
+            let same = (known.clerk, known.currency, known.float) == (clerk, currency, float);
+            return if same { Ok(Reply::Done) } else { refuse(ErrorCode::IdempotencyKeyReused) };
+        }
+        let is_open = |it: &Shift| it.end.is_none() && (it.clerk, it.currency) == (clerk, currency);
+        if shifts.values().any(is_open) {
+            return refuse(ErrorCode::ShiftOpen);
+        }
+        let opened_ms = self.log.clock_ms;
+        shifts.insert(key, Shift { clerk, currency, opened_ms, float, before, end: None });
+        self.log.touch(RecordKey::Shift(seller, key));
+        Ok(Reply::Done)
+    }
+
+    pub(super) fn close_shift(
+        &mut self,
+        seller: OrganisationId,
+        shift: RequestKey,
+        after: Till,
+        counted: u64,
+    ) -> Answer {
+        let (key, at_ms) = (self.log.key, self.log.clock_ms);
+        let known = self.shifts.get_mut(&seller).and_then(|shifts| shifts.get_mut(&shift));
+        let Some(known) = known else { return refuse(ErrorCode::ShiftNotOpen) };
+        if let Some(end) = known.end {
+            return match (end.key == key, end.counted == counted) {
+                (true, true) => Ok(Reply::Done),
+                (true, false) => refuse(ErrorCode::IdempotencyKeyReused),
+                (false, _) => refuse(ErrorCode::ShiftNotOpen),
+            };
+        }
+        if known.before.sums().iter().zip(after.sums()).any(|(before, after)| after < *before) {
+            return Err(invalid("the sums of a till never shrink"));
+        }
+        known.end = Some(ShiftEnd { key, at_ms, after, counted });
+        self.log.touch(RecordKey::Shift(seller, shift));
+        Ok(Reply::Done)
+    }
+
+    /// Tills of a seller in this shard.
+    pub fn tills(&self, seller: OrganisationId) -> Vec<(UserId, [u8; 3], Till)> {
+        let first = (seller, UserId(0), [0; 3]);
+        let last = (seller, UserId(u128::MAX), [u8::MAX; 3]);
+        let its = self.tills.range(first..=last);
+        its.map(|(&(_, clerk, currency), &till)| (clerk, currency, till)).collect()
+    }
+
+    /// Shifts of one clerk or of all that were opened in this time, the newest first; [`SHIFTS_MAX`] at most.
+    pub fn shifts(
+        &self,
+        seller: OrganisationId,
+        clerk: Option<UserId>,
+        (from_ms, until_ms): (u64, u64),
+    ) -> Vec<(RequestKey, Shift)> {
+        let all = self.shifts.get(&seller).into_iter().flatten();
+        let is_wanted = |it: &Shift| {
+            clerk.is_none_or(|clerk| clerk == it.clerk)
+                && (from_ms..until_ms).contains(&it.opened_ms)
+        };
+        let mut found: Vec<(RequestKey, Shift)> =
+            all.filter(|(_, it)| is_wanted(it)).map(|(&key, &it)| (key, it)).collect();
+        // Of a clerk's shifts that were opened in the same millisecond, the open one is the newest.
+        found.sort_unstable_by_key(|(key, it)| {
+            (std::cmp::Reverse(it.opened_ms), it.end.is_some(), *key)
+        });
+        found.truncate(SHIFTS_MAX);
+        found
+    }
+}
+
+pub(super) fn audit(state: &State, found: &mut Vec<String>) {
+    for (seller, shifts) in &state.shifts {
+        let open = shifts.values().filter(|it| it.end.is_none());
+        let mut clerks = BTreeSet::new();
+        if !open.map(|it| (it.clerk, it.currency)).all(|it| clerks.insert(it)) {
+            found.push(format!("{seller}: a clerk has two open shifts"));
+        }
+    }
+}

@@ -1,0 +1,336 @@
+//! Garbage collection: forgets refusals nobody repeats any more and bookings that came to nothing, and in the end
+//! moves whole events into the archive.
+//!
+//! ```text
+//! refusals            ten minutes old --> forgotten
+//! orders              a day old --> forgotten (`requests.rs`)
+//! Expired, Released   a day after their time, if no payment was ever begun --> collected
+//! kept for a channel  the channel closes --> free to all: `terms/closing.rs`
+//! over (30 days)      nothing held, nothing owed --> archived: read by id, and in no list any more
+//! ```
+//!
+//! The `Collect` command does this for one event at a time; leaders propose it. Owns the event's [`Retention`] record.
+//! Invariants:
+//! - A booking that may still be paid is never collected: if a payment was begun, the booking stays, since a late
+//!   success must find it (P6). Bookings that a waitlist entry names stay too.
+//! - Only the number of a collected booking remains, and is never reused. The booking reads as if it had never
+//!   existed, and a repeat of its request is judged as new (P4 lasts a day).
+//! - `State::collecting` lists every event with something to collect, and when.
+//!
+//! The code handles these failures:
+//! - The command comes twice, or late: it does what is due by the replicated clock, and no more.
+//! - A million bookings: each command looks at a few thousand, and the record says how far it came.
+//! - The event is on disk: the command is about the event, so that it is read back before.
+//! - A refund is owed when the event's time comes: it is looked at again a day later.
+//! - A refund is decided after that: the event leaves the archive, in which nobody looks for money that is
+//!   owed, until it is paid (`rebook`).
+
+use rowlock_proto::BookingState;
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::{BookingId, EventId, RequestKey};
+use rowlock_types::{Answer, BookingTerms, COLLECT_MAX, EventState, Reply, SYSTEM};
+
+use super::event::{Event, KeyOwner, Taker};
+use crate::codec::record_key::RecordKey;
+use crate::planted::{Mistake, planted};
+use crate::sales::{buyers, risk};
+use crate::seats::booking::Booking;
+use crate::seats::hold::event_no;
+use crate::{State, refuse};
+
+/// Retention time of a booking that came to nothing, from the time that its customer was told; and the time from one
+/// collection of an event to the next.
+pub const KEPT_MS: u64 = 24 * 60 * 60 * 1_000;
+/// From the date of an event to its archiving.
+pub const ARCHIVE_AFTER_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
+
+/// Progress of collecting an event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct Retention {
+    /// Bookings that the current collection has looked at; 0 if none is running.
+    pub swept: u32,
+    /// Start of the last collection; 0 if there was none.
+    pub swept_ms: u64,
+    /// Time of archiving; 0 if not archived.
+    pub archived_ms: u64,
+    /// Derived: bookings to be collected later.
+    pub lapsed: u32,
+    /// Derived: refusals that are remembered.
+    pub refused: u32,
+    /// Derived: earliest closing time of the channels that keep places.
+    pub closes_ms: Option<u64>,
+    /// Derived: time of the event in `State::collecting`.
+    pub due_ms: Option<u64>,
+}
+
+impl Retention {
+    pub const fn is_archived(&self) -> bool {
+        self.archived_ms != 0
+    }
+}
+
+impl Booking {
+    /// Returns true if only the booking's number is left.
+    pub fn is_collected(&self) -> bool {
+        self.seats.is_empty() && self.extras.is_none()
+    }
+
+    /// Returns true if the booking ended unpaid, and no provider was ever asked for a payment.
+    fn is_litter(&self) -> bool {
+        let over = match self.state {
+            BookingState::Released | BookingState::Expired => true,
+            BookingState::Held
+            | BookingState::Paying
+            | BookingState::Confirmed
+            | BookingState::RefundDue
+            | BookingState::Refunded
+            | BookingState::Capturing => false,
+        };
+        let unpaid = self.payment.is_none() || planted(Mistake::PaymentCollected);
+        over && unpaid && self.money.is_none() && !self.is_collected()
+    }
+
+    fn collect(&mut self) {
+        (self.id, self.user, self.key) = (BookingId(0), SYSTEM, RequestKey(0));
+        (self.seats, self.prices) = (Box::default(), Box::default());
+        (self.extras, self.payment, self.money) = (None, None, None);
+        self.terms = BookingTerms::default();
+        self.state = BookingState::Expired;
+        (self.fingerprint, self.index, self.created_ms, self.expires_ms) = (0, 0, 0, 0);
+    }
+}
+
+impl Event {
+    /// Returns true if booking `seq` will be collected in time.
+    fn is_litter(&self, seq: u32) -> bool {
+        let offered = self.waitlist.as_ref().is_some_and(|list| list.offer(seq).is_some());
+        !offered && self.booking_ever(seq).is_some_and(Booking::is_litter)
+    }
+
+    /// Counts the bookings and the refusals to be collected later.
+    pub(crate) fn count_litter(&self) -> (u32, u32) {
+        let numbers = 1..=self.booking_count();
+        let lapsed = numbers.filter(|&seq| self.is_litter(seq)).count();
+        let refused = self.refusals.len();
+        (u32::try_from(lapsed).unwrap_or(u32::MAX), u32::try_from(refused).unwrap_or(u32::MAX))
+    }
+
+    /// Returns when the event is over for good and may be archived.
+    fn over_at(&self) -> u64 {
+        self.spec.date_ms.max(self.created_ms).saturating_add(ARCHIVE_AFTER_MS)
+    }
+
+    /// Returns when there is something to collect next.
+    fn collect_at(&self) -> Option<u64> {
+        let of = &self.retention;
+        if of.is_archived() {
+            return None;
+        }
+        if of.swept != 0 {
+            return Some(0);
+        }
+        let next_ms = of.swept_ms.max(self.created_ms).saturating_add(KEPT_MS);
+        let litter = (of.lapsed > 0 || of.refused > 0).then_some(next_ms);
+        let over_ms = self.over_at();
+        let archive = match self.state {
+            EventState::Draft => None,
+            EventState::Published
+            | EventState::Paused
+            | EventState::Ended
+            | EventState::Cancelled => Some(if of.swept_ms >= over_ms { next_ms } else { over_ms }),
+        };
+        litter.into_iter().chain(archive).chain(of.closes_ms).min()
+    }
+
+    /// Returns true if nothing can happen to it any more by itself, and nobody is owed anything.
+    fn is_settled(&self) -> bool {
+        let held = self.counts.held > 0 || self.areas.iter().any(|area| area.held > 0);
+        if held || self.refunds_left() || self.retention.lapsed > 0 {
+            return false;
+        }
+        // This looks at every booking, so it is checked last: for most events only once in their life.
+        let owed = self.takings.owed > 0 || self.bookings.iter().any(Booking::owes_late);
+        !owed || planted(Mistake::ArchivedOwing)
+    }
+}
+
+impl State {
+    /// Returns the event that is due for collection first, and when.
+    pub fn next_collect(&self) -> Option<(u64, EventId)> {
+        self.collecting.first().copied()
+    }
+
+    /// Counts a booking that ended unpaid, so that it is collected.
+    pub(crate) fn littered(&mut self, id: EventId, seq: u32) {
+        let Some(event) = self.events.get_mut(&id) else { return };
+        if event.is_litter(seq) {
+            event.retention.lapsed += 1;
+            if event.retention.lapsed == 1 {
+                self.recollect(id);
+            }
+        }
+    }
+
+    /// Updates the count of remembered refusals after it changed.
+    pub(crate) fn refusals_changed(&mut self, id: EventId) {
+        let Some(event) = self.events.get_mut(&id) else { return };
+        let before = event.retention.refused;
+        event.retention.refused = u32::try_from(event.refusals.len()).unwrap_or(u32::MAX);
+        if (before == 0) != (event.retention.refused == 0) {
+            self.recollect(id);
+        }
+    }
+
+    /// Updates the event's time in `collecting`.
+    pub(crate) fn recollect(&mut self, id: EventId) {
+        let Some(event) = self.events.get_mut(&id) else { return };
+        let at = event.collect_at();
+        let before = std::mem::replace(&mut event.retention.due_ms, at);
+        if before != at {
+            before.map(|before| self.collecting.remove(&(before, id)));
+            self.collecting.extend(at.map(|at| (at, id)));
+        }
+    }
+
+    /// Rebuilds the derived values, once the event's bookings are loaded.
+    pub(crate) fn finish_retention(&mut self, id: EventId) {
+        let Some(event) = self.events.get_mut(&id) else { return };
+        (event.retention.lapsed, event.retention.refused) = event.count_litter();
+        event.retention.closes_ms = event.channel_closes_at();
+        if event.retention.is_archived() {
+            self.archived_here.insert(id);
+        }
+        self.recollect(id);
+    }
+
+    pub(crate) fn collect(&mut self, id: EventId, max: u32) -> Answer {
+        let clock_ms = self.log.clock_ms;
+        self.retire_some_due(id);
+        let Some(event) = self.events.get_mut(&id) else {
+            return refuse(ErrorCode::EventNotFound);
+        };
+        if event.collect_at().is_none_or(|at_ms| at_ms > clock_ms) {
+            return Ok(Reply::Tended { steps: 0, more: false });
+        }
+        event.assert_whole();
+        if event.retention.swept == 0 {
+            event.retention.swept_ms = clock_ms;
+            let gone = event.forget_refusals(clock_ms);
+            self.touch_refusals(id, gone, None);
+            self.refusals_changed(id);
+            self.forget_requests(id);
+        }
+        let Some(event) = self.events.get_mut(&id) else {
+            return refuse(ErrorCode::EventNotFound);
+        };
+        let (from, end) = (event.retention.swept, event.booking_count());
+        let to = from.saturating_add(max.min(COLLECT_MAX)).min(end);
+        let old_ms = if planted(Mistake::CollectedEarly) { 0 } else { KEPT_MS };
+        for seq in from + 1..=to {
+            let is_old = event
+                .booking_ever(seq)
+                .is_some_and(|booking| booking.expires_ms.saturating_add(old_ms) <= clock_ms);
+            if is_old && event.is_litter(seq) {
+                event.collect_booking(seq);
+                let no = event_no(event);
+                if event.buyers.remove(&seq).is_some() {
+                    self.log.touch(RecordKey::Buyers(no, buyers::block(seq)));
+                }
+                if event.risk.notes.remove(&seq).is_some() {
+                    self.log.touch(RecordKey::Risk(no, risk::block(seq)));
+                }
+                self.log.touch_booking(no, seq);
+                self.log.touch_extras(no, seq);
+                self.log.touch_terms(no, seq);
+            }
+        }
+        let more = to < end;
+        event.retention.swept = if more { to } else { 0 };
+        let over = !more && event.over_at() <= clock_ms && event.state != EventState::Draft;
+        if over && event.is_settled() {
+            self.archive(id);
+        }
+        if let Some(event) = self.events.get(&id) {
+            self.log.touch(RecordKey::Retention(event_no(event)));
+        }
+        self.recollect(id);
+        Ok(Reply::Tended { steps: to - from, more })
+    }
+
+    fn archive(&mut self, id: EventId) {
+        let clock_ms = self.log.clock_ms;
+        let Some(event) = self.events.get_mut(&id) else { return };
+        event.retention.archived_ms = clock_ms;
+        let state = match event.state {
+            EventState::Published | EventState::Paused | EventState::Ended => EventState::Ended,
+            EventState::Draft | EventState::Cancelled => event.state,
+        };
+        self.archived_here.insert(id);
+        let before = self.log.revision;
+        self.enter(id, state, |life| life.pause_reason.clear());
+        if self.log.revision == before {
+            self.event_changed(id);
+        }
+        if self.events.get(&id).is_some_and(|event| event.queue.is_some()) {
+            let closed = self.close_queue(id);
+            assert_eq!(closed, Ok(Reply::Done), "its queue can be closed");
+        }
+    }
+
+    /// Takes the event out of the archive, since something is to happen to it after all.
+    pub(crate) fn leave_archive(&mut self, id: EventId) {
+        let Some(event) = self.events.get_mut(&id) else { return };
+        if event.retention.is_archived() {
+            event.retention.archived_ms = 0;
+            self.archived_here.remove(&id);
+            self.log.touch(RecordKey::Retention(event_no(event)));
+        }
+    }
+
+    /// Reports errors in derived values.
+    pub(crate) fn audit_retention(&self, found: &mut Vec<String>) {
+        for (id, event) in &self.events {
+            let of = &event.retention;
+            let is_counted =
+                event.residency.is_cold() || event.count_litter() == (of.lapsed, of.refused);
+            if !is_counted {
+                found.push(format!("{id}: what is to be collected is counted wrong"));
+            }
+            if !event.residency.is_cold() && of.closes_ms != event.channel_closes_at() {
+                found.push(format!("{id}: when a channel closes is not noted"));
+            }
+            let at = event.collect_at();
+            if of.due_ms != at || !at.is_none_or(|at| self.collecting.contains(&(at, *id))) {
+                found.push(format!("{id}: when it is to be collected is not noted"));
+            }
+            if of.is_archived() && !self.archived_here.contains(id) {
+                found.push(format!("{id}: is in the archive, and not noted to be here"));
+            }
+            if of.is_archived() && event.takings.owed > 0 {
+                found.push(format!("{id}: is in the archive, and owes money"));
+            }
+        }
+        let known = self.events.values().filter(|event| event.retention.due_ms.is_some()).count();
+        if known != self.collecting.len() {
+            found.push("something is to be collected of an event that has nothing".to_owned());
+        }
+    }
+}
+
+impl Event {
+    /// Collects booking `seq`: from now on it reads as if it had never existed.
+    fn collect_booking(&mut self, seq: u32) {
+        let Some(booking) = self.booking_ever(seq) else { return };
+        let (by, user, key) = (Taker::of(booking, false), booking.user, booking.key);
+        if self.by_key.get((user, key)) == Some(KeyOwner::Booking(seq))
+            && !planted(Mistake::CollectedKeyKept)
+        {
+            self.by_key.remove((user, key));
+        }
+        self.count_lapsed(by, false);
+        self.retention.lapsed -= 1;
+        if let Some(booking) = self.booking_ever_mut(seq) {
+            booking.collect();
+        }
+    }
+}

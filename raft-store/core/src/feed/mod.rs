@@ -1,0 +1,3 @@
+//! The change feed and its named consumers.
+
+pub mod consumers;

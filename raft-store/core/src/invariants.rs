@@ -1,0 +1,267 @@
+//! Invariants. Written once; called by tests, by the simulation, and by `rowctl verify`.
+//!
+//! - A seat has one owner at most; each live booking and its seats point at one another (`audit_seats`).
+//! - Counts of seats and areas are the sums of what bookings have, and areas are not overfull.
+//! - Keys and users lead to their bookings, and to nothing else (`audit_keys`). What organisers asked is
+//!   remembered in order (`requests.rs`).
+//! - What a search for the best seats remembers is so (`best.rs`).
+//! - Deadlines are those of live holds; revisions are dense; event numbers are.
+//! - A waiting room's positions are dense (`queue/audit.rs`); who waits is found by their wish (`waitlist/audit.rs`).
+//! - A ticket was let in once, and doors count what they let in (`door/`).
+//! - What was charged, less what went back, is the price of what is owned (`money/books.rs`).
+//! - Promotions, codes, channels and quotas are used as often as live bookings say (`terms/used.rs`).
+//! - A user's bookings in memory are found by the user.
+//! - Lists of users, accounts, organisations, consumers: as their own modules say.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rowlock_proto::BookingState;
+use rowlock_proto::ids::{BookingId, EventId, UserId};
+use rowlock_types::{About, AreaCounts, SeatCounts};
+
+use crate::events::event::{Event, KeyOwner, UserCounts, seat_count};
+use crate::events::requests;
+use crate::sales::terms::is_lapsed;
+use crate::sales::waiting_room::audit_queue;
+use crate::sales::waitlist::audit_waitlist;
+use crate::sales::{buyers, risk, terms};
+use crate::seats::best_available;
+use crate::seats::booking::Places;
+use crate::seats::deadlines::Deadline;
+use crate::tickets::doors;
+use crate::{State, payments};
+
+/// Limit of reported violations of one shard; one is already too many.
+const TOLD_MAX: usize = 100;
+/// Number of commands between two full checks, where invariants are checked all the time.
+pub const AUDIT_EVERY: usize = 1_000;
+
+impl State {
+    /// Checks what the last commands can have broken: the events that they changed. To be called before the changes
+    /// are taken.
+    pub fn audit_changed(&self) -> Vec<String> {
+        let mut events: BTreeSet<EventId> = BTreeSet::new();
+        for change in &self.log.changes {
+            match change.kind.about() {
+                About::Nothing => {}
+                About::Event(event) => events.extend([event]),
+                About::Booking(booking) => events.extend(self.event_of(booking)),
+                About::Holds(holds) => events.extend(holds.iter().map(|hold| hold.event)),
+            }
+        }
+        let events = events.iter().filter_map(|id| self.events.get(id));
+        let whole = events.filter(|event| !event.residency.is_cold());
+        whole.flat_map(audit_event).take(TOLD_MAX).collect()
+    }
+
+    fn event_of(&self, booking: BookingId) -> Option<EventId> {
+        let locator = booking.locator();
+        self.by_no.get(&(locator.slot().number(), locator.event_no())).copied()
+    }
+
+    /// Checks every invariant of the events that are whole. Returns an empty list if all hold.
+    pub fn audit(&self) -> Vec<String> {
+        let mut found = Vec::new();
+        for &event in self.events.keys() {
+            found.extend(self.audit_one(event));
+            found.truncate(TOLD_MAX);
+        }
+        found.extend(self.audit_shared());
+        found.truncate(TOLD_MAX);
+        found
+    }
+
+    /// Events that [`Self::audit_one`] has something to check of.
+    pub fn audited_events(&self) -> Vec<EventId> {
+        self.events.keys().copied().collect()
+    }
+
+    /// Checks one event as far as it is in memory.
+    pub fn audit_one(&self, event: EventId) -> Vec<String> {
+        let Some(event) = self.events.get(&event) else { return Vec::new() };
+        let kept: BTreeSet<Deadline> = self.deadlines.of(event.id).collect();
+        if event.residency.is_cold() {
+            let has_holds = format!("{}: cold, and has holds", event.id);
+            return if kept.is_empty() { Vec::new() } else { vec![has_holds] };
+        }
+        let mut found = audit_event(event);
+        let held = (1..).zip(event.bookings.iter());
+        let held = held.filter(|(_, booking)| booking.state == BookingState::Held);
+        let held: BTreeSet<Deadline> = held
+            .map(|(seq, booking)| Deadline {
+                at_ms: self.due_at(booking.expires_ms),
+                event: event.id,
+                seq,
+            })
+            .collect();
+        for odd in held.symmetric_difference(&kept) {
+            found.push(format!(
+                "booking {} of {}: its deadline and its state disagree",
+                odd.seq, odd.event
+            ));
+        }
+        found
+    }
+
+    /// Checks the invariants across events, and those outside of events.
+    pub fn audit_shared(&self) -> Vec<String> {
+        let mut found = Vec::new();
+        self.audit_lives(&mut found);
+        self.audit_retention(&mut found);
+        self.audit_consumers(&mut found);
+        self.audit_waiting(&mut found);
+        self.audit_user_lists(&mut found);
+        self.audit_accounts(&mut found);
+        self.audit_organisations(&mut found);
+        let whole = self.events.values().filter(|event| !event.residency.is_cold());
+        let booked = whole.filter(|event| !event.bookings.is_empty()).map(|event| event.id);
+        if self.booked != booked.collect() {
+            found.push("events with bookings in memory are noted wrong".to_owned());
+        }
+        let lost = self.deadlines.iter().filter(|due| !self.events.contains_key(&due.event));
+        found
+            .extend(lost.map(|due| format!("a deadline of {}: there is no such event", due.event)));
+        for (no, id) in self.by_no.iter().filter(|(no, id)| self.archived.get(id) != Some(*no)) {
+            if self.events.get(id).map(|event| (event.id.slot().number(), event.event_no))
+                != Some(*no)
+            {
+                found.push(format!("event {id} is not number {} of slot {}", no.1, no.0));
+            }
+        }
+        if self.by_no.len() != self.events.len() + self.archived.len() {
+            found.push("events and event numbers differ in count".to_owned());
+        }
+        let revisions = self.log.changes.windows(2);
+        if revisions.into_iter().any(|pair| match pair {
+            [a, b] => a.revision + 1 != b.revision,
+            _ => false,
+        }) {
+            found.push("revisions are not dense".to_owned());
+        }
+        found.truncate(TOLD_MAX);
+        found
+    }
+}
+
+/// The invariants of one event that is whole.
+pub(crate) fn audit_event(event: &Event) -> Vec<String> {
+    let mut found = Vec::new();
+    audit_seats(event, &mut found);
+    audit_keys(event, &mut found);
+    best_available::audit(event, &mut found);
+    requests::audit(event, &mut found);
+    audit_queue(event, &mut found);
+    doors::audit(event, &mut found);
+    payments::audit(event, &mut found);
+    buyers::audit(event, &mut found);
+    risk::audit(event, &mut found);
+    audit_waitlist(event, &mut found);
+    terms::audit(event, &mut found);
+    found
+}
+
+/// P1 and P2: each seat and each live booking point at one another; the counts are the sums.
+fn audit_seats(event: &Event, found: &mut Vec<String>) {
+    let mut counts = SeatCounts { total: event.seat_total(), ..SeatCounts::default() };
+    let mut owned: BTreeMap<u32, u32> = BTreeMap::new();
+    for (seat, owner) in (0_u32..).zip(event.owners()) {
+        let blocked = event.blocked.seats.contains_key(&seat);
+        if owner == 0 {
+            let place = if blocked { &mut counts.blocked } else { &mut counts.available };
+            *place += 1;
+            continue;
+        }
+        if blocked {
+            found.push(format!("seat {seat} of {}: blocked, and has an owner", event.id));
+        }
+        *owned.entry(owner).or_default() += 1;
+        match event.booking(owner) {
+            Some(booking)
+                if booking.state.owns_seats() && booking.seats_here().any(|its| its == seat) =>
+            {
+                if booking.state == BookingState::Confirmed {
+                    counts.sold += 1;
+                } else {
+                    counts.held += 1;
+                }
+            }
+            Some(_) => {
+                found.push(format!("seat {seat} of {}: booking {owner} is not its owner", event.id))
+            }
+            None => found.push(format!("seat {seat} of {}: there is no booking {owner}", event.id)),
+        }
+    }
+    if counts != event.counts {
+        found.push(format!("{}: counts {:?}, seats say {counts:?}", event.id, event.counts));
+    }
+    let taken = event.count_taken();
+    if (0..taken.len().max(event.taken.len()))
+        .any(|at| taken.get(at).unwrap_or(&0) != event.taken.get(at).unwrap_or(&0))
+    {
+        found.push(format!("{}: taken {:?}, seats say {taken:?}", event.id, event.taken));
+    }
+    let mut per_user: BTreeMap<_, UserCounts> = BTreeMap::new();
+    let mut areas = event.areas_without_owners();
+    let numbered = (1..).zip(event.bookings.iter()).filter(|(_, booking)| !booking.is_collected());
+    for (seq, booking) in numbered {
+        let has = owned.get(&seq).copied().unwrap_or(0);
+        let places = if booking.state.owns_seats() { booking.places() } else { Places::default() };
+        let due = seat_count(&places.seats);
+        if has != due {
+            found.push(format!("booking {}: owns {has} seats instead of {due}", booking.id));
+        }
+        if !booking.terms.desk {
+            let counts = per_user.entry(booking.user).or_default();
+            let sold = booking.state == BookingState::Confirmed;
+            counts.seats += places.count();
+            counts.held += if sold { 0 } else { places.count() };
+            counts.lapsed += u32::from(is_lapsed(booking.state));
+        }
+        for &(area, count) in &places.areas {
+            if let Some(area) = areas.get_mut(usize::from(area)) {
+                let sold = booking.state == BookingState::Confirmed;
+                *(if sold { &mut area.sold } else { &mut area.held }) += count;
+            }
+        }
+        let pays = matches!(booking.state, BookingState::Paying | BookingState::Capturing);
+        if pays && booking.payment.is_none() {
+            found.push(format!("booking {}: paying without a payment", booking.id));
+        }
+    }
+    let taken = |area: &AreaCounts| area.held + area.sold + area.blocked;
+    if areas != event.areas || areas.iter().any(|area| taken(area) > area.capacity) {
+        found.push(format!("{}: areas {:?}, bookings say {areas:?}", event.id, event.areas));
+    }
+    per_user.retain(|_, counts| *counts != UserCounts::default());
+    let own = event.per_user.sorted().into_iter();
+    let own = own.map(|(user, it)| (user, UserCounts { refusals: 0, ..it }));
+    let kept: BTreeMap<_, _> = own.filter(|(_, it)| *it != UserCounts::default()).collect();
+    if kept != per_user {
+        found.push(format!("{}: counts of users do not add up", event.id));
+    }
+}
+
+/// P4: every booking is found by its key, and no key leads to one that was collected.
+fn audit_keys(event: &Event, found: &mut Vec<String>) {
+    let numbered = (1..).zip(event.bookings.iter()).filter(|(_, booking)| !booking.is_collected());
+    let mut of_users: BTreeMap<UserId, BTreeSet<BookingId>> = BTreeMap::new();
+    for (seq, booking) in numbered {
+        of_users.entry(booking.user).or_default().insert(booking.id);
+        let owner = event.by_key.get((booking.user, booking.key));
+        if owner != Some(KeyOwner::Booking(seq)) {
+            found.push(format!("booking {}: its key leads elsewhere", booking.id));
+        }
+    }
+    for (user, bookings) in of_users {
+        if !event.bookings.of_user(user).map(|booking| booking.id).eq(bookings.into_iter().rev()) {
+            found.push(format!("{}: {user} does not lead to their bookings", event.id));
+        }
+    }
+    for (key, owner) in event.by_key.sorted() {
+        if let KeyOwner::Booking(seq) = owner
+            && event.booking(seq).is_none()
+        {
+            found.push(format!("{}: {key:?} leads to booking {seq}, which is gone", event.id));
+        }
+    }
+}

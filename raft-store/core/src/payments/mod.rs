@@ -1,0 +1,223 @@
+//! Money besides payments through the fence: sales at the desk and without money, payments that are
+//! captured apart, chargebacks, exchanges, places that customers give back, and the sums of an event.
+//!
+//! Owns [`Money`], a booking's part of it, kept in records of its own; and [`Takings`], the sums of an
+//! event, which follow from its bookings alone. Every place that changes what was charged, refunded or
+//! charged back does so between `tally` and `rebook`.
+//!
+//! The code handles these failures:
+//! - A hold is sold at the desk while its customer pays at home: whoever comes first wins, the other is
+//!   told. A payment that was over and succeeds after all finds its intent forgotten, and is given back.
+//! - The price of a hold changes after a payment of it failed: the same.
+//! - A booking is exchanged for places at other prices: what is left over is owed, what is missing is
+//!   paid at the desk or there is no exchange.
+//! - More is to go back than the provider charged: the rest is paid where it was taken.
+
+mod capture;
+mod chargeback;
+mod direct;
+mod exchange;
+pub(crate) mod fence;
+mod ledger;
+mod receipts;
+pub(crate) mod refunds;
+mod returns;
+mod stored;
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::{EventId, RequestKey, UserId};
+use rowlock_types::terms::TaxLine;
+use rowlock_types::{
+    Answer, ChangeKind, Command, MoneyChange, MoneyCommand, MoneyView, Refund, Refusal, SYSTEM,
+};
+
+pub use self::chargeback::CHARGEBACKS_MAX;
+pub(crate) use self::exchange::judge_given;
+pub use self::exchange::{EXCHANGES_MAX, PLACES_EVER_MAX};
+pub use self::ledger::{Exchanged, Money, Takings};
+pub use self::receipts::PAPERS_MAX;
+pub(crate) use self::stored::encode;
+use crate::State;
+use crate::codec::record_key::RecordKey;
+use crate::events::event::Event;
+use crate::planted::{Mistake, planted};
+use crate::seats::booking::Booking;
+use crate::seats::hold::event_no;
+
+/// Reference of a refund that nobody has to pay.
+pub(crate) const NOTHING_TO_PAY: &str = "nothing to pay";
+
+/// Money that is to go back.
+#[derive(Clone, Debug)]
+pub(crate) struct Back {
+    pub key: RequestKey,
+    pub reason: String,
+    /// The price of what is given up.
+    pub price: u64,
+    /// Tax in the amount.
+    pub taxes: Vec<TaxLine>,
+    /// True: a refund of nothing is settled as soon as it is decided.
+    pub final_if_nothing: bool,
+}
+
+impl State {
+    pub(crate) fn money(&mut self, command: &Command, money: &MoneyCommand) -> Answer {
+        let (principal, key) = (command.principal, command.key);
+        match money {
+            MoneyCommand::ConfirmDirect { booking, sale } => {
+                self.confirm_direct(principal, key, *booking, sale)
+            }
+            MoneyCommand::Exchange { booking, order } => {
+                self.exchange(principal, key, *booking, order)
+            }
+            MoneyCommand::ReturnPlaces { booking, order } => {
+                self.return_places(principal, key, *booking, order)
+            }
+            MoneyCommand::CommitAuthorized { booking, attempt, intent } => {
+                self.commit_authorized(principal, *booking, *attempt, intent)
+            }
+            MoneyCommand::MarkChargeback { booking, order } => {
+                self.mark_chargeback(principal, *booking, order)
+            }
+            MoneyCommand::ReverseChargeback { booking, reference } => {
+                self.reverse_chargeback(principal, key, *booking, reference)
+            }
+            MoneyCommand::KeepPaper { booking, paper } => {
+                self.keep_paper(principal, *booking, paper)
+            }
+        }
+    }
+
+    /// Refuses everybody but the cluster itself, which acts for organisers: only the servers know who they are.
+    pub(crate) fn judge_seller(principal: UserId) -> Result<(), Refusal> {
+        if principal == SYSTEM || planted(Mistake::SellerUnchecked) {
+            return Ok(());
+        }
+        Err(Refusal::of(ErrorCode::NotAllowed))
+    }
+
+    /// Returns the booking's part of the sums of its event.
+    pub(crate) fn tally(&self, id: EventId, seq: u32) -> Takings {
+        let found = self.events.get(&id).and_then(|event| Some((event, event.booking(seq)?)));
+        let takings = |(event, booking): (&Event, _)| Takings::of(booking, event.total_of(booking));
+        found.map(takings).unwrap_or_default()
+    }
+
+    /// Updates the event's sums after a change of the booking. `before` is the booking's old part in them.
+    pub(crate) fn rebook(&mut self, id: EventId, seq: u32, before: &Takings) {
+        let after = self.tally(id, seq);
+        let Some(event) = self.events.get_mut(&id) else { return };
+        event.takings.remove(before);
+        event.takings.add(&after);
+        // To be paid, owed money must be found in the lists of events.
+        if event.takings.owed > 0 && event.retention.is_archived() {
+            self.leave_archive(id);
+            self.event_changed(id);
+        }
+    }
+
+    /// Records a refund, less the amount that was charged back. `left_at_provider` is the value from before the places
+    /// were given up. Returns the number of the first refund, and the amount.
+    pub(crate) fn owe_money(
+        &mut self,
+        id: EventId,
+        seq: u32,
+        left_at_provider: u64,
+        back: Back,
+    ) -> (u32, u64) {
+        let Some(booking) = self.events.get(&id).and_then(|event| event.booking(seq)) else {
+            return (0, 0);
+        };
+        let of = booking.id;
+        let money = booking.money.as_deref();
+        let absorbed = back.price.min(booking.absorbable());
+        let amount = back.price - absorbed;
+        let direct = money.is_some_and(|money| money.direct);
+        let by_provider =
+            if planted(Mistake::DeskRefundSent) { amount } else { amount.min(left_at_provider) };
+        let by_desk = amount - by_provider;
+        let first = booking.extras.as_ref().map_or(0, |extras| extras.refunds.len());
+        let first = u32::try_from(first).unwrap_or(u32::MAX);
+        let decided_ms = self.log.clock_ms;
+        let Back { key, reason, mut taxes, final_if_nothing, .. } = back;
+        let mut refund = |amount: u64| {
+            let settled = amount == 0 && (final_if_nothing || direct);
+            let reference = if settled { NOTHING_TO_PAY } else { "" }.to_owned();
+            let (reason, taxes) = (reason.clone(), std::mem::take(&mut taxes));
+            Refund { key, amount, decided_ms, reason, reference, taxes }
+        };
+        // One refund, unless the money must come from both the provider and the desk.
+        let (one, two) = match (by_provider, by_desk) {
+            (0, 0) => ((0, direct), None),
+            (0, desk) => ((desk, true), None),
+            (provider, 0) => ((provider, false), None),
+            (provider, desk) => ((provider, false), Some((desk, true))),
+        };
+        let parts: Vec<(u64, bool)> = std::iter::once(one).chain(two).collect();
+        let at_desk: Vec<(u32, u64)> = (first..)
+            .zip(&parts)
+            .filter(|(_, (_, desk))| *desk)
+            .map(|(number, (amount, _))| (number, *amount))
+            .collect();
+        self.change_extras(id, seq, |extras| {
+            extras.refunds.extend(parts.iter().map(|&(amount, _)| refund(amount)));
+        });
+        if absorbed > 0 || !at_desk.is_empty() {
+            self.change_money(id, seq, |money| {
+                money.absorbed = money.absorbed.saturating_add(absorbed);
+                money.desk_refunds.extend(at_desk.iter().map(|&(number, _)| number));
+            });
+        }
+        for (refund, amount) in at_desk.into_iter().filter(|&(_, amount)| amount > 0) {
+            let owed = MoneyChange::DeskRefundOwed { booking: of, refund, amount };
+            self.log.note(ChangeKind::Money(owed));
+        }
+        (first, amount)
+    }
+
+    fn change_money(&mut self, id: EventId, seq: u32, change: impl FnOnce(&mut Money)) {
+        let Some(event) = self.events.get_mut(&id) else { return };
+        let no = event_no(event);
+        if let Some(booking) = event.booking_mut(seq) {
+            change(booking.money_mut());
+            if !planted(Mistake::MoneyNotWritten) {
+                self.log.touch(RecordKey::Money(no, Money::block(seq)));
+            }
+        }
+    }
+
+    /// The sums of an event.
+    pub fn takings(&self, id: EventId) -> Option<Takings> {
+        self.events.get(&id).map(|event| event.takings)
+    }
+}
+
+/// Returns a booking's money as readers see it; `None`: nothing but its payment.
+pub(crate) fn view(booking: &Booking) -> Option<Box<MoneyView>> {
+    let money = booking.money.as_deref().filter(|money| !money.has_only_papers())?;
+    Some(Box::new(MoneyView {
+        direct: money.direct,
+        receipts: money.receipts.clone(),
+        desk_refunds: money.desk_refunds.clone(),
+        chargebacks: money.chargebacks.clone(),
+        return_fees: money.return_fees,
+    }))
+}
+
+/// Checks that every booking balances, and that the event's sums are those of its bookings.
+pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
+    let mut sums = Takings::default();
+    for booking in event.bookings.iter() {
+        let total = event.total_of(booking);
+        sums.add(&Takings::of(booking, total));
+        if !booking.is_balanced(total) {
+            found.push(format!("booking {}: its money is not conserved", booking.id));
+        }
+        if !exchange::is_sound(booking) {
+            found.push(format!("booking {}: its exchanges and its places disagree", booking.id));
+        }
+    }
+    if sums != event.takings {
+        found.push(format!("{}: takings {:?}, bookings say {sums:?}", event.id, event.takings));
+    }
+}

@@ -1,0 +1,145 @@
+//! Counts the free places that are kept for channels, which need an access code, and those that nobody can have, since
+//! no tickets are left for them.
+//!
+//! Seats that are kept by name, and places that quotas ask for, are counted as they change hands (`used.rs`). The rest
+//! is computed here on each read: its cost grows with the event's quotas and areas, not with its seats.
+
+use std::collections::BTreeMap;
+
+use rowlock_types::AreaCounts;
+use rowlock_types::terms::KeptPlaces;
+
+use super::Terms;
+use super::capacity::{Tickets, counted_as};
+use super::usage::{step, unnamed};
+use crate::State;
+use crate::events::event::Event;
+use crate::seats::booking::{Booking, Places};
+
+/// Also counts free places as kept if no tickets are left for them.
+fn keep_without_tickets(
+    places: &mut KeptPlaces,
+    (event, tickets): (&Event, &Tickets),
+    seats: u32,
+    areas: &[AreaCounts],
+) {
+    let left = event.tickets_left(tickets);
+    let (mut free, mut open) = (seats, seats);
+    places.areas.resize(areas.len(), 0);
+    for (area, (counts, kept)) in (0..).zip(areas.iter().zip(&mut places.areas)) {
+        let all = counts.available();
+        let some = event.tickets_left_in((area, counts), tickets).min(all);
+        *kept = (all - some.min(left)).max(*kept);
+        free = free.saturating_add(all);
+        open = open.saturating_add(some);
+    }
+    places.total = free.saturating_sub(open.min(left)).max(places.total);
+}
+
+/// Free places and those still promised. Begins with the event's own counts.
+struct Free<'a> {
+    terms: &'a Terms,
+    /// Free seats that are kept by name.
+    named: u32,
+    /// Other free seats, by category. Like `filled`, empty without quotas.
+    others: Vec<u32>,
+    /// Places that count against quotas, by channel and category.
+    filled: BTreeMap<(u8, u8), u32>,
+    tickets: Tickets,
+}
+
+impl<'a> Free<'a> {
+    fn of(event: &Event, terms: &'a Terms) -> Self {
+        let (named, tickets) = (terms.used.named.values().sum(), terms.used.tickets.clone());
+        if !terms.has_quotas() {
+            return Self { terms, named, others: Vec::new(), filled: BTreeMap::new(), tickets };
+        }
+        let categories = (0..=u8::MAX).take(event.layout.category_count);
+        let others = categories.map(|category| event.pool(category)).collect();
+        Self { terms, named, others, filled: terms.used.quotas.clone(), tickets }
+    }
+
+    /// Counts the places of a due hold as free, since it was not retired yet.
+    fn give_back(&mut self, event: &Event, booking: &Booking) {
+        let (kept, places) = (&self.terms.kept, booking.places());
+        let named = places.seats.iter().filter(|seat| kept.contains_key(seat)).count();
+        self.named += u32::try_from(named).unwrap_or(u32::MAX);
+        places.typed.iter().for_each(|&it| step(&mut self.tickets, counted_as(it), 1, false));
+        if self.others.is_empty() {
+            return;
+        }
+        for (category, count) in unnamed(&event.layout, kept, &places) {
+            if let Some(filled) = self.filled.get_mut(&(booking.terms.channel, category)) {
+                *filled -= count;
+            }
+        }
+        let seats = Places { areas: Vec::new(), ..places };
+        for (category, count) in unnamed(&event.layout, kept, &seats) {
+            if let Some(free) = self.others.get_mut(usize::from(category)) {
+                *free += count;
+            }
+        }
+    }
+
+    /// Returns the places of each category that quotas still ask for, without zeros.
+    fn promised(&self) -> BTreeMap<u8, u32> {
+        let mut promised: BTreeMap<u8, u32> = BTreeMap::new();
+        for (no, channel) in (1_u8..).zip(&self.terms.channels) {
+            for &(category, quota) in &channel.quotas {
+                let filled = self.filled.get(&(no, category)).copied().unwrap_or(0);
+                let sum = promised.entry(category).or_default();
+                *sum = sum.saturating_add(quota.saturating_sub(filled));
+            }
+        }
+        promised.retain(|_, count| *count > 0);
+        promised
+    }
+
+    fn kept(&self, event: &Event, areas: &[AreaCounts]) -> KeptPlaces {
+        let promised = self.promised();
+        if promised.is_empty() {
+            return KeptPlaces { total: self.named, areas: Vec::new() };
+        }
+        let mut free: BTreeMap<u8, u32> = (0..=u8::MAX).zip(self.others.iter().copied()).collect();
+        let areas = event.layout.areas.iter().map(|&(category, _)| category).zip(areas);
+        for (category, counts) in areas.clone() {
+            let sum = free.entry(category).or_default();
+            *sum = sum.saturating_add(counts.available());
+        }
+        let free_of = |category: u8| free.get(&category).copied().unwrap_or(0);
+        let kept = promised.iter().map(|(&category, &count)| count.min(free_of(category)));
+        let of_area = |(category, counts): (u8, &AreaCounts)| {
+            let promised = promised.get(&category).copied().unwrap_or(0);
+            counts.available().saturating_sub(free_of(category).saturating_sub(promised))
+        };
+        let total = kept.fold(self.named, u32::saturating_add);
+        KeptPlaces { total, areas: areas.map(of_area).collect() }
+    }
+}
+
+impl State {
+    /// Returns how many of the free places that readers see are kept; `areas` are as they see them. `None`: none of
+    /// the event's places is kept, free or not.
+    pub(crate) fn kept_now(&self, event: &Event, areas: &[AreaCounts]) -> Option<KeptPlaces> {
+        let Some(terms) = event.terms.as_deref() else { return event.kept.as_deref().cloned() };
+        if terms.kept.is_empty() && !terms.has_quotas() && terms.capacities.is_empty() {
+            return None;
+        }
+        let mut free = Free::of(event, terms);
+        if event.keeps_for_waitlist(self.log.clock_ms) {
+            if event.is_pending(self.log.clock_ms) {
+                // No place of a pending event reads as free.
+                return Some(KeptPlaces::default());
+            }
+        } else {
+            let due = self.due_of(event.id).filter_map(|deadline| event.booking(deadline.seq));
+            due.for_each(|booking| free.give_back(event, booking));
+        }
+        let mut kept = free.kept(event, areas);
+        if !terms.capacities.is_empty() {
+            let seats = self.counts_now(event).available;
+            keep_without_tickets(&mut kept, (event, &free.tickets), seats, areas);
+        }
+        Some(kept)
+    }
+}

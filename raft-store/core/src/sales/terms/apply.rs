@@ -1,0 +1,502 @@
+//! Setting the terms of an event, and putting a promotion on a hold.
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::{BookingId, EventId, UserId};
+use rowlock_types::terms::{AccessCode, Channel, Fee, Limits, Promotion, about};
+use rowlock_types::{
+    Answer, ChangeKind, Command, EventState, Refusal, Reply, Subject, TermsChange, TermsCommand,
+    invalid,
+};
+
+use super::{CHANNELS_MAX, CODES_MAX, FEES_MAX, PROMOTIONS_MAX, Terms};
+use crate::codec::record_key::RecordKey;
+use crate::events::catalogue::wrong_prices;
+use crate::events::event::Event;
+use crate::planted::{Mistake, planted};
+use crate::seats::booking::Booking;
+use crate::seats::hold::event_no;
+use crate::{State, refuse};
+
+impl State {
+    pub(crate) fn terms_command(
+        &mut self,
+        command: &Command,
+        terms: &TermsCommand,
+    ) -> (Answer, u64) {
+        let answer = match terms {
+            TermsCommand::Hold { event, cart, code } => {
+                return self.hold_with_code(command, *event, cart, code);
+            }
+            TermsCommand::HoldAtDesk { event, seller, cart, code } => {
+                return self.hold_at_desk(command, *event, *seller, cart, code);
+            }
+            TermsCommand::ApplyPromotion { booking, code } => {
+                self.apply_promotion(command.principal, *booking, code)
+            }
+            TermsCommand::SetLimits { event, limits } => self.set_limits(*event, *limits),
+            TermsCommand::SetFees { event, fees } => self.set_fees(*event, fees),
+            TermsCommand::SetTaxes { event, taxes } => self.set_taxes(*event, taxes),
+            TermsCommand::SetTicketTypes { event, types } => self.set_ticket_types(*event, types),
+            TermsCommand::SetCapacities { event, capacities } => {
+                self.set_capacities(*event, capacities)
+            }
+            TermsCommand::SetRefundPolicy { event, policy } => {
+                self.set_refund_policy(*event, *policy)
+            }
+            TermsCommand::Reprice { event, prices } => self.reprice(*event, prices),
+            TermsCommand::PutChannel { event, channel } => self.put_channel(*event, channel),
+            TermsCommand::KeepSeats { event, channel, seats } => {
+                self.keep_seats(*event, channel, seats)
+            }
+            TermsCommand::FreeSeats { event, seats } => self.free_seats(*event, seats),
+            TermsCommand::ReleaseChannel { event, channel } => {
+                self.release_channel(*event, channel)
+            }
+            TermsCommand::AddCodes { event, channel, uses_max, codes } => {
+                self.add_codes(*event, channel, *uses_max, codes)
+            }
+            TermsCommand::RevokeCodes { event, codes } => self.revoke_codes(*event, codes),
+            TermsCommand::AddPromotion { event, promotion } => {
+                self.add_promotion(*event, promotion)
+            }
+            TermsCommand::ClosePromotion { event, code } => self.close_promotion(*event, code),
+        };
+        if let Subject::Event(event) = terms.subject() {
+            self.drop_empty_terms(event);
+        }
+        (answer, 0)
+    }
+
+    /// Drops terms that are empty, as a restart would: there is no record of empty terms.
+    fn drop_empty_terms(&mut self, id: EventId) {
+        let Some(event) = self.events.get_mut(&id) else { return };
+        event.terms = event.terms.take().filter(|terms| **terms != Terms::default());
+    }
+
+    /// Retires due holds of an event with terms, since they count as uses until then: all of them, or as many as the
+    /// log entry may. Holds that are left over can only turn a grant into a refusal: see `unless_more_is_due`.
+    pub(crate) fn retire_for_terms(&mut self, id: EventId) {
+        if self.is_any_due() && self.events.get(&id).is_some_and(|event| event.terms.is_some()) {
+            while self.retire_some_due(id) {}
+        }
+    }
+
+    /// Does the same before a hold is judged. Due holds that could turn a refusal into a grant are retired in any
+    /// case: the user's own, and those beside the named seats.
+    pub(crate) fn retire_for_buyer(
+        &mut self,
+        id: EventId,
+        user: UserId,
+        seats: &[u32],
+    ) -> Result<(), Refusal> {
+        self.retire_for_terms(id);
+        if !self.is_any_due() || self.due_of(id).next().is_none() {
+            return Ok(());
+        }
+        let terms = self.events.get(&id).and_then(|event| event.terms.as_deref());
+        let Some(limits) = terms.map(|terms| terms.limits) else { return Ok(()) };
+        if limits.held_places_max != 0 || limits.lapsed_holds_max != 0 {
+            self.retire_due_of_user(id, user)?;
+        }
+        if limits.no_single_seats {
+            let beside = self.events.get(&id).map(|event| event.layout.beside(seats));
+            self.retire_due_owners(id, &beside.unwrap_or_default());
+        }
+        Ok(())
+    }
+
+    /// The event, if its terms may still be changed.
+    pub(super) fn open_terms(&mut self, id: EventId) -> Result<&mut Event, Refusal> {
+        self.retire_for_terms(id);
+        let clock_ms = self.log.clock_ms;
+        let event = self.events.get_mut(&id).ok_or(Refusal::of(ErrorCode::EventNotFound))?;
+        match event.state_at(clock_ms) {
+            EventState::Draft | EventState::Published | EventState::Paused => Ok(event),
+            EventState::Cancelled | EventState::Ended => {
+                Err(Refusal::of(ErrorCode::EventStateConflict))
+            }
+        }
+    }
+
+    /// Records a change of the terms. Most changes let other buyers than before have places, or change the codes.
+    pub(super) fn terms_changed(&mut self, id: EventId, change: TermsChange) -> Answer {
+        let shares_change = match change {
+            TermsChange::LimitsSet { .. }
+            | TermsChange::FeesSet { .. }
+            | TermsChange::DateMoved { .. }
+            | TermsChange::RefundPolicySet { .. }
+            | TermsChange::PromotionApplied { .. }
+            | TermsChange::CodesAdded { .. }
+            | TermsChange::CodesRevoked { .. }
+            | TermsChange::PromotionAdded { .. }
+            | TermsChange::PromotionClosed { .. } => false,
+            TermsChange::ChannelPut { .. }
+            | TermsChange::SeatsKept { .. }
+            | TermsChange::SeatsFreed { .. }
+            | TermsChange::ChannelReleased { .. } => true,
+        };
+        if shares_change {
+            self.shares_changed(id);
+        } else if let Some(event) = self.events.get(&id) {
+            self.log.touch(RecordKey::Terms(event_no(event)));
+        }
+        self.log.note(ChangeKind::Terms { event: id, change });
+        self.stir(id);
+        Ok(Reply::Done)
+    }
+
+    fn set_limits(&mut self, id: EventId, limits: Limits) -> Answer {
+        let event = self.open_terms(id)?;
+        let terms = event.terms_mut();
+        if terms.limits == limits {
+            return Ok(Reply::Done);
+        }
+        terms.limits = limits;
+        event.rebar_holders();
+        self.terms_changed(id, TermsChange::LimitsSet { limits })
+    }
+
+    fn set_fees(&mut self, id: EventId, fees: &[Fee]) -> Answer {
+        let event = self.open_terms(id)?;
+        let categories = fees.iter().flat_map(|fee| &fee.categories);
+        known_categories(event, categories)?;
+        let terms = event.terms_mut();
+        if terms.fees.last().map_or(&[][..], Vec::as_slice) == fees {
+            return Ok(Reply::Done);
+        }
+        if terms.fees.len() >= FEES_MAX {
+            return refuse(ErrorCode::TermsFull);
+        }
+        terms.fees.push(fees.to_vec());
+        let version = terms.fees_now();
+        self.terms_changed(id, TermsChange::FeesSet { version })
+    }
+
+    fn reprice(&mut self, id: EventId, prices: &[u64]) -> Answer {
+        let event = self.open_terms(id)?;
+        if prices.len() != event.spec.prices.len() {
+            return wrong_prices(event.spec.prices.len(), prices.len());
+        }
+        if event.spec.prices != prices {
+            event.spec.prices = prices.to_vec();
+            self.event_changed(id);
+        }
+        Ok(Reply::Done)
+    }
+
+    fn put_channel(&mut self, id: EventId, channel: &Channel) -> Answer {
+        let clock_ms = self.log.clock_ms;
+        let event = self.open_terms(id)?;
+        known_categories(event, channel.quotas.iter().map(|(category, _)| category))?;
+        let terms = event.terms_mut();
+        let full = terms.channels.len() >= CHANNELS_MAX;
+        let known = terms.channels.iter_mut().find(|known| known.name == channel.name);
+        match known {
+            Some(known) if known == channel => return Ok(Reply::Done),
+            // The channel has closed meanwhile, and its quotas are gone: compare everything else.
+            Some(known) if known.released && known.has_closed(clock_ms) => {
+                let quotas = known.quotas.clone();
+                let same = Channel { released: true, quotas, ..channel.clone() } == *known;
+                let exists = about(ErrorCode::ChannelExists, &channel.name);
+                return if same { Ok(Reply::Done) } else { Err(exists) };
+            }
+            Some(known) => {
+                let same = Channel {
+                    opens_ms: channel.opens_ms,
+                    closes_ms: channel.closes_ms,
+                    ..known.clone()
+                };
+                // Only a channel's times may change: its quotas and its maximum stay.
+                if same != *channel {
+                    return Err(about(ErrorCode::ChannelExists, &channel.name));
+                }
+                *known = same;
+            }
+            None if full => return refuse(ErrorCode::TermsFull),
+            None => terms.channels.push(Channel { released: false, ..channel.clone() }),
+        }
+        let channel = channel.name.clone();
+        self.terms_changed(id, TermsChange::ChannelPut { channel })
+    }
+
+    fn keep_seats(&mut self, id: EventId, channel: &str, seats: &[u32]) -> Answer {
+        self.retire_due_owners(id, seats);
+        let clock_ms = self.log.clock_ms;
+        let event = self.open_terms(id)?;
+        let no = open_channel(event, channel)?;
+        let known = event.terms.as_deref().and_then(|terms| terms.channel(no));
+        if known.is_some_and(|known| known.has_closed(clock_ms)) {
+            return Err(about(ErrorCode::ChannelClosed, channel));
+        }
+        let named = |pick: &dyn Fn(u32) -> bool| -> Vec<u32> {
+            seats.iter().copied().filter(|&seat| pick(seat)).collect()
+        };
+        let unknown = named(&|seat| event.owner(seat).is_none());
+        if !unknown.is_empty() {
+            return Err(Refusal { seats: unknown, ..Refusal::of(ErrorCode::SeatUnknown) });
+        }
+        let kept = named(&|seat| event.terms.iter().any(|terms| terms.is_kept_from(seat, no)));
+        if !kept.is_empty() {
+            return Err(Refusal { seats: kept, ..Refusal::of(ErrorCode::SeatKept) });
+        }
+        let fresh = |seat: u32| !event.terms.iter().any(|terms| terms.kept.contains_key(&seat));
+        let taken = named(&|seat| fresh(seat) && event.owner(seat) != Some(0));
+        if !taken.is_empty() {
+            return Err(Refusal { seats: taken, ..Refusal::of(ErrorCode::SeatTaken) });
+        }
+        let seats = named(&fresh);
+        if seats.is_empty() {
+            return Ok(Reply::Done);
+        }
+        for &seat in &seats {
+            event.keep(seat, Some(no));
+        }
+        let channel = channel.to_owned();
+        self.terms_changed(id, TermsChange::SeatsKept { channel, seats })
+    }
+
+    fn free_seats(&mut self, id: EventId, seats: &[u32]) -> Answer {
+        let event = self.open_terms(id)?;
+        let unknown = seats.iter().copied().filter(|&seat| event.owner(seat).is_none());
+        let unknown: Vec<u32> = unknown.collect();
+        if !unknown.is_empty() {
+            return Err(Refusal { seats: unknown, ..Refusal::of(ErrorCode::SeatUnknown) });
+        }
+        let seats: Vec<u32> = seats.iter().copied().filter(|&it| event.keep(it, None)).collect();
+        if seats.is_empty() {
+            return Ok(Reply::Done);
+        }
+        self.terms_changed(id, TermsChange::SeatsFreed { seats })
+    }
+
+    fn release_channel(&mut self, id: EventId, channel: &str) -> Answer {
+        let event = self.open_terms(id)?;
+        let terms = event.terms_mut();
+        let Some(no) = terms.channel_no(channel) else {
+            return Err(about(ErrorCode::ChannelNotFound, channel));
+        };
+        if terms.channel(no).is_none_or(|known| known.released) {
+            return Ok(Reply::Done);
+        }
+        event.release(&[no]);
+        let channel = channel.to_owned();
+        self.terms_changed(id, TermsChange::ChannelReleased { channel })
+    }
+
+    fn add_codes(&mut self, id: EventId, channel: &str, uses_max: u32, codes: &[String]) -> Answer {
+        let event = self.open_terms(id)?;
+        let no = open_channel(event, channel)?;
+        let terms = event.terms_mut();
+        let mut fresh = Vec::new();
+        for code in codes {
+            match terms.code_no(code).and_then(|known| terms.code(known)) {
+                None => fresh.push(AccessCode {
+                    code: code.clone(),
+                    channel: no,
+                    uses_max,
+                    revoked: false,
+                }),
+                Some(known) if (known.channel, known.uses_max) == (no, uses_max) => {}
+                Some(_) => return Err(about(ErrorCode::CodeExists, code)),
+            }
+        }
+        if terms.codes.len().saturating_add(fresh.len()) > CODES_MAX {
+            return refuse(ErrorCode::TermsFull);
+        }
+        if fresh.is_empty() {
+            return Ok(Reply::Done);
+        }
+        let count = u32::try_from(fresh.len()).unwrap_or(u32::MAX);
+        terms.add_codes(fresh);
+        let channel = channel.to_owned();
+        self.terms_changed(id, TermsChange::CodesAdded { channel, count })
+    }
+
+    fn revoke_codes(&mut self, id: EventId, codes: &[String]) -> Answer {
+        let terms = self.open_terms(id)?.terms_mut();
+        if let Some(unknown) = codes.iter().find(|code| terms.code_no(code).is_none()) {
+            return Err(about(ErrorCode::AccessCodeUnknown, unknown));
+        }
+        let count = codes.iter().filter(|code| terms.revoke(code)).count();
+        if count == 0 {
+            return Ok(Reply::Done);
+        }
+        let count = u32::try_from(count).unwrap_or(u32::MAX);
+        self.terms_changed(id, TermsChange::CodesRevoked { count })
+    }
+
+    fn add_promotion(&mut self, id: EventId, promotion: &Promotion) -> Answer {
+        let event = self.open_terms(id)?;
+        known_categories(event, promotion.categories.iter())?;
+        let terms = event.terms_mut();
+        let no = terms.promotion_no(&promotion.code);
+        if let Some(known) = no.and_then(|no| terms.promotion(no)) {
+            let same = Promotion { closed: known.closed, ..promotion.clone() } == *known;
+            let code = &promotion.code;
+            return if same { Ok(Reply::Done) } else { Err(about(ErrorCode::CodeExists, code)) };
+        }
+        if terms.promotions.len() >= PROMOTIONS_MAX {
+            return refuse(ErrorCode::TermsFull);
+        }
+        terms.add_promotion(Promotion { closed: false, ..promotion.clone() });
+        let code = promotion.code.clone();
+        self.terms_changed(id, TermsChange::PromotionAdded { code })
+    }
+
+    fn close_promotion(&mut self, id: EventId, code: &str) -> Answer {
+        let terms = self.open_terms(id)?.terms_mut();
+        let known = terms.promotions.iter_mut().find(|promotion| promotion.code == code);
+        match known {
+            None => return Err(about(ErrorCode::PromotionUnknown, code)),
+            Some(known) if known.closed => return Ok(Reply::Done),
+            Some(known) => known.closed = true,
+        }
+        let code = code.to_owned();
+        self.terms_changed(id, TermsChange::PromotionClosed { code })
+    }
+
+    fn apply_promotion(&mut self, principal: UserId, id: BookingId, code: &str) -> Answer {
+        let Some((event, booking)) = self.owned_booking(principal, id) else {
+            return refuse(ErrorCode::BookingNotFound);
+        };
+        let (event, seq) = (event.id, booking.id.locator().seq());
+        self.judge_live(booking)?;
+        self.retire_for_terms(event);
+        let clock_ms = self.log.clock_ms;
+        let known = self.events.get(&event).and_then(|event| Some((event, event.booking(seq)?)));
+        let Some((of, booking)) = known else { return refuse(ErrorCode::BookingNotFound) };
+        let no = match (of.terms.as_deref(), code) {
+            (_, "") => 0,
+            (None, _) => return Err(about(ErrorCode::PromotionUnknown, code)),
+            (Some(terms), _) => {
+                let no = terms.promotion_no(code);
+                let no = no.ok_or_else(|| about(ErrorCode::PromotionUnknown, code))?;
+                if booking.terms.promotion != no {
+                    of.judge_new_promotion(terms, no, booking, clock_ms)
+                        .map_err(|refusal| self.unless_more_is_due(event, refusal))?;
+                }
+                no
+            }
+        };
+        if booking.terms.promotion != no {
+            self.put_promotion(event, id, no, code);
+        }
+        self.booking_answer(id)
+    }
+
+    /// Prices the booking with this promotion from now on; 0: without any.
+    fn put_promotion(&mut self, event: EventId, id: BookingId, no: u16, code: &str) {
+        let seq = id.locator().seq();
+        let Some(of) = self.events.get_mut(&event) else { return };
+        let Some(booking) = of.booking_mut(seq) else { return };
+        let (before, user) = (booking.terms, booking.user);
+        let mut after = before;
+        after.promotion = no;
+        booking.terms = after;
+        booking.fence_off();
+        of.count_booking(before, user, false);
+        of.count_booking(after, user, true);
+        let at = event_no(of);
+        self.log.touch_terms(at, seq);
+        self.log.touch_booking(at, seq);
+        let code = code.to_owned();
+        let change = TermsChange::PromotionApplied { booking: id, code };
+        self.log.note(ChangeKind::Terms { event, change });
+    }
+
+    /// Removes the promotion from a hold that now has too few places for it: otherwise a buyer who wants one place at
+    /// the price for groups of four could hold four, and give three back.
+    pub(crate) fn drop_unfit_promotion(&mut self, event: EventId, id: BookingId) {
+        let known =
+            self.events.get(&event).and_then(|it| Some((it, it.booking(id.locator().seq())?)));
+        let is_unfit = known.is_some_and(|(event, booking)| {
+            event.promotion_of(booking).is_some_and(|it| event.promoted(it, booking) < it.least())
+        });
+        if is_unfit && !planted(Mistake::PromotionKept) {
+            self.put_promotion(event, id, 0, "");
+        }
+    }
+}
+
+impl Event {
+    pub(super) fn terms_mut(&mut self) -> &mut Terms {
+        self.terms.get_or_insert_default()
+    }
+
+    fn promotion_of(&self, booking: &Booking) -> Option<&Promotion> {
+        self.terms.as_deref()?.promotion(booking.terms.promotion)
+    }
+
+    /// Counts the places of the booking that a promotion is for.
+    fn promoted(&self, promotion: &Promotion, booking: &Booking) -> u32 {
+        let places = booking.all_places().filter(|(number, ..)| !booking.is_gone(*number));
+        let its = places.filter(|(_, place, _)| {
+            let category = self.category(*place);
+            promotion.categories.is_empty()
+                || category.is_some_and(|category| promotion.categories.contains(&category))
+        });
+        u32::try_from(its.count()).unwrap_or(u32::MAX)
+    }
+
+    /// Refuses a customer's change of a paid booking to `after` if that has too few places for its promotion.
+    pub(crate) fn judge_promoted(&self, before: &Booking, after: &Booking) -> Result<(), Refusal> {
+        let Some(promotion) = self.promotion_of(before) else { return Ok(()) };
+        let least = promotion.least();
+        let had_enough = self.promoted(promotion, before) >= least;
+        if had_enough && self.promoted(promotion, after) < least {
+            let limit = least.into();
+            return Err(Refusal {
+                limit,
+                ..about(ErrorCode::PromotionDoesNotFit, &promotion.code)
+            });
+        }
+        Ok(())
+    }
+
+    /// Refuses a promotion that may not be put on a hold now.
+    fn judge_new_promotion(
+        &self,
+        terms: &Terms,
+        no: u16,
+        booking: &Booking,
+        clock_ms: u64,
+    ) -> Result<(), Refusal> {
+        let Some(promotion) = terms.promotion(no) else { return Ok(()) };
+        let code = &promotion.code;
+        let later = clock_ms < promotion.from_ms;
+        let over = promotion.until_ms != 0 && clock_ms >= promotion.until_ms;
+        if promotion.closed || later || over {
+            return Err(about(ErrorCode::PromotionNotNow, code));
+        }
+        if self.promoted(promotion, booking) < promotion.least() {
+            let limit = promotion.least().into();
+            return Err(Refusal { limit, ..about(ErrorCode::PromotionDoesNotFit, code) });
+        }
+        self.judge_promotion(terms, no, booking)
+    }
+}
+
+/// Categories that the event's map has.
+pub(super) fn known_categories<'a>(
+    event: &Event,
+    mut categories: impl Iterator<Item = &'a u8>,
+) -> Result<(), Refusal> {
+    let count = event.layout.category_count;
+    match categories.find(|&&category| usize::from(category) >= count) {
+        None => Ok(()),
+        Some(category) => {
+            Err(invalid(format!("category {category} is not one of the map's {count}")))
+        }
+    }
+}
+
+/// Returns the number of a channel that was not released.
+fn open_channel(event: &Event, name: &str) -> Result<u8, Refusal> {
+    let terms = event.terms.as_deref();
+    let no = terms.and_then(|terms| terms.channel_no(name));
+    let no = no.ok_or_else(|| about(ErrorCode::ChannelNotFound, name))?;
+    match terms.and_then(|terms| terms.channel(no)) {
+        Some(channel) if channel.released => Err(about(ErrorCode::ChannelClosed, name)),
+        Some(_) | None => Ok(no),
+    }
+}

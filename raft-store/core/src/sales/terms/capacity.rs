@@ -1,0 +1,295 @@
+//! Capacities: how many tickets of some types may be held or sold together. A hall takes a certain number of people
+//! each day, and a weekend pass counts on both days.
+//!
+//! A capacity can be for one day. Then its tickets are valid on that day only, and a pass admits once on each of its
+//! days.
+//!
+//! Standing areas have all their places on each of these days, since the limit is on people there at one time. So each
+//! area has one more capacity for each day, derived from the others.
+//!
+//! Tickets are counted where places are taken and given back (`Event::take`, `Event::give_back`), so no ticket can
+//! bypass a capacity, or stay counted after it ends. The counts are derived from the bookings alone, and not stored.
+//!
+//! The code handles these failures:
+//! - Two buyers, one ticket left: the second command finds the count of the first, and is refused whole.
+//! - A capacity is set below what is held or sold: refused. So there are never more tickets than it allows, and whoever
+//!   exchanges one for another of its type is never refused for it.
+//! - A payment succeeds after its hold has ended, and others have the tickets: the money goes back.
+//! - Somebody waits, and of the first type none is left: they are offered another, or nothing.
+
+use std::collections::BTreeMap;
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::EventId;
+use rowlock_types::terms::{Capacity, Day, TicketType, about};
+use rowlock_types::{Answer, AreaCounts, Refusal, Reply};
+
+use super::Terms;
+use crate::State;
+use crate::codec::record_key::RecordKey;
+use crate::events::event::Event;
+use crate::planted::{Mistake, planted};
+use crate::seats::booking::{Place, Typed};
+use crate::seats::hold::event_no;
+
+/// Tickets held or sold, by standing area, if any, and by the number of their type.
+pub(super) type Tickets = BTreeMap<(Option<u16>, u8), u32>;
+
+pub(super) const fn counted_as((place, no): Typed) -> (Option<u16>, u8) {
+    match place {
+        Place::Seat(_) => (None, no),
+        Place::Area(area) => (Some(area), no),
+    }
+}
+
+/// Returns the tickets for an area. Places there without a ticket type count as type 0.
+fn in_area(tickets: &Tickets, area: u16, counts: &AreaCounts) -> Tickets {
+    let its = tickets.range((Some(area), 0)..=(Some(area), u8::MAX));
+    let mut its: Tickets = its.map(|(&key, &count)| (key, count)).collect();
+    let typed = its.values().fold(0_u32, |sum, count| sum.saturating_add(*count));
+    let all = counts.held.saturating_add(counts.sold);
+    its.insert((Some(area), 0), all.saturating_sub(typed));
+    its
+}
+
+fn filled(capacity: &Capacity<u8>, tickets: &Tickets) -> u32 {
+    let its = tickets.iter().filter(|((_, no), _)| capacity.types.contains(no));
+    its.fold(0, |sum, (_, count)| sum.saturating_add(*count))
+}
+
+fn unfilled(capacity: &Capacity<u8>, tickets: &Tickets) -> u32 {
+    capacity.places.saturating_sub(filled(capacity, tickets))
+}
+
+/// Capacities, and what counts towards them.
+#[derive(Clone, Copy)]
+struct Room<'a>(&'a [Capacity<u8>], &'a Tickets);
+
+impl Room<'_> {
+    /// Tickets of a type that are left; `None`: as many as there are places.
+    fn left_of(self, no: u8) -> Option<u32> {
+        let its = self.0.iter().filter(|it| it.types.contains(&no));
+        its.map(|it| unfilled(it, self.1)).min()
+    }
+
+    /// Tickets of all these types together that are left, at most.
+    fn left(self, on_sale: &[u8]) -> u32 {
+        let by_type = on_sale.iter().map(|&no| self.left_of(no).map(u64::from));
+        let Some(by_type) = by_type.sum::<Option<u64>>() else { return u32::MAX };
+        // Each ticket counts towards at least one of these capacities.
+        let by_capacity: u64 = self.0.iter().map(|it| u64::from(unfilled(it, self.1))).sum();
+        u32::try_from(by_type.min(by_capacity)).unwrap_or(u32::MAX)
+    }
+
+    fn judge(self, wanted: &[u8]) -> Result<(), Refusal> {
+        for it in self.0 {
+            let count = wanted.iter().filter(|no| it.types.contains(no)).count();
+            let left = unfilled(it, self.1);
+            if u32::try_from(count).unwrap_or(u32::MAX) > left {
+                let limit = left.into();
+                return Err(Refusal { limit, ..about(ErrorCode::CapacityReached, &it.name) });
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses if more tickets are held or sold than one of the capacities allows.
+    fn judge_filled(self) -> Result<(), Refusal> {
+        match self.0.iter().find(|it| filled(it, self.1) > it.places) {
+            None => Ok(()),
+            Some(it) => {
+                let limit = filled(it, self.1).into();
+                Err(Refusal { limit, ..about(ErrorCode::CapacityInUse, &it.name) })
+            }
+        }
+    }
+}
+
+fn days(capacities: &[Capacity<u8>]) -> Vec<(Day, &str)> {
+    let mut days: Vec<(Day, &str)> = Vec::new();
+    for (day, name) in capacities.iter().filter_map(|it| Some((it.day?, it.name.as_str()))) {
+        if !days.iter().any(|(known, _)| *known == day) {
+            days.push((day, name));
+        }
+    }
+    days
+}
+
+/// Returns the number of days of an event; 1 if no capacity names a day.
+pub(crate) fn day_count(capacities: &[Capacity<u8>]) -> u32 {
+    u32::try_from(days(capacities).len()).unwrap_or(u32::MAX).max(1)
+}
+
+/// Returns the capacities of a standing area with `places` places, one for each day. Tickets without days may be used
+/// on any. `types` is the number of ticket types.
+fn days_of_area(capacities: &[Capacity<u8>], types: usize, places: u32) -> Vec<Capacity<u8>> {
+    let is_on = |no: u8, day: Day| {
+        let its = capacities.iter().filter(|it| it.types.contains(&no));
+        let mut its = its.filter_map(|it| it.day).peekable();
+        its.peek().is_none() || its.any(|other| other == day)
+    };
+    let capacity = |(day, name): (Day, &str)| Capacity {
+        name: name.to_owned(),
+        places,
+        types: (0..=u8::MAX).take(types + 1).filter(|&no| is_on(no, day)).collect(),
+        day: Some(day),
+    };
+    days(capacities).into_iter().map(capacity).collect()
+}
+
+impl Terms {
+    /// Returns the capacities for display, with the tickets that count towards each.
+    pub(super) fn capacities_by_name(&self) -> Vec<(Capacity<String>, u32)> {
+        let name = |&no: &u8| self.ticket_type(no).map(|it| it.name.clone());
+        let shown = |it: &Capacity<u8>| {
+            let types = it.types.iter().filter_map(name).collect();
+            let (name, places, day) = (it.name.clone(), it.places, it.day);
+            (Capacity { name, places, types, day }, filled(it, &self.used.tickets))
+        };
+        self.capacities.iter().map(shown).collect()
+    }
+
+    fn on_sale(&self) -> &[u8] {
+        if self.types_on_sale.is_empty() { &[0] } else { &self.types_on_sale }
+    }
+}
+
+impl Event {
+    /// Places of an area that are for sale on each day, and the tickets for it.
+    fn area_by_day(
+        &self,
+        terms: &Terms,
+        tickets: &Tickets,
+        (area, counts): (u16, &AreaCounts),
+    ) -> (Vec<Capacity<u8>>, Tickets) {
+        let places = self.layout.areas.get(usize::from(area)).map_or(0, |(_, places)| *places);
+        let places = places.saturating_sub(counts.blocked);
+        let days = days_of_area(&terms.capacities, terms.types.len(), places);
+        (days, in_area(tickets, area, counts))
+    }
+
+    /// Refuses tickets that exceed a capacity, together with those held or sold.
+    pub(crate) fn judge_capacities(&self, wanted: &[Typed]) -> Result<(), Refusal> {
+        let terms = self.terms.as_deref().filter(|terms| !terms.capacities.is_empty());
+        let Some(terms) = terms.filter(|_| !planted(Mistake::CapacityPassed)) else {
+            return Ok(());
+        };
+        let all: Vec<u8> = wanted.iter().map(|it| it.1).collect();
+        Room(&terms.capacities, &terms.used.tickets).judge(&all)?;
+        for area in (0..).zip(&self.areas).filter(|_| !planted(Mistake::DayCrowded)) {
+            let its = wanted.iter().filter(|it| it.0 == Place::Area(area.0)).map(|it| it.1);
+            let its: Vec<u8> = its.collect();
+            if !its.is_empty() {
+                let (days, tickets) = self.area_by_day(terms, &terms.used.tickets, area);
+                Room(&days, &tickets).judge(&its)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses capacities that are too small for the tickets held or sold.
+    pub(super) fn judge_tickets(&self, capacities: &[Capacity<u8>]) -> Result<(), Refusal> {
+        let Some(terms) = self.terms.as_deref() else { return Ok(()) };
+        Room(capacities, &terms.used.tickets).judge_filled()?;
+        let days = day_count(capacities);
+        let areas = self.layout.areas.iter().zip(&self.areas);
+        for (area, (&(_, places), counts)) in (0..).zip(areas) {
+            let tickets = in_area(&terms.used.tickets, area, counts);
+            let each = days_of_area(capacities, terms.types.len(), places);
+            Room(&each, &tickets).judge_filled()?;
+            let taken = counts.capacity - counts.available();
+            if taken > places.saturating_mul(days) {
+                let limit = taken.into();
+                return Err(Refusal { limit, ..Refusal::of(ErrorCode::CapacityInUse) });
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the most tickets that are left besides `tickets`.
+    pub(super) fn tickets_left(&self, tickets: &Tickets) -> u32 {
+        let terms = self.terms.as_deref();
+        terms.map_or(u32::MAX, |terms| Room(&terms.capacities, tickets).left(terms.on_sale()))
+    }
+
+    /// Returns the same for one area.
+    pub(super) fn tickets_left_in(&self, area: (u16, &AreaCounts), tickets: &Tickets) -> u32 {
+        let Some(terms) = self.terms.as_deref() else { return u32::MAX };
+        let (days, tickets) = self.area_by_day(terms, tickets, area);
+        Room(&days, &tickets).left(terms.on_sale())
+    }
+
+    /// Returns how many places of an area are free on each of the event's days. `None`: there is no such area.
+    pub(crate) fn free_on_each_day(&self, area: u16) -> Option<u32> {
+        let counts = self.areas.get(usize::from(area))?;
+        let free = counts.available();
+        let Some(terms) = self.terms.as_deref() else { return Some(free) };
+        let (days, tickets) = self.area_by_day(terms, &terms.used.tickets, (area, counts));
+        Some(days.iter().fold(free, |free, day| free.min(unfilled(day, &tickets))))
+    }
+
+    /// Returns the day for which a ticket of this type is valid at `at_ms`. `None`: it admits once, at any time.
+    pub(crate) fn day_at_door(&self, no: u8, at_ms: u64) -> Result<Option<Day>, Refusal> {
+        let terms = self.terms.as_deref().filter(|_| !planted(Mistake::DayIgnored));
+        let its = terms.into_iter().flat_map(|terms| &terms.capacities);
+        let days = its.filter(|it| it.types.contains(&no)).filter_map(|it| it.day);
+        let days: Vec<Day> = days.collect();
+        let now = days.iter().filter(|day| (day.from_ms..day.until_ms).contains(&at_ms));
+        let today = now.max_by_key(|day| day.from_ms).copied();
+        if today.is_none() && !days.is_empty() {
+            let next = days.iter().map(|day| day.from_ms).filter(|&from_ms| from_ms > at_ms).min();
+            let limit = next.unwrap_or(0);
+            return Err(Refusal { limit, ..Refusal::of(ErrorCode::TicketNotToday) });
+        }
+        Ok(today)
+    }
+
+    /// Returns the ticket types in which `count` places can be offered to a waiting user: the first on sale, and
+    /// others open to everybody, if enough tickets are left. 0: the event has no types.
+    pub(crate) fn types_to_offer(&self, count: u32) -> Vec<u8> {
+        let Some(terms) = self.terms.as_deref() else { return vec![0] };
+        let is_for_all = |no: u8| {
+            let fits = |it: &TicketType| it.per_booking_max == 0 || count <= it.per_booking_max;
+            terms.ticket_type(no).is_some_and(|it| !it.companion && fits(it))
+        };
+        let room = Room(&terms.capacities, &terms.used.tickets);
+        let is_left = |no: u8| room.left_of(no).is_none_or(|left| count <= left);
+        let types = terms.on_sale().iter().copied().enumerate();
+        let types = types.filter(|&(at, no)| (at == 0 || is_for_all(no)) && is_left(no));
+        types.map(|(_, no)| no).collect()
+    }
+}
+
+impl State {
+    /// Replaces the capacities of the event.
+    pub(super) fn set_capacities(&mut self, id: EventId, new: &[Capacity<String>]) -> Answer {
+        let event = self.open_terms(id)?;
+        let types = event.terms.as_deref().map_or(&[][..], |terms| terms.types.as_slice());
+        let number = |name: &String| {
+            let at = types.iter().position(|it| it.name == *name);
+            let number = at.and_then(|at| u8::try_from(at + 1).ok());
+            number.ok_or_else(|| about(ErrorCode::TicketTypeUnknown, name))
+        };
+        let numbered = |it: &Capacity<String>| {
+            let types = it.types.iter().map(number).collect::<Result<_, Refusal>>()?;
+            let (name, places, day) = (it.name.clone(), it.places, it.day);
+            Ok(Capacity { name, places, types, day })
+        };
+        let capacities = new.iter().map(numbered).collect::<Result<Vec<_>, Refusal>>()?;
+        if let Err(refusal) = event.judge_tickets(&capacities) {
+            return Err(self.unless_more_is_due(id, refusal));
+        }
+        if event.terms_mut().capacities != capacities {
+            event.terms_mut().capacities = capacities;
+            for (area, fresh) in event.areas_without_owners().into_iter().enumerate() {
+                if let Some(area) = event.areas.get_mut(area) {
+                    area.capacity = fresh.capacity;
+                }
+            }
+            let no = event_no(event);
+            self.log.touch(RecordKey::Terms(no));
+            self.event_changed(id);
+        }
+        Ok(Reply::Done)
+    }
+}

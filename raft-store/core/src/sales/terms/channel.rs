@@ -1,0 +1,106 @@
+//! Places that a buyer may take through a channel, or through none (number 0).
+
+use rowlock_types::terms::Channel;
+
+use super::{Terms, usage};
+use crate::events::event::Event;
+use crate::planted::{Mistake, planted};
+use crate::seats::booking::{Place, Places};
+
+impl Terms {
+    /// Returns true if a seat is kept for another channel.
+    pub fn is_kept_from(&self, seat: u32, channel: u8) -> bool {
+        self.kept.get(&seat).is_some_and(|&by| by != channel)
+    }
+
+    /// Returns the places of a category that are still promised to other channels.
+    fn promised(&self, category: u8, channel: u8) -> u32 {
+        let others = (1_u8..).zip(&self.channels).filter(|&(no, _)| no != channel);
+        let left = |(no, it): (u8, &Channel)| {
+            let quotas = it.quotas.iter().filter(|&&(of, _)| of == category);
+            let quota: u32 = quotas.map(|&(_, count)| count).sum();
+            quota.saturating_sub(self.used.quotas.get(&(no, category)).copied().unwrap_or(0))
+        };
+        others.map(left).fold(0, u32::saturating_add)
+    }
+}
+
+impl Event {
+    pub(crate) fn is_kept_from(&self, seat: u32, channel: u8) -> bool {
+        let terms = self.terms.as_deref();
+        terms.is_some_and(|terms| terms.is_kept_from(seat, channel)) && !planted(Mistake::KeptSold)
+    }
+
+    /// Returns true if a buyer through `channel` may have the seat now.
+    pub(crate) fn is_free_for(&self, seat: u32, channel: u8) -> bool {
+        self.is_free(seat) && !self.is_kept_from(seat, channel)
+    }
+
+    /// Places of a category that a buyer through `channel` may have, besides the seats that are kept for
+    /// that channel by name; `None`: as many as are free.
+    pub(super) fn headroom(&self, category: u8, channel: u8) -> Option<u32> {
+        let terms = self.terms.as_deref().filter(|terms| terms.has_quotas())?;
+        let promised = terms.promised(category, channel);
+        if promised == 0 || planted(Mistake::QuotaSold) {
+            return None;
+        }
+        let areas = self.layout.areas.iter().zip(&self.areas);
+        let areas = areas.filter(|((of, _), _)| *of == category);
+        let free = areas
+            .fold(self.pool(category), |sum, (_, counts)| sum.saturating_add(counts.available()));
+        Some(free.saturating_sub(promised))
+    }
+
+    /// Returns true if a search for so many seats may look into a category at all.
+    pub(crate) fn may_search(&self, category: u8, channel: u8, count: u32) -> bool {
+        let named = |terms: &Terms| terms.used.named.contains_key(&(channel, category));
+        self.headroom(category, channel).is_none_or(|left| left >= count)
+            || self.terms.as_deref().is_some_and(named)
+    }
+
+    /// Returns true if a seat is free that is kept for `channel` by name.
+    pub(super) fn has_named(&self, channel: u8) -> bool {
+        let named = |terms: &Terms| terms.used.named.keys().any(|&(by, _)| by == channel);
+        self.terms.as_deref().is_some_and(named)
+    }
+
+    /// Returns the free seats of a category, without those kept for other channels by name.
+    pub(super) fn open_seats(&self, category: u8, channel: u8) -> u32 {
+        let named = self.terms.iter().flat_map(|terms| &terms.used.named);
+        let own = named.filter(|(of, _)| **of == (channel, category)).map(|(_, count)| *count);
+        own.fold(self.pool(category), u32::saturating_add)
+    }
+
+    /// Places of a category that `channel` may have besides `places`; `None`: as many as are free.
+    pub(super) fn left_beside(&self, places: &Places, category: u8, channel: u8) -> Option<u32> {
+        let left = self.headroom(category, channel)?;
+        let kept = &self.terms.as_deref()?.kept;
+        let own = usage::unnamed(&self.layout, kept, places).get(&category).copied();
+        Some(left.saturating_sub(own.unwrap_or(0)))
+    }
+
+    /// Returns the categories with fewer than `count` places left for `channel`, besides the seats kept for it by
+    /// name.
+    pub(crate) fn full_for(&self, channel: u8, count: u32) -> Vec<u8> {
+        let categories = (0..=u8::MAX).take(self.spec.prices.len());
+        let full = |&it: &u8| self.headroom(it, channel).is_some_and(|left| left < count);
+        categories.filter(full).collect()
+    }
+
+    /// Returns true if `channel` may have the seat although the categories `full` have no more to give.
+    pub(crate) fn is_given(&self, seat: u32, channel: u8, full: &[u8]) -> bool {
+        let kept = self.terms.as_deref().and_then(|terms| terms.kept.get(&seat));
+        kept == Some(&channel)
+            || self.category(Place::Seat(seat)).is_some_and(|category| !full.contains(&category))
+    }
+
+    /// Returns the first category in which `channel` may not have as many places as `places` has, and how many it may.
+    pub(super) fn over_quota(&self, places: &Places, channel: u8) -> Option<(u8, u32)> {
+        let terms = self.terms.as_deref().filter(|terms| terms.has_quotas())?;
+        let wanted = usage::unnamed(&self.layout, &terms.kept, places);
+        wanted.into_iter().find_map(|(category, count)| {
+            let headroom = self.headroom(category, channel)?;
+            (count > headroom).then_some((category, headroom))
+        })
+    }
+}

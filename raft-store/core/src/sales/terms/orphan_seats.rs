@@ -1,0 +1,77 @@
+//! Single seats that a choice of seats would leave over.
+//!
+//! A free seat is *left over* if both its neighbours are taken or missing, and it was not so before. A choice from a
+//! run of free neighbours is refused for this only if another choice would avoid it: in a run of five, that is
+//! possible when taking one seat, but not when taking four, since one is always left.
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::EventId;
+use rowlock_types::Refusal;
+
+use crate::State;
+use crate::events::event::Event;
+use crate::planted::{Mistake, planted};
+use crate::seats::booking::Places;
+use crate::seats::free_index;
+
+/// Returns the seats that taking `seats` through `channel` would needlessly leave over, in order. The buyer's `own`
+/// seats count as free.
+pub(super) fn left_over(event: &Event, seats: &[u32], channel: u8, own: &[u32]) -> Vec<u32> {
+    let is_free = |seat: u32| event.is_free_for(seat, channel) || own.contains(&seat);
+    let mut over: Vec<u32> = Vec::new();
+    let mut looked: Vec<usize> = Vec::new();
+    for &seat in seats {
+        let Some(place) = event.layout.stretch_of(seat).filter(|it| !looked.contains(it)) else {
+            continue;
+        };
+        looked.push(place);
+        let Some(stretch) = event.layout.stretches.get(place) else { continue };
+        for run in free_index::runs(stretch, &is_free) {
+            let rest: Vec<u32> = run.clone().filter(|seat| !seats.contains(seat)).collect();
+            let taken = (run.end - run.start) as usize - rest.len();
+            if taken == 0 || rest.len() < 2 {
+                continue;
+            }
+            let is_left = |seat: u32| rest.binary_search(&seat).is_ok();
+            let alone = rest
+                .iter()
+                .copied()
+                .filter(|&seat| !is_left(seat + 1) && !seat.checked_sub(1).is_some_and(is_left));
+            over.extend(alone);
+        }
+    }
+    over.sort_unstable();
+    over
+}
+
+impl State {
+    /// Refuses to give back these places of a hold if what stays could not have been chosen by name. Else whoever
+    /// wants nobody beside them holds four seats, and gives the outer two back.
+    pub(crate) fn judge_rest(
+        &mut self,
+        id: EventId,
+        seq: u32,
+        going: &[u32],
+    ) -> Result<(), Refusal> {
+        let event = self.events.get(&id).filter(|event| {
+            event.terms.as_deref().is_some_and(|terms| terms.limits.no_single_seats)
+        });
+        let Some((event, booking)) = event.and_then(|event| Some((event, event.booking(seq)?)))
+        else {
+            return Ok(());
+        };
+        let own: Vec<u32> = booking.seats_here().collect();
+        let leaving = booking.all_places().filter(|(number, ..)| going.contains(number));
+        let leaving = Places::of(leaving.map(|(_, place, _)| (place, 0))).seats;
+        let staying: Vec<u32> = own.iter().copied().filter(|it| !leaving.contains(it)).collect();
+        let (channel, beside) = (booking.terms.channel, event.layout.beside(&own));
+        self.retire_due_owners(id, &beside);
+        let Some(event) = self.events.get(&id) else { return Ok(()) };
+        let mut seats = left_over(event, &staying, channel, &own);
+        seats.retain(|seat| own.contains(seat));
+        if seats.is_empty() || planted(Mistake::SingleLeft) {
+            return Ok(());
+        }
+        Err(Refusal { seats, ..Refusal::of(ErrorCode::SingleSeatLeft) })
+    }
+}

@@ -1,0 +1,165 @@
+//! Price of a booking: its places at the prices when it was made, less its promotion, plus the fees and taxes that it
+//! was made under. Pure: the same booking costs the same at any time.
+//!
+//! The price of a part of a booking is that of the whole less that of the rest: so whatever is paid back place by
+//! place sums to what was charged.
+
+use rowlock_proto::currency::steps;
+use rowlock_types::BookingTerms;
+use rowlock_types::terms::{Discount, Fee, FeeKind, Promotion, TaxLine, WHOLE, part};
+
+use super::Terms;
+use crate::events::event::Event;
+use crate::planted::{Mistake, planted};
+use crate::seats::booking::{Booking, Place};
+
+/// Minor units.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Price {
+    pub places: u64,
+    /// Discount of the promotion.
+    pub discount: u64,
+    /// Fees on top of the places.
+    pub fees: u64,
+    /// Taxes that are not in the prices.
+    pub on_top: u64,
+    /// Taxes by rate, for every rate that applies.
+    pub taxes: Vec<TaxLine>,
+}
+
+impl Price {
+    pub fn total(&self) -> u64 {
+        let places = self.places.saturating_sub(self.discount);
+        places.saturating_add(self.fees).saturating_add(self.on_top)
+    }
+}
+
+/// Category and price of a place.
+pub(super) type Priced = (Option<u8>, u64);
+
+pub(super) fn sum(places: &[Priced]) -> u64 {
+    // PRICE_MAX times SEATS_PER_HOLD_MAX fits, and prices are checked on input. If a log has higher ones all the same,
+    // they must not stop a shard.
+    places.iter().fold(0, |sum, (_, price)| sum.saturating_add(*price))
+}
+
+/// Returns the places that a fee or a promotion for `categories` applies to.
+fn those_in(places: &[Priced], categories: &[u8]) -> Vec<Priced> {
+    let fits = |category: Option<u8>| {
+        categories.is_empty() || category.is_some_and(|it| categories.contains(&it))
+    };
+    places.iter().copied().filter(|&(category, _)| fits(category)).collect()
+}
+
+/// The same as a discount: what is left is rounded up to a multiple of `step`.
+fn part_off(amount: u64, hundredths: u32, step: u64) -> u64 {
+    let rest = u128::from(amount) * u128::from(WHOLE.saturating_sub(hundredths));
+    let rest = rest.div_ceil(u128::from(WHOLE) * u128::from(step)) * u128::from(step);
+    amount.saturating_sub(u64::try_from(rest).unwrap_or(u64::MAX))
+}
+
+fn discount(discount: Discount, places: &[Priced], step: u64) -> u64 {
+    match discount {
+        Discount::Share(hundredths) => part_off(sum(places), hundredths, 1),
+        Discount::RoundedShare(hundredths) => part_off(sum(places), hundredths, step),
+        Discount::PerPlace(most) => {
+            places.iter().fold(0, |sum, (_, price)| sum.saturating_add(most.min(*price)))
+        }
+        Discount::PerBooking(most) => most.min(sum(places)),
+    }
+}
+
+/// Returns the part of a promotion's discount on all `places` that is for `some` of them.
+pub(super) fn discount_on(
+    promotion: &Promotion,
+    some: &[Priced],
+    places: &[Priced],
+    step: u64,
+) -> u64 {
+    let some = those_in(some, &promotion.categories);
+    match promotion.discount {
+        Discount::Share(_) | Discount::RoundedShare(_) | Discount::PerPlace(_) => {
+            discount(promotion.discount, &some, step)
+        }
+        // One discount for all these places: each gets a share in proportion to its price.
+        Discount::PerBooking(_) => {
+            let all = those_in(places, &promotion.categories);
+            let off = u128::from(discount(promotion.discount, &all, step)) * u128::from(sum(&some));
+            let part = off.checked_div(u128::from(sum(&all))).unwrap_or(0);
+            u64::try_from(part).unwrap_or(u64::MAX)
+        }
+    }
+}
+
+pub(super) fn fee(fee: &Fee, places: &[Priced], promotion: Option<&Promotion>, step: u64) -> u64 {
+    let its = those_in(places, &fee.categories);
+    match fee.kind {
+        _ if its.is_empty() => 0,
+        FeeKind::PerPlace(minor) => minor.saturating_mul(its.len() as u64),
+        FeeKind::PerBooking(minor) => minor,
+        FeeKind::Share(hundredths) | FeeKind::RoundedShare(hundredths) => {
+            let off = promotion.map_or(0, |promotion| discount_on(promotion, &its, places, step));
+            let step = if matches!(fee.kind, FeeKind::Share(_)) { 1 } else { step };
+            part(sum(&its).saturating_sub(off), hundredths, step)
+        }
+    }
+}
+
+impl Terms {
+    fn price(&self, under: BookingTerms, places: &[Priced], currency: [u8; 3]) -> Price {
+        let (promotion, steps) = (self.promotion(under.promotion), steps(&currency));
+        let off = promotion.map_or(0, |promotion| {
+            discount(promotion.discount, &those_in(places, &promotion.categories), steps.charged)
+        });
+        let version = usize::from(under.fees).checked_sub(1);
+        let fees =
+            version.and_then(|version| self.fees.get(version)).map_or(&[][..], Vec::as_slice);
+        let charged = fees.iter().map(|it| fee(it, places, promotion, steps.charged));
+        let charged = charged.fold(0, u64::saturating_add);
+        let price = Price { places: sum(places), discount: off, fees: charged, ..Price::default() };
+        match self.taxes_of(under.fees) {
+            [] => price,
+            taxes => price.taxed(taxes, steps, places, fees, promotion),
+        }
+    }
+}
+
+impl Event {
+    fn priced(&self, under: BookingTerms, places: impl Iterator<Item = (Place, u64)>) -> Price {
+        let Some(terms) = self.terms.as_deref().filter(|_| under != BookingTerms::default()) else {
+            let places = places.fold(0_u64, |sum, (_, price)| sum.saturating_add(price));
+            return Price { places, ..Price::default() };
+        };
+        let places: Vec<Priced> =
+            places.map(|(place, price)| (self.category(place), price)).collect();
+        terms.price(under, &places, self.spec.currency)
+    }
+
+    /// Returns the price of the places that are not gone.
+    pub fn price_of(&self, booking: &Booking) -> Price {
+        self.price_without(booking, &[])
+    }
+
+    pub fn total_of(&self, booking: &Booking) -> u64 {
+        self.price_of(booking).total()
+    }
+
+    /// Returns the price of the booking without some of its places.
+    pub fn price_without(&self, booking: &Booking, numbers: &[u32]) -> Price {
+        if booking.is_complimentary() && !planted(Mistake::GiftIsCharged) {
+            return Price::default();
+        }
+        let charged = |number: u32| {
+            (!booking.is_gone(number) || planted(Mistake::GoneIsCharged))
+                && !numbers.contains(&number)
+        };
+        let places = booking.all_places().filter(|(number, ..)| charged(*number));
+        self.priced(booking.terms, places.map(|(_, place, price)| (place, price)))
+    }
+
+    /// Returns its price when it was granted: all its places, and no promotion yet.
+    pub fn first_price(&self, booking: &Booking) -> Price {
+        let under = BookingTerms { promotion: 0, ..booking.terms };
+        self.priced(under, booking.granted_places())
+    }
+}

@@ -1,0 +1,94 @@
+//! Search for the best seats when quotas keep some for others.
+//!
+//! The first search is for the whole party at once, and skips categories with too few places left for it. If it finds
+//! nothing, or seats that are promised to others, the search goes on:
+//! 1. among the seats that are kept for this buyer by name;
+//! 2. category by category, the nearest first, taking as many as are left in each. This does not find seats that are
+//!    kept for this buyer by name in a category that is promised to others as a whole.
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_types::{Refusal, Together, Wanted};
+
+use super::Terms;
+use crate::events::event::Event;
+use crate::seats::best_available::{search, search_kept};
+use crate::seats::booking::Places;
+
+/// Other places in the same cart: seats by name, and places in areas.
+type Besides<'a> = (&'a [u32], &'a [(u16, u32)]);
+
+/// The seats for `wanted`, in order, or why there are none.
+pub(crate) fn search_within(
+    event: &mut Event,
+    wanted: &Wanted,
+    besides: Besides<'_>,
+    channel: u8,
+) -> Result<Vec<u32>, Refusal> {
+    let (named, areas) = besides;
+    let found = search(event, wanted, named, channel);
+    if !event.terms.as_deref().is_some_and(Terms::has_quotas) {
+        return found;
+    }
+    let judge =
+        |event: &Event, found: &[u32]| event.judge_quotas(&[named, found].concat(), areas, channel);
+    let refusal = match found.and_then(|found| judge(event, &found).map(|()| found)) {
+        Ok(found) => return Ok(found),
+        Err(refusal) => refusal,
+    };
+    if refusal.code == ErrorCode::QuotaKept
+        && event.has_named(channel)
+        && let Ok(found) = search_kept(event, wanted, named, channel)
+        && judge(event, &found).is_ok()
+    {
+        return Ok(found);
+    }
+    search_apart(event, wanted, besides, channel).ok_or(refusal)
+}
+
+/// Searches category by category, for parties that may sit apart.
+fn search_apart(
+    event: &mut Event,
+    wanted: &Wanted,
+    (named, areas): Besides<'_>,
+    channel: u8,
+) -> Option<Vec<u32>> {
+    if wanted.accessible || wanted.together != Together::Preferred {
+        return None;
+    }
+    let (seats, areas) = (named.to_vec(), areas.to_vec());
+    let besides = Places { seats, areas, ..Places::default() };
+    let is_wanted =
+        |category: &u8| wanted.categories.is_empty() || wanted.categories.contains(category);
+    let room = |category: u8| {
+        let free = event.open_seats(category, channel);
+        let left = event.left_beside(&besides, category, channel);
+        (category, left.unwrap_or(free).min(free))
+    };
+    let near = event.layout.categories_by_distance().into_iter().filter(is_wanted);
+    let rooms: Vec<(u8, u32)> = near.map(room).collect();
+    if rooms.iter().fold(0, |sum: u32, (_, room)| sum.saturating_add(*room)) < wanted.quantity {
+        return None;
+    }
+    let (mut taken, mut missing) = (besides.seats, wanted.quantity);
+    for (category, room) in rooms {
+        let mut quantity = room.min(missing);
+        while quantity > 0 {
+            let part = Wanted { quantity, categories: vec![category], ..wanted.clone() };
+            match search(event, &part, &taken, channel) {
+                Ok(found) => {
+                    missing -= quantity;
+                    taken.extend(found);
+                    break;
+                }
+                // The refusal says how many there are.
+                Err(few) => quantity = u32::try_from(few.limit).unwrap_or(0).min(quantity - 1),
+            }
+        }
+        if missing == 0 {
+            let mut found = taken.split_off(named.len());
+            found.sort_unstable();
+            return Some(found);
+        }
+    }
+    None
+}

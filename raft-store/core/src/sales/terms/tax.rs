@@ -1,0 +1,133 @@
+//! Taxes: how much of what a booking costs is tax, by rate.
+//!
+//! The tax is computed once on all that a booking pays at one rate, and rounded half up. The tax refunded with some of
+//! the places is the booking's tax with them, less its tax without them. So partial refunds add up to exactly what was
+//! charged.
+//!
+//! Taxes are set with a version of the fees, which bookings name: a changed rate affects no existing booking.
+
+use std::sync::Arc;
+
+use rowlock_proto::currency::Steps;
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::EventId;
+use rowlock_types::terms::{Discount, Fee, Promotion, Tax, TaxLine};
+use rowlock_types::{Answer, Reply, TermsChange};
+
+use super::apply::known_categories;
+use super::price::{Priced, discount_on, fee, sum};
+use super::{FEES_MAX, Price, Terms};
+use crate::planted::{Mistake, planted};
+use crate::{State, refuse};
+
+/// Returns the index of the first tax that fits; taxes at the same rate count as one.
+fn place_of(taxes: &[Tax], fits: impl Fn(&Tax) -> bool) -> Option<usize> {
+    let first = taxes.iter().find(|tax| fits(tax))?;
+    taxes.iter().position(|tax| tax.is_at(first))
+}
+
+fn signed(minor: u64) -> i64 {
+    i64::try_from(minor).unwrap_or(i64::MAX)
+}
+
+impl Price {
+    /// Returns the same price with its taxes. The discount at each rate is the one on the places at that rate, so that
+    /// giving up a place can't make the others dearer.
+    pub(super) fn taxed(
+        mut self,
+        taxes: &[Tax],
+        steps: Steps,
+        places: &[Priced],
+        fees: &[Fee],
+        promotion: Option<&Promotion>,
+    ) -> Self {
+        let mut off = 0;
+        let rates = (0..taxes.len()).map(Some).chain([None]);
+        for at in rates {
+            let is_its =
+                |category: Option<u8>| place_of(taxes, |tax| tax.is_on_place(category)) == at;
+            let its: Vec<Priced> = places.iter().copied().filter(|it| is_its(it.0)).collect();
+            let discount = promotion
+                .map_or(0, |promotion| discount_on(promotion, &its, places, steps.charged));
+            off += discount;
+            let Some(tax) = at.and_then(|at| taxes.get(at)) else { continue };
+            let its_fees = fees.iter().filter(|it| place_of(taxes, |tax| tax.is_on_fee(it)) == at);
+            let its_fees = its_fees.map(|it| fee(it, places, promotion, steps.charged));
+            let paid = its_fees.fold(sum(&its).saturating_sub(discount), u64::saturating_add);
+            if paid == 0 {
+                continue;
+            }
+            let amount = tax.of(paid, steps);
+            let on_top = if tax.included { 0 } else { amount };
+            self.on_top = self.on_top.saturating_add(on_top);
+            self.taxes.push(TaxLine {
+                name: Arc::clone(&tax.name),
+                rate: tax.rate,
+                included: tax.included,
+                gross: signed(paid.saturating_add(on_top)),
+                tax: signed(amount),
+            });
+        }
+        match promotion.map(|promotion| promotion.discount) {
+            // One discount for all rates is split between them: the rounding difference comes off the largest amount.
+            Some(Discount::PerBooking(_)) => {
+                let rest = signed(self.discount.saturating_sub(off));
+                if let Some(line) = self.taxes.iter_mut().max_by_key(|line| line.gross) {
+                    line.gross -= rest;
+                }
+            }
+            Some(Discount::Share(_) | Discount::RoundedShare(_) | Discount::PerPlace(_)) | None => {
+                self.discount = off;
+            }
+        }
+        self
+    }
+
+    /// Returns the taxes on the places that go, if `rest` is left.
+    pub(crate) fn taxes_without(&self, rest: &Self) -> Vec<TaxLine> {
+        if planted(Mistake::TaxKept) {
+            return Vec::new();
+        }
+        let mut lines = self.taxes.clone();
+        for left in &rest.taxes {
+            match lines.iter_mut().find(|line| line.is_at(left)) {
+                Some(line) => {
+                    line.gross -= left.gross;
+                    line.tax -= left.tax;
+                }
+                None => {
+                    lines.push(TaxLine { gross: -left.gross, tax: -left.tax, ..left.clone() });
+                }
+            }
+        }
+        lines.retain(|line| (line.gross, line.tax) != (0, 0));
+        lines
+    }
+}
+
+impl Terms {
+    /// Taxes of bookings under this version of the fees.
+    pub fn taxes_of(&self, version: u16) -> &[Tax] {
+        let set = self.taxes.iter().rev().find(|(from, _)| *from <= version);
+        set.map_or(&[], |(_, taxes)| taxes)
+    }
+}
+
+impl State {
+    pub(super) fn set_taxes(&mut self, id: EventId, taxes: &[Tax]) -> Answer {
+        let event = self.open_terms(id)?;
+        known_categories(event, taxes.iter().flat_map(|tax| &tax.categories))?;
+        let terms = event.terms_mut();
+        if terms.taxes_of(terms.fees_now()) == taxes {
+            return Ok(Reply::Done);
+        }
+        if terms.fees.len() >= FEES_MAX {
+            return refuse(ErrorCode::TermsFull);
+        }
+        // Bookings name a version of the fees, so new taxes need a new version, even with the same fees.
+        terms.fees.push(terms.fees.last().cloned().unwrap_or_default());
+        let version = terms.fees_now();
+        terms.taxes.push((version, taxes.to_vec()));
+        self.terms_changed(id, TermsChange::FeesSet { version })
+    }
+}

@@ -1,0 +1,220 @@
+//! Ticket types, such as adult, child and carer: their prices, and how many of each an order may have.
+//!
+//! A type keeps its number for good: bookings name it, and have their own prices. So an organiser may change the
+//! types at any time, and nothing that is held or sold changes.
+//!
+//! The code handles these failures:
+//! - A caller knows nothing of types: its places are of the first type that is on sale.
+//! - A buyer takes a wheelchair place to get a carer's ticket for nothing, and gives the place back: refused. Only
+//!   the organiser may leave more such tickets than there are wheelchair places.
+//! - Limits are lowered after a sale: whoever gives places back, or takes as many of a type as before, is not refused.
+
+use rowlock_proto::currency::steps;
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::EventId;
+use rowlock_types::terms::{TicketType, TypePrice, WHOLE, about, to_step};
+use rowlock_types::{Answer, AreaLine, Refusal, Reply};
+
+use super::Terms;
+use crate::codec::record_key::RecordKey;
+use crate::events::catalogue::wrong_prices;
+use crate::events::event::Event;
+use crate::planted::{Mistake, planted};
+use crate::seats::booking::{Booking, Place, Typed};
+use crate::seats::hold::event_no;
+use crate::{State, refuse};
+
+/// Types that one event ever has: bookings name them in a byte.
+const TYPES_MAX: usize = 200;
+
+/// Returns the places of a cart with the numbers of their ticket types; 0 if none is given.
+pub(crate) fn typed(seats: &[u32], areas: &[AreaLine], types: &[u8]) -> Vec<Typed> {
+    let open = areas.iter().flat_map(|line| {
+        let count = usize::try_from(line.count).unwrap_or(usize::MAX);
+        std::iter::repeat_n(Place::Area(line.area), count)
+    });
+    let types = types.iter().copied().chain(std::iter::repeat(0));
+    seats.iter().map(|&seat| Place::Seat(seat)).chain(open).zip(types).collect()
+}
+
+impl Terms {
+    pub fn ticket_type(&self, no: u8) -> Option<&TicketType> {
+        self.types.get(usize::from(no).checked_sub(1)?)
+    }
+
+    /// Number of a type that is on sale.
+    fn type_no(&self, name: &str) -> Option<u8> {
+        let named = |no: &u8| self.ticket_type(*no).is_some_and(|it| it.name == name);
+        self.types_on_sale.iter().copied().find(named)
+    }
+}
+
+impl Booking {
+    /// Number of a place's ticket type; 0: it has none.
+    pub fn type_of(&self, number: u32) -> u8 {
+        let types = self.extras.as_ref().map_or(&[][..], |extras| &extras.types);
+        usize::try_from(number).ok().and_then(|at| types.get(at)).copied().unwrap_or(0)
+    }
+
+    /// Returns the places of the booking, without those in `numbers`.
+    pub(crate) fn typed_without(&self, numbers: &[u32]) -> Vec<Typed> {
+        let here = self.all_places();
+        let here = here.filter(|(it, ..)| !self.is_gone(*it) && !numbers.contains(it));
+        here.map(|(number, place, _)| (place, self.type_of(number))).collect()
+    }
+}
+
+impl Event {
+    /// Name of a ticket type; empty: there is none.
+    pub(crate) fn type_name(&self, no: u8) -> String {
+        let known = self.terms.as_deref().and_then(|terms| terms.ticket_type(no));
+        known.map(|it| it.name.clone()).unwrap_or_default()
+    }
+
+    /// Current price of a place of a category as a ticket of this type.
+    pub(super) fn price_as(&self, category: u8, no: u8) -> u64 {
+        let category = usize::from(category);
+        let full = self.spec.prices.get(category).copied().unwrap_or(0);
+        match self.terms.as_deref().and_then(|terms| terms.ticket_type(no)).map(|it| &it.price) {
+            None => full,
+            Some(TypePrice::Fixed(prices)) => prices.get(category).copied().unwrap_or(full),
+            Some(TypePrice::Share(hundredths)) => {
+                let part = u128::from(full) * u128::from(*hundredths);
+                to_step(part, WHOLE.into(), steps(&self.spec.currency).charged)
+            }
+        }
+    }
+
+    /// Returns the price of each seat, and the places in areas as lines with one price each.
+    pub(crate) fn price_types(
+        &self,
+        seats: &[u32],
+        areas: &[AreaLine],
+        types: &[u8],
+    ) -> (Vec<u64>, Vec<AreaLine>) {
+        let mut types = types.iter().copied().chain(std::iter::repeat(0));
+        let mut price = |place| {
+            let no = types.next().unwrap_or(0);
+            self.category(place).map_or(0, |category| self.price_as(category, no))
+        };
+        let prices = seats.iter().map(|&seat| price(Place::Seat(seat))).collect();
+        let mut lines: Vec<AreaLine> = Vec::new();
+        for &AreaLine { area, count, .. } in areas {
+            for _ in 0..count {
+                let price = price(Place::Area(area));
+                match lines.last_mut().filter(|it| (it.area, it.price) == (area, price)) {
+                    Some(line) => line.count += 1,
+                    None => lines.push(AreaLine { area, count: 1, price }),
+                }
+            }
+        }
+        (prices, lines)
+    }
+
+    /// Returns the type numbers of `count` places. `names` has one name for each place, or none at all; an empty name
+    /// stands for the first type on sale. Returns nothing if the event has no types.
+    pub(crate) fn types_named(&self, names: &[String], count: u32) -> Result<Vec<u8>, Refusal> {
+        let terms = self.terms.as_deref();
+        let first = terms.and_then(|terms| terms.types_on_sale.first().copied());
+        let number = |name: &String| {
+            let known = terms.and_then(|terms| terms.type_no(name));
+            let known = if name.is_empty() { first } else { known };
+            known.ok_or_else(|| about(ErrorCode::TicketTypeUnknown, name))
+        };
+        match first {
+            None if names.iter().all(String::is_empty) => Ok(Vec::new()),
+            Some(first) if names.is_empty() => {
+                Ok(vec![first; usize::try_from(count).unwrap_or(usize::MAX)])
+            }
+            Some(_) | None => names.iter().map(number).collect(),
+        }
+    }
+
+    /// Returns the ticket types of a new booking's places. Refuses types that it may not have together.
+    pub(crate) fn judge_new_types(
+        &self,
+        names: &[String],
+        seats: &[u32],
+        areas: &[AreaLine],
+    ) -> Result<Vec<u8>, Refusal> {
+        let count = areas.iter().fold(seats.len(), |sum, line| sum + line.count as usize);
+        let types = self.types_named(names, u32::try_from(count).unwrap_or(u32::MAX))?;
+        let limits = |terms: &Terms| !terms.types.is_empty() || !terms.capacities.is_empty();
+        if self.terms.as_deref().is_some_and(limits) {
+            let typed = typed(seats, areas, &types);
+            self.judge_types(&[], &typed)?;
+            self.judge_capacities(&typed)?;
+        }
+        Ok(types)
+    }
+
+    /// Refuses a customer's change of a booking to `after` if that has more of a type than allowed, unless they had as
+    /// many.
+    pub(crate) fn judge_types(&self, before: &[Typed], after: &[Typed]) -> Result<(), Refusal> {
+        let Some(terms) = self.terms.as_deref().filter(|_| !planted(Mistake::TypesUnlimited))
+        else {
+            return Ok(());
+        };
+        let refused = |it: &TicketType, limit: u32| {
+            let limit = limit.into();
+            Err(Refusal { limit, ..about(ErrorCode::TicketTypeLimit, &it.name) })
+        };
+        let count = |places: &[Typed], pick: &dyn Fn(&Typed) -> bool| {
+            u32::try_from(places.iter().filter(|it| pick(it)).count()).unwrap_or(u32::MAX)
+        };
+        let is_wheelchair = |(place, _): &Typed| match place {
+            Place::Seat(seat) => self.layout.wheelchairs.binary_search(seat).is_ok(),
+            Place::Area(_) => false,
+        };
+        for (no, it) in (1..).zip(&terms.types) {
+            let is_its = |(_, its): &Typed| *its == no;
+            let (had, has) = (count(before, &is_its), count(after, &is_its));
+            if it.per_booking_max != 0 && has > it.per_booking_max.max(had) {
+                return refused(it, it.per_booking_max);
+            }
+            // A companion may sit on a wheelchair place, but that brings nobody else along.
+            let others = |places| count(places, &|at| is_wheelchair(at) && !is_its(at));
+            let alone = |count: u32, places| count.saturating_sub(others(places));
+            if it.companion && alone(has, after) > alone(had, before) {
+                return refused(it, others(after));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl State {
+    /// Puts these types on sale, in this order. Places that are held or sold keep their types.
+    pub(super) fn set_ticket_types(&mut self, id: EventId, types: &[TicketType]) -> Answer {
+        let event = self.open_terms(id)?;
+        let categories = event.spec.prices.len();
+        for it in types {
+            if let TypePrice::Fixed(prices) = &it.price
+                && prices.len() != categories
+            {
+                return wrong_prices(categories, prices.len());
+            }
+        }
+        let terms = event.terms_mut();
+        let (mut all, mut on_sale) = (terms.types.clone(), Vec::new());
+        for new in types {
+            let known = all.iter().position(|known| known.name == new.name);
+            match known.and_then(|at| all.get_mut(at)) {
+                Some(known) => known.clone_from(new),
+                None => all.push(new.clone()),
+            }
+            let number = known.map_or(all.len(), |at| at + 1);
+            on_sale.push(u8::try_from(number).unwrap_or(u8::MAX));
+        }
+        if all.len() > TYPES_MAX {
+            return refuse(ErrorCode::TermsFull);
+        }
+        if (&all, &on_sale) != (&terms.types, &terms.types_on_sale) {
+            (terms.types, terms.types_on_sale) = (all, on_sale);
+            let no = event_no(event);
+            self.log.touch(RecordKey::Terms(no));
+            self.event_changed(id);
+        }
+        Ok(Reply::Done)
+    }
+}

@@ -1,0 +1,274 @@
+//! Usage of an event's terms by live bookings: counted where places are given and come back.
+
+use std::collections::BTreeMap;
+
+use rowlock_proto::BookingState;
+use rowlock_proto::ids::UserId;
+use rowlock_types::BookingTerms;
+
+use super::capacity::{Tickets, counted_as};
+use crate::events::event::Event;
+use crate::planted::{Mistake, planted};
+use crate::seats::booking::{Booking, Place, Places};
+use crate::seats::layout::Layout;
+
+/// Usage of the terms by live bookings.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Used {
+    /// Live bookings by promotion, and by promotion and user, without zeros.
+    pub promotions: BTreeMap<u16, u32>,
+    pub promotions_of: BTreeMap<(u16, UserId), u32>,
+    /// Live bookings by access code.
+    pub codes: BTreeMap<u32, u32>,
+    /// Places that have a ticket type, by area and type.
+    pub tickets: Tickets,
+    /// Places by channel.
+    pub places: BTreeMap<u8, u32>,
+    /// Places by channel and category that count against a quota: those not kept by name.
+    pub quotas: BTreeMap<(u8, u8), u32>,
+    /// Seats that are kept by name, by channel.
+    pub kept: BTreeMap<u8, u32>,
+    /// Free seats that are kept by name, by channel and category.
+    pub named: BTreeMap<(u8, u8), u32>,
+}
+
+pub(super) fn step<K: Ord + Copy>(counts: &mut BTreeMap<K, u32>, key: K, more: u32, take: bool) {
+    if more == 0 {
+        return;
+    }
+    let count = counts.entry(key).or_default();
+    if take {
+        *count += more;
+    } else {
+        *count -= more;
+        if *count == 0 {
+            counts.remove(&key);
+        }
+    }
+}
+
+impl Used {
+    /// Counts, or stops counting, a live booking's use of its promotion and its code.
+    fn count_booking(&mut self, by: BookingTerms, user: UserId, take: bool) {
+        if by.promotion != 0 {
+            step(&mut self.promotions, by.promotion, 1, take);
+            // A desk sale is not for the user who sells.
+            step(&mut self.promotions_of, (by.promotion, user), u32::from(!by.desk), take);
+        }
+        if by.code != 0 {
+            step(&mut self.codes, by.code, 1, take);
+        }
+    }
+}
+
+impl Event {
+    /// Counts, or stops counting, places as taken, by ticket type and by the booking's channel.
+    pub(crate) fn count_places(&mut self, places: &Places, by: BookingTerms, take: bool) {
+        let Some(terms) = self.terms.as_deref_mut() else { return };
+        for &it in places.typed.iter().filter(|_| take || !planted(Mistake::CapacityKept)) {
+            step(&mut terms.used.tickets, counted_as(it), 1, take);
+        }
+        if by.channel != 0 {
+            step(&mut terms.used.places, by.channel, places.count(), take);
+            for (category, count) in unnamed(&self.layout, &terms.kept, places) {
+                step(&mut terms.used.quotas, (by.channel, category), count, take);
+            }
+        }
+    }
+
+    /// Counts a seat as free, or as taken.
+    pub(crate) fn count_seat(&mut self, seat: u32, free: bool) {
+        let Some(category) = self.category(Place::Seat(seat)) else { return };
+        if self.taken.is_empty() {
+            self.taken = vec![0; self.layout.category_count];
+        }
+        let taken = self.taken.get_mut(usize::from(category));
+        if let Some(taken) = taken.filter(|_| !planted(Mistake::PoolUncounted)) {
+            *taken = if free { *taken - 1 } else { *taken + 1 };
+        }
+        if let Some(terms) = self.terms.as_deref_mut()
+            && let Some(&by) = terms.kept.get(&seat)
+        {
+            step(&mut terms.used.named, (by, category), 1, free);
+        }
+    }
+
+    /// Recounts the seats of each category that are owned or blocked.
+    pub(crate) fn count_taken(&self) -> Vec<u32> {
+        let live = self.bookings.iter().filter(|booking| booking.state.owns_seats());
+        let seats = live.flat_map(Booking::seats_here).chain(self.blocked.seats.keys().copied());
+        let mut taken = Vec::new();
+        for category in seats.filter_map(|seat| self.category(Place::Seat(seat))) {
+            taken.resize(self.layout.category_count, 0);
+            if let Some(count) = taken.get_mut(usize::from(category)) {
+                *count += 1;
+            }
+        }
+        taken
+    }
+
+    /// Returns the free seats of a category that are not kept by name: quotas are met from these.
+    pub(super) fn pool(&self, category: u8) -> u32 {
+        let count = |counts: &[u32]| counts.get(usize::from(category)).copied().unwrap_or(0);
+        let named = self.terms.iter().flat_map(|terms| &terms.used.named);
+        let named = named.filter(|((_, of), _)| *of == category).map(|(_, count)| *count);
+        let gone = count(&self.taken).saturating_add(named.sum());
+        count(&self.layout.seats_of).saturating_sub(gone)
+    }
+
+    /// Keeps a seat for a channel by name, or for none. Returns false if nothing changed.
+    pub(super) fn keep(&mut self, seat: u32, channel: Option<u8>) -> bool {
+        let Some(category) = self.category(Place::Seat(seat)) else { return false };
+        let owner = self.owner(seat).unwrap_or(0);
+        let through = self.booking(owner).map_or(0, |booking| booking.terms.channel);
+        let is_free = owner == 0 && !self.blocked.seats.contains_key(&seat);
+        let Some(terms) = self.terms.as_deref_mut() else { return false };
+        let was = terms.kept.remove(&seat);
+        terms.kept.extend(channel.map(|channel| (seat, channel)));
+        if was == channel {
+            return false;
+        }
+        let used = &mut terms.used;
+        let (from, to) = (was.map(|by| (by, false)), channel.map(|by| (by, true)));
+        for (by, more) in from.into_iter().chain(to) {
+            step(&mut used.kept, by, 1, more);
+            step(&mut used.named, (by, category), u32::from(is_free), more);
+            // Only seats that are not kept by name count against quotas.
+            step(&mut used.quotas, (through, category), u32::from(through != 0), !more);
+        }
+        self.seat_changed(seat);
+        true
+    }
+
+    /// Counts, or stops counting, a booking that owns its places.
+    pub(crate) fn count_booking(&mut self, by: BookingTerms, user: UserId, take: bool) {
+        if let Some(terms) = self.terms.as_deref_mut() {
+            terms.used.count_booking(by, user, take);
+        }
+    }
+
+    /// Recounts the usage by live bookings.
+    pub(crate) fn recount(&self) -> Used {
+        let Some(terms) = self.terms.as_deref() else { return Used::default() };
+        let mut fresh = Used::default();
+        for booking in self.bookings.iter().filter(|booking| booking.state.owns_seats()) {
+            let by = booking.terms;
+            fresh.count_booking(by, booking.user, true);
+            let places = booking.places();
+            for &it in &places.typed {
+                step(&mut fresh.tickets, counted_as(it), 1, true);
+            }
+            if by.channel == 0 {
+                continue;
+            }
+            step(&mut fresh.places, by.channel, places.count(), true);
+            for (category, count) in unnamed(&self.layout, &terms.kept, &places) {
+                step(&mut fresh.quotas, (by.channel, category), count, true);
+            }
+        }
+        for (&seat, &by) in &terms.kept {
+            *fresh.kept.entry(by).or_default() += 1;
+            let is_free = self.owner(seat) == Some(0) && !self.blocked.seats.contains_key(&seat);
+            if let Some(category) = self.category(Place::Seat(seat)).filter(|_| is_free) {
+                *fresh.named.entry((by, category)).or_default() += 1;
+            }
+        }
+        fresh
+    }
+
+    pub(crate) fn count_terms_again(&mut self) {
+        let used = self.recount();
+        if let Some(terms) = self.terms.as_deref_mut() {
+            terms.used = used;
+            terms.number_codes();
+        }
+    }
+
+    /// Category of a place.
+    pub(crate) fn category(&self, place: Place) -> Option<u8> {
+        match place {
+            Place::Seat(seat) => self.layout.categories.get(usize::try_from(seat).ok()?).copied(),
+            Place::Area(area) => self.layout.areas.get(usize::from(area)).map(|&(it, _)| it),
+        }
+    }
+}
+
+/// Places by category, without the seats that are kept by name.
+pub(super) fn unnamed(
+    layout: &Layout,
+    kept: &BTreeMap<u32, u8>,
+    places: &Places,
+) -> BTreeMap<u8, u32> {
+    let mut counts = BTreeMap::new();
+    for seat in places.seats.iter().filter(|seat| !kept.contains_key(seat)) {
+        let place = usize::try_from(*seat).unwrap_or(usize::MAX);
+        if let Some(&category) = layout.categories.get(place) {
+            *counts.entry(category).or_default() += 1;
+        }
+    }
+    for &(area, count) in &places.areas {
+        if let Some(&(category, _)) = layout.areas.get(usize::from(area)) {
+            *counts.entry(category).or_default() += count;
+        }
+    }
+    counts
+}
+
+/// Reports errors in an event's terms.
+pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
+    let Some(terms) = event.terms.as_deref() else {
+        let plain = |desk| BookingTerms { desk, ..BookingTerms::default() };
+        if event.bookings.iter().any(|booking| booking.terms != plain(booking.terms.desk)) {
+            found.push(format!("{}: a booking is under terms that are not there", event.id));
+        }
+        return;
+    };
+    let used = event.recount();
+    if used != terms.used {
+        found.push(format!("{}: terms count {:?}, bookings say {used:?}", event.id, terms.used));
+    }
+    let over = |max: u32, count: u32| max != 0 && count > max;
+    for (&no, &count) in &used.promotions {
+        if terms.promotion(no).is_none_or(|promotion| over(promotion.uses_max, count)) {
+            found.push(format!("{}: promotion {no} is used {count} times", event.id));
+        }
+    }
+    for (&(no, user), &count) in &used.promotions_of {
+        if terms.promotion(no).is_none_or(|it| over(it.uses_per_user_max, count)) {
+            found.push(format!("{}: promotion {no} is used {count} times by {user}", event.id));
+        }
+    }
+    for (&no, &count) in &used.codes {
+        if terms.code(no).is_none_or(|code| over(code.uses_max, count)) {
+            found.push(format!("{}: access code {no} is used {count} times", event.id));
+        }
+    }
+    for (&no, &count) in &used.places {
+        if terms.channel(no).is_none_or(|channel| over(channel.places_max, count)) {
+            found.push(format!("{}: {count} places through channel {no}", event.id));
+        }
+    }
+    if let Err(over) = event.judge_tickets(&terms.capacities) {
+        found.push(format!("{}: {} tickets for {:?}", event.id, over.limit, over.detail));
+    }
+    for (&seat, &channel) in &terms.kept {
+        let owner = event.owner(seat).filter(|&owner| owner != 0);
+        let by = owner.and_then(|seq| event.booking(seq)).map(|booking| booking.terms.channel);
+        if by.is_some_and(|by| by != channel) {
+            found.push(format!("seat {seat} of {}: kept for another channel", event.id));
+        }
+    }
+}
+
+/// Returns true if a booking in this state counts as one that was let go unpaid.
+pub(crate) const fn is_lapsed(state: BookingState) -> bool {
+    match state {
+        BookingState::Released | BookingState::Expired => true,
+        BookingState::Held
+        | BookingState::Paying
+        | BookingState::Capturing
+        | BookingState::Confirmed
+        | BookingState::RefundDue
+        | BookingState::Refunded => false,
+    }
+}

@@ -1,0 +1,233 @@
+//! Checks a hold against the terms of its event: after the places are known to be free, and before any is given.
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::UserId;
+use rowlock_types::terms::{Channel, Limits, about};
+use rowlock_types::{BookingTerms, Refusal};
+
+use super::Terms;
+use super::orphan_seats::left_over;
+use crate::events::event::Event;
+use crate::planted::{Mistake, planted};
+use crate::seats::booking::{Booking, Places};
+
+/// Request for one hold.
+pub(crate) struct Asked<'a> {
+    pub user: UserId,
+    /// Channel and access code; the fees in force.
+    pub under: BookingTerms,
+    /// Seats that are asked for by name.
+    pub seats: &'a [u32],
+    pub areas: &'a [(u16, u32)],
+    /// Number of places, including those that are still to be searched for.
+    pub count: u32,
+    /// The existing booking that takes more places; `None`: it is a new one.
+    pub stays: Option<Stays>,
+}
+
+/// A booking that takes more places.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Stays {
+    /// Places that it keeps.
+    pub places: u32,
+    /// Places that it gives in exchange for new ones.
+    pub given: u32,
+    /// It is paid.
+    pub sold: bool,
+}
+
+fn bound(code: ErrorCode, limit: u64) -> Refusal {
+    Refusal { limit, ..Refusal::of(code) }
+}
+
+const fn over(max: u32, count: u32) -> bool {
+    max != 0 && count > max
+}
+
+fn judge_order(limits: Limits, places: u32) -> Result<(), Refusal> {
+    let max = limits.places_per_order_max;
+    if over(max, places) { Err(bound(ErrorCode::OrderLimitExceeded, max.into())) } else { Ok(()) }
+}
+
+fn judge_held(limits: Limits, places: u32) -> Result<(), Refusal> {
+    let max = limits.held_places_max;
+    if over(max, places) { Err(bound(ErrorCode::HeldLimitExceeded, max.into())) } else { Ok(()) }
+}
+
+fn judge_lapsed(limits: Limits, lapsed: u32) -> Result<(), Refusal> {
+    let max = limits.lapsed_holds_max;
+    if max != 0 && lapsed >= max && !planted(Mistake::LapsedUncounted) {
+        return Err(bound(ErrorCode::TooManyLapsedHolds, max.into()));
+    }
+    Ok(())
+}
+
+/// Returns the start and end of sale through the channel; the event's own times if the channel has none.
+pub(super) fn window(channel: &Channel, event: &Event) -> (u64, u64) {
+    let or = |own: u64, events: u64| if own == 0 { events } else { own };
+    (or(channel.opens_ms, event.spec.sale_start_ms), or(channel.closes_ms, event.spec.date_ms))
+}
+
+impl Event {
+    /// Returns the channel and code of a buyer who enters `code`, and the fees in force.
+    pub(crate) fn terms_for(&self, code: &str) -> Result<BookingTerms, Refusal> {
+        let fees = self.terms.as_deref().map_or(0, Terms::fees_now);
+        if code.is_empty() {
+            return Ok(BookingTerms { fees, ..BookingTerms::default() });
+        }
+        let known = self.terms.as_deref().and_then(|terms| {
+            let no = terms.code_no(code)?;
+            Some((no, terms.code(no).filter(|code| !code.revoked)?))
+        });
+        match known {
+            Some((no, known)) => {
+                let (channel, code) = (known.channel, no);
+                Ok(BookingTerms { fees, channel, code, ..BookingTerms::default() })
+            }
+            None => Err(about(ErrorCode::AccessCodeUnknown, code)),
+        }
+    }
+
+    /// Returns the start and end of sale for this buyer.
+    pub(crate) fn window_for(&self, under: BookingTerms) -> (u64, u64) {
+        let channel = self.terms.as_deref().and_then(|terms| terms.channel(under.channel));
+        match channel {
+            Some(channel) => window(channel, self),
+            None => (self.spec.sale_start_ms, self.spec.date_ms),
+        }
+    }
+
+    /// Refuses places, asked for by name or by count, that the terms forbid.
+    pub(crate) fn judge_terms(&self, asked: &Asked<'_>) -> Result<(), Refusal> {
+        let Some(terms) = self.terms.as_deref() else { return Ok(()) };
+        let channel = asked.under.channel;
+        let kept = asked.seats.iter().copied().filter(|&seat| self.is_kept_from(seat, channel));
+        let kept: Vec<u32> = kept.collect();
+        if !kept.is_empty() {
+            return Err(Refusal { seats: kept, ..Refusal::of(ErrorCode::SeatKept) });
+        }
+        self.judge_limits(terms, asked)?;
+        self.judge_channel(terms, asked)?;
+        self.judge_quotas(asked.seats, asked.areas, channel)?;
+        if terms.limits.no_single_seats {
+            let seats = left_over(self, asked.seats, channel, &[]);
+            if !seats.is_empty() && !planted(Mistake::SingleLeft) {
+                return Err(Refusal { seats, ..Refusal::of(ErrorCode::SingleSeatLeft) });
+            }
+        }
+        Ok(())
+    }
+
+    fn judge_limits(&self, terms: &Terms, asked: &Asked<'_>) -> Result<(), Refusal> {
+        let limits = terms.limits;
+        if asked.stays.is_some_and(|stays| asked.count <= stays.given) {
+            return Ok(());
+        }
+        let keeps = asked.stays.map_or(0, |stays| stays.places);
+        judge_order(limits, keeps.saturating_add(asked.count))?;
+        if asked.under.desk || asked.stays.is_some_and(|stays| stays.sold) {
+            return Ok(());
+        }
+        let counts = self.per_user.get(asked.user).unwrap_or_default();
+        judge_held(limits, counts.held.saturating_add(asked.count))?;
+        // An existing hold has passed this check.
+        if asked.stays.is_none() { judge_lapsed(limits, counts.lapsed) } else { Ok(()) }
+    }
+
+    /// Refuses `user` if they may never hold so many places at once, whatever they hold now: then there is nothing to
+    /// wait for.
+    pub(crate) fn judge_waiting(&self, user: UserId, count: u32) -> Result<(), Refusal> {
+        let Some(terms) = self.terms.as_deref() else { return Ok(()) };
+        let counts = self.per_user.get(user).unwrap_or_default();
+        judge_order(terms.limits, count)?;
+        judge_held(terms.limits, count)?;
+        judge_lapsed(terms.limits, counts.lapsed)
+    }
+
+    /// Returns the terms of an offer of so many places to `user`, or refuses it: an offer is a hold.
+    pub(crate) fn judge_offer(&self, user: UserId, count: u32) -> Result<BookingTerms, Refusal> {
+        let under = self.terms_for("")?;
+        if let Some(terms) = self.terms.as_deref().filter(|_| !planted(Mistake::OfferUnlimited)) {
+            let asked = Asked { user, under, seats: &[], areas: &[], count, stays: None };
+            self.judge_limits(terms, &asked)?;
+        }
+        Ok(under)
+    }
+
+    fn judge_channel(&self, terms: &Terms, asked: &Asked<'_>) -> Result<(), Refusal> {
+        let under = asked.under;
+        // An existing booking is already counted among the code's uses.
+        if let Some(code) = terms.code(under.code).filter(|_| asked.stays.is_none()) {
+            let uses = terms.used.codes.get(&under.code).copied().unwrap_or(0);
+            if over(code.uses_max, uses + 1) {
+                return Err(bound(ErrorCode::AccessCodeUsedUp, code.uses_max.into()));
+            }
+        }
+        if let Some(channel) = terms.channel(under.channel) {
+            let places = terms.used.places.get(&under.channel).copied().unwrap_or(0);
+            if over(channel.places_max, places.saturating_add(asked.count)) {
+                return Err(bound(ErrorCode::ChannelFull, channel.places_max.into()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses places that quotas keep for other channels.
+    pub(crate) fn judge_quotas(
+        &self,
+        seats: &[u32],
+        areas: &[(u16, u32)],
+        channel: u8,
+    ) -> Result<(), Refusal> {
+        if !self.terms.as_deref().is_some_and(Terms::has_quotas) {
+            return Ok(());
+        }
+        let (seats, areas) = (seats.to_vec(), areas.to_vec());
+        let places = Places { seats, areas, ..Places::default() };
+        match self.over_quota(&places, channel) {
+            Some((_, headroom)) => Err(bound(ErrorCode::QuotaKept, headroom.into())),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns true if a booking that was gone may have its places again: nothing of what it used is used up, and
+    /// nothing that it had is kept for others.
+    pub(crate) fn may_retake(&self, booking: &Booking, places: &Places) -> bool {
+        let Some(terms) = self.terms.as_deref() else { return true };
+        let under = booking.terms;
+        let asked = Asked {
+            user: booking.user,
+            under,
+            seats: &places.seats,
+            areas: &places.areas,
+            count: places.count(),
+            stays: None,
+        };
+        let kept = places.seats.iter().any(|&seat| self.is_kept_from(seat, under.channel));
+        !kept
+            && self.judge_channel(terms, &asked).is_ok()
+            && self.judge_quotas(&places.seats, &places.areas, under.channel).is_ok()
+            && self.judge_capacities(&places.with_types()).is_ok()
+            && self.judge_promotion(terms, under.promotion, booking).is_ok()
+    }
+
+    /// Refuses a promotion that has no use left for this booking.
+    pub(super) fn judge_promotion(
+        &self,
+        terms: &Terms,
+        no: u16,
+        booking: &Booking,
+    ) -> Result<(), Refusal> {
+        let Some(promotion) = terms.promotion(no) else { return Ok(()) };
+        let uses = terms.used.promotions.get(&no).copied().unwrap_or(0);
+        let own = terms.used.promotions_of.get(&(no, booking.user)).copied();
+        let own = own.filter(|_| !booking.terms.desk).unwrap_or(0);
+        if over(promotion.uses_max, uses + 1) && !planted(Mistake::PromotionOverused) {
+            return Err(bound(ErrorCode::PromotionUsedUp, promotion.uses_max.into()));
+        }
+        if over(promotion.uses_per_user_max, own + 1) {
+            return Err(bound(ErrorCode::PromotionUsedUp, promotion.uses_per_user_max.into()));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,56 @@
+//! The terms of an event as an organiser sees them.
+
+use rowlock_proto::ids::EventId;
+use rowlock_types::TermsView;
+use rowlock_types::terms::{AccessCode, Channel, ChannelView, CodeView, Promotion, PromotionView};
+
+use crate::State;
+
+/// Access codes of one page.
+const PAGE_MAX: usize = 1_000;
+
+impl State {
+    /// Returns the terms, with access codes from number `after` on. Uses may include due holds that are not retired
+    /// yet.
+    pub fn terms_of(&self, id: EventId, after: u32, limit: usize) -> Option<TermsView> {
+        let event = self.events.get(&id)?;
+        event.assert_whole();
+        let Some(terms) = event.terms.as_deref() else { return Some(TermsView::default()) };
+        let promotion = |(no, promotion): (u16, &Promotion)| PromotionView {
+            promotion: promotion.clone(),
+            uses: terms.used.promotions.get(&no).copied().unwrap_or(0),
+        };
+        let channel = |(no, channel): (u8, &Channel)| {
+            let kept = terms.kept.iter().filter(|&(_, &by)| by == no);
+            ChannelView {
+                channel: channel.clone(),
+                places: terms.used.places.get(&no).copied().unwrap_or(0),
+                kept: kept.map(|(&seat, _)| seat).collect(),
+            }
+        };
+        let code = |(no, code): (u32, &AccessCode)| CodeView {
+            code: code.clone(),
+            channel: terms.channel(code.channel).map(|it| it.name.clone()).unwrap_or_default(),
+            uses: terms.used.codes.get(&no).copied().unwrap_or(0),
+        };
+        let ticket_type = |no: u8| {
+            let prices = (0..).zip(&event.spec.prices).map(|(it, _)| event.price_as(it, no));
+            Some((terms.ticket_type(no)?.clone(), prices.collect()))
+        };
+        let skip = usize::try_from(after).ok()?;
+        let limit = limit.min(PAGE_MAX);
+        let rest = (1..).zip(&terms.codes).skip(skip);
+        Some(TermsView {
+            limits: terms.limits,
+            fees: terms.fees.last().cloned().unwrap_or_default(),
+            taxes: terms.taxes_of(terms.fees_now()).to_vec(),
+            types: terms.types_on_sale.iter().filter_map(|&no| ticket_type(no)).collect(),
+            capacities: terms.capacities_by_name(),
+            refund_policy: terms.refund_policy(),
+            promotions: (1..).zip(&terms.promotions).map(promotion).collect(),
+            channels: (1..).zip(&terms.channels).map(channel).collect(),
+            codes: rest.take(limit).map(code).collect(),
+            more_codes: terms.codes.len() > skip.saturating_add(limit),
+        })
+    }
+}

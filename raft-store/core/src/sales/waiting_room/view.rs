@@ -1,0 +1,146 @@
+//! Queues as readers see them. A pass that is over reads as ended, whether or not a step has ended it.
+
+use rowlock_proto::ids::{EventId, UserId};
+use rowlock_types::waiting_room::{Phase, PlaceView, QueueView, Standing};
+
+use super::{MINUTE_MS, Queue};
+use crate::State;
+use crate::sales::waiting_room;
+
+impl Queue {
+    /// Returns true if the entry is neither given up nor admitted.
+    pub(super) fn waits(&self, entry: u32) -> bool {
+        let passed = || {
+            let place = self.place(entry).filter(|_| self.phase == Phase::Admitting);
+            place.is_some_and(|place| place < self.counters.head)
+        };
+        !self.has_left(entry) && !passed()
+    }
+
+    fn phase_at(&self, now_ms: u64) -> Phase {
+        match self.phase {
+            Phase::Entering if now_ms < self.rules.opens_ms => Phase::Entering,
+            Phase::Entering if self.entries.is_empty() => Phase::Admitting,
+            Phase::Entering => Phase::Drawing,
+            Phase::Drawing | Phase::Admitting | Phase::Closed => self.phase,
+        }
+    }
+
+    /// Returns how many shoppers have passes that are not over.
+    fn shopping(&self, now_ms: u64, grace_ms: u64) -> u32 {
+        let over = self.ends.iter();
+        let over = over.take_while(|(until_ms, _)| until_ms.saturating_add(grace_ms) <= now_ms);
+        waiting_room::count(self.passes.len() - over.count())
+    }
+
+    /// Estimates the wait: at the rate, or as the shoppers' passes run out, whichever is slower.
+    fn wait_ms(&self, ahead: u32) -> Option<u64> {
+        let admission = self.rules.admission;
+        if admission.paused {
+            return None;
+        }
+        let before = u64::from(ahead) + 1;
+        let by_rate = before * MINUTE_MS / u64::from(admission.rate_per_minute.max(1));
+        let turns = u64::from(ahead) / u64::from(admission.shopping_max.max(1));
+        let by_turns = turns * admission.pass_ms;
+        Some(match (admission.rate_per_minute, admission.shopping_max) {
+            (0, _) => by_turns,
+            (_, 0) => by_rate,
+            _ => by_rate.max(by_turns),
+        })
+    }
+
+    /// Returns true if a step would do something.
+    pub(super) fn is_step_due(&self, now_ms: u64, grace_ms: u64) -> bool {
+        let over = self.ends.first();
+        if over.is_some_and(|(until_ms, _)| until_ms.saturating_add(grace_ms) <= now_ms) {
+            return true;
+        }
+        match self.phase {
+            Phase::Entering => now_ms >= self.rules.opens_ms,
+            Phase::Drawing => self.drawn.seed.is_some() || now_ms >= self.rules.reveal_by_ms,
+            Phase::Admitting => self.waiting > 0 && self.room(self.credit_at(now_ms)) > 0,
+            Phase::Closed => false,
+        }
+    }
+
+    fn place_view(
+        &self,
+        event: EventId,
+        user: UserId,
+        now_ms: u64,
+        grace_ms: u64,
+    ) -> Option<PlaceView> {
+        let entry = self.by_user.get(&user)?.entry;
+        let mut view = PlaceView {
+            event,
+            user,
+            entry,
+            standing: Standing::InDraw,
+            position: 0,
+            ahead: 0,
+            wait_ms: None,
+            admitted_until_ms: 0,
+        };
+        let pass = self.pass_of(entry).map(|(_, pass)| pass);
+        let pass = pass.filter(|pass| pass.until_ms.saturating_add(grace_ms) > now_ms);
+        if let Some(pass) = pass {
+            view.standing = Standing::Admitted;
+            view.admitted_until_ms = pass.until_ms;
+        } else if self.has_left(entry) {
+            view.standing = Standing::Left;
+        } else if !self.waits(entry) {
+            view.standing = Standing::Over;
+        } else if self.phase == Phase::Admitting {
+            view.standing = Standing::Waiting;
+            view.ahead = self.ahead(self.place(entry)?);
+            view.position = view.ahead + 1;
+            view.wait_ms = self.wait_ms(view.ahead);
+        }
+        Some(view)
+    }
+}
+
+impl State {
+    /// A user's place in the queue of an event.
+    pub fn queue_place(&self, id: EventId, user: UserId) -> Option<PlaceView> {
+        let queue = self.events.get(&id)?.queue.as_deref()?;
+        queue.place_view(id, user, self.log.clock_ms, 2 * self.config.clock_bound_ms)
+    }
+
+    pub fn queue(&self, id: EventId) -> Option<QueueView> {
+        let queue = self.events.get(&id)?.queue.as_deref()?;
+        let now_ms = self.log.clock_ms;
+        let phase = queue.phase_at(now_ms);
+        let mut drawn = queue.drawn.clone();
+        if queue.phase == Phase::Entering && phase != Phase::Entering {
+            drawn.entries = queue.total();
+        }
+        Some(QueueView {
+            event: id,
+            rules: queue.rules.clone(),
+            phase,
+            drawn,
+            entries: queue.total(),
+            waiting: queue.waiting,
+            shopping: queue.shopping(now_ms, 2 * self.config.clock_bound_ms),
+            admitted: queue.counters.admitted,
+        })
+    }
+
+    /// Returns at most `max` events whose queue has something to do at `now_ms`, the least recently served first, so
+    /// that no queue starves another.
+    pub fn queue_steps_due(&self, now_ms: u64, max: usize) -> Vec<EventId> {
+        let now_ms = now_ms.max(self.log.clock_ms);
+        let grace_ms = 2 * self.config.clock_bound_ms;
+        let due = self.queues.iter().filter(|&id| {
+            let Some(event) = self.events.get(id) else { return false };
+            let over = event.is_over(now_ms);
+            over || event.queue.as_ref().is_some_and(|queue| queue.is_step_due(now_ms, grace_ms))
+        });
+        let mut due: Vec<EventId> = due.copied().collect();
+        due.sort_by_key(|id| Some(self.events.get(id)?.queue.as_ref()?.counters.credited_ms));
+        due.truncate(max);
+        due
+    }
+}

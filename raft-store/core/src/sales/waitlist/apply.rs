@@ -1,0 +1,247 @@
+//! Applies the waitlist's commands.
+
+use rowlock_proto::BookingState;
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::{EventId, RequestKey, UserId};
+use rowlock_types::waitlist::{ENTRIES_MAX, ENTRIES_PER_USER_MAX, WISHES_MAX, WaitlistRules, Wish};
+use rowlock_types::{
+    Answer, ChangeKind, EventState, Refusal, Reply, SYSTEM, WaitlistChange, WaitlistCommand,
+};
+
+use super::{Kept, WAITERS_PER_BLOCK, wish};
+use crate::codec::record_key::{EventNo, RecordKey};
+use crate::events::event::Event;
+use crate::planted::{Mistake, planted};
+use crate::seats::hold::{event_no, judge_limit, judge_sale, judge_window};
+use crate::{Outbox, State, refuse};
+
+impl Outbox {
+    pub(super) fn note_waitlist(&mut self, change: WaitlistChange) {
+        self.note(ChangeKind::Waitlist(change));
+    }
+    pub(super) fn touch_waiter(&mut self, no: EventNo, entry: u32) {
+        if !planted(Mistake::WaiterNotWritten) {
+            self.touch(RecordKey::Waiters(no, entry / WAITERS_PER_BLOCK));
+        }
+    }
+}
+
+/// Refuses an entry unless places of the event may still come back to be sold.
+fn judge_joining(event: &Event, now_ms: u64) -> Result<(), Refusal> {
+    match event.state_at(now_ms) {
+        EventState::Published | EventState::Paused => judge_window(event, now_ms, "").map(|_| ()),
+        EventState::Draft | EventState::Cancelled | EventState::Ended => {
+            judge_sale(event, now_ms, "").map(|_| ())
+        }
+    }
+}
+
+impl State {
+    pub(crate) fn waitlist_command(
+        &mut self,
+        principal: UserId,
+        key: RequestKey,
+        command: &WaitlistCommand,
+    ) -> Answer {
+        match command {
+            WaitlistCommand::Set { event, rules } => self.set_waitlist(*event, *rules),
+            WaitlistCommand::Join { event, wish } => {
+                let entry = self.join_waitlist(principal, key, *event, wish)?;
+                self.waiter_answer(*event, entry)
+            }
+            WaitlistCommand::Leave { event, entry } => {
+                self.leave_waitlist(principal, *event, *entry)?;
+                self.waiter_answer(*event, *entry)
+            }
+            WaitlistCommand::Accept { event, entry } => {
+                self.accept_offer(principal, *event, *entry)
+            }
+        }
+    }
+
+    fn set_waitlist(&mut self, id: EventId, rules: WaitlistRules) -> Answer {
+        let Some(event) = self.events.get_mut(&id) else {
+            return refuse(ErrorCode::EventNotFound);
+        };
+        let before = event.waitlist.as_deref().map(|list| list.rules).unwrap_or_default();
+        if before != rules {
+            event.waitlist.get_or_insert_default().rules = rules;
+            self.log.touch(RecordKey::Waitlist(event_no(event)));
+            self.log.note_waitlist(WaitlistChange::RulesSet { event: id, rules });
+        }
+        Ok(Reply::Done)
+    }
+
+    /// Puts `user` on the waitlist, and returns their entry.
+    fn join_waitlist(
+        &mut self,
+        user: UserId,
+        key: RequestKey,
+        id: EventId,
+        wish: &Wish,
+    ) -> Result<u32, Refusal> {
+        let now_ms = self.log.clock_ms;
+        let Some(event) = self.events.get(&id) else {
+            return Err(Refusal::of(ErrorCode::EventNotFound));
+        };
+        wish.check()?;
+        let wish = wish.plain(event.layout.category_count)?;
+        if let Some(list) = event.waitlist.as_deref() {
+            if let Some((entry, known)) = list.entries_of(user).find(|(_, it)| it.key == key) {
+                let same = *known.wish == wish;
+                return if same { Ok(entry) } else { reused() };
+            }
+            let latest = list.entries_of(user).next();
+            if let Some((entry, known)) = latest.filter(|(_, it)| self.is_live(event, it)) {
+                let same = *known.wish == wish;
+                let other = || Err(Refusal::of(ErrorCode::WaitlistJoined));
+                return if same { Ok(entry) } else { other() };
+            }
+        }
+        // Otherwise users on the waitlist would get returned places before users who were let in.
+        self.judge_pass(event, user)?;
+        judge_joining(event, now_ms)?;
+        judge_room(event, user, &wish)?;
+        self.retire_due_over_limit(id, user, wish.quantity)?;
+        self.retire_for_buyer(id, user, &[])?;
+        if let Some(event) = self.events.get(&id) {
+            judge_limit(event, user, wish.quantity)?;
+            event.judge_waiting(user, wish.quantity)?;
+        }
+        if self.could_have(id, &wish)? {
+            return Err(Refusal::of(ErrorCode::WaitlistNotNeeded));
+        }
+        let Some(event) = self.events.get_mut(&id) else {
+            return Err(Refusal::of(ErrorCode::EventNotFound));
+        };
+        let no = event_no(event);
+        let list = event.waitlist.get_or_insert_default();
+        let entry = list.enter(user, key, wish.clone(), now_ms);
+        event.rebar(user);
+        self.log.touch(RecordKey::Waitlist(no));
+        self.log.touch_waiter(no, entry);
+        self.log.note_waitlist(WaitlistChange::Joined { event: id, user, entry, wish });
+        self.stir(id);
+        Ok(entry)
+    }
+
+    /// Returns true if anybody might hold it now: then there is nothing to wait for. Due holds hide free places. Users
+    /// who wait already come first.
+    fn could_have(&mut self, id: EventId, wish: &Wish) -> Result<bool, Refusal> {
+        if self.serve_before(id).is_err() {
+            return Ok(false);
+        }
+        loop {
+            let Some(event) = self.events.get_mut(&id) else { return Ok(false) };
+            if wish::fit(wish, event).is_some() {
+                return Ok(true);
+            }
+            if !self.retire_some_due(id) {
+                return self.judge_retired(id).map(|()| false);
+            }
+        }
+    }
+
+    fn leave_waitlist(&mut self, by: UserId, id: EventId, entry: u32) -> Result<(), Refusal> {
+        let (user, kept) = self.own_waiter(by, id, entry)?;
+        match kept {
+            Kept::Waiting => {
+                self.end_waiting(id, entry, Kept::Left);
+                self.log.note_waitlist(WaitlistChange::Left { event: id, user, entry });
+            }
+            Kept::Offered(seq) => {
+                let booking = self.events.get(&id).and_then(|event| event.booking(seq));
+                let pays = |state| matches!(state, BookingState::Paying | BookingState::Capturing);
+                let paying = booking.is_some_and(|it| pays(it.state));
+                if paying {
+                    return Err(Refusal::of(ErrorCode::BookingStateConflict));
+                }
+                let held = booking.filter(|it| it.state == BookingState::Held);
+                if held.is_some_and(|it| !self.is_due(it)) && !planted(Mistake::DeclinedKept) {
+                    self.end_hold_alone(id, seq, BookingState::Released);
+                }
+            }
+            Kept::Left | Kept::PassedOver => {}
+        }
+        Ok(())
+    }
+
+    fn accept_offer(&mut self, by: UserId, id: EventId, entry: u32) -> Answer {
+        let (_, kept) = self.own_waiter(by, id, entry)?;
+        let no_offer = refuse(ErrorCode::NoOffer);
+        let Kept::Offered(seq) = kept else { return no_offer };
+        let booking = self.events.get(&id).and_then(|event| event.booking(seq));
+        let Some(booking) = booking else { return no_offer };
+        let extended = booking.extras.as_ref().is_some_and(|it| it.extended_from_ms != 0);
+        let of = booking.id;
+        match booking.state {
+            BookingState::Held if self.is_due(booking) => no_offer,
+            BookingState::Held if !extended => self.extend_hold(SYSTEM, RequestKey(0), of),
+            BookingState::Held
+            | BookingState::Paying
+            | BookingState::Capturing
+            | BookingState::Confirmed => self.booking_answer(of),
+            BookingState::Released
+            | BookingState::Expired
+            | BookingState::RefundDue
+            | BookingState::Refunded => no_offer,
+        }
+    }
+
+    /// Returns the owner and the status of an entry that `by` may act on.
+    fn own_waiter(&self, by: UserId, id: EventId, entry: u32) -> Result<(UserId, Kept), Refusal> {
+        let Some(event) = self.events.get(&id) else {
+            return Err(Refusal::of(ErrorCode::EventNotFound));
+        };
+        let waiter = event.waitlist.as_deref().and_then(|list| list.entry(entry));
+        match waiter.filter(|waiter| by == waiter.user || by == SYSTEM) {
+            Some(waiter) => Ok((waiter.user, waiter.kept)),
+            None => Err(Refusal::of(ErrorCode::WaitlistNotJoined)),
+        }
+    }
+
+    /// Ends the waiting of an entry.
+    pub(super) fn end_waiting(&mut self, id: EventId, entry: u32, kept: Kept) {
+        let Some(event) = self.events.get_mut(&id) else { return };
+        let no = event_no(event);
+        if let Some(list) = event.waitlist.as_deref_mut() {
+            list.end(entry, kept);
+            self.log.touch_waiter(no, entry);
+        }
+        self.retime(id);
+    }
+
+    fn waiter_answer(&self, id: EventId, entry: u32) -> Answer {
+        match self.waiter(id, entry) {
+            Some(view) => Ok(Reply::Waiter(Box::new(view))),
+            None => refuse(ErrorCode::WaitlistNotJoined),
+        }
+    }
+}
+
+fn reused() -> Result<u32, Refusal> {
+    Err(Refusal::of(ErrorCode::IdempotencyKeyReused))
+}
+
+/// Refuses one more entry of `user` if the list can't take it.
+fn judge_room(event: &Event, user: UserId, wish: &Wish) -> Result<(), Refusal> {
+    let Some(list) = event.waitlist.as_deref() else { return Ok(()) };
+    if list.rules.closed {
+        return Err(Refusal::of(ErrorCode::WaitlistClosed));
+    }
+    let of_user = list.entries_of(user).count();
+    if of_user >= ENTRIES_PER_USER_MAX {
+        let limit = ENTRIES_PER_USER_MAX as u64;
+        return Err(Refusal { limit, ..Refusal::of(ErrorCode::LimitExceeded) });
+    }
+    if list.total() >= ENTRIES_MAX {
+        let limit = ENTRIES_MAX.into();
+        return Err(Refusal { limit, ..Refusal::of(ErrorCode::WaitlistFull) });
+    }
+    if list.lines.len() >= WISHES_MAX && !list.lines.contains_key(wish) {
+        let detail = "too many different wishes are waited for".to_owned();
+        let limit = WISHES_MAX as u64;
+        return Err(Refusal { limit, detail, ..Refusal::of(ErrorCode::WaitlistFull) });
+    }
+    Ok(())
+}

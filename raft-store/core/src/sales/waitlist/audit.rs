@@ -1,0 +1,119 @@
+//! Checks the invariants of a waitlist.
+
+use std::collections::BTreeSet;
+
+use super::stored::is_open;
+use super::wish::fits_plainly;
+use super::{Kept, Waitlist};
+use crate::State;
+use crate::events::event::Event;
+use crate::seats::deadlines::Deadline;
+use crate::seats::hold::judge_sale;
+
+/// Longest list in which every entry's position is checked; in a longer one, every nth is.
+const LOOKED_AT_MAX: u32 = 1_024;
+
+pub(crate) fn audit_waitlist(event: &Event, found: &mut Vec<String>) {
+    let Some(list) = event.waitlist.as_deref() else { return };
+    let mut say = |what: String| found.push(format!("waitlist of {}: {what}", event.id));
+    audit_entries(event, list, &mut say);
+    let (mut waiting, mut led) = (0, 0);
+    for (wish, line) in &list.lines {
+        waiting += line.ready.len() + line.barred.len();
+        let first = line.ready.first();
+        led += usize::from(first.is_some());
+        if first.is_some_and(|first| list.heads.get(first) != Some(wish)) {
+            say(format!("{wish:?} is not led by its first"));
+        }
+        let own = |entry: &&u32| {
+            let waiter = list.entry(**entry);
+            waiter.is_some_and(|it| it.kept == Kept::Waiting && it.wish == *wish)
+        };
+        if !line.ready.iter().chain(&line.barred).all(|entry| own(&entry)) {
+            say(format!("{wish:?} has a line of others"));
+        }
+        let barred = |entry: &&u32| {
+            list.entry(**entry).is_some_and(|it| event.is_barred(it.user, it.wish.quantity))
+        };
+        if line.ready.iter().any(|it| barred(&it)) || !line.barred.iter().all(|it| barred(&it)) {
+            say(format!("others of {wish:?} are barred than should be"));
+        }
+    }
+    let holders = (0..).zip(&list.entries).filter(|(_, it)| it.kept == Kept::Waiting);
+    let holders = holders.filter(|(_, it)| event.holds_unpaid(it.user)).map(|(entry, _)| entry);
+    if !holders.eq(list.holders.iter().copied()) {
+        say("others are known to wait and hold something than do".to_owned());
+    }
+    if list.heads.len() != led || waiting != list.waiting as usize {
+        say(format!("{waiting} in {} lines wait", list.lines.len()));
+    }
+    audit_positions(list, &mut say);
+}
+
+fn audit_entries(event: &Event, list: &Waitlist, say: &mut impl FnMut(String)) {
+    let mut live = BTreeSet::new();
+    let mut open = 0;
+    for (entry, waiter) in (0_u32..).zip(&list.entries) {
+        let lives = match waiter.kept {
+            Kept::Waiting => true,
+            Kept::Left | Kept::PassedOver => false,
+            Kept::Offered(seq) => {
+                let booking = event.booking(seq).filter(|it| it.user == waiter.user);
+                if booking.is_none() || list.offer(seq) != Some(entry) {
+                    say(format!("entry {entry} was not offered booking {seq}"));
+                }
+                let is_open = booking.is_some_and(is_open);
+                if is_open != list.open.contains(&seq) {
+                    say(format!("the offer of entry {entry} is open, or not"));
+                }
+                open += usize::from(is_open);
+                is_open
+            }
+        };
+        if lives && !live.insert(waiter.user) {
+            say(format!("the user of entry {entry} has two at once"));
+        }
+    }
+    if open != list.open.len() || list.by_user.len() != list.entries.len() {
+        say("offers or users differ in count".to_owned());
+    }
+}
+
+fn audit_positions(list: &Waitlist, say: &mut impl FnMut(String)) {
+    let stride = list.total().div_ceil(LOOKED_AT_MAX).max(1);
+    let mut ahead = 0;
+    for (entry, waiter) in (0_u32..).zip(&list.entries) {
+        if entry.is_multiple_of(stride) && list.ahead(entry) != ahead {
+            say(format!("{} are said to be ahead of entry {entry}", list.ahead(entry)));
+        }
+        ahead += u32::from(waiter.kept == Kept::Waiting);
+    }
+}
+
+impl State {
+    /// Checks that no waiting user could have a free place, and that all events to be served are scheduled.
+    pub(crate) fn audit_waiting(&self, found: &mut Vec<String>) {
+        let now_ms = self.log.clock_ms;
+        let mut noted = 0;
+        for (id, event) in &self.events {
+            let Some(list) = event.waitlist.as_deref() else { continue };
+            noted += usize::from(list.due_at.is_some());
+            if list.due_at.is_some_and(|at| !self.offers_due.contains(&(at, *id)))
+                || list.waits() != self.deadlines.is_watched(*id)
+            {
+                found.push(format!("waitlist of {id}: when to look after it is not noted"));
+            }
+            let due = |deadline: &Deadline| deadline.at_ms <= now_ms;
+            let settled = !list.pending && !self.deadlines.of(*id).any(|it| due(&it));
+            if !settled || judge_sale(event, now_ms, "").is_err() {
+                continue;
+            }
+            for wish in list.heads.values().filter(|wish| fits_plainly(wish, event)) {
+                found.push(format!("waitlist of {id}: {wish:?} waits for what is free"));
+            }
+        }
+        if noted != self.offers_due.len() {
+            found.push("a waitlist is looked after that is not there".to_owned());
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! Wishes of waiting users, and the search for free places that fit them.
+
+use rowlock_types::waitlist::Wish;
+use rowlock_types::{AreaLine, Together, Wanted};
+
+use crate::events::event::Event;
+use crate::sales::terms::{search_within, typed};
+use crate::seats::cart::judge_areas;
+
+/// Free places that fit a wish.
+pub(super) struct Fit {
+    pub(super) seats: Vec<u32>,
+    pub(super) areas: Vec<AreaLine>,
+    /// Numbers of their ticket types; none: the event has no types.
+    pub(super) types: Vec<u8>,
+}
+
+/// Returns free places for the wish: the best seats, or else room in one area without seats.
+pub(super) fn fit(wish: &Wish, event: &mut Event) -> Option<Fit> {
+    let types = event.types_to_offer(wish.quantity);
+    let &first = types.first()?;
+    // Saves the search if there are not enough free seats at all, as usual in a sold-out event.
+    if event.counts.available >= wish.quantity {
+        let together = if wish.adjacent { Together::Adjacent } else { Together::Preferred };
+        let wanted = Wanted {
+            quantity: wish.quantity,
+            categories: wish.categories.clone(),
+            together,
+            accessible: wish.accessible,
+            ..Wanted::default()
+        };
+        if let Ok(seats) = search_within(event, &wanted, (&[], &[]), 0) {
+            return Some(Fit { seats, areas: Vec::new(), types: all_as(wish, first) });
+        }
+    }
+    fitting_area(wish, event, &types)
+}
+
+/// Returns ticket type `no` for each place.
+fn all_as(wish: &Wish, no: u8) -> Vec<u8> {
+    (0..wish.quantity).filter(|_| no != 0).map(|_| no).collect()
+}
+
+/// Returns room in one area, for the first of these ticket types that fits there.
+fn fitting_area(wish: &Wish, event: &Event, types: &[u8]) -> Option<Fit> {
+    if wish.accessible {
+        return None;
+    }
+    let areas = (0_u16..).zip(&event.layout.areas);
+    let mut areas = areas.filter(|(_, (category, _))| wish.may_be_of(*category));
+    areas.find_map(|(area, _)| {
+        let wanted = [(area, wish.quantity)];
+        event.judge_quotas(&[], &wanted, 0).ok()?;
+        let areas = judge_areas(event, &wanted).ok()?;
+        let fits = |no: &&u8| {
+            let all = typed(&[], &areas, &all_as(wish, **no));
+            event.judge_capacities(&all).is_ok()
+        };
+        let types = all_as(wish, *types.iter().find(fits)?);
+        Some(Fit { seats: Vec::new(), areas, types })
+    })
+}
+
+/// Returns true if free places fit the wish, by looking at every seat, for the audit. Accessible places and events
+/// with quotas are left to the search.
+pub(super) fn fits_plainly(wish: &Wish, event: &Event) -> bool {
+    use crate::seats::free_index::runs;
+    use crate::seats::layout::SeatKind;
+    let types = event.types_to_offer(wish.quantity);
+    let has_quotas = event.terms.as_ref().is_some_and(|terms| terms.has_quotas());
+    if wish.accessible || has_quotas || types.is_empty() {
+        return false;
+    }
+    let layout = &event.layout;
+    let zone = |zone: u32| layout.zones.get(zone as usize);
+    let stretches = layout.stretches.iter().filter(|stretch| {
+        zone(stretch.zone)
+            .is_some_and(|zone| zone.kind != SeatKind::Accessible && wish.may_be_of(zone.category))
+    });
+    let is_free = |seat| event.is_free_for(seat, 0);
+    let free = stretches.flat_map(|stretch| {
+        runs(stretch, &is_free).map(|run| run.end - run.start).collect::<Vec<u32>>()
+    });
+    let seats = if wish.adjacent { free.max() } else { Some(free.sum()) };
+    seats.unwrap_or(0) >= wish.quantity || fitting_area(wish, event, &types).is_some()
+}

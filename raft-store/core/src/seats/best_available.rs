@@ -1,0 +1,383 @@
+//! The best seats for a party: chosen inside apply, so that a crowd which asks for 'two together' never
+//! collides: each command finds what the ones before it have left (P1), and gets all or nothing (P2).
+//!
+//! In order of preference:
+//! 1. a plain seat before one with a restricted view;
+//! 2. not to leave a single seat over, since hardly anybody buys one;
+//! 3. the stretch that is nearer to what everybody looks at;
+//! 4. within the stretch: no single seat left over, then the nearest.
+//!
+//! If there are no neighbours, and the party allows it: one row, then groups as large as possible, with nobody alone
+//! if that can be avoided. The cost depends on the allowed zones and the number of wanted seats, not on the size of
+//! the map.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_types::{Refusal, Together, Wanted};
+
+use super::free_index::{Fit, Free, NEIGHBOURS_MAX};
+use super::layout::{Layout, SeatKind, Stretch, Zone};
+use super::owners::Owners;
+use crate::events::event::Event;
+use crate::planted::{Mistake, planted};
+
+/// Returns the seats for `wanted`, in order, or the reason why there are none. Does not change owners.
+///
+/// `besides` are seats that the same cart takes by name.
+pub(crate) fn search(
+    event: &mut Event,
+    wanted: &Wanted,
+    besides: &[u32],
+    channel: u8,
+) -> Result<Vec<u32>, Refusal> {
+    let layout = event.layout.clone();
+    // While no seats are kept for a channel, all channels share one cache.
+    let keeps = event.terms.as_ref().is_some_and(|terms| !terms.kept.is_empty());
+    let shared = if keeps { channel } else { 0 };
+    let kept = event.free.entry(shared).or_insert_with(|| Free::unknown(&layout));
+    let mut free = std::mem::take(kept);
+    let touch = |free: &mut Free| besides.iter().for_each(|&seat| free.touch(&layout, seat));
+    touch(&mut free);
+    let zones = allowed(event, &layout, wanted, channel);
+    let found = look(&layout, &mut free, zones, wanted, Open::of(event, besides, channel));
+    touch(&mut free);
+    if let Some(kept) = event.free.get_mut(&shared) {
+        *kept = free;
+    }
+    found
+}
+
+/// Searches when the nearest seats are promised to others: of categories that are full for this channel, only seats
+/// that are kept for it by name.
+pub(crate) fn search_kept(
+    event: &Event,
+    wanted: &Wanted,
+    besides: &[u32],
+    channel: u8,
+) -> Result<Vec<u32>, Refusal> {
+    let layout = event.layout.clone();
+    let zones = allowed(event, &layout, wanted, channel);
+    let full = event.full_for(channel, wanted.quantity);
+    let open = Open { full: &full, ..Open::of(event, besides, channel) };
+    look(&layout, &mut Free::unknown(&layout), zones, wanted, open)
+}
+
+fn look(
+    layout: &Layout,
+    free: &mut Free,
+    zones: Vec<usize>,
+    wanted: &Wanted,
+    open: Open<'_>,
+) -> Result<Vec<u32>, Refusal> {
+    free.refresh(layout, &zones, &|seat| open.has(seat));
+    let mut seats = Search { layout, open, free, zones, wanted }.run()?;
+    seats.sort_unstable();
+    Ok(seats)
+}
+
+/// Checks that what searches remember of each seat is right, or marked as stale.
+pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
+    for (&channel, free) in &event.free {
+        let is_wrong = |&seat: &u32| {
+            free.last_seen(seat).is_some_and(|was| was != event.is_free_for(seat, channel))
+        };
+        if let Some(seat) = (0..event.seat_total()).find(is_wrong) {
+            found.push(format!("seat {seat} of {}: searches take it for another", event.id));
+        }
+    }
+}
+
+/// The zones that may be searched, best first.
+fn allowed(event: &Event, layout: &Layout, wanted: &Wanted, channel: u8) -> Vec<usize> {
+    let cheap = |zone: &Zone| {
+        let price = event.spec.prices.get(usize::from(zone.category)).copied();
+        wanted.price_max.is_none_or(|most| price.is_some_and(|price| price <= most))
+    };
+    let fits = |zone: &Zone| {
+        (zone.kind == SeatKind::Accessible) == wanted.accessible
+            && (wanted.categories.is_empty() || wanted.categories.contains(&zone.category))
+            && (wanted.sections.is_empty() || wanted.sections.contains(&zone.section))
+            && cheap(zone)
+            && event.may_search(zone.category, channel, wanted.quantity)
+    };
+    (0..).zip(&layout.zones).filter(|(_, zone)| fits(zone)).map(|(index, _)| index).collect()
+}
+
+/// Test for the seats that the party may have. Called for each seat that changed since the last search.
+#[derive(Clone, Copy)]
+struct Open<'a> {
+    owners: &'a Owners,
+    /// Set only if some seats are blocked or kept for others.
+    closed: Option<(&'a Event, u8)>,
+    besides: &'a [u32],
+    /// Categories of which only seats that are kept for the channel by name are open.
+    full: &'a [u8],
+}
+
+impl<'a> Open<'a> {
+    fn of(event: &'a Event, besides: &'a [u32], channel: u8) -> Self {
+        let all_open = event.blocked.seats.is_empty() && event.terms.is_none();
+        let closed = (!all_open).then_some((event, channel));
+        Self { owners: event.kept_owners(), closed, besides, full: &[] }
+    }
+
+    /// Returns true if a seat of the map is open. A seat whose owner was never written has none.
+    fn has(&self, seat: u32) -> bool {
+        self.owners.get(seat as usize).is_none_or(|owner| owner == 0)
+            && self.closed.is_none_or(|(event, channel)| {
+                event.is_free_for(seat, channel)
+                    && (self.full.is_empty() || event.is_given(seat, channel, self.full))
+            })
+            && !self.besides.contains(&seat)
+    }
+}
+
+struct Search<'a> {
+    layout: &'a Layout,
+    open: Open<'a>,
+    free: &'a mut Free,
+    zones: Vec<usize>,
+    wanted: &'a Wanted,
+}
+
+impl Search<'_> {
+    fn run(mut self) -> Result<Vec<u32>, Refusal> {
+        let wanted = self.wanted.quantity;
+        let free: u32 = self.zones.iter().map(|&zone| self.free.count(zone)).sum();
+        if free < wanted {
+            let limit = free.into();
+            return Err(Refusal { limit, ..Refusal::of(ErrorCode::NotEnoughSeats) });
+        }
+        if let Some(found) = self.neighbours(wanted) {
+            return Ok(found.collect());
+        }
+        let most = self.most();
+        let apart = Refusal { limit: most.into(), ..Refusal::of(ErrorCode::NotTogether) };
+        match self.wanted.together {
+            Together::Adjacent => Err(apart),
+            Together::SameRow => self.one_row(wanted).ok_or(apart),
+            Together::Preferred if self.wanted.accessible => self.one_row(wanted).ok_or(apart),
+            Together::Preferred => {
+                let row = self.one_row(wanted);
+                Ok(row.unwrap_or_else(|| self.groups(wanted)))
+            }
+        }
+    }
+
+    fn stretch(&self, zone: usize, place: usize) -> Option<&Stretch> {
+        let index = *self.layout.zones.get(zone)?.stretches.get(place)?;
+        self.layout.stretches.get(index as usize)
+    }
+
+    fn kind(&self, zone: usize) -> Option<SeatKind> {
+        self.layout.zones.get(zone).map(|zone| zone.kind)
+    }
+
+    /// Returns the largest number of free neighbours.
+    fn most(&self) -> u32 {
+        let known = self.zones.iter().map(|&zone| self.free.most(zone)).max().unwrap_or(0);
+        if known < NEIGHBOURS_MAX {
+            return known;
+        }
+        let long = self.zones.iter().flat_map(|&zone| self.long_runs(zone, known));
+        long.map(|(_, count)| count).max().unwrap_or(known)
+    }
+
+    /// Returns the runs of at least `least` free neighbours: the places of their stretches in the zone, best first,
+    /// and their lengths. For parties that are too large for the trees.
+    fn long_runs(&self, zone: usize, least: u32) -> impl Iterator<Item = (usize, u32)> {
+        let places = self.layout.zones.get(zone).map_or(0, |zone| zone.stretches.len());
+        let large = (0..places).filter(move |&place| self.free.count_at(zone, place) >= least);
+        let with_stretch = large.filter_map(move |place| Some((place, self.stretch(zone, place)?)));
+        let runs = with_stretch.flat_map(|(place, stretch)| {
+            self.free.runs(stretch).map(move |run| (place, run.end - run.start))
+        });
+        runs.filter(move |&(_, count)| count >= least)
+    }
+
+    /// The place of the zone's best stretch that has room for so many neighbours.
+    fn first(&self, zone: usize, count: u32, fit: Fit) -> Option<usize> {
+        if count <= NEIGHBOURS_MAX {
+            return self.free.first(zone, count, fit);
+        }
+        let fits = |has: u32| fit == Fit::Any || has == count || has >= count + 2;
+        self.long_runs(zone, count).find(|&(_, has)| fits(has)).map(|(place, _)| place)
+    }
+
+    /// Side by side.
+    fn neighbours(&self, count: u32) -> Option<Range<u32>> {
+        if self.wanted.accessible {
+            return self.accessible(count);
+        }
+        for kind in [SeatKind::Plain, SeatKind::Restricted] {
+            for fit in [Fit::Clean, Fit::Any] {
+                if planted(Mistake::SinglesLeft) && fit == Fit::Clean {
+                    continue;
+                }
+                if let Some(stretch) = self.best_stretch(kind, count, fit) {
+                    return self.window(stretch, count);
+                }
+            }
+        }
+        None
+    }
+
+    fn best_stretch(&self, kind: SeatKind, count: u32, fit: Fit) -> Option<&Stretch> {
+        let mut best: Option<&Stretch> = None;
+        for &zone in self.zones.iter().filter(|&&zone| self.kind(zone) == Some(kind)) {
+            // Zones come in the order of their best stretch: no later one can be better than that.
+            let bound = self.stretch(zone, 0).map_or(u32::MAX, |first| first.distance_mm);
+            let far = planted(Mistake::FarthestFirst);
+            if best.is_some_and(|best| best.distance_mm <= bound) && !far {
+                break;
+            }
+            let found = self.first(zone, count, fit);
+            if let Some(found) = found.and_then(|place| self.stretch(zone, place))
+                && best.is_none_or(|best| found.distance_mm < best.distance_mm || far)
+            {
+                best = Some(found);
+            }
+        }
+        best
+    }
+
+    /// Wheelchair places are few: each stretch that has some is looked at, and no more of them are given away than
+    /// must be.
+    fn accessible(&self, count: u32) -> Option<Range<u32>> {
+        let stretches = self.zones.iter().flat_map(|&zone| {
+            let places = self.layout.zones.get(zone).map_or(0, |zone| zone.stretches.len());
+            (0..places).filter_map(move |place| self.stretch(zone, place))
+        });
+        let found = stretches.filter_map(|stretch| {
+            let seats = self.window(stretch, count)?;
+            Some(((self.wheelchairs(&seats), stretch.distance_mm, stretch.zone), seats))
+        });
+        found.min_by_key(|&(cost, _)| cost).map(|(_, seats)| seats)
+    }
+
+    /// Wheelchair places among the seats.
+    fn wheelchairs(&self, seats: &Range<u32>) -> usize {
+        let all = &self.layout.wheelchairs;
+        let before = |end: u32| all.partition_point(|&seat| seat < end);
+        before(seats.end) - before(seats.start)
+    }
+
+    /// The best `count` neighbours of one stretch.
+    fn window(&self, stretch: &Stretch, count: u32) -> Option<Range<u32>> {
+        let mut best: Option<((usize, u32, u64), Range<u32>)> = None;
+        for run in self.free.runs(stretch).filter(|run| run.end - run.start >= count) {
+            let distances = self.layout.distances_of(&run);
+            let (before, after) = distances.split_at_checked(count as usize)?;
+            let mut sum: u64 = before.iter().map(|&each| u64::from(each)).sum();
+            // One seat further, one enters the window and one leaves it.
+            let mut steps = after.iter().zip(distances);
+            for start in run.start..=run.end - count {
+                let seats = start..start + count;
+                let alone = |gap: u32| u32::from(gap == 1);
+                let wheelchairs = if self.wanted.accessible { self.wheelchairs(&seats) } else { 0 };
+                let over = alone(seats.start - run.start) + alone(run.end - seats.end);
+                let cost = (wheelchairs, over, sum);
+                let will_do = wheelchairs > 0 || !self.wanted.accessible;
+                if will_do && best.as_ref().is_none_or(|(least, _)| cost < *least) {
+                    best = Some((cost, seats));
+                }
+                if let Some((&enters, &leaves)) = steps.next() {
+                    sum = sum + u64::from(enters) - u64::from(leaves);
+                }
+            }
+        }
+        best.map(|(_, seats)| seats)
+    }
+
+    /// All in one row: the nearest row that has enough, with as few gaps as can be.
+    fn one_row(&self, count: u32) -> Option<Vec<u32>> {
+        let kinds: &[SeatKind] = if self.wanted.accessible {
+            &[SeatKind::Accessible]
+        } else {
+            &[SeatKind::Plain, SeatKind::Restricted]
+        };
+        kinds.iter().find_map(|&kind| self.one_row_of(kind, count))
+    }
+
+    fn one_row_of(&self, kind: SeatKind, count: u32) -> Option<Vec<u32>> {
+        // Of each row that may be searched, how near its best stretch is and how many seats are free.
+        let mut rows: BTreeMap<u32, (u32, u32)> = BTreeMap::new();
+        for &zone in self.zones.iter().filter(|&&zone| self.kind(zone) == Some(kind)) {
+            let places = self.layout.zones.get(zone).map_or(0, |zone| zone.stretches.len());
+            for place in 0..places {
+                let Some(stretch) = self.stretch(zone, place) else { continue };
+                let (nearest, free) = rows.entry(stretch.row).or_insert((u32::MAX, 0));
+                *nearest = stretch.distance_mm.min(*nearest);
+                *free += self.free.count_at(zone, place);
+            }
+        }
+        let rows = rows.into_iter().filter(|&(_, (_, free))| free >= count);
+        let mut near: Vec<(u32, u32)> = rows.map(|(row, (distance, _))| (distance, row)).collect();
+        near.sort_unstable();
+        near.into_iter().find_map(|(_, row)| self.tightest(&self.stretches_of(row, kind), count))
+    }
+
+    /// Returns the stretches of one row that may be searched.
+    fn stretches_of(&self, row: u32, kind: SeatKind) -> Vec<&Stretch> {
+        let from = self.layout.stretches.partition_point(|stretch| stretch.row < row);
+        let rest = self.layout.stretches.get(from..).unwrap_or_default().iter();
+        let of_row = rest.take_while(|stretch| stretch.row == row);
+        let may = |zone: usize| self.zones.contains(&zone) && self.kind(zone) == Some(kind);
+        of_row.filter(|stretch| may(stretch.zone as usize)).collect()
+    }
+
+    /// Returns `count` free seats from some stretches of one row, with as few gaps as possible.
+    fn tightest(&self, stretches: &[&Stretch], count: u32) -> Option<Vec<u32>> {
+        let mut free: Vec<(u32, u32)> = stretches
+            .iter()
+            .flat_map(|stretch| self.free.runs(stretch).flatten().map(|seat| (seat, stretch.first)))
+            .collect();
+        free.sort_unstable();
+        let gap = |pair: &[(u32, u32)]| match pair {
+            [(a, of), (b, with)] => u32::from(a + 1 != *b || of != with),
+            _ => 0,
+        };
+        let seats = |window: &[(u32, u32)]| window.iter().map(|&(seat, _)| seat).collect();
+        let wheelchair = |&(seat, _): &(u32, u32)| self.wheelchairs(&(seat..seat + 1));
+        free.windows(usize::try_from(count).ok()?)
+            .map(|window| {
+                let wheelchairs: usize =
+                    if self.wanted.accessible { window.iter().map(wheelchair).sum() } else { 0 };
+                let gaps: u32 = window.windows(2).map(gap).sum();
+                let sum: u64 =
+                    window.iter().map(|&(seat, _)| u64::from(self.layout.distance_mm(seat))).sum();
+                ((wheelchairs, gaps, sum), window)
+            })
+            .filter(|((wheelchairs, ..), _)| *wheelchairs > 0 || !self.wanted.accessible)
+            .min_by_key(|&(cost, window)| (cost, window.first().copied()))
+            .map(|(_, window)| seats(window))
+    }
+
+    /// Groups, the largest first. There are enough free seats, so it ends.
+    fn groups(&mut self, count: u32) -> Vec<u32> {
+        let mut seats: Vec<u32> = Vec::new();
+        let mut left = count;
+        while left > 0 {
+            let largest = left.min(self.most());
+            let found = (1..=largest).rev().find_map(|size| self.neighbours(size));
+            let Some(mut group) = found else { break };
+            let size = group.end - group.start;
+            // Nobody sits alone if the group before can spare a neighbour.
+            if left - size == 1 && size > 2 {
+                group.end -= 1;
+            }
+            left -= group.end - group.start;
+            group.clone().for_each(|seat| self.free.touch(self.layout, seat));
+            seats.extend(group);
+            let taken = &seats;
+            let is_free = |seat| self.open.has(seat) && !taken.contains(&seat);
+            self.free.refresh(self.layout, &self.zones, &is_free);
+        }
+        for &seat in &seats {
+            self.free.touch(self.layout, seat);
+        }
+        seats
+    }
+}

@@ -1,0 +1,86 @@
+//! The bookings of an event by number, in the blocks that they are stored in, so that adding one never moves the
+//! others.
+//!
+//! Invariants: every block but the last is full; `newest` and `before` lead from a user to all bookings of
+//! theirs that are not collected.
+
+use rowlock_proto::ids::UserId;
+
+use super::booking::Booking;
+use crate::table::Table;
+
+/// Bookings of one state record.
+pub(crate) const BOOKINGS_PER_BLOCK: u32 = 64;
+const PER_BLOCK: usize = BOOKINGS_PER_BLOCK as usize;
+
+#[derive(Clone, Debug, Default)]
+pub struct Bookings {
+    blocks: Vec<Vec<Booking>>,
+    /// Derived: the number of each user's newest booking.
+    newest: Table<UserId, u32>,
+    /// Derived: by place, the number of the booking that the same user made before; 0: none.
+    before: Vec<u32>,
+}
+
+impl Bookings {
+    pub fn len(&self) -> usize {
+        self.blocks.last().map_or(0, |last| (self.blocks.len() - 1) * PER_BLOCK + last.len())
+    }
+    pub const fn is_empty(&self) -> bool {
+        self.blocks.is_empty()
+    }
+
+    /// Returns the bookings of one state record; none past the end.
+    pub fn block(&self, block: u32) -> &[Booking] {
+        self.blocks.get(block as usize).map_or(&[], Vec::as_slice)
+    }
+    pub fn get(&self, place: usize) -> Option<&Booking> {
+        self.blocks.get(place / PER_BLOCK)?.get(place % PER_BLOCK)
+    }
+    pub fn get_mut(&mut self, place: usize) -> Option<&mut Booking> {
+        self.blocks.get_mut(place / PER_BLOCK)?.get_mut(place % PER_BLOCK)
+    }
+
+    /// Bookings of `user`, the newest first.
+    pub fn of_user(&self, user: UserId) -> impl Iterator<Item = &Booking> {
+        let place = |number: u32| number.checked_sub(1).map(|place| place as usize);
+        let first = self.newest.get(user).and_then(place);
+        let before = move |&at: &usize| self.before.get(at).copied().and_then(place);
+        let all = std::iter::successors(first, before).filter_map(|at| self.get(at));
+        all.filter(|booking| !booking.is_collected())
+    }
+
+    pub fn push(&mut self, booking: Booking) {
+        let number = u32::try_from(self.len() + 1).unwrap_or(u32::MAX);
+        self.before.push(self.newest.get(booking.user).unwrap_or(0));
+        self.newest.insert(booking.user, number);
+        match self.blocks.last_mut() {
+            Some(last) if last.len() < PER_BLOCK => last.push(booking),
+            // Most events have few bookings, or very many.
+            first => {
+                let size = if first.is_none() { 1 } else { PER_BLOCK };
+                let mut block = Vec::with_capacity(size);
+                block.push(booking);
+                self.blocks.push(block);
+            }
+        }
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &Booking> + Clone {
+        self.blocks.iter().flatten()
+    }
+
+    /// Returns the bookings from a place on, without visiting earlier ones.
+    pub fn iter_from(&self, place: usize) -> impl Iterator<Item = &Booking> {
+        let blocks = self.blocks.get(place / PER_BLOCK..).unwrap_or_default();
+        blocks.iter().flatten().skip(place % PER_BLOCK)
+    }
+}
+
+impl Extend<Booking> for Bookings {
+    fn extend<I: IntoIterator<Item = Booking>>(&mut self, bookings: I) {
+        for booking in bookings {
+            self.push(booking);
+        }
+    }
+}

@@ -1,0 +1,388 @@
+//! Holds of several kinds of places, and what can be done to a hold before it is paid.
+//!
+//! The code handles these failures:
+//! - One of the kinds can't be had: nothing of the cart is taken (P2). All is judged before the first
+//!   seat is given.
+//! - Two crowds ask for the best seats: each command searches what the ones before it have left.
+//! - Due holds hide free places: some are retired first, oldest first; and again as long as the cart
+//!   can't be had, more are due, and the log entry may retire more (`expiry.rs`).
+//! - The command arrives twice: its key names the booking or the refusal it led to, or that it was this one
+//!   that extended the hold (P4).
+
+use rowlock_proto::BookingState;
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::{BookingId, EventId, RequestKey, UserId};
+use rowlock_proto::shard::hash64;
+use rowlock_types::{
+    Answer, AreaLine, BookingTerms, Cart, ChangeKind, Command, EventState, Refusal, Reply,
+    Together, check_cart,
+};
+
+use super::booking::{Booking, Request, RequestPrint};
+use super::deadlines::Deadline;
+use super::hold::{judge_limit, judge_sale, judge_seats, judge_state, judge_times};
+use crate::events::event::{Event, seat_count};
+use crate::planted::{Mistake, planted};
+use crate::sales::terms::{Asked, Stays, search_within, typed};
+use crate::{State, fingerprint, refuse};
+
+impl State {
+    pub(crate) fn hold_cart(
+        &mut self,
+        command: &Command,
+        id: EventId,
+        cart: &Cart,
+    ) -> (Answer, u64) {
+        self.hold_with_code(command, id, cart, "")
+    }
+
+    /// Makes a hold for a user with or without an access code.
+    pub(crate) fn hold_with_code(
+        &mut self,
+        command: &Command,
+        id: EventId,
+        cart: &Cart,
+        code: &str,
+    ) -> (Answer, u64) {
+        let buyer = Buyer::New { user: command.principal, code };
+        self.hold_for(buyer, command, id, cart, cart_fingerprint(cart, code))
+    }
+
+    /// Makes a hold for a clerk at the desk, who owns it until it is sold.
+    pub(crate) fn hold_at_desk(
+        &mut self,
+        command: &Command,
+        id: EventId,
+        seller: UserId,
+        cart: &Cart,
+        code: &str,
+    ) -> (Answer, u64) {
+        if let Err(refusal) = Self::judge_seller(command.principal) {
+            return (Err(refusal), 0);
+        }
+        let own = Command { principal: seller, ..command.clone() };
+        let print = fingerprint(5, std::iter::once(cart_fingerprint(cart, code)));
+        self.hold_for(Buyer::AtDesk { seller, code }, &own, id, cart, print)
+    }
+
+    fn hold_for(
+        &mut self,
+        buyer: Buyer<'_>,
+        command: &Command,
+        id: EventId,
+        cart: &Cart,
+        print: u64,
+    ) -> (Answer, u64) {
+        let Some(event) = self.events.get(&id) else {
+            return (refuse(ErrorCode::EventNotFound), 0);
+        };
+        if let Some(repeated) = self.repeated(event, command, print) {
+            return repeated;
+        }
+        if let Err(refusal) = check_cart(cart) {
+            return (Err(refusal), 0);
+        }
+        // Customers at the desk queue there, and in no waiting room.
+        if matches!(buyer, Buyer::New { .. })
+            && let Err(refusal) = self.judge_pass(event, buyer.user())
+        {
+            return (Err(refusal), 0);
+        }
+        if let Err(refusal) = self.serve_before(id) {
+            return (Err(refusal), 0);
+        }
+        match self.find(id, buyer, cart) {
+            Ok(Choice { seats, areas, types, under }) => {
+                (self.give(command, id, print, (&seats, &areas, &types), under), 0)
+            }
+            Err(refusal) => (self.refuse_hold(command, id, print, refusal), 0),
+        }
+    }
+
+    /// Returns the places for a cart, or the reason why it can't be had. Retires due holds on the way.
+    pub(crate) fn find(
+        &mut self,
+        id: EventId,
+        buyer: Buyer<'_>,
+        cart: &Cart,
+    ) -> Result<Choice, Refusal> {
+        self.retire_due_owners(id, &cart.seats);
+        self.retire_due_over_limit(id, buyer.user(), cart.count())?;
+        self.retire_for_buyer(id, buyer.user(), &cart.seats)?;
+        if cart.best.is_some() {
+            self.retire_some_due(id);
+        }
+        loop {
+            match self.find_now(id, buyer, cart) {
+                Ok(found) => return Ok(found),
+                // Due holds hide free places, so retiring some can change the answer if places are lacking.
+                Err(refusal) => {
+                    if !for_want_of_places(refusal.code) || !self.retire_some_due(id) {
+                        return Err(self.unless_more_is_due(id, refusal));
+                    }
+                }
+            }
+        }
+    }
+
+    fn find_now(&mut self, id: EventId, buyer: Buyer<'_>, cart: &Cart) -> Result<Choice, Refusal> {
+        let clock_ms = self.log.clock_ms;
+        let Some(event) = self.events.get_mut(&id) else {
+            return Err(Refusal::of(ErrorCode::EventNotFound));
+        };
+        let (user, under) = (buyer.user(), buyer.judge_sale(event, clock_ms)?);
+        judge_seats(event, &cart.seats)?;
+        let areas = judge_areas(event, &cart.areas)?;
+        let areas_too = !planted(Mistake::AreasUncounted);
+        let named = seat_count(&cart.seats);
+        // An exchange for no more places than are given up stays within every limit that held before.
+        let grows = buyer.stays().is_none_or(|stays| cart.count() > stays.given);
+        if grows && !under.desk {
+            judge_limit(event, user, if areas_too { cart.count() } else { named })?;
+        }
+        let (seats, count) = (&cart.seats[..], cart.count());
+        let stays = buyer.stays();
+        event.judge_terms(&Asked { user, under, seats, areas: &cart.areas, count, stays })?;
+        let mut seats = cart.seats.clone();
+        if let Some(wanted) = &cart.best {
+            let besides = (&cart.seats[..], &cart.areas[..]);
+            seats.extend(search_within(event, wanted, besides, under.channel)?);
+        }
+        let types = match stays {
+            None => event.judge_new_types(&cart.types, &seats, &areas)?,
+            // Ticket types are judged later, together with those of the places that stay.
+            Some(_) => {
+                let types = event.types_named(&cart.types, count)?;
+                event.judge_capacities(&typed(&seats, &areas, &types))?;
+                types
+            }
+        };
+        Ok(Choice { seats, areas, types, under })
+    }
+
+    /// Refuses all but live holds.
+    pub(crate) fn judge_live(&self, booking: &Booking) -> Result<(), Refusal> {
+        match booking.state {
+            BookingState::Held if !self.is_due(booking) => Ok(()),
+            BookingState::Held | BookingState::Expired => {
+                Err(Refusal::of(ErrorCode::BookingExpired))
+            }
+            BookingState::Paying
+            | BookingState::Capturing
+            | BookingState::Confirmed
+            | BookingState::Released
+            | BookingState::RefundDue
+            | BookingState::Refunded => Err(Refusal::of(ErrorCode::BookingStateConflict)),
+        }
+    }
+
+    /// Extends a hold for the request with this key; 0: no request asked for it.
+    pub(crate) fn extend_hold(
+        &mut self,
+        principal: UserId,
+        key: RequestKey,
+        id: BookingId,
+    ) -> Answer {
+        let Some((event, booking)) = self.owned_booking(principal, id) else {
+            return refuse(ErrorCode::BookingNotFound);
+        };
+        let request = Request::extension(key);
+        if booking.requests().contains(&request) {
+            return self.booking_answer(id);
+        }
+        let ttl_ms = event.spec.hold_ttl_ms;
+        self.judge_live(booking)?;
+        if matches!(event.state_at(self.log.clock_ms), EventState::Ended | EventState::Cancelled) {
+            return refuse(ErrorCode::SaleClosed);
+        }
+        let (event, seq) = (event.id, booking.id.locator().seq());
+        if booking.extras.as_ref().is_some_and(|extras| extras.extended_from_ms != 0) {
+            return refuse(ErrorCode::HoldAlreadyExtended);
+        }
+        let was_ms = booking.expires_ms;
+        // Never shorter: an organiser may have shortened the holds of the event meanwhile.
+        let expires_ms = self.log.clock_ms.saturating_add(ttl_ms).max(was_ms);
+        let (from, to) = (self.due_at(was_ms), self.due_at(expires_ms));
+        if planted(Mistake::DeadlineKept) {
+            return self.booking_answer(id);
+        }
+        self.deadlines.remove(&Deadline { at_ms: from, event, seq });
+        self.deadlines.insert(Deadline { at_ms: to, event, seq });
+        self.change_booking(event, seq, |booking| booking.expires_ms = expires_ms);
+        self.change_extras(event, seq, |extras| {
+            extras.extended_from_ms = was_ms;
+            extras.requests.extend((key != RequestKey(0)).then_some(request));
+        });
+        self.log.note(ChangeKind::HoldExtended { booking: id, expires_ms });
+        self.booking_answer(id)
+    }
+
+    pub(crate) fn release_places(
+        &mut self,
+        principal: UserId,
+        key: RequestKey,
+        id: BookingId,
+        places: &[u32],
+    ) -> Answer {
+        let Some((event, booking)) = self.owned_booking(principal, id) else {
+            return refuse(ErrorCode::BookingNotFound);
+        };
+        let named = places.iter().map(|&place| u64::from(place));
+        let print = RequestPrint { key, fingerprint: fingerprint(6, named) };
+        match booking.knows(print) {
+            // Repeats are answered, whatever became of the hold since.
+            Some(true) => return self.booking_answer(id),
+            Some(false) => return refuse(ErrorCode::IdempotencyKeyReused),
+            None => {}
+        }
+        let (of, event, seq) = (event, event.id, booking.id.locator().seq());
+        self.judge_live(booking)?;
+        if let Some(place) = places.iter().find(|&&place| place >= booking.place_count()) {
+            let limit = (*place).into();
+            return Err(Refusal { limit, ..Refusal::of(ErrorCode::PlaceUnknown) });
+        }
+        // Places that are gone already are as the caller wanted them.
+        let fresh: Vec<u32> = places.iter().copied().filter(|&it| !booking.is_gone(it)).collect();
+        let (left, tried) = (booking.places().count(), booking.payment.is_some());
+        if seat_count(&fresh) >= left {
+            return refuse(ErrorCode::BookingStateConflict);
+        }
+        if !fresh.is_empty() {
+            of.judge_types(&booking.typed_without(&[]), &booking.typed_without(&fresh))?;
+            self.judge_rest(event, seq, &fresh)?;
+            let places = self.take_back(event, seq, &fresh, false);
+            self.keep_print(event, seq, print);
+            if tried {
+                self.change_booking(event, seq, Booking::fence_off);
+            }
+            self.note_back(event, id, places, BookingState::Released);
+            self.drop_unfit_promotion(event, id);
+        }
+        self.booking_answer(id)
+    }
+
+    /// The booking as it is now.
+    pub(crate) fn booking_answer(&self, id: BookingId) -> Answer {
+        match self.view_of(id) {
+            Some(view) => Ok(Reply::Booking(view)),
+            None => refuse(ErrorCode::BookingNotFound),
+        }
+    }
+}
+
+/// Places that were chosen for a cart.
+pub(crate) struct Choice {
+    pub seats: Vec<u32>,
+    pub areas: Vec<AreaLine>,
+    /// Numbers of their ticket types; none: the event has no types.
+    pub types: Vec<u8>,
+    pub under: BookingTerms,
+}
+
+/// Buyer of the places in a cart.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Buyer<'a> {
+    /// A new buyer, with or without an access code.
+    New { user: UserId, code: &'a str },
+    /// A clerk at the desk, with or without an access code.
+    AtDesk { seller: UserId, code: &'a str },
+    /// Somebody who has a booking already, which keeps its terms.
+    Owner { user: UserId, under: BookingTerms, stays: Stays, when: When },
+}
+
+/// When an owner may take other places.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum When {
+    OnSale,
+    /// Even while nothing is on sale: the organiser moves customers who have paid.
+    UnlessCancelled,
+}
+
+impl Buyer<'_> {
+    const fn user(self) -> UserId {
+        match self {
+            Self::New { user, .. } | Self::Owner { user, .. } => user,
+            Self::AtDesk { seller, .. } => seller,
+        }
+    }
+
+    const fn stays(self) -> Option<Stays> {
+        match self {
+            Self::New { .. } | Self::AtDesk { .. } => None,
+            Self::Owner { stays, .. } => Some(stays),
+        }
+    }
+
+    fn judge_sale(self, event: &Event, clock_ms: u64) -> Result<BookingTerms, Refusal> {
+        match self {
+            Self::New { code, .. } => judge_sale(event, clock_ms, code),
+            Self::AtDesk { code, .. } => {
+                judge_state(event, clock_ms, true)?;
+                let under = BookingTerms { desk: true, ..event.terms_for(code)? };
+                judge_times(event, clock_ms, under)
+            }
+            Self::Owner { under, when: When::OnSale, .. } => {
+                judge_state(event, clock_ms, under.desk)?;
+                judge_times(event, clock_ms, event.terms_to_change(under, clock_ms))?;
+                Ok(under)
+            }
+            Self::Owner { under, when: When::UnlessCancelled, .. } => match event.state {
+                EventState::Cancelled => Err(Refusal::of(ErrorCode::SaleClosed)),
+                EventState::Draft
+                | EventState::Published
+                | EventState::Paused
+                | EventState::Ended => Ok(under),
+            },
+        }
+    }
+}
+
+fn for_want_of_places(code: ErrorCode) -> bool {
+    code == ErrorCode::NotEnoughSeats || code == ErrorCode::NotTogether
+}
+
+/// Places in areas, with their prices, if there is room for all.
+pub(crate) fn judge_areas(event: &Event, wanted: &[(u16, u32)]) -> Result<Vec<AreaLine>, Refusal> {
+    let line = |&(area, count): &(u16, u32)| {
+        let known =
+            event.layout.areas.get(usize::from(area)).zip(event.areas.get(usize::from(area)));
+        let Some((&(category, _), counts)) = known else {
+            let limit = area.into();
+            return Err(Refusal { limit, ..Refusal::of(ErrorCode::AreaUnknown) });
+        };
+        if counts.available() < count {
+            let limit = counts.available().into();
+            return Err(Refusal { limit, ..Refusal::of(ErrorCode::NotEnoughSeats) });
+        }
+        let price = event.spec.prices.get(usize::from(category)).copied().unwrap_or(0);
+        Ok(AreaLine { area, count, price })
+    };
+    wanted.iter().map(line).collect()
+}
+
+pub(crate) fn cart_fingerprint(cart: &Cart, code: &str) -> u64 {
+    let count = |len: usize| len as u64;
+    let seats = cart.seats.iter().map(|&seat| u64::from(seat));
+    let areas = cart.areas.iter().flat_map(|&(area, places)| [area.into(), u64::from(places)]);
+    let best = cart.best.iter().flat_map(|best| {
+        let together = match best.together {
+            Together::Preferred => 0,
+            Together::SameRow => 1,
+            Together::Adjacent => 2,
+        };
+        let price = best.price_max.map_or([0, 0], |price| [1, price]);
+        [u64::from(best.quantity), together, best.accessible.into(), count(best.categories.len())]
+            .into_iter()
+            .chain(price)
+            .chain(best.categories.iter().map(|&category| category.into()))
+            .chain(best.sections.iter().map(|&section| section.into()))
+    });
+    let lengths = [count(cart.seats.len()), count(cart.areas.len())];
+    let types = cart.types.iter().map(|name| hash64(name.as_bytes()));
+    let plain = lengths.into_iter().chain(seats).chain(areas).chain(best).chain(types);
+    if code.is_empty() {
+        fingerprint(2, plain)
+    } else {
+        fingerprint(3, plain.chain([hash64(code.as_bytes())]))
+    }
+}

@@ -1,0 +1,208 @@
+//! Index of an event's free neighbouring seats, for searches for the best seats.
+//!
+//! Derived from the owners of the seats, built on first use, never stored. A change only marks its seat as stale, and
+//! the next search checks that seat again. So a hold of named seats costs almost nothing here, and a search pays for
+//! the changes, not for the size of the map.
+//!
+//! Each zone that was searched has a tree over its stretches, best first. A node has one bit for each number of
+//! neighbours that fit into some stretch below it, so the best stretch for `n` is found by descending.
+
+use std::ops::Range;
+
+use super::bitmap::Bits;
+use super::layout::{Layout, Stretch};
+
+/// Largest number of neighbours that the trees know of: the bits of a node.
+pub(crate) const NEIGHBOURS_MAX: u32 = u32::BITS;
+
+/// Room in a stretch, or in any stretch under a node. Bit `n - 1` stands for `n` neighbours.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+struct Room {
+    any: u32,
+    /// Room that leaves no single seat over.
+    clean: u32,
+    /// Free seats, of all stretches under the node.
+    free: u32,
+}
+
+/// Kind of room that is wanted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fit {
+    /// No single seat may be left over.
+    Clean,
+    Any,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Free {
+    zones: Vec<Tree>,
+    /// Seats that were free when they were looked at.
+    open: Bits,
+    /// Seats that changed since, or were never looked at.
+    stale: Bits,
+}
+
+/// Search tree of one zone.
+#[derive(Clone, Debug, Default)]
+struct Tree {
+    /// Node 1 is the root, the children of node i are 2i and 2i + 1. Empty until the zone is searched.
+    rooms: Vec<Room>,
+    /// Stretches with seats that changed since they were looked at.
+    stale: Vec<u32>,
+}
+
+impl Room {
+    fn over(self, other: Self) -> Self {
+        Self {
+            any: self.any | other.any,
+            clean: self.clean | other.clean,
+            free: self.free + other.free,
+        }
+    }
+
+    fn has(self, neighbours: u32, fit: Fit) -> bool {
+        let rooms = match fit {
+            Fit::Clean => self.clean,
+            Fit::Any => self.any,
+        };
+        let bit = neighbours.checked_sub(1).and_then(|shift| 1_u32.checked_shl(shift));
+        bit.is_some_and(|bit| rooms & bit != 0)
+    }
+
+    fn add_run(&mut self, count: u32) {
+        // As many low bits as there are neighbours.
+        let up_to = |n: u32| u32::MAX.checked_shr(NEIGHBOURS_MAX - n.min(NEIGHBOURS_MAX));
+        self.free += count;
+        self.any |= up_to(count).unwrap_or(0);
+        self.clean |= up_to(count.saturating_sub(2)).unwrap_or(0);
+        if (1..=NEIGHBOURS_MAX).contains(&count) {
+            self.clean |= 1 << (count - 1);
+        }
+    }
+}
+
+/// Returns the runs of neighbours in a stretch that are free by `is_free`. Without a cache, for a single search.
+pub(crate) fn runs<F: Fn(u32) -> bool>(
+    stretch: &Stretch,
+    is_free: &F,
+) -> impl Iterator<Item = Range<u32>> {
+    let Range { start: mut next, end } = stretch.seats();
+    std::iter::from_fn(move || {
+        let start = (next..end).find(|&seat| is_free(seat))?;
+        next = (start..end).find(|&seat| !is_free(seat)).unwrap_or(end);
+        Some(start..next)
+    })
+}
+
+impl Free {
+    /// Returns an empty cache, for an event that was not searched yet.
+    pub fn unknown(layout: &Layout) -> Self {
+        let seats = layout.categories.len();
+        Self {
+            zones: vec![Tree::default(); layout.zones.len()],
+            open: Bits::new(seats, false),
+            stale: Bits::new(seats, true),
+        }
+    }
+
+    /// A seat changed.
+    pub fn touch(&mut self, layout: &Layout, seat: u32) {
+        if self.stale.has(seat) {
+            return;
+        }
+        let Some(place) = layout.stretch_of(seat) else { return };
+        let Some(stretch) = layout.stretches.get(place) else { return };
+        let Some(tree) = self.zones.get_mut(stretch.zone as usize) else { return };
+        if self.stale.runs(stretch.seats()).next().is_none() {
+            tree.stale.push(u32::try_from(place).unwrap_or(u32::MAX));
+        }
+        self.stale.set(seat, true);
+    }
+
+    /// Checks the changed seats of `zones` again, and all seats of zones that were not searched yet.
+    pub fn refresh(&mut self, layout: &Layout, zones: &[usize], is_free: &impl Fn(u32) -> bool) {
+        for &zone in zones {
+            let known = self.zones.get_mut(zone).zip(layout.zones.get(zone));
+            let Some((tree, of)) = known else { continue };
+            if tree.rooms.is_empty() {
+                tree.rooms = vec![Room::default(); of.stretches.len().next_power_of_two() * 2];
+                tree.stale.clone_from(&of.stretches);
+            }
+            for index in tree.stale.drain(..) {
+                let Some(stretch) = layout.stretches.get(index as usize) else { continue };
+                let changed = |stale: &Bits| stale.runs(stretch.seats()).next();
+                while let Some(changed) = changed(&self.stale) {
+                    for seat in changed {
+                        self.open.set(seat, is_free(seat));
+                        self.stale.set(seat, false);
+                    }
+                }
+                let mut room = Room::default();
+                for run in self.open.runs(stretch.seats()) {
+                    room.add_run(run.end - run.start);
+                }
+                set(&mut tree.rooms, stretch.place as usize, room);
+            }
+        }
+    }
+
+    /// The free neighbours of a stretch in a zone that was looked at.
+    pub fn runs(&self, stretch: &Stretch) -> impl Iterator<Item = Range<u32>> {
+        self.open.runs(stretch.seats())
+    }
+
+    /// Returns true if the seat was free when it was looked at; `None`: it must be looked at again.
+    pub fn last_seen(&self, seat: u32) -> Option<bool> {
+        (!self.stale.has(seat)).then(|| self.open.has(seat))
+    }
+
+    /// The place of the zone's best stretch that has the room.
+    pub fn first(&self, zone: usize, neighbours: u32, fit: Fit) -> Option<usize> {
+        let tree = &self.zones.get(zone)?.rooms;
+        tree.get(1).filter(|root| root.has(neighbours, fit))?;
+        let leaves = tree.len() / 2;
+        let mut node = 1;
+        while node < leaves {
+            node *= 2;
+            if !tree.get(node)?.has(neighbours, fit) {
+                node += 1;
+            }
+        }
+        Some(node - leaves)
+    }
+
+    /// Free seats of a zone.
+    pub fn count(&self, zone: usize) -> u32 {
+        self.root(zone).free
+    }
+
+    /// Free seats of the stretch at a place of a zone.
+    pub fn count_at(&self, zone: usize, place: usize) -> u32 {
+        let tree = self.zones.get(zone).map(|zone| &zone.rooms);
+        tree.and_then(|tree| tree.get(tree.len() / 2 + place)).map_or(0, |room| room.free)
+    }
+
+    /// Returns the largest number of neighbours that a zone has room for, up to `NEIGHBOURS_MAX`.
+    pub fn most(&self, zone: usize) -> u32 {
+        NEIGHBOURS_MAX - self.root(zone).any.leading_zeros()
+    }
+
+    fn root(&self, zone: usize) -> Room {
+        self.zones.get(zone).and_then(|tree| tree.rooms.get(1)).copied().unwrap_or_default()
+    }
+}
+
+/// Writes a leaf, and updates the nodes above it.
+fn set(tree: &mut [Room], leaf: usize, room: Room) {
+    let mut node = tree.len() / 2 + leaf;
+    let Some(slot) = tree.get_mut(node) else { return };
+    *slot = room;
+    while node > 1 {
+        node /= 2;
+        let children = tree.get(node * 2).copied().zip(tree.get(node * 2 + 1).copied());
+        let Some((left, right)) = children else { return };
+        if let Some(slot) = tree.get_mut(node) {
+            *slot = left.over(right);
+        }
+    }
+}

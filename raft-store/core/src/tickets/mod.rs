@@ -1,0 +1,4 @@
+//! Tickets: transfer and admission (P7).
+
+pub mod doors;
+pub(crate) mod ticket;

@@ -1,0 +1,221 @@
+//! Tickets: one for each place of a confirmed booking, from the moment that it is confirmed.
+//!
+//! A ticket is stored only once something has happened to it. The code handles these failures:
+//! - A code is shown twice at two doors: the second scan finds the first (P7).
+//! - A pass for several days comes again on the next: the entry of the day before is over, as if its visitor had been
+//!   let out.
+//! - Such a pass is passed on between its days: the entry stays on record until the next scan, or its buyer could
+//!   pass it on and back, and return a pass that was used.
+//! - The same scan arrives twice: its key says that it was this one, also if it was undone since (P4).
+//! - A code was copied before the ticket was passed on: its version is refused.
+//! - The place was refunded, its ticket voided, or the event cancelled: there is no ticket any more.
+//! - The payment is not captured yet, or was charged back: it waits.
+//! - The order may be fraud, and nobody has looked (`risk.rs`): it waits too.
+
+use rowlock_proto::BookingState;
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::{BookingId, EventId, RequestKey, UserId};
+use rowlock_types::risk::RiskNote;
+use rowlock_types::terms::Day;
+use rowlock_types::{Answer, ChangeKind, EventState, Redeemed, Refusal, SYSTEM, Ticket};
+
+use super::doors::Undone;
+use crate::planted::{Mistake, planted};
+use crate::seats::booking::Booking;
+use crate::{State, refuse};
+
+/// A valid ticket, as it is now.
+struct Valid {
+    event: EventId,
+    seq: u32,
+    buyer: UserId,
+    ticket: Ticket,
+}
+
+impl State {
+    fn valid_ticket(&self, id: BookingId, place: u32) -> Result<Valid, Refusal> {
+        let Some((event, booking)) = self.find_booking(id) else {
+            return Err(Refusal::of(ErrorCode::BookingNotFound));
+        };
+        if place >= booking.place_count() {
+            return Err(Refusal::of(ErrorCode::TicketNotFound));
+        }
+        let off = event.state == EventState::Cancelled;
+        let waits = booking.state == BookingState::Capturing
+            && !booking.is_gone(place)
+            && !planted(Mistake::CaptureNotAwaited);
+        if waits && !off {
+            return Err(Refusal::of(ErrorCode::PaymentNotCaptured));
+        }
+        if off || booking.state != BookingState::Confirmed || booking.is_gone(place) {
+            return Err(Refusal::of(ErrorCode::TicketVoid));
+        }
+        if booking.is_voided() {
+            return Err(Refusal::of(ErrorCode::TicketVoid));
+        }
+        let seq = booking.id.locator().seq();
+        if event.doors.void(seq, place).is_some() && !planted(Mistake::VoidLetIn) {
+            return Err(Refusal::of(ErrorCode::TicketVoid));
+        }
+        if event.risk.notes.get(&seq).is_some_and(RiskNote::bars_tickets) {
+            return Err(Refusal::of(ErrorCode::OrderUnderReview));
+        }
+        let ticket = ticket_of(booking, place);
+        Ok(Valid { event: event.id, seq, buyer: booking.user, ticket })
+    }
+
+    /// Redemptions of a ticket that were undone.
+    fn undone(&self, id: BookingId, place: u32) -> &[Undone] {
+        let event = self.find_booking(id).map(|(event, _)| event);
+        event.map_or(&[][..], |event| event.doors.undone(id.locator().seq(), place))
+    }
+
+    /// Returns the event of a valid ticket that is not in use, and its entry of an earlier day, if any.
+    pub(crate) fn unused_ticket(
+        &self,
+        id: BookingId,
+        place: u32,
+    ) -> Result<(EventId, Option<Redeemed>), Refusal> {
+        let Valid { event, ticket, .. } = self.valid_ticket(id, place)?;
+        let over = self.judge_unused(id, place, &ticket)?;
+        Ok((event, over))
+    }
+
+    /// Refuses a ticket that was used, unless that was on an earlier day, and it has another. Returns that entry.
+    fn judge_unused(
+        &self,
+        id: BookingId,
+        place: u32,
+        ticket: &Ticket,
+    ) -> Result<Option<Redeemed>, Refusal> {
+        let day = self.day_of_ticket(id, place, self.log.clock_ms);
+        let over = ticket.redeemed.clone().filter(|entry| match &day {
+            Ok(today) => entry.is_before(*today),
+            // Not valid now. The bound is when it is valid next; 0: never again.
+            Err(refusal) => refusal.limit > 0,
+        });
+        if over.is_none() {
+            used(ticket)?;
+        }
+        Ok(over)
+    }
+
+    pub(crate) fn transfer_ticket(
+        &mut self,
+        principal: UserId,
+        id: BookingId,
+        place: u32,
+        version: u32,
+        to: UserId,
+    ) -> Answer {
+        let Valid { event, seq, buyer, ticket } = self.valid_ticket(id, place)?;
+        let holder = ticket.holder.unwrap_or(buyer);
+        if holder == to && ticket.version == version.saturating_add(1) {
+            // A repeated request: it was done already.
+            return self.booking_answer(id);
+        }
+        if principal != holder && principal != SYSTEM {
+            return refuse(ErrorCode::TicketNotFound);
+        }
+        if ticket.version != version {
+            return refuse(ErrorCode::TicketReplaced);
+        }
+        self.judge_unused(id, place, &ticket)?;
+        let version = version.saturating_add(1);
+        self.change_extras(event, seq, |extras| {
+            let ticket = extras.tickets.entry(place).or_default();
+            ticket.holder = Some(to);
+            ticket.version = version;
+        });
+        self.log.note(ChangeKind::TicketTransferred { booking: id, place, to, version });
+        self.booking_answer(id)
+    }
+
+    pub(crate) fn redeem_ticket(
+        &mut self,
+        key: RequestKey,
+        id: BookingId,
+        place: u32,
+        version: u32,
+        door: &str,
+    ) -> Answer {
+        let Valid { event, seq, ticket, .. } = self.valid_ticket(id, place)?;
+        if ticket.redeemed.as_ref().is_some_and(|redeemed| redeemed.key == key)
+            || self.undone(id, place).iter().any(|undone| undone.scan == key)
+        {
+            return self.booking_answer(id);
+        }
+        let at_ms = self.log.clock_ms;
+        let today = self.day_of_ticket(id, place, at_ms)?;
+        let over = ticket.redeemed.clone().filter(|entry| entry.is_before(today));
+        if over.is_none() {
+            used(&ticket)?;
+        }
+        if ticket.version != version && !planted(Mistake::OldCodeGood) {
+            return refuse(ErrorCode::TicketReplaced);
+        }
+        if let Some(entry) = over {
+            self.end_entry((event, id, place), &entry, key);
+        }
+        let redeemed = Redeemed { door: door.to_owned(), at_ms, key };
+        self.change_extras(event, seq, |extras| {
+            extras.tickets.entry(place).or_default().redeemed = Some(redeemed);
+        });
+        self.let_in(event, door);
+        self.log.note(ChangeKind::TicketRedeemed { booking: id, place, door: door.to_owned() });
+        self.booking_answer(id)
+    }
+
+    pub(crate) fn unredeem_ticket(&mut self, key: RequestKey, id: BookingId, place: u32) -> Answer {
+        // A repeated request: another scan may have used the ticket since, and must not be undone by this one.
+        if self.undone(id, place).iter().any(|undone| undone.by == key) {
+            return self.booking_answer(id);
+        }
+        let Valid { event, ticket, .. } = self.valid_ticket(id, place)?;
+        let Some(redeemed) = &ticket.redeemed else {
+            return refuse(ErrorCode::TicketNotRedeemed);
+        };
+        self.end_entry((event, id, place), redeemed, key);
+        self.booking_answer(id)
+    }
+
+    /// Returns the day for which the ticket of a place is valid at `at_ms`, if it has days.
+    fn day_of_ticket(&self, id: BookingId, place: u32, at_ms: u64) -> Result<Option<Day>, Refusal> {
+        let Some((event, booking)) = self.find_booking(id) else { return Ok(None) };
+        event.day_at_door(booking.type_of(place), at_ms)
+    }
+
+    /// Ends an entry: it was a mistake, its visitor left, or it was on another day. `by` is the request that says so.
+    pub(crate) fn end_entry(
+        &mut self,
+        (event, id, place): (EventId, BookingId, u32),
+        entry: &Redeemed,
+        by: RequestKey,
+    ) {
+        let seq = id.locator().seq();
+        self.let_out(event, &entry.door);
+        self.change_extras(event, seq, |extras| {
+            extras.tickets.entry(place).or_default().redeemed = None;
+        });
+        self.note_undone(event, seq, place, Undone { scan: entry.key, by });
+        self.log.note(ChangeKind::TicketUnredeemed { booking: id, place });
+    }
+}
+
+fn ticket_of(booking: &Booking, place: u32) -> Ticket {
+    let tickets = booking.extras.as_ref().map(|extras| &extras.tickets);
+    tickets.and_then(|tickets| tickets.get(&place)).cloned().unwrap_or_default()
+}
+
+/// Refuses a ticket that was already used.
+fn used(ticket: &Ticket) -> Result<(), Refusal> {
+    match &ticket.redeemed {
+        None => Ok(()),
+        Some(_) if planted(Mistake::RedeemedAgain) => Ok(()),
+        Some(Redeemed { door, at_ms, .. }) => Err(Refusal {
+            limit: *at_ms,
+            detail: door.clone(),
+            ..Refusal::of(ErrorCode::TicketRedeemed)
+        }),
+    }
+}

@@ -1,0 +1,65 @@
+#![cfg(test)]
+//! Black-box tests of the inventory.
+//!
+//! - `script`: transcripts, readable by one who knows seats but not Rust
+//! - `promises`: Rowlock's promises, each by its number
+//! - `crowd`: many who ask for the best seats at once
+//! - `endings`: thousands of holds that end in the same second
+//! - `documents`: seat maps, venues and users
+//! - `papers`: receipts and their running numbers
+//! - `shifts`: what clerks took at the desk
+//! - `queue`: the draw of a waiting room, computed from the feed alone
+//! - `waitlist`: ten thousand who wait for places of a sold-out house
+//! - `terms`: fees that were changed as often as they may be
+//! - `recorded`: recorded logs, and the state that they lead to
+//! - `goldens*`: the stored bytes of commands, changes and records, which never change
+
+mod crowd;
+mod documents;
+mod endings;
+mod fixture;
+mod goldens;
+mod goldens_accounts;
+mod goldens_blocked;
+mod goldens_buyers;
+mod goldens_capacities;
+mod goldens_changes;
+mod goldens_cluster;
+mod goldens_commands;
+mod goldens_consumers;
+mod goldens_corrected;
+mod goldens_desk;
+mod goldens_doors;
+mod goldens_exchange;
+mod goldens_file;
+mod goldens_languages;
+mod goldens_life;
+mod goldens_money;
+mod goldens_named;
+mod goldens_organisations;
+mod goldens_papers;
+mod goldens_queue;
+mod goldens_requests;
+mod goldens_retention;
+mod goldens_returns;
+mod goldens_risk;
+mod goldens_samples;
+mod goldens_stored;
+mod goldens_terms;
+mod goldens_texts;
+mod goldens_types;
+mod goldens_update;
+mod goldens_user_lists;
+mod goldens_waitlist;
+mod goldens_webhooks;
+mod goldens_zones;
+mod papers;
+mod promises;
+mod queue;
+mod recorded;
+mod risk;
+mod script;
+mod script_queue;
+mod shifts;
+mod terms;
+mod waitlist;

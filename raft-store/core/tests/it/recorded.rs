@@ -1,0 +1,77 @@
+//! Logs as a version wrote them, and the state that they must lead to for ever: the effect of a command is part of the
+//! format.
+//!
+//! A changed effect shows here as another digest, and has to wait for a cluster version in which it is allowed.
+//! `UPDATE=1` records the scripts that have no log yet. It never records one again, even if its script has changed.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use rowlock_core::codec;
+use rowlock_core::{Config, State};
+
+use super::fixture::BOUND_MS;
+use super::goldens_file::{self, Entry, Layout, hex, unhex};
+use super::script::played;
+
+const FILE: &str = "tests/goldens/v1-logs.txt";
+
+/// Scripts whose logs are kept: together they have a command of every part.
+const SCRIPTS: &[&str] = &[
+    "cancel_refunds.txt",
+    "capture.txt",
+    "channels.txt",
+    "doors.txt",
+    "exchange_paid.txt",
+    "expiry.txt",
+    "late_success.txt",
+    "organisations.txt",
+    "promotion_refund.txt",
+    "queue.txt",
+    "refund.txt",
+    "waitlist.txt",
+];
+
+/// `log NAME`, then the log's entries and `digest HEX`, each on a line.
+pub(crate) const LOGS: Layout = Layout {
+    parse: |lines| {
+        let log = |lines: &[&str]| {
+            let name = lines[0].strip_prefix("log ").expect("log NAME");
+            (name.to_owned(), lines[1..].join("\n"))
+        };
+        lines.chunk_by(|_, next| !next.starts_with("log ")).map(log).collect()
+    },
+    print: |(name, log)| format!("log {name}\n{log}\n"),
+};
+
+fn record(script: &str) -> String {
+    let world = played(script);
+    let entries: Vec<String> = world.log.iter().map(|entry| hex(entry)).collect();
+    format!("{}\ndigest {}", entries.join("\n"), hex(&world.state.digest()))
+}
+
+/// Applies the entries of a log. Returns the log with the digest that they lead to now.
+fn replay(script: &str, log: &str) -> String {
+    let (entries, _) = log.rsplit_once("\ndigest ").expect("a log ends with its digest");
+    let mut state = State::new(Config { clock_bound_ms: BOUND_MS });
+    for (index, entry) in (1..).zip(entries.lines()) {
+        let batch = codec::decode_batch(&unhex(entry)).expect(script);
+        for command in &batch.commands {
+            state.apply(batch.stamp_ms, index, command);
+        }
+    }
+    assert_eq!(state.audit(), Vec::<String>::new(), "{script}");
+    format!("{entries}\ndigest {}", hex(&state.digest()))
+}
+
+#[test]
+fn recorded_logs_lead_to_the_state_that_they_led_to() {
+    let path = Path::new(FILE);
+    let mut recorded: BTreeMap<_, _> = goldens_file::read(path, &LOGS).into_iter().collect();
+    let replayed = |&script: &&str| {
+        let log = recorded.remove(script).unwrap_or_else(|| record(script));
+        (script.to_owned(), replay(script, &log))
+    };
+    let logs: Vec<Entry> = SCRIPTS.iter().map(replayed).collect();
+    goldens_file::check(path, &LOGS, &logs);
+}

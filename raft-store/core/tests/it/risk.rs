@@ -1,0 +1,89 @@
+//! Orders that may be fraud: their tickets wait for a review, their seats and their money do not.
+
+use rowlock_proto::BookingState;
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::{BookingId, EventId, UserId};
+use rowlock_types::money::DirectSale;
+use rowlock_types::risk::{Reason, RiskCommand, RiskLimits};
+use rowlock_types::{CommandKind, MoneyCommand, SYSTEM, Tender};
+
+use super::fixture::{World, booking};
+
+const GALA: EventId = EventId(0x600d);
+
+fn note(booking: BookingId, look: bool) -> CommandKind {
+    let reasons = vec![Reason { rule: "unpaid-holds".to_owned(), points: 50 }];
+    CommandKind::Risk(RiskCommand::Note { booking, reasons, look })
+}
+
+fn judge(booking: BookingId, fine: bool) -> CommandKind {
+    CommandKind::Risk(RiskCommand::Judge { booking, fine })
+}
+
+fn pay(world: &mut World, id: BookingId) {
+    let amount = world.state.booking(id).expect("it is held").total;
+    let (reference, reason) = ("till 1".to_owned(), String::new());
+    let sale = Box::new(DirectSale { tender: Tender::Cash, amount, reference, reason });
+    let sale = CommandKind::Money(MoneyCommand::ConfirmDirect { booking: id, sale });
+    world.answer(SYSTEM, world.index.into(), sale).expect("it is a live hold");
+}
+
+/// Scans a ticket at a door.
+fn scan(world: &mut World, booking: BookingId) -> Result<(), ErrorCode> {
+    let (place, version, door) = (0, 0, "North".to_owned());
+    let redeem = CommandKind::RedeemTicket { booking, place, version, door };
+    world.answer(SYSTEM, world.index.into(), redeem).map(drop).map_err(|refusal| refusal.code)
+}
+
+#[test]
+fn p6_an_order_that_is_looked_at_has_its_seats_and_its_tickets_wait() {
+    let mut world = World::on_sale(GALA, 6, |_| ());
+    let id = world.held(1, GALA, &[0, 1]);
+    let own = world.answer(UserId(1), 1, note(id, false)).unwrap_err();
+    assert_eq!(own.code, ErrorCode::NotAllowed, "nobody notes their own order");
+    // The last note before the payment counts.
+    for look in [false, true] {
+        world.answer(SYSTEM, 0, note(id, look)).unwrap();
+    }
+    let early = world.answer(SYSTEM, 0, judge(id, true)).unwrap_err();
+    assert_eq!(early.code, ErrorCode::BookingStateConflict, "there is no order yet");
+    pay(&mut world, id);
+    let sold = world.state.booking(id).unwrap();
+    assert_eq!((sold.state, sold.seats), (BookingState::Confirmed, vec![0, 1]));
+    assert_eq!(scan(&mut world, id), Err(ErrorCode::OrderUnderReview));
+
+    // A restart forgets nothing, and the feed mentions none of it.
+    let changes = world.state.take_changes().len();
+    world.state = world.reloaded();
+    assert_eq!(scan(&mut world, id), Err(ErrorCode::OrderUnderReview));
+    let judged = booking(world.answer(SYSTEM, 0, judge(id, true))).risk.unwrap();
+    assert_eq!(judged.judged.map(|(fine, _)| fine), Some(true));
+    assert!(changes > 0 && world.state.take_changes().is_empty());
+    let late = world.answer(SYSTEM, 0, note(id, true)).unwrap_err();
+    assert_eq!(late.code, ErrorCode::BookingStateConflict, "somebody has looked");
+    assert_eq!(scan(&mut world, id), Ok(()));
+}
+
+#[test]
+fn limits_and_notes_are_read_page_by_page() {
+    let mut world = World::on_sale(GALA, 6, |_| ());
+    let wrong = RiskLimits { look_from: 90, refuse_from: 50 };
+    let wrong = CommandKind::Risk(RiskCommand::SetLimits { event: GALA, limits: wrong });
+    assert_eq!(wrong.check().unwrap_err().code, ErrorCode::Invalid);
+    let limits = RiskLimits { look_from: 50, refuse_from: 0 };
+    world.done(CommandKind::Risk(RiskCommand::SetLimits { event: GALA, limits }));
+    let noted: Vec<BookingId> = (0..3)
+        .map(|seat| {
+            let id = world.held(1, GALA, &[seat]);
+            world.answer(SYSTEM, 0, note(id, true)).unwrap();
+            id
+        })
+        .collect();
+    world.held(2, GALA, &[3]);
+    let state = world.reloaded();
+    let page = state.risk_of(GALA, 0, 2).unwrap();
+    assert_eq!((page.limits, page.next_seq), (limits, 2));
+    let rest = state.risk_of(GALA, page.next_seq, 2).unwrap();
+    let listed: Vec<BookingId> = page.notes.iter().chain(&rest.notes).map(|(id, _)| *id).collect();
+    assert_eq!((listed, rest.next_seq), (noted, 0));
+}

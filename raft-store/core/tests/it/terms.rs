@@ -1,0 +1,28 @@
+//! Largest terms that an event may have.
+
+use rowlock_core::sales::terms::FEES_MAX;
+use rowlock_proto::ids::EventId;
+use rowlock_types::terms::{Fee, FeeKind};
+use rowlock_types::{CommandKind, TermsCommand};
+
+use super::fixture::World;
+
+const EVENT: EventId = EventId(9);
+
+/// Fees that are as large as allowed.
+fn fees(version: usize, count: usize) -> CommandKind {
+    let name = format!("{version:0>255}");
+    let fee = Fee { name, kind: FeeKind::PerPlace(100), categories: vec![1; 256] };
+    CommandKind::Terms(TermsCommand::SetFees { event: EVENT, fees: vec![fee; count] })
+}
+
+/// A record that can be written but not read would keep every replica from starting.
+#[test]
+fn an_event_is_read_back_whose_fees_were_changed_as_often_as_they_may_be() {
+    let most = (1..).take_while(|&count| fees(0, count).check().is_ok()).last().unwrap();
+    let mut world = World::on_sale(EVENT, 2, |_| ());
+    for version in 0..FEES_MAX {
+        world.done(fees(version, most));
+    }
+    assert_eq!(world.reloaded().digest(), world.state.digest());
+}
