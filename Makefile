@@ -20,7 +20,7 @@ build:
 	./.ci/install-build-tools
 	./.ci/prebuilt-rocksdb
 	cargo build --locked $(PROGRAMS) -p rowlock-features -p rowlock-raft-store \
-		--features rowlock-raft-store/teeth,rowlock-raft-store/testing
+		--features rowlock-raft-store/fault-injection,rowlock-raft-store/testing
 
 test:
 	bash .ci/run

@@ -7,7 +7,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use rowlock_core::teeth::{Tooth, planted};
+use rowlock_core::fault_injection::{Bug, is_injected};
 use tokio::sync::watch;
 
 use crate::engine::{Batch, Engine, Error, View};
@@ -101,7 +101,7 @@ impl Disk {
     pub(crate) fn sync(&self) -> Result<(), Fault> {
         self.check()?;
         let mut synced = self.engine.sync();
-        if synced.is_err() && planted(Tooth::SyncRetried) {
+        if synced.is_err() && is_injected(Bug::SyncRetried) {
             synced = self.engine.sync();
         }
         self.or_raise("sync the write-ahead log", synced)

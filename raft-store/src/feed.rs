@@ -23,7 +23,7 @@ use std::sync::Arc;
 
 pub(crate) use encoded::Encoded;
 use rowlock_core::codec;
-use rowlock_core::teeth::{Tooth, planted};
+use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_proto::shard::ShardId;
 use rowlock_types::Change;
 
@@ -284,7 +284,7 @@ pub(crate) fn from_tail(
     revision: u64,
     max: usize,
 ) -> Result<Option<Vec<Change>>, Compacted> {
-    let revision = if planted(Tooth::FeedGapped) { revision.max(tail.base) } else { revision };
+    let revision = if is_injected(Bug::FeedGapped) { revision.max(tail.base) } else { revision };
     if let Some(changes) = tail.after(revision, max.min(READ_CHANGES_MAX)) {
         return Ok(Some(changes));
     }

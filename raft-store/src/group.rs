@@ -22,7 +22,7 @@ use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuar
 use bytes::Bytes;
 use rowlock_core::codec::record_key::EventNo;
 use rowlock_core::events::eviction::Left;
-use rowlock_core::teeth::{Tooth, planted};
+use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_core::{RecordKey, State, codec};
 use rowlock_proto::ids::EventId;
 use rowlock_proto::shard::ShardId;
@@ -109,7 +109,7 @@ pub(crate) struct Behind {
 /// Data that a flush takes from memory.
 struct Taken {
     applied: Applied,
-    runs: Vec<Arc<[inventory::Change]>>,
+    runs: Vec<Arc<[rowlock_types::Change]>>,
     /// Numbers of the events of those changes that name no booking.
     numbers: BTreeMap<EventId, EventNo>,
     /// Position of each named consumer.
@@ -331,7 +331,7 @@ impl Group {
         live.dirty_bytes = 0;
         let applied = Applied {
             generation: on_disk.generation,
-            log_id: if planted(Tooth::AppliedBehind) { on_disk.log_id } else { live.applied },
+            log_id: if is_injected(Bug::AppliedBehind) { on_disk.log_id } else { live.applied },
             membership: live.membership.clone(),
             revision: live.state.revision(),
             feed_floor: on_disk.feed_floor,
@@ -367,7 +367,7 @@ impl Group {
         &self,
         revision: u64,
         max: usize,
-    ) -> Result<Vec<inventory::Change>, feed::Error> {
+    ) -> Result<Vec<rowlock_types::Change>, feed::Error> {
         let generation = {
             let live = self.read();
             if let Some(changes) = feed::from_tail(&live.tail, live.feed.floor, revision, max)? {
@@ -384,7 +384,7 @@ impl Group {
         revision: u64,
         max: usize,
     ) -> Result<Vec<Bytes>, feed::Error> {
-        let encode = |change: &inventory::Change| Bytes::from((self.change_bytes.0)(change));
+        let encode = |change: &rowlock_types::Change| Bytes::from((self.change_bytes.0)(change));
         let newest = self.read().tail.revision();
         if revision >= newest {
             return Ok(Vec::new());

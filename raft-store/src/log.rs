@@ -20,7 +20,7 @@ use bytes::Bytes;
 use futures_util::Stream;
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
-use rowlock_core::teeth::{Tooth, planted};
+use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_proto::shard::ShardId;
 use tail::Tail;
 
@@ -373,7 +373,7 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
         });
         self.shared.disk.write("write a vote", &batch)?;
         // A vote counts only once it is durable: a voter that forgot its vote would break P3.
-        if !planted(Tooth::VoteNotAwaited) {
+        if !is_injected(Bug::VoteNotAwaited) {
             self.shared.syncer.barrier().await?;
         }
         self.memory().vote = Some(*vote);
@@ -416,7 +416,7 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
                 memory.tail.push(entry);
             }
         }
-        if planted(Tooth::AppendNotAwaited) {
+        if is_injected(Bug::AppendNotAwaited) {
             callback.io_completed(Ok(()));
         } else {
             self.shared.syncer.append_done(callback);

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload as Payload, OptionalSend};
-use rowlock_core::teeth::{Tooth, planted};
+use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_core::{AUDIT_EVERY, State, codec};
 use rowlock_proto::ids::EventId;
 use rowlock_types::{Change, Subject};
@@ -217,7 +217,7 @@ impl Live {
         let mut answers = Vec::new();
         match &entry.payload {
             // First entry of a new leader.
-            Payload::Blank if planted(Tooth::HoldsRenewed) => self.state.renew_holds(),
+            Payload::Blank if is_injected(Bug::HoldsRenewed) => self.state.renew_holds(),
             Payload::Blank => {}
             Payload::Membership(membership) => {
                 self.membership = StoredMembership::new(Some(log_id), membership.clone());

@@ -27,9 +27,9 @@ pub const MOVED: &str = "in the end there are three voters, and they are where t
 /// Promises that are checked.
 pub const PROMISES: &[&str] = &[ONE_LEADER, KEPT, MEET, GOES_ON, MOVED];
 
-/// A mistake in the design, planted by a test.
+/// A bug in the design, injected by a test.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Mistake {
+pub enum Bug {
     /// One replica comes and another goes in a single entry, without a joint one.
     AtOnce,
     /// The new replica gets its vote before it has a snapshot.
@@ -178,12 +178,12 @@ pub struct Moving {
     pub elections: u8,
     /// Writes besides those of the move.
     pub writes: u8,
-    pub mistake: Option<Mistake>,
+    pub bug: Option<Bug>,
 }
 
 impl Moving {
-    fn has(&self, mistake: Mistake) -> bool {
-        self.mistake == Some(mistake)
+    fn has(&self, bug: Bug) -> bool {
+        self.bug == Some(bug)
     }
 
     /// Returns the step that a driver decides on, from what the shard's leader and the machines say.
@@ -199,17 +199,17 @@ impl Moving {
             place,
             members,
             is_open: to.answers,
-            has_snapshot: !to.log.is_empty() || self.has(Mistake::Hasty),
+            has_snapshot: !to.log.is_empty() || self.has(Bug::Hasty),
             old_is_there: state.group.replicas[plan.from].answers,
-            old_leads: leader == plan.from && !self.has(Mistake::LedByTheOld),
+            old_leads: leader == plan.from && !self.has(Bug::LedByTheOld),
         };
         let step = next_step(plan, view)?;
         Some(match step {
-            Step::Change { place, members } if self.has(Mistake::AtOnce) => {
+            Step::Change { place, members } if self.has(Bug::AtOnce) => {
                 Step::Change { place, members: Members { old: None, ..members } }
             }
             Step::Change { members: Members { old: None, .. }, .. }
-                if self.has(Mistake::DeletedEarly) && view.old_is_there =>
+                if self.has(Bug::DeletedEarly) && view.old_is_there =>
             {
                 Step::Delete { replica: plan.from }
             }
@@ -221,8 +221,8 @@ impl Moving {
     fn takes(&self, state: &State, leader: usize, place: usize, members: Members) -> bool {
         let last = state.group.replicas[leader].log.members().0;
         state.group.is_settled(leader)
-            && (last == place || self.has(Mistake::Unconditional))
-            && (members.new.has(leader) || self.has(Mistake::LedByTheOld))
+            && (last == place || self.has(Bug::Unconditional))
+            && (members.new.has(leader) || self.has(Bug::LedByTheOld))
     }
 
     fn acts(&self, state: &State, driver: usize, actions: &mut Vec<Action>) {
@@ -362,7 +362,7 @@ impl Model for Moving {
             Action::Lose { replica } => {
                 state.losses -= 1;
                 state.group.lose(replica);
-                if self.has(Mistake::IdReused) {
+                if self.has(Bug::IdReused) {
                     state.group.open(replica);
                 } else {
                     state.gone = state.gone.with(replica);

@@ -20,7 +20,7 @@ use rowlock_api_server::payment::saga::{Seen, Step};
 use rowlock_proto::BookingState;
 use rowlock_types::CommandKind;
 
-pub use self::server::Mistake;
+pub use self::server::Bug;
 use self::server::{Work, is_command};
 pub use super::bank::Word;
 use super::bank::{ATTEMPTS_MAX, Books, Money, Paper};
@@ -142,7 +142,7 @@ pub struct Payment {
     /// Requests to pay.
     pub payments: u8,
     pub faults: u8,
-    pub mistake: Option<Mistake>,
+    pub bug: Option<Bug>,
     shard: Shard,
 }
 
@@ -151,7 +151,7 @@ impl Payment {
     pub fn new(apart: bool, words: &'static [Word], payments: u8, faults: u8) -> Self {
         assert!(usize::from(payments) <= ATTEMPTS_MAX, "{payments} payments");
         let shard = Shard::with_a_hold(Hour::First.now_ms());
-        Self { apart, words, payments, faults, mistake: None, shard }
+        Self { apart, words, payments, faults, bug: None, shard }
     }
 
     fn faults_of(&self, server: usize, work: &Work, actions: &mut Vec<Action>) {

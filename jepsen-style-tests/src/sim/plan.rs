@@ -169,7 +169,7 @@ pub struct Plan {
     pub shoppers: u32,
     /// Other callers.
     pub parts: Vec<Part>,
-    /// Defect planted by a test, which has to find it.
+    /// Defect injected by a test, which has to find it.
     pub sabotage: Option<Sabotage>,
 }
 

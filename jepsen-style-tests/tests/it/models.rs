@@ -1,7 +1,7 @@
-//! The models keep their promises, and planted mistakes are found.
+//! The models keep their promises, and injected bugs are found.
 
-use rowlock_core::teeth;
-use rowlock_core::teeth::Tooth;
+use rowlock_core::fault_injection;
+use rowlock_core::fault_injection::Bug;
 use rowlock_jepsen::model::explore::{Explored, explore};
 use rowlock_jepsen::model::moving::{self, Moving};
 use rowlock_jepsen::model::payment::{self, Payment, Word};
@@ -38,9 +38,9 @@ fn another_search_sees_the_same() {
 }
 
 #[test]
-fn another_search_finds_what_is_planted() {
+fn another_search_finds_the_injected_bug() {
     let mut model = Payment::new(false, WORDS, 2, 1);
-    model.mistake = Some(payment::Mistake::ChargedUnlogged);
+    model.bug = Some(payment::Bug::ChargedUnlogged);
     found(&by_stateright::explore(model, STATES_MAX * 10), payment::KNOWN);
 }
 
@@ -74,97 +74,96 @@ fn p10_a_replica_is_moved_by_two_at_once() {
 
 #[track_caller]
 fn found(explored: &Explored, promise: &str) {
-    let broken = explored.broken.as_ref().expect("the mistake is found");
+    let broken = explored.broken.as_ref().expect("the bug is found");
     println!("| {promise} | {} states, {} steps |", explored.states, broken.way.len());
     assert_eq!(broken.promise, promise, "{:#?}", broken.way);
 }
 
 #[track_caller]
-fn found_in_payment(apart: bool, mistake: payment::Mistake, promise: &str) {
+fn found_in_payment(apart: bool, bug: payment::Bug, promise: &str) {
     let mut model = Payment::new(apart, WORDS, 2, 1);
-    model.mistake = Some(mistake);
+    model.bug = Some(bug);
     found(&explore(&model, STATES_MAX), promise);
 }
 
 #[test]
 fn a_charge_before_its_intent_is_logged_is_found() {
-    found_in_payment(false, payment::Mistake::ChargedUnlogged, payment::KNOWN);
+    found_in_payment(false, payment::Bug::ChargedUnlogged, payment::KNOWN);
 }
 
 #[test]
 fn a_silent_charge_that_is_taken_for_a_refusal_is_found() {
-    found_in_payment(false, payment::Mistake::SilenceIsNo, payment::KEPT);
+    found_in_payment(false, payment::Bug::SilenceIsNo, payment::KEPT);
 }
 
 #[test]
 fn a_refused_intent_that_is_not_cancelled_is_found() {
-    found_in_payment(false, payment::Mistake::RefusalIsFinal, payment::KEPT);
+    found_in_payment(false, payment::Bug::RefusalIsFinal, payment::KEPT);
 }
 
 #[test]
 fn a_capture_before_the_commit_is_found() {
-    found_in_payment(true, payment::Mistake::CaptureUncommitted, payment::COMMITTED);
+    found_in_payment(true, payment::Bug::CaptureUncommitted, payment::COMMITTED);
 }
 
 #[test]
 fn an_attempt_that_is_given_up_while_its_server_may_wake_is_found() {
-    found_in_payment(false, payment::Mistake::AbandonedOpen, payment::KEPT);
+    found_in_payment(false, payment::Bug::AbandonedOpen, payment::KEPT);
 }
 
 #[track_caller]
-fn found_in_the_core(mistake: teeth::Mistake, promise: &str) {
-    teeth::plant(Some(Tooth::Core(mistake)));
+fn found_in_the_core(bug: fault_injection::RuleBug, promise: &str) {
+    fault_injection::inject(Some(Bug::Rule(bug)));
     let explored = explore(&Payment::new(false, WORDS, 2, 1), STATES_MAX);
-    teeth::plant(None);
+    fault_injection::inject(None);
     found(&explored, promise);
 }
 
 #[test]
 fn a_sweeper_that_ignores_the_fence_is_found() {
-    found_in_the_core(teeth::Mistake::FenceIgnored, payment::SOUND);
+    found_in_the_core(fault_injection::RuleBug::FenceIgnored, payment::SOUND);
 }
 
 #[test]
 fn an_overtaken_attempt_that_is_obeyed_is_found() {
-    found_in_the_core(teeth::Mistake::AttemptUnchecked, payment::KEPT);
+    found_in_the_core(fault_injection::RuleBug::AttemptUnchecked, payment::KEPT);
 }
 
 #[track_caller]
-fn found_in_a_move(mistake: moving::Mistake, promise: &str) {
-    // A second driver adds as many states as an election. Each mistake can be found with one of the two.
-    let (drivers, elections) =
-        if mistake == moving::Mistake::Unconditional { (2, 0) } else { (1, 1) };
-    let mistake = Some(mistake);
-    let model = Moving { drivers, losses: 1, elections, mistake, ..Moving::default() };
+fn found_in_a_move(bug: moving::Bug, promise: &str) {
+    // A second driver adds as many states as an election. Each bug can be found with one of the two.
+    let (drivers, elections) = if bug == moving::Bug::Unconditional { (2, 0) } else { (1, 1) };
+    let bug = Some(bug);
+    let model = Moving { drivers, losses: 1, elections, bug, ..Moving::default() };
     found(&explore(&model, STATES_MAX), promise);
 }
 
 #[test]
 fn two_members_that_change_in_a_single_step_are_found() {
-    found_in_a_move(moving::Mistake::AtOnce, moving::MEET);
+    found_in_a_move(moving::Bug::AtOnce, moving::MEET);
 }
 
 #[test]
 fn a_vote_before_the_snapshot_is_found() {
-    found_in_a_move(moving::Mistake::Hasty, moving::GOES_ON);
+    found_in_a_move(moving::Bug::Hasty, moving::GOES_ON);
 }
 
 #[test]
 fn an_old_replica_that_is_deleted_early_is_found() {
-    found_in_a_move(moving::Mistake::DeletedEarly, moving::GOES_ON);
+    found_in_a_move(moving::Bug::DeletedEarly, moving::GOES_ON);
 }
 
 #[test]
 fn a_wiped_machine_under_its_old_id_is_found() {
-    found_in_a_move(moving::Mistake::IdReused, moving::KEPT);
+    found_in_a_move(moving::Bug::IdReused, moving::KEPT);
 }
 
 #[test]
 fn a_replica_that_leads_the_change_by_which_it_goes_is_found() {
-    found_in_a_move(moving::Mistake::LedByTheOld, moving::GOES_ON);
+    found_in_a_move(moving::Bug::LedByTheOld, moving::GOES_ON);
 }
 
 #[test]
 fn a_change_of_other_members_than_were_seen_is_found() {
-    found_in_a_move(moving::Mistake::Unconditional, moving::GOES_ON);
+    found_in_a_move(moving::Bug::Unconditional, moving::GOES_ON);
 }

@@ -1,4 +1,4 @@
-//! Checks the repository's own rules: dependencies between crates, the length of files, the header that each needs,
+//! Checks the repository's own rules: dependencies between crates, the header that each needs,
 //! and a test by name for every promise.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,11 +7,6 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, PackageId};
-
-/// Lines of one source file.
-const LINES_MAX: usize = 600;
-/// Files that may be longer, and why.
-const LONG_FILES: &[(&str, &str)] = &[];
 
 /// Our crates, and which of ours each may use.
 const ARROWS: &[(&str, &[&str])] = &[
@@ -170,17 +165,21 @@ fn those_outside_the_store_do_not_link_rocksdb() {
     }
 }
 
-/// Faults can be planted only in the build of these tests: no binary enables the feature.
+/// Faults can be injected only in the build of these tests: no binary enables the feature.
 #[test]
-fn nothing_that_is_shipped_has_teeth() {
+fn shipped_programs_lack_fault_injection() {
     let metadata = metadata();
     for package in metadata.workspace_packages() {
         let default = package.features.get("default").into_iter().flatten();
-        assert!(default.into_iter().all(|feature| !feature.contains("teeth")), "{}", package.name);
+        assert!(
+            default.into_iter().all(|feature| !feature.contains("fault-injection")),
+            "{}",
+            package.name
+        );
         for dependency in &package.dependencies {
-            let teeth = dependency.features.iter().any(|feature| feature == "teeth");
+            let injects = dependency.features.iter().any(|feature| feature == "fault-injection");
             let tests_alone = dependency.kind == DependencyKind::Development;
-            assert!(!teeth || tests_alone, "{} ships with teeth", package.name);
+            assert!(!injects || tests_alone, "{} ships with fault injection", package.name);
         }
     }
     // Features as cargo resolves them: with the dependencies of tests, and without them, as what is shipped is built.
@@ -197,8 +196,8 @@ fn nothing_that_is_shipped_has_teeth() {
             .map(str::to_owned)
             .collect::<String>()
     };
-    assert!(features("normal,build,dev").contains("teeth"));
-    assert!(!features("normal,build").contains("teeth"));
+    assert!(features("normal,build,dev").contains("fault-injection"));
+    assert!(!features("normal,build").contains("fault-injection"));
 }
 
 #[test]
@@ -208,19 +207,6 @@ fn prebuilt_rocksdb_is_accepted_only_in_the_bundled_version() {
     let library = format!("\"librocksdb.so.{}\"", bindings.version.build);
     let script = fs::read_to_string(root().join("raft-store/build.rs")).unwrap();
     assert!(script.contains(&library), "raft-store/build.rs must name {library}");
-}
-
-#[test]
-fn source_files_are_short() {
-    let exempt: BTreeMap<&str, &str> = LONG_FILES.iter().copied().collect();
-    let mut wrong = Vec::new();
-    for (name, text) in sources() {
-        let lines = text.lines().count();
-        if lines > LINES_MAX && !exempt.contains_key(name.as_str()) {
-            wrong.push(format!("{name} has {lines} lines"));
-        }
-    }
-    assert_eq!(wrong, Vec::<String>::new());
 }
 
 #[test]

@@ -29,7 +29,7 @@ pub use judge::{Judgement, Sample, judge};
 pub use jump::JUMP_MAX;
 use jump::jump;
 use nix::time::{ClockId, clock_gettime};
-use rowlock_core::teeth::{Tooth, planted};
+use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_proto::NodeId;
 
 /// Age of a judgement at which a leader stops proposing. Crystals drift by some 50 us a second, so what may be lost in
@@ -247,7 +247,7 @@ impl Clock {
     /// The stamp for a batch proposed at `now`, in milliseconds since 1970. `None`: this node does
     /// not know the time well enough to propose.
     pub fn stamp_ms(&self, now: Instant, replicas: &BTreeSet<NodeId>) -> Option<u64> {
-        if planted(Tooth::ClockUnchecked) {
+        if is_injected(Bug::ClockUnchecked) {
             return Some(self.time.wall_us() / 1000);
         }
         let slept = self.time.slept();

@@ -11,7 +11,7 @@ use openraft::ReadPolicy;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::{LinearizableReadError, RaftError};
 use rowlock_core::State;
-use rowlock_core::teeth::{Tooth, planted};
+use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_proto::{ErrorCode, EventId, NodeId, ReplicaId, ShardId};
 use rowlock_raft_store::residency;
 use rowlock_raft_store::state_machine::{Progress, StateHandle};
@@ -106,7 +106,7 @@ impl Reader {
             }
             Some(retry) => return Err(retry),
         }
-        if planted(Tooth::ReadUnconfirmed) {
+        if is_injected(Bug::ReadUnconfirmed) {
             return Ok(());
         }
         let unavailable = Retry::Unavailable { after_ms: NO_LEADER_RETRY_MS };

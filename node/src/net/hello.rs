@@ -20,7 +20,7 @@
 //! greeting keeps an empty node from bootstrapping a group again.
 
 use bytes::Bytes;
-use rowlock_core::teeth::{Tooth, planted};
+use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_proto::{NodeId, v1};
 use rowlock_raft_store::types::Incarnation;
 
@@ -82,7 +82,7 @@ impl Here {
 
     /// Returns true if a frame that is meant for the store of `incarnation` is meant for this one.
     pub(super) fn is(&self, incarnation: u64) -> bool {
-        incarnation == self.incarnation.0 || planted(Tooth::StrangerTrusted)
+        incarnation == self.incarnation.0 || is_injected(Bug::StrangerTrusted)
     }
 }
 
@@ -94,7 +94,7 @@ pub(super) fn recognise(
     incarnation: Incarnation,
 ) -> Result<(), String> {
     let mut known = groups.iter().filter_map(|group| group.incarnation_of(node));
-    if known.all(|known| known == incarnation) || planted(Tooth::StrangerTrusted) {
+    if known.all(|known| known == incarnation) || is_injected(Bug::StrangerTrusted) {
         return Ok(());
     }
     Err(format!(

@@ -12,7 +12,7 @@ use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use openraft::errors::Unreachable;
 use openraft::raft::SnapshotResponse;
-use rowlock_core::teeth::{Tooth, planted};
+use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_proto::v1::frame::Kind;
 use rowlock_proto::{NodeId, v1};
 use rowlock_raft_store::raft_bytes;
@@ -123,7 +123,7 @@ impl Transport for Simulated {
             let mut result = answer
                 .and_then(|body| wire::decode_appended(body).map_err(unreachable))
                 .map_err(Into::into);
-            if result.is_err() && planted(Tooth::SilenceCounted) {
+            if result.is_err() && is_injected(Bug::SilenceCounted) {
                 result = Ok(Ok(last));
             }
             // A run ends with its first failure, as a stream does.

@@ -25,16 +25,15 @@ pub mod codec;
 pub mod directory;
 mod dirty;
 pub mod events;
+pub mod fault_injection;
 pub mod feed;
 mod invariants;
 pub mod payments;
-mod planted;
 mod query;
 pub mod sales;
 pub mod seats;
 mod stored;
 mod table;
-pub mod teeth;
 #[cfg(any(test, feature = "testing"))]
 #[expect(clippy::indexing_slicing, clippy::wildcard_enum_match_arm, reason = "a naive model")]
 pub mod testing;
@@ -67,10 +66,10 @@ use self::events::event::{Event, SEATS_PER_BLOCK};
 pub use self::events::lifecycle::{Life, RefundLine};
 pub use self::events::retention::{ARCHIVE_AFTER_MS, KEPT_MS, Retention};
 use self::events::seat_maps::StoredMap;
+use self::fault_injection::{RuleBug, injected};
 use self::feed::consumers::Consumers;
 pub use self::invariants::AUDIT_EVERY;
 pub use self::payments::Takings;
-use self::planted::{Mistake, planted};
 pub use self::query::seat_state;
 pub use self::sales::terms::Price;
 pub use self::seats::blocked::Blocked;
@@ -96,7 +95,7 @@ impl Default for Config {
 impl Config {
     /// Returns the time at which a hold is due: the promised end, plus twice the clock bound.
     fn due_at(self, expires_ms: u64) -> u64 {
-        if planted(Mistake::DueTooEarly) {
+        if injected(RuleBug::DueTooEarly) {
             return expires_ms;
         }
         expires_ms.saturating_add(2 * self.clock_bound_ms)
@@ -220,12 +219,12 @@ impl Outbox {
         self.touch(RecordKey::Bookings(no, (seq - 1) / BOOKINGS_PER_BLOCK));
     }
     fn touch_terms(&mut self, no: EventNo, seq: u32) {
-        if !planted(Mistake::TermsNotWritten) {
+        if !injected(RuleBug::TermsNotWritten) {
             self.touch(RecordKey::BookingTerms(no, (seq - 1) / BOOKINGS_PER_BLOCK));
         }
     }
     fn touch_extras(&mut self, no: EventNo, seq: u32) {
-        if !planted(Mistake::ExtrasNotWritten) {
+        if !injected(RuleBug::ExtrasNotWritten) {
             self.touch(RecordKey::Extras(no, (seq - 1) / BOOKINGS_PER_BLOCK));
         }
     }
@@ -261,7 +260,7 @@ impl State {
         self.log.touch(RecordKey::Shard);
         self.close_channels_for(&command.kind);
         // The waitlist is served before this command, and before the next.
-        if !planted(Mistake::BuyerFirst) {
+        if !injected(RuleBug::BuyerFirst) {
             self.settle();
         }
         let (answer, first_index) = self.decide(command);

@@ -62,7 +62,7 @@ struct Disk {
     dead: bool,
 }
 
-/// Silent fault of a disk or a store that can't be trusted: planted by tests, which have to find it.
+/// Silent fault of a disk or a store that can't be trusted: injected by tests, which have to find it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Lie {
     /// A sync reports success without syncing.

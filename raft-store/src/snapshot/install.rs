@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use rowlock_core::State;
-use rowlock_core::teeth::{Tooth, planted};
+use rowlock_core::fault_injection::{Bug, is_injected};
 use tokio::sync::oneshot;
 
 use super::{Error, Received, SnapshotData, SnapshotReader, SnapshotReceiver};
@@ -81,7 +81,7 @@ fn load_here(received: &Received) -> Result<State, Fault> {
     let Received { group, generation, revision, .. } = received;
     let (disk, bytes_max) = (&group.disk, group.event_cache_bytes);
     let mut state = load_state(disk, group.config, group.id, *generation, *revision, bytes_max)?;
-    if planted(Tooth::SnapshotKeysLost) {
+    if is_injected(Bug::SnapshotKeysLost) {
         state.forget_keys();
     }
     Ok(state)
@@ -91,7 +91,7 @@ async fn flip(group: &Arc<Group>, received: &mut Received, state: State) -> Resu
     let applied = Applied {
         generation: received.generation,
         log_id: received.meta.last_log_id,
-        membership: if planted(Tooth::MembersForgotten) {
+        membership: if is_injected(Bug::MembersForgotten) {
             StoredMembership::default()
         } else {
             received.meta.last_membership.clone()

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rowlock_core::teeth::{Tooth, planted};
+use rowlock_core::fault_injection::{Bug, is_injected};
 
 use super::{END, Error, HEAD, ROWS, SnapshotData, VERSION, state_prefix};
 use crate::engine::Batch;
@@ -101,7 +101,7 @@ impl SnapshotReceiver {
             body = rest;
             row.truncate(prefix.len());
             row.extend_from_slice(key);
-            if !planted(Tooth::SnapshotRowLost) || !body.is_empty() {
+            if !is_injected(Bug::SnapshotRowLost) || !body.is_empty() {
                 batch.put(Space::State, &row, value);
             }
             self.count += 1;

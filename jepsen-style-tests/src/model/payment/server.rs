@@ -12,9 +12,9 @@ use rowlock_types::{Answer, CommandKind, MoneyCommand, Reply};
 use super::{Hour, Payment, State};
 use crate::model::bank::{Money, Word};
 
-/// A mistake in the servers' behaviour, planted by a test.
+/// A bug in the servers' behaviour, injected by a test.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Mistake {
+pub enum Bug {
     /// The charge is made before its intent is in the log.
     ChargedUnlogged,
     /// A charge without an answer is taken for a refused one.
@@ -124,20 +124,20 @@ impl Payment {
         }
     }
 
-    /// Returns the wrong step of the planted mistake, if the saga would take another one here.
+    /// Returns the wrong step of the injected bug, if the saga would take another one here.
     fn mistaken(&self, step: &Step, seen: &Seen) -> Option<Step> {
-        match (self.mistake?, step, seen) {
-            (Mistake::ChargedUnlogged, Step::Create, Seen::Intent(made)) => {
+        match (self.bug?, step, seen) {
+            (Bug::ChargedUnlogged, Step::Create, Seen::Intent(made)) => {
                 Some(Step::Charge { intent: made.id.clone() })
             }
-            (Mistake::SilenceIsNo, Step::Charge { .. }, Seen::NoProvider) => {
+            (Bug::SilenceIsNo, Step::Charge { .. }, Seen::NoProvider) => {
                 Some(Step::Fail { reason: saga::PROVIDER_DOWN.to_owned() })
             }
-            (mistake, Step::Charge { .. }, Seen::Intent(now)) => match (mistake, &now.state) {
-                (Mistake::RefusalIsFinal, IntentState::Refused(reason)) => {
+            (bug, Step::Charge { .. }, Seen::Intent(now)) => match (bug, &now.state) {
+                (Bug::RefusalIsFinal, IntentState::Refused(reason)) => {
                     Some(Step::Fail { reason: reason.clone() })
                 }
-                (Mistake::CaptureUncommitted, IntentState::Authorized) => {
+                (Bug::CaptureUncommitted, IntentState::Authorized) => {
                     Some(Step::Capture { intent: now.id.clone() })
                 }
                 _ => None,
@@ -175,8 +175,8 @@ impl Payment {
             | BookingState::Confirmed
             | BookingState::Refunded => return None,
         };
-        let step = match (self.mistake, step) {
-            (Some(Mistake::AbandonedOpen), Step::Close) => {
+        let step = match (self.bug, step) {
+            (Some(Bug::AbandonedOpen), Step::Close) => {
                 Step::Fail { reason: saga::ABANDONED.to_owned() }
             }
             (_, step) => step,

@@ -11,7 +11,7 @@ use rowlock_types::{
 
 use super::event::Event;
 use crate::codec::record_key::RecordKey;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::hold::event_no;
 use crate::{State, refuse};
 
@@ -136,7 +136,7 @@ impl State {
         self.leave_archive(id);
         // Uses the deadlines, which only live holds have, and not the bookings, which become many more over time.
         let held = self.deadlines.of(id);
-        let held = held.filter(|_| !planted(Mistake::HoldsKept)).take(EXPIRE_MAX as usize);
+        let held = held.filter(|_| !injected(RuleBug::HoldsKept)).take(EXPIRE_MAX as usize);
         let held: BTreeSet<u32> = held.map(|deadline| deadline.seq).collect();
         let holds: Vec<_> = held
             .into_iter()

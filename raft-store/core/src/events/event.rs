@@ -26,8 +26,8 @@ use super::eviction::Residency;
 use super::lifecycle::Life;
 use super::requests::Requests;
 use super::retention::Retention;
+use crate::fault_injection::{RuleBug, injected};
 use crate::payments::Takings;
-use crate::planted::{Mistake, planted};
 use crate::sales::buyers::Buyers;
 use crate::sales::risk::Risk;
 use crate::sales::terms::{Terms, is_lapsed};
@@ -274,7 +274,7 @@ impl Event {
         self.owner(seat) == Some(0)
             && (self.blocked.seats.is_empty()
                 || !self.blocked.seats.contains_key(&seat)
-                || planted(Mistake::BlockedIsFree))
+                || injected(RuleBug::BlockedIsFree))
     }
     /// Loads stored owners. Returns false if there are no such seats.
     pub fn load_owners(&mut self, first: usize, owners: &[u32]) -> bool {

@@ -32,8 +32,8 @@ use super::seat_maps::StoredMap;
 use crate::State;
 use crate::codec::Error;
 use crate::codec::record_key::{EventNo, RecordKey};
+use crate::fault_injection::{RuleBug, injected};
 use crate::invariants::audit_event;
-use crate::planted::{Mistake, planted};
 use crate::sales::waitlist::Waiter;
 use crate::seats::booking::{Booking, Extras, Payment};
 use crate::seats::hold::event_no;
@@ -107,7 +107,7 @@ impl Event {
 
     /// Returns true if it has no holds, waitlist deadlines, refunds to decide, or open waiting room.
     fn is_quiet(&self) -> bool {
-        let held = self.counts.held > 0 && !planted(Mistake::EvictedWhileHeld);
+        let held = self.counts.held > 0 && !injected(RuleBug::EvictedWhileHeld);
         // An open waiting room works in steps, and thousands ask for their places: it stays in memory.
         let queued = self.queue.as_ref().is_some_and(|queue| queue.phase != Phase::Closed);
         let waited_for = self.waitlist.as_ref().is_some_and(|list| list.has_a_time());
@@ -120,7 +120,7 @@ impl Event {
 
     /// Returns true if it may be evicted; `dirty` are events with a record that is not on disk.
     fn may_go(&self, dirty: &BTreeSet<EventNo>) -> bool {
-        let written = !dirty.contains(&event_no(self)) || planted(Mistake::EvictedUnwritten);
+        let written = !dirty.contains(&event_no(self)) || injected(RuleBug::EvictedUnwritten);
         self.is_quiet() && written
     }
 

@@ -35,7 +35,7 @@ use rowlock_types::{
 use super::event::{Event, REFUSAL_MEMORY_MS};
 use super::retention::KEPT_MS;
 use crate::codec::record_key::RecordKey;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::hold::event_no;
 use crate::{State, codec, refuse};
 
@@ -230,7 +230,7 @@ impl Event {
     fn known(&self, asked: (UserId, RequestKey), now_ms: u64) -> Option<&Answered> {
         self.assert_whole();
         let known = self.requests.iter().find(|it| it.is_of(asked) && it.is_known(now_ms));
-        known.filter(|_| !planted(Mistake::OrderRepeated))
+        known.filter(|_| !injected(RuleBug::OrderRepeated))
     }
 }
 

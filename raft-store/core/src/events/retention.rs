@@ -32,7 +32,7 @@ use rowlock_types::{Answer, BookingTerms, COLLECT_MAX, EventState, Reply, SYSTEM
 
 use super::event::{Event, KeyOwner, Taker};
 use crate::codec::record_key::RecordKey;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::sales::{buyers, risk};
 use crate::seats::booking::Booking;
 use crate::seats::hold::event_no;
@@ -86,7 +86,7 @@ impl Booking {
             | BookingState::Refunded
             | BookingState::Capturing => false,
         };
-        let unpaid = self.payment.is_none() || planted(Mistake::PaymentCollected);
+        let unpaid = self.payment.is_none() || injected(RuleBug::PaymentCollected);
         over && unpaid && self.money.is_none() && !self.is_collected()
     }
 
@@ -150,7 +150,7 @@ impl Event {
         }
         // This looks at every booking, so it is checked last: for most events only once in their life.
         let owed = self.takings.owed > 0 || self.bookings.iter().any(Booking::owes_late);
-        !owed || planted(Mistake::ArchivedOwing)
+        !owed || injected(RuleBug::ArchivedOwing)
     }
 }
 
@@ -225,7 +225,7 @@ impl State {
         };
         let (from, end) = (event.retention.swept, event.booking_count());
         let to = from.saturating_add(max.min(COLLECT_MAX)).min(end);
-        let old_ms = if planted(Mistake::CollectedEarly) { 0 } else { KEPT_MS };
+        let old_ms = if injected(RuleBug::CollectedEarly) { 0 } else { KEPT_MS };
         for seq in from + 1..=to {
             let is_old = event
                 .booking_ever(seq)
@@ -323,7 +323,7 @@ impl Event {
         let Some(booking) = self.booking_ever(seq) else { return };
         let (by, user, key) = (Taker::of(booking, false), booking.user, booking.key);
         if self.by_key.get((user, key)) == Some(KeyOwner::Booking(seq))
-            && !planted(Mistake::CollectedKeyKept)
+            && !injected(RuleBug::CollectedKeyKept)
         {
             self.by_key.remove((user, key));
         }

@@ -12,7 +12,7 @@ use rowlock_types::money::{Chargeback, ChargebackOrder};
 use rowlock_types::{Answer, ChangeKind, MoneyChange, Refusal};
 
 use super::{Back, NOTHING_TO_PAY};
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::Booking;
 use crate::{State, refuse};
 
@@ -73,7 +73,7 @@ impl State {
             return;
         };
         let (of, mut left) = (booking.id, booking.absorbable());
-        if planted(Mistake::PaidTwice) {
+        if injected(RuleBug::PaidTwice) {
             return;
         }
         let mut cuts = Vec::new();

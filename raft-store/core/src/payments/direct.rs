@@ -7,7 +7,7 @@ use rowlock_proto::ids::{BookingId, EventId, RequestKey, UserId};
 use rowlock_types::money::{DirectSale, Receipt};
 use rowlock_types::{Answer, ChangeKind, EventState, MoneyChange, Refusal, Tender};
 
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::Booking;
 use crate::seats::deadlines::Deadline;
 use crate::{State, refuse};
@@ -76,7 +76,7 @@ impl State {
         });
         self.change_booking(event, seq, |booking| {
             // It is paid: an earlier attempt that succeeds after all must not pay it again.
-            if !planted(Mistake::LateChargeKept) {
+            if !injected(RuleBug::LateChargeKept) {
                 booking.fence_off();
             }
         });

@@ -30,7 +30,7 @@ use rowlock_types::{
 
 use super::{Back, Exchanged};
 use crate::events::event::{Event, Taker};
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::sales::terms::Stays;
 use crate::seats::booking::{Booking, Place, Places};
 use crate::seats::cart::{Buyer, Choice, When, cart_fingerprint};
@@ -119,7 +119,7 @@ impl State {
         let print = order_fingerprint(order);
         let mut done = booking.money.iter().flat_map(|money| &money.exchanges);
         if let Some(done) = done.find(|done| done.key == key)
-            && !planted(Mistake::ExchangeRepeated)
+            && !injected(RuleBug::ExchangeRepeated)
         {
             return if done.fingerprint == print {
                 self.exchange_answer(id, done.refund)
@@ -145,7 +145,7 @@ impl State {
             }
             Err(refusal) => {
                 if let Some(event) = self.events.get_mut(&of)
-                    && !planted(Mistake::RefusedGivesUp)
+                    && !injected(RuleBug::RefusedGivesUp)
                 {
                     event.take(&swap.going, seq, swap.by);
                 }
@@ -275,7 +275,7 @@ impl State {
         let missing = if swap.stays.sold { is.saturating_sub(was) } else { 0 };
         let left_over = if swap.stays.sold { was.saturating_sub(is) } else { 0 };
         let paid = match &order.paid {
-            None if missing == 0 || planted(Mistake::DearerForNothing) => None,
+            None if missing == 0 || injected(RuleBug::DearerForNothing) => None,
             None => {
                 let limit = missing;
                 return Err(Refusal { limit, ..Refusal::of(ErrorCode::ExchangeDearer) });
@@ -302,7 +302,7 @@ impl State {
             return Err(about(ErrorCode::TicketPassedOn, place));
         }
         let kept = match swap.when {
-            When::OnSale if left_over > 0 && !planted(Mistake::ReturnedByExchange) => {
+            When::OnSale if left_over > 0 && !injected(RuleBug::ReturnedByExchange) => {
                 let back = swap.given_up(booking, &places.seats, &areas);
                 if let Some(&(place, _)) = back.iter().find(|(_, holder)| holder.is_some()) {
                     return Err(about(ErrorCode::TicketPassedOn, place));
@@ -362,7 +362,7 @@ impl State {
             money.exchanges.push(done);
             money.return_fees = money.return_fees.saturating_add(kept);
         });
-        if tried && !by.sold && !planted(Mistake::ExchangeUnfenced) {
+        if tried && !by.sold && !injected(RuleBug::ExchangeUnfenced) {
             self.change_booking(of, seq, Booking::fence_off);
         }
         let gone = if by.sold { BookingState::Refunded } else { BookingState::Released };
@@ -373,7 +373,7 @@ impl State {
         }
         let change = MoneyChange::PlacesExchanged { booking: id, gone: given, came, amount };
         self.log.note(ChangeKind::Money(change));
-        let refund = (left_over > 0 && !planted(Mistake::LeftOverKept)).then(|| {
+        let refund = (left_over > 0 && !injected(RuleBug::LeftOverKept)).then(|| {
             let (key, reason) = (done.key, EXCHANGED_REASON.to_owned());
             let back = Back { key, reason, price: left_over, taxes, final_if_nothing: false };
             let (refund, amount) = self.owe_money(of, seq, left_at_provider, back);

@@ -22,7 +22,7 @@ use rowlock_proto::ids::{BookingId, EventId, RequestKey, UserId};
 use rowlock_types::{Answer, BookingView, ChangeKind, EventState, Refusal, Reply};
 
 use crate::events::event::Taker;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::{Booking, Payment, Places, Request};
 use crate::seats::deadlines::Deadline;
 use crate::seats::hold::event_no;
@@ -42,7 +42,7 @@ enum Standing {
 }
 
 fn standing(booking: &Booking, attempt: u32) -> Standing {
-    let overtaken = booking.attempt() != attempt && !planted(Mistake::AttemptUnchecked);
+    let overtaken = booking.attempt() != attempt && !injected(RuleBug::AttemptUnchecked);
     if attempt == 0 || overtaken {
         Standing::Fenced
     } else if matches!(booking.state, BookingState::Paying | BookingState::Capturing) {
@@ -121,7 +121,7 @@ impl State {
             confirmed_ms: 0,
             decline_reason: String::new(),
         };
-        if !planted(Mistake::FenceIgnored) {
+        if !injected(RuleBug::FenceIgnored) {
             self.deadlines.remove(&Deadline { at_ms, event, seq });
         }
         self.change_booking(event, seq, |booking| {

@@ -10,7 +10,7 @@ use rowlock_proto::ids::RequestKey;
 use rowlock_types::money::{Chargeback, Paper, Receipt};
 use rowlock_types::{Refund, Tender};
 
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::{Booking, Place};
 
 /// An exchange that was done, for the repeats of its request (P4).
@@ -127,7 +127,7 @@ impl Booking {
     pub fn is_voided(&self) -> bool {
         let all = self.money.iter().flat_map(|money| &money.chargebacks);
         all.into_iter().any(|it| it.void && it.reversed_ms.is_none())
-            && !planted(Mistake::ChargedBackLetIn)
+            && !injected(RuleBug::ChargedBackLetIn)
     }
 
     /// Returns true if it was paid for, whatever became of the money since.

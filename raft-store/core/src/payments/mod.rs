@@ -40,7 +40,7 @@ pub(crate) use self::stored::encode;
 use crate::State;
 use crate::codec::record_key::RecordKey;
 use crate::events::event::Event;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::Booking;
 use crate::seats::hold::event_no;
 
@@ -90,7 +90,7 @@ impl State {
 
     /// Refuses everybody but the cluster itself, which acts for organisers: only the servers know who they are.
     pub(crate) fn judge_seller(principal: UserId) -> Result<(), Refusal> {
-        if principal == SYSTEM || planted(Mistake::SellerUnchecked) {
+        if principal == SYSTEM || injected(RuleBug::SellerUnchecked) {
             return Ok(());
         }
         Err(Refusal::of(ErrorCode::NotAllowed))
@@ -134,7 +134,7 @@ impl State {
         let amount = back.price - absorbed;
         let direct = money.is_some_and(|money| money.direct);
         let by_provider =
-            if planted(Mistake::DeskRefundSent) { amount } else { amount.min(left_at_provider) };
+            if injected(RuleBug::DeskRefundSent) { amount } else { amount.min(left_at_provider) };
         let by_desk = amount - by_provider;
         let first = booking.extras.as_ref().map_or(0, |extras| extras.refunds.len());
         let first = u32::try_from(first).unwrap_or(u32::MAX);
@@ -180,7 +180,7 @@ impl State {
         let no = event_no(event);
         if let Some(booking) = event.booking_mut(seq) {
             change(booking.money_mut());
-            if !planted(Mistake::MoneyNotWritten) {
+            if !injected(RuleBug::MoneyNotWritten) {
                 self.log.touch(RecordKey::Money(no, Money::block(seq)));
             }
         }

@@ -19,7 +19,7 @@ use rowlock_types::{Answer, ChangeKind, Refund, RefundOrder, Refusal, Reply, Ret
 
 use super::{Back, judge_given};
 use crate::events::event::{Event, Taker};
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::sales::terms::Price;
 use crate::seats::booking::{Booking, Extras, Place, Places, RequestPrint};
 use crate::seats::hold::event_no;
@@ -70,7 +70,7 @@ impl Booking {
             return Err(Refusal::of(ErrorCode::IdempotencyKeyReused));
         }
         let refund = place.and_then(|place| u32::try_from(place).ok());
-        Ok(refund.filter(|_| !planted(Mistake::RefundRepeated)))
+        Ok(refund.filter(|_| !injected(RuleBug::RefundRepeated)))
     }
 
     /// Returns true if its payment came when its seats were gone, and was not refunded yet: a refund, once made, is on

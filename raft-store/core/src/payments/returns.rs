@@ -17,7 +17,7 @@ use rowlock_types::{Answer, ChangeKind, EventState, RefundOrder, Refusal};
 use super::Back;
 use super::exchange::judge_tickets;
 use crate::events::event::Event;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::{Booking, RequestPrint};
 use crate::{State, refuse};
 
@@ -57,7 +57,7 @@ impl State {
         let back = Back { key, reason, price, taxes, final_if_nothing: false };
         let (returned, refund, amount) = self.owe(event, seq, &going.numbers, going.is_all, back);
         self.keep_print(event, seq, print);
-        if fee > 0 && !planted(Mistake::ReturnFeeForgotten) {
+        if fee > 0 && !injected(RuleBug::ReturnFeeForgotten) {
             self.change_money(event, seq, |money| {
                 money.return_fees = money.return_fees.saturating_add(fee);
             });
@@ -87,7 +87,7 @@ impl State {
             return Err(Refusal::of(ErrorCode::NotReturnable));
         };
         let limit = event.spec.date_ms.saturating_sub(policy.notice_ms);
-        if self.log.clock_ms >= limit && !planted(Mistake::ReturnedLate) {
+        if self.log.clock_ms >= limit && !injected(RuleBug::ReturnedLate) {
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::ReturnTooLate) });
         }
         Ok(policy)

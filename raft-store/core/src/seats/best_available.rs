@@ -21,7 +21,7 @@ use super::free_index::{Fit, Free, NEIGHBOURS_MAX};
 use super::layout::{Layout, SeatKind, Stretch, Zone};
 use super::owners::Owners;
 use crate::events::event::Event;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 
 /// Returns the seats for `wanted`, in order, or the reason why there are none. Does not change owners.
 ///
@@ -213,7 +213,7 @@ impl Search<'_> {
         }
         for kind in [SeatKind::Plain, SeatKind::Restricted] {
             for fit in [Fit::Clean, Fit::Any] {
-                if planted(Mistake::SinglesLeft) && fit == Fit::Clean {
+                if injected(RuleBug::SinglesLeft) && fit == Fit::Clean {
                     continue;
                 }
                 if let Some(stretch) = self.best_stretch(kind, count, fit) {
@@ -229,7 +229,7 @@ impl Search<'_> {
         for &zone in self.zones.iter().filter(|&&zone| self.kind(zone) == Some(kind)) {
             // Zones come in the order of their best stretch: no later one can be better than that.
             let bound = self.stretch(zone, 0).map_or(u32::MAX, |first| first.distance_mm);
-            let far = planted(Mistake::FarthestFirst);
+            let far = injected(RuleBug::FarthestFirst);
             if best.is_some_and(|best| best.distance_mm <= bound) && !far {
                 break;
             }

@@ -25,8 +25,8 @@ use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_types::{AreaLine, BookingTerms, Refund, Ticket};
 
+use crate::fault_injection::{RuleBug, injected};
 use crate::payments::Money;
-use crate::planted::{Mistake, planted};
 
 /// A booking as it is kept.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -279,7 +279,7 @@ impl Booking {
         let prints = self.extras.as_ref().map_or(&[][..], |extras| &extras.prints);
         let mut known = prints.iter().filter(|it| it.key == request.key).peekable();
         known.peek()?;
-        Some(known.any(|it| *it == request) || planted(Mistake::OtherUnderKey))
+        Some(known.any(|it| *it == request) || injected(RuleBug::OtherUnderKey))
     }
 
     pub fn extras_mut(&mut self) -> &mut Extras {

@@ -22,7 +22,7 @@ use super::booking::{Booking, Request, RequestPrint};
 use super::deadlines::Deadline;
 use super::hold::{judge_limit, judge_sale, judge_seats, judge_state, judge_times};
 use crate::events::event::{Event, seat_count};
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::sales::terms::{Asked, Stays, search_within, typed};
 use crate::{State, fingerprint, refuse};
 
@@ -133,7 +133,7 @@ impl State {
         let (user, under) = (buyer.user(), buyer.judge_sale(event, clock_ms)?);
         judge_seats(event, &cart.seats)?;
         let areas = judge_areas(event, &cart.areas)?;
-        let areas_too = !planted(Mistake::AreasUncounted);
+        let areas_too = !injected(RuleBug::AreasUncounted);
         let named = seat_count(&cart.seats);
         // An exchange for no more places than are given up stays within every limit that held before.
         let grows = buyer.stays().is_none_or(|stays| cart.count() > stays.given);
@@ -203,7 +203,7 @@ impl State {
         // Never shorter: an organiser may have shortened the holds of the event meanwhile.
         let expires_ms = self.log.clock_ms.saturating_add(ttl_ms).max(was_ms);
         let (from, to) = (self.due_at(was_ms), self.due_at(expires_ms));
-        if planted(Mistake::DeadlineKept) {
+        if injected(RuleBug::DeadlineKept) {
             return self.booking_answer(id);
         }
         self.deadlines.remove(&Deadline { at_ms: from, event, seq });

@@ -16,7 +16,7 @@ use rowlock_types::{Answer, ChangeKind, EXPIRE_MAX, Refusal, Reply};
 
 use super::deadlines::Deadline;
 use crate::State;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 
 /// Due holds that one entry retires: about as many as it has commands, so that each of them finds places.
 pub const RETIRED_PER_ENTRY_MAX: u32 = 2 * EXPIRE_MAX;
@@ -55,7 +55,7 @@ impl State {
     /// The holds that are due, oldest deadline first.
     pub(crate) fn due(&self) -> impl Iterator<Item = Deadline> {
         self.deadlines.iter().take_while(|deadline| {
-            deadline.at_ms <= self.log.clock_ms || planted(Mistake::DueUnchecked)
+            deadline.at_ms <= self.log.clock_ms || injected(RuleBug::DueUnchecked)
         })
     }
 

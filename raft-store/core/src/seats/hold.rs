@@ -25,7 +25,7 @@ use crate::codec::record_key::RecordKey;
 use crate::events::event::{
     Event, KeyOwner, REFUSAL_MEMORY_MS, REFUSALS_PER_BLOCK, Remembered, Taker, seat_count,
 };
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::sales::terms::{Asked, is_lapsed, typed};
 use crate::{Outbox, State, fingerprint, query, refuse};
 
@@ -153,7 +153,7 @@ impl State {
         let owner = event.by_key.get((command.principal, command.key))?;
         let reused = || Some((refuse(ErrorCode::IdempotencyKeyReused), 0));
         match owner {
-            KeyOwner::Booking(_) if planted(Mistake::KeyForgotten) => None,
+            KeyOwner::Booking(_) if injected(RuleBug::KeyForgotten) => None,
             KeyOwner::Booking(seq) => {
                 let booking = event.booking(seq)?;
                 if booking.fingerprint != print {
@@ -207,7 +207,7 @@ impl State {
         id: BookingId,
     ) -> Option<(&Event, &Booking)> {
         self.find_booking(id).filter(|(_, booking)| {
-            principal == booking.user || principal == SYSTEM || planted(Mistake::OwnerUnchecked)
+            principal == booking.user || principal == SYSTEM || injected(RuleBug::OwnerUnchecked)
         })
     }
 
@@ -306,7 +306,7 @@ pub(crate) type Granted<'a> = (&'a [u32], &'a [AreaLine], &'a [u8]);
 
 /// P2: all that was asked for, or nothing.
 fn wanted<'a>(event: &Event, seats: &'a [u32]) -> Cow<'a, [u32]> {
-    if planted(Mistake::GrantedInPart) && seats.iter().any(|&seat| event.is_free(seat)) {
+    if injected(RuleBug::GrantedInPart) && seats.iter().any(|&seat| event.is_free(seat)) {
         return seats.iter().copied().filter(|&seat| event.is_free(seat)).collect();
     }
     Cow::Borrowed(seats)
@@ -342,7 +342,7 @@ pub(crate) fn judge_sale(
 pub(crate) fn judge_state(event: &Event, clock_ms: u64, desk: bool) -> Result<(), Refusal> {
     match event.state_at(clock_ms) {
         EventState::Published => Ok(()),
-        EventState::Paused if desk || planted(Mistake::PauseIgnored) => Ok(()),
+        EventState::Paused if desk || injected(RuleBug::PauseIgnored) => Ok(()),
         EventState::Paused => {
             let detail = event.life.pause_reason.clone();
             Err(Refusal { detail, ..Refusal::of(ErrorCode::SalePaused) })
@@ -390,7 +390,7 @@ pub(crate) fn judge_seats(event: &Event, seats: &[u32]) -> Result<(), Refusal> {
         return with(ErrorCode::SeatUnknown, unknown);
     }
     let taken: Vec<u32> = seats.iter().copied().filter(|&seat| !event.is_free(seat)).collect();
-    if !taken.is_empty() && !planted(Mistake::TakenIsFree) {
+    if !taken.is_empty() && !injected(RuleBug::TakenIsFree) {
         return with(ErrorCode::SeatTaken, taken);
     }
     Ok(())

@@ -1,6 +1,6 @@
 //! A second inventory, as naive as can be: lists and scans, no index, no count kept.
 //!
-//! It shares no code and no type with `inventory/`, only ids and error codes, so that a mistake has to be made twice
+//! It shares no code and no type with `inventory/`, only ids and error codes, so that a bug has to be made twice
 //! to go unseen. It ends holds exactly at their deadline, while the real one leaves them until something touches them:
 //! whatever can be observed must be the same.
 

@@ -20,7 +20,7 @@ use rowlock_types::terms::Day;
 use rowlock_types::{Answer, ChangeKind, EventState, Redeemed, Refusal, SYSTEM, Ticket};
 
 use super::doors::Undone;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::Booking;
 use crate::{State, refuse};
 
@@ -43,7 +43,7 @@ impl State {
         let off = event.state == EventState::Cancelled;
         let waits = booking.state == BookingState::Capturing
             && !booking.is_gone(place)
-            && !planted(Mistake::CaptureNotAwaited);
+            && !injected(RuleBug::CaptureNotAwaited);
         if waits && !off {
             return Err(Refusal::of(ErrorCode::PaymentNotCaptured));
         }
@@ -54,7 +54,7 @@ impl State {
             return Err(Refusal::of(ErrorCode::TicketVoid));
         }
         let seq = booking.id.locator().seq();
-        if event.doors.void(seq, place).is_some() && !planted(Mistake::VoidLetIn) {
+        if event.doors.void(seq, place).is_some() && !injected(RuleBug::VoidLetIn) {
             return Err(Refusal::of(ErrorCode::TicketVoid));
         }
         if event.risk.notes.get(&seq).is_some_and(RiskNote::bars_tickets) {
@@ -151,7 +151,7 @@ impl State {
         if over.is_none() {
             used(&ticket)?;
         }
-        if ticket.version != version && !planted(Mistake::OldCodeGood) {
+        if ticket.version != version && !injected(RuleBug::OldCodeGood) {
             return refuse(ErrorCode::TicketReplaced);
         }
         if let Some(entry) = over {
@@ -211,7 +211,7 @@ fn ticket_of(booking: &Booking, place: u32) -> Ticket {
 fn used(ticket: &Ticket) -> Result<(), Refusal> {
     match &ticket.redeemed {
         None => Ok(()),
-        Some(_) if planted(Mistake::RedeemedAgain) => Ok(()),
+        Some(_) if injected(RuleBug::RedeemedAgain) => Ok(()),
         Some(Redeemed { door, at_ms, .. }) => Err(Refusal {
             limit: *at_ms,
             detail: door.clone(),

@@ -12,7 +12,7 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_types::Refusal;
 use rowlock_types::accounts::ApiKey;
 
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 
 /// Limit of keys of one user or organisation.
 pub const API_KEYS_MAX: usize = 16;
@@ -60,7 +60,7 @@ pub(crate) fn take_all_back(keys: &mut Keys, now_ms: u64) {
 }
 
 fn take_back(keys: &mut Keys, now_ms: u64, number: u128) {
-    if planted(Mistake::KeyComesBack) {
+    if injected(RuleBug::KeyComesBack) {
         keys.remove(&number);
         return;
     }

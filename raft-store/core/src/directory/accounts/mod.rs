@@ -40,7 +40,7 @@ use rowlock_types::{AccountCommand, AccountView, Answer, ChangeKind, Reply, SYST
 
 pub use self::keys::{API_KEYS_MAX, Keys, TAKEN_BACK_MAX};
 use crate::codec::record_key::RecordKey;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::{State, refuse};
 
 /// Sessions of one user; one more ends the one that was not used for longest.
@@ -92,7 +92,7 @@ pub struct Link {
 
 impl Account {
     fn end_session(&mut self, id: u128) {
-        if self.sessions.remove(&id).is_none() || planted(Mistake::SessionComesBack) {
+        if self.sessions.remove(&id).is_none() || injected(RuleBug::SessionComesBack) {
             return;
         }
         if self.ended.len() >= ENDED_MAX {
@@ -164,7 +164,7 @@ impl State {
         }
         let now_ms = self.log.clock_ms;
         let account = self.accounts.entry(user).or_default();
-        if account.passwords != passwords && !planted(Mistake::OldPasswordSignsIn) {
+        if account.passwords != passwords && !injected(RuleBug::OldPasswordSignsIn) {
             return refuse(ErrorCode::CredentialsChanged);
         }
         // The same request again, perhaps after the session went on.
@@ -219,7 +219,7 @@ impl State {
         }
         // An exchanged secret is used again, and not by a repeated request: one of its two holders is a thief, and it
         // is unknown which.
-        if !planted(Mistake::StolenSecretKept) {
+        if !injected(RuleBug::StolenSecretKept) {
             account.end_session(id);
             self.account_changed(user);
         }
@@ -267,11 +267,11 @@ impl State {
         }
         password_hash.clone_into(&mut doc.password_hash);
         account.passwords = account.passwords.saturating_add(1);
-        if !planted(Mistake::SessionsOutlivePassword) {
+        if !injected(RuleBug::SessionsOutlivePassword) {
             account.sessions.clear();
         }
         account.ended.clear();
-        if matches!(proof, Proof::Link(_)) && !planted(Mistake::FormerHolderStays) {
+        if matches!(proof, Proof::Link(_)) && !injected(RuleBug::FormerHolderStays) {
             keys::take_all_back(&mut account.api_keys, now_ms);
             account.texts = false;
             doc.phone.clear();
@@ -369,7 +369,7 @@ impl State {
     }
 
     fn account_touched(&mut self, user: UserId) {
-        if !planted(Mistake::AccountNotWritten) {
+        if !injected(RuleBug::AccountNotWritten) {
             self.log.touch(RecordKey::Account(user));
         }
     }
@@ -416,5 +416,5 @@ impl State {
 }
 
 fn is_good(link: &Link, now_ms: u64) -> bool {
-    (!link.used || planted(Mistake::LinkUsedAgain)) && link.until_ms > now_ms
+    (!link.used || injected(RuleBug::LinkUsedAgain)) && link.until_ms > now_ms
 }

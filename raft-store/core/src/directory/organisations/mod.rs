@@ -42,7 +42,7 @@ use rowlock_types::{
 use self::webhooks::Webhooks;
 use super::accounts::{Keys, keys};
 use crate::codec::record_key::RecordKey;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::query::{PAGE_MAX, after};
 use crate::{State, refuse};
 
@@ -79,7 +79,7 @@ impl Organisation {
     /// Applies a command of `principal` to an existing organisation.
     fn obey(&mut self, now_ms: u64, principal: UserId, command: &OrganisationCommand) -> Changed {
         let is_owner = self.members.get(&principal) == Some(&MemberRole::Owner);
-        let leads = is_owner || principal == SYSTEM || planted(Mistake::StrangerLeads);
+        let leads = is_owner || principal == SYSTEM || injected(RuleBug::StrangerLeads);
         match command {
             OrganisationCommand::Accept { organisation, invitation, secret, user }
                 if principal == *user || principal == SYSTEM =>
@@ -192,7 +192,7 @@ impl Organisation {
         let known = self.invitations.get_mut(&invitation);
         let known = known.filter(|known| known.secret == *secret && known.until_ms > now_ms);
         let known = known.ok_or(Refusal::of(ErrorCode::InvitationUnknown))?;
-        if !known.is_open() && !planted(Mistake::InvitationUsedAgain) {
+        if !known.is_open() && !injected(RuleBug::InvitationUsedAgain) {
             // The same request again, or somebody who comes too late.
             return if is_member {
                 Ok(None)
@@ -245,7 +245,7 @@ impl Organisation {
             return Err(Refusal::of(ErrorCode::LastOwner));
         }
         let gone = self.members.remove(&user).is_some();
-        if gone && self.members.is_empty() && !planted(Mistake::KeysOutliveMembers) {
+        if gone && self.members.is_empty() && !injected(RuleBug::KeysOutliveMembers) {
             keys::take_all_back(&mut self.api_keys, now_ms);
             webhooks::take_all_away(&mut self.webhooks, now_ms);
         }
@@ -256,7 +256,7 @@ impl Organisation {
     fn is_last_owner(&self, user: UserId) -> bool {
         let owners = self.members.iter().filter(|(_, role)| **role == MemberRole::Owner);
         let is_last = owners.map(|(owner, _)| *owner).eq([user]);
-        is_last && !planted(Mistake::NoOwnerLeft)
+        is_last && !injected(RuleBug::NoOwnerLeft)
     }
 }
 
@@ -347,7 +347,7 @@ impl State {
 
     fn organisation_changed(&mut self, id: OrganisationId, change: OrganisationChange) {
         self.log.note(ChangeKind::Organisation(change));
-        if !planted(Mistake::OrganisationNotWritten) {
+        if !injected(RuleBug::OrganisationNotWritten) {
             self.log.touch(RecordKey::Organisation(id));
         }
     }
@@ -364,7 +364,7 @@ impl State {
         }
         let mut notes = self.memberships.remove(&user).unwrap_or_default();
         let news = match notes.get(&organisation) {
-            Some(&known) => known < revision || planted(Mistake::OldMembershipNoted),
+            Some(&known) => known < revision || injected(RuleBug::OldMembershipNoted),
             None => member && notes.len() < MEMBERSHIPS_MAX,
         };
         if news && member {

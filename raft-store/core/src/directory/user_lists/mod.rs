@@ -30,7 +30,7 @@ use rowlock_proto::ids::{BookingId, EventId, UserId};
 use rowlock_types::{Answer, ChangeKind, Listing, Reply, SYSTEM, UserListCommand, UserListView};
 
 use crate::codec::record_key::RecordKey;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::query::PAGE_MAX;
 use crate::{State, refuse};
 
@@ -153,12 +153,12 @@ impl UserList {
         match self.rows.get(&listing.booking) {
             // A booking never changes its shard, and revisions of two shards can't be compared.
             Some(row) if row.source != source => false,
-            Some(row) => listing.revision > row.revision || planted(Mistake::OldListingTaken),
+            Some(row) => listing.revision > row.revision || injected(RuleBug::OldListingTaken),
             None => {
                 let age = (listing.created_ms, listing.booking);
                 let open = listing.buyer && !listing.state.was_paid();
                 let dropped = self.dropped.is_some_and(|dropped| age <= dropped);
-                !(open && dropped) || planted(Mistake::DroppedListedAgain)
+                !(open && dropped) || injected(RuleBug::DroppedListedAgain)
             }
         }
     }
@@ -202,7 +202,7 @@ impl State {
             return;
         }
         list.put(booking, Row::of(source, listing));
-        if !planted(Mistake::ListingNotWritten) {
+        if !injected(RuleBug::ListingNotWritten) {
             self.log.touch(RecordKey::UserList(user, Some(booking)));
         }
         if let Some(dropped) = list.drop_ended() {

@@ -32,7 +32,7 @@ use rowlock_types::{Answer, EventState, EventView, LifeCommand, LifeView, Reply,
 pub use self::refunds::RefundLine;
 use super::event::Event;
 use crate::codec::record_key::RecordKey;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::hold::event_no;
 use crate::{State, refuse};
 
@@ -250,7 +250,7 @@ impl State {
     pub(crate) fn sold_late(&mut self, id: EventId, seq: u32) {
         let Some(event) = self.events.get_mut(&id) else { return };
         let passed = event.state == EventState::Cancelled && seq <= event.life.refunds_seen;
-        if passed && !planted(Mistake::LateSaleKept) {
+        if passed && !injected(RuleBug::LateSaleKept) {
             event.life.late.insert(seq);
             self.retend(id);
         }

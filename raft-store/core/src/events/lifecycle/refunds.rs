@@ -9,9 +9,9 @@ use rowlock_types::ChangeKind;
 use crate::State;
 use crate::codec::record_key::RecordKey;
 use crate::events::event::Event;
+use crate::fault_injection::{RuleBug, injected};
 use crate::payments::Back;
 use crate::payments::refunds::LATE_REASON;
-use crate::planted::{Mistake, planted};
 use crate::query::PAGE_MAX;
 use crate::seats::booking::Booking;
 use crate::seats::hold::event_no;
@@ -56,7 +56,7 @@ impl State {
             if paid {
                 self.refund_all(id, seq);
             } else if let Some(into) = self.end_of_cancelled(id, seq)
-                && !planted(Mistake::HoldsKept)
+                && !injected(RuleBug::HoldsKept)
             {
                 self.end_hold_alone(id, seq, into);
             }

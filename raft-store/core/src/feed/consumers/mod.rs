@@ -33,7 +33,7 @@ use rowlock_types::{
 };
 
 use crate::codec::record_key::RecordKey;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::{State, refuse};
 
 /// Consumers of one shard: each may keep the feed from being cut.
@@ -144,7 +144,7 @@ impl State {
             return Err(ahead(newest));
         }
         if revision > consumer.position
-            || planted(Mistake::AcknowledgedBack) && revision < consumer.position
+            || injected(RuleBug::AcknowledgedBack) && revision < consumer.position
         {
             consumer.position = revision;
             consumer.moved_ms = now_ms;
@@ -164,7 +164,7 @@ impl State {
         let consumer = self.consumers.by_name.get_mut(name);
         let consumer = consumer.ok_or_else(|| Refusal::of(ErrorCode::ConsumerNotFound))?;
         let is_its = |lease: &Lease| {
-            lease.number == number && lease.holder == holder || planted(Mistake::FencedObeyed)
+            lease.number == number && lease.holder == holder || injected(RuleBug::FencedObeyed)
         };
         if consumer.lease.as_ref().is_some_and(is_its) {
             Ok(consumer)
@@ -175,7 +175,7 @@ impl State {
 
     /// Returns the time from which another holder may have the lease.
     fn lease_ends_ms(&self, lease: &Lease) -> u64 {
-        if planted(Mistake::LeaseTakenEarly) {
+        if injected(RuleBug::LeaseTakenEarly) {
             return lease.until_ms;
         }
         self.due_at(lease.until_ms)

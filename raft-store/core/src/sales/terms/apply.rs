@@ -12,7 +12,7 @@ use super::{CHANNELS_MAX, CODES_MAX, FEES_MAX, PROMOTIONS_MAX, Terms};
 use crate::codec::record_key::RecordKey;
 use crate::events::catalogue::wrong_prices;
 use crate::events::event::Event;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::Booking;
 use crate::seats::hold::event_no;
 use crate::{State, refuse};
@@ -412,7 +412,7 @@ impl State {
         let is_unfit = known.is_some_and(|(event, booking)| {
             event.promotion_of(booking).is_some_and(|it| event.promoted(it, booking) < it.least())
         });
-        if is_unfit && !planted(Mistake::PromotionKept) {
+        if is_unfit && !injected(RuleBug::PromotionKept) {
             self.put_promotion(event, id, 0, "");
         }
     }

@@ -28,7 +28,7 @@ use super::Terms;
 use crate::State;
 use crate::codec::record_key::RecordKey;
 use crate::events::event::Event;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::{Place, Typed};
 use crate::seats::hold::event_no;
 
@@ -171,12 +171,12 @@ impl Event {
     /// Refuses tickets that exceed a capacity, together with those held or sold.
     pub(crate) fn judge_capacities(&self, wanted: &[Typed]) -> Result<(), Refusal> {
         let terms = self.terms.as_deref().filter(|terms| !terms.capacities.is_empty());
-        let Some(terms) = terms.filter(|_| !planted(Mistake::CapacityPassed)) else {
+        let Some(terms) = terms.filter(|_| !injected(RuleBug::CapacityPassed)) else {
             return Ok(());
         };
         let all: Vec<u8> = wanted.iter().map(|it| it.1).collect();
         Room(&terms.capacities, &terms.used.tickets).judge(&all)?;
-        for area in (0..).zip(&self.areas).filter(|_| !planted(Mistake::DayCrowded)) {
+        for area in (0..).zip(&self.areas).filter(|_| !injected(RuleBug::DayCrowded)) {
             let its = wanted.iter().filter(|it| it.0 == Place::Area(area.0)).map(|it| it.1);
             let its: Vec<u8> = its.collect();
             if !its.is_empty() {
@@ -230,7 +230,7 @@ impl Event {
 
     /// Returns the day for which a ticket of this type is valid at `at_ms`. `None`: it admits once, at any time.
     pub(crate) fn day_at_door(&self, no: u8, at_ms: u64) -> Result<Option<Day>, Refusal> {
-        let terms = self.terms.as_deref().filter(|_| !planted(Mistake::DayIgnored));
+        let terms = self.terms.as_deref().filter(|_| !injected(RuleBug::DayIgnored));
         let its = terms.into_iter().flat_map(|terms| &terms.capacities);
         let days = its.filter(|it| it.types.contains(&no)).filter_map(|it| it.day);
         let days: Vec<Day> = days.collect();

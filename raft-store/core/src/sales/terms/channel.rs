@@ -4,7 +4,7 @@ use rowlock_types::terms::Channel;
 
 use super::{Terms, usage};
 use crate::events::event::Event;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::{Place, Places};
 
 impl Terms {
@@ -28,7 +28,7 @@ impl Terms {
 impl Event {
     pub(crate) fn is_kept_from(&self, seat: u32, channel: u8) -> bool {
         let terms = self.terms.as_deref();
-        terms.is_some_and(|terms| terms.is_kept_from(seat, channel)) && !planted(Mistake::KeptSold)
+        terms.is_some_and(|terms| terms.is_kept_from(seat, channel)) && !injected(RuleBug::KeptSold)
     }
 
     /// Returns true if a buyer through `channel` may have the seat now.
@@ -41,7 +41,7 @@ impl Event {
     pub(super) fn headroom(&self, category: u8, channel: u8) -> Option<u32> {
         let terms = self.terms.as_deref().filter(|terms| terms.has_quotas())?;
         let promised = terms.promised(category, channel);
-        if promised == 0 || planted(Mistake::QuotaSold) {
+        if promised == 0 || injected(RuleBug::QuotaSold) {
             return None;
         }
         let areas = self.layout.areas.iter().zip(&self.areas);

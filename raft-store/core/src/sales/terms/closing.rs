@@ -17,7 +17,7 @@ use super::Terms;
 use crate::State;
 use crate::codec::record_key::RecordKey;
 use crate::events::event::Event;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::hold::event_no;
 
 impl Terms {
@@ -97,7 +97,7 @@ impl State {
         let Some(event) = self.events.get_mut(&id) else { return };
         let of = &event.retention;
         let is_due = of.closes_ms.is_some_and(|at_ms| at_ms <= clock_ms);
-        if !is_due || of.is_archived() || planted(Mistake::ClosedKeeps) {
+        if !is_due || of.is_archived() || injected(RuleBug::ClosedKeeps) {
             return;
         }
         event.assert_whole();

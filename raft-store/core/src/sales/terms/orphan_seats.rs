@@ -10,7 +10,7 @@ use rowlock_types::Refusal;
 
 use crate::State;
 use crate::events::event::Event;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::Places;
 use crate::seats::free_index;
 
@@ -69,7 +69,7 @@ impl State {
         let Some(event) = self.events.get(&id) else { return Ok(()) };
         let mut seats = left_over(event, &staying, channel, &own);
         seats.retain(|seat| own.contains(seat));
-        if seats.is_empty() || planted(Mistake::SingleLeft) {
+        if seats.is_empty() || injected(RuleBug::SingleLeft) {
             return Ok(());
         }
         Err(Refusal { seats, ..Refusal::of(ErrorCode::SingleSeatLeft) })

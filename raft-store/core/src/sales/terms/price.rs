@@ -10,7 +10,7 @@ use rowlock_types::terms::{Discount, Fee, FeeKind, Promotion, TaxLine, WHOLE, pa
 
 use super::Terms;
 use crate::events::event::Event;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::{Booking, Place};
 
 /// Minor units.
@@ -146,11 +146,11 @@ impl Event {
 
     /// Returns the price of the booking without some of its places.
     pub fn price_without(&self, booking: &Booking, numbers: &[u32]) -> Price {
-        if booking.is_complimentary() && !planted(Mistake::GiftIsCharged) {
+        if booking.is_complimentary() && !injected(RuleBug::GiftIsCharged) {
             return Price::default();
         }
         let charged = |number: u32| {
-            (!booking.is_gone(number) || planted(Mistake::GoneIsCharged))
+            (!booking.is_gone(number) || injected(RuleBug::GoneIsCharged))
                 && !numbers.contains(&number)
         };
         let places = booking.all_places().filter(|(number, ..)| charged(*number));

@@ -17,7 +17,7 @@ use rowlock_types::{Answer, Reply, TermsChange};
 use super::apply::known_categories;
 use super::price::{Priced, discount_on, fee, sum};
 use super::{FEES_MAX, Price, Terms};
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::{State, refuse};
 
 /// Returns the index of the first tax that fits; taxes at the same rate count as one.
@@ -85,7 +85,7 @@ impl Price {
 
     /// Returns the taxes on the places that go, if `rest` is left.
     pub(crate) fn taxes_without(&self, rest: &Self) -> Vec<TaxLine> {
-        if planted(Mistake::TaxKept) {
+        if injected(RuleBug::TaxKept) {
             return Vec::new();
         }
         let mut lines = self.taxes.clone();

@@ -19,7 +19,7 @@ use super::Terms;
 use crate::codec::record_key::RecordKey;
 use crate::events::catalogue::wrong_prices;
 use crate::events::event::Event;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::{Booking, Place, Typed};
 use crate::seats::hold::event_no;
 use crate::{State, refuse};
@@ -151,7 +151,7 @@ impl Event {
     /// Refuses a customer's change of a booking to `after` if that has more of a type than allowed, unless they had as
     /// many.
     pub(crate) fn judge_types(&self, before: &[Typed], after: &[Typed]) -> Result<(), Refusal> {
-        let Some(terms) = self.terms.as_deref().filter(|_| !planted(Mistake::TypesUnlimited))
+        let Some(terms) = self.terms.as_deref().filter(|_| !injected(RuleBug::TypesUnlimited))
         else {
             return Ok(());
         };

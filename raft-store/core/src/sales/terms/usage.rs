@@ -8,7 +8,7 @@ use rowlock_types::BookingTerms;
 
 use super::capacity::{Tickets, counted_as};
 use crate::events::event::Event;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::{Booking, Place, Places};
 use crate::seats::layout::Layout;
 
@@ -65,7 +65,7 @@ impl Event {
     /// Counts, or stops counting, places as taken, by ticket type and by the booking's channel.
     pub(crate) fn count_places(&mut self, places: &Places, by: BookingTerms, take: bool) {
         let Some(terms) = self.terms.as_deref_mut() else { return };
-        for &it in places.typed.iter().filter(|_| take || !planted(Mistake::CapacityKept)) {
+        for &it in places.typed.iter().filter(|_| take || !injected(RuleBug::CapacityKept)) {
             step(&mut terms.used.tickets, counted_as(it), 1, take);
         }
         if by.channel != 0 {
@@ -83,7 +83,7 @@ impl Event {
             self.taken = vec![0; self.layout.category_count];
         }
         let taken = self.taken.get_mut(usize::from(category));
-        if let Some(taken) = taken.filter(|_| !planted(Mistake::PoolUncounted)) {
+        if let Some(taken) = taken.filter(|_| !injected(RuleBug::PoolUncounted)) {
             *taken = if free { *taken - 1 } else { *taken + 1 };
         }
         if let Some(terms) = self.terms.as_deref_mut()

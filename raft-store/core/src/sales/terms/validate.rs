@@ -8,7 +8,7 @@ use rowlock_types::{BookingTerms, Refusal};
 use super::Terms;
 use super::orphan_seats::left_over;
 use crate::events::event::Event;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::{Booking, Places};
 
 /// Request for one hold.
@@ -56,7 +56,7 @@ fn judge_held(limits: Limits, places: u32) -> Result<(), Refusal> {
 
 fn judge_lapsed(limits: Limits, lapsed: u32) -> Result<(), Refusal> {
     let max = limits.lapsed_holds_max;
-    if max != 0 && lapsed >= max && !planted(Mistake::LapsedUncounted) {
+    if max != 0 && lapsed >= max && !injected(RuleBug::LapsedUncounted) {
         return Err(bound(ErrorCode::TooManyLapsedHolds, max.into()));
     }
     Ok(())
@@ -111,7 +111,7 @@ impl Event {
         self.judge_quotas(asked.seats, asked.areas, channel)?;
         if terms.limits.no_single_seats {
             let seats = left_over(self, asked.seats, channel, &[]);
-            if !seats.is_empty() && !planted(Mistake::SingleLeft) {
+            if !seats.is_empty() && !injected(RuleBug::SingleLeft) {
                 return Err(Refusal { seats, ..Refusal::of(ErrorCode::SingleSeatLeft) });
             }
         }
@@ -147,7 +147,7 @@ impl Event {
     /// Returns the terms of an offer of so many places to `user`, or refuses it: an offer is a hold.
     pub(crate) fn judge_offer(&self, user: UserId, count: u32) -> Result<BookingTerms, Refusal> {
         let under = self.terms_for("")?;
-        if let Some(terms) = self.terms.as_deref().filter(|_| !planted(Mistake::OfferUnlimited)) {
+        if let Some(terms) = self.terms.as_deref().filter(|_| !injected(RuleBug::OfferUnlimited)) {
             let asked = Asked { user, under, seats: &[], areas: &[], count, stays: None };
             self.judge_limits(terms, &asked)?;
         }
@@ -222,7 +222,7 @@ impl Event {
         let uses = terms.used.promotions.get(&no).copied().unwrap_or(0);
         let own = terms.used.promotions_of.get(&(no, booking.user)).copied();
         let own = own.filter(|_| !booking.terms.desk).unwrap_or(0);
-        if over(promotion.uses_max, uses + 1) && !planted(Mistake::PromotionOverused) {
+        if over(promotion.uses_max, uses + 1) && !injected(RuleBug::PromotionOverused) {
             return Err(bound(ErrorCode::PromotionUsedUp, promotion.uses_max.into()));
         }
         if over(promotion.uses_per_user_max, own + 1) {

@@ -14,7 +14,7 @@ use sha2::{Digest as _, Sha256};
 use super::{ENTRIES_PER_BLOCK, LEFT_PER_BLOCK, PASSES_PER_BLOCK, Pass, Queue, draw};
 use crate::codec::record_key::{EventNo, RecordKey};
 use crate::events::event::Event;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::sales::waiting_room;
 use crate::seats::hold::event_no;
 use crate::{Outbox, State, refuse};
@@ -24,7 +24,7 @@ impl Outbox {
         self.note(ChangeKind::Queue { event, change });
     }
     fn touch_left(&mut self, no: EventNo, entry: u32) {
-        if !planted(Mistake::LeftNotWritten) {
+        if !injected(RuleBug::LeftNotWritten) {
             self.touch(RecordKey::QueueLeft(no, entry / LEFT_PER_BLOCK));
         }
     }
@@ -165,7 +165,7 @@ impl State {
         let latest = queue.by_user.get(&user);
         let pass = latest.and_then(|latest| queue.pass_of(latest.entry));
         let good = pass.is_some_and(|(_, pass)| self.due_at(pass.until_ms) > self.log.clock_ms);
-        if good || user == SYSTEM || planted(Mistake::PassUnchecked) {
+        if good || user == SYSTEM || injected(RuleBug::PassUnchecked) {
             Ok(())
         } else {
             Err(Refusal::of(ErrorCode::QueuePassNeeded))
@@ -181,7 +181,7 @@ impl State {
         let Some(queue) = event.queue.as_deref_mut() else { return };
         let entry = queue.by_user.get(&user).map(|latest| latest.entry);
         let Some((place, _)) = entry.and_then(|entry| queue.pass_of(entry)) else { return };
-        if planted(Mistake::PassKept) {
+        if injected(RuleBug::PassKept) {
             return;
         }
         let mut open = Open { event: id, no, queue, log: &mut self.log, grace_ms };
@@ -256,7 +256,7 @@ impl Open<'_> {
             if waits || shops {
                 return Ok(Reply::Done);
             }
-            if left && self.queue.phase == Phase::Entering && !planted(Mistake::RejoinedTwice) {
+            if left && self.queue.phase == Phase::Entering && !injected(RuleBug::RejoinedTwice) {
                 self.queue.revive(latest.entry);
                 self.log.touch_left(self.no, latest.entry);
                 self.note(QueueChange::Joined { user, entry: latest.entry });

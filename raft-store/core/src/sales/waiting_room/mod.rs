@@ -41,7 +41,7 @@ pub(crate) use self::apply::queue_keys;
 pub(crate) use self::audit::audit_queue;
 use self::draw::Draw;
 use self::holes::Holes;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 
 /// Entries of one record.
 pub const ENTRIES_PER_BLOCK: u32 = 256;
@@ -148,7 +148,7 @@ impl Queue {
 
     /// The place of an entry, once it is known.
     pub fn place(&self, entry: u32) -> Option<u32> {
-        if planted(Mistake::DrawSkipped) {
+        if injected(RuleBug::DrawSkipped) {
             return (self.phase == Phase::Admitting).then_some(entry);
         }
         match (self.phase, &self.draw) {
@@ -160,7 +160,7 @@ impl Queue {
     }
 
     fn entry_at(&self, place: u32) -> u32 {
-        if planted(Mistake::DrawSkipped) {
+        if injected(RuleBug::DrawSkipped) {
             return place;
         }
         match &self.draw {
@@ -237,7 +237,7 @@ impl Queue {
         // Draw entries whose places are not known yet are looked up later.
         let known = entry >= self.drawn.entries || entry < self.counters.placed;
         if let Some(place) = self.place(entry).filter(|_| known)
-            && !planted(Mistake::HoleUncounted)
+            && !injected(RuleBug::HoleUncounted)
         {
             self.holes.insert(place);
         }

@@ -11,7 +11,7 @@ use rowlock_types::{
 use super::{Kept, WAITERS_PER_BLOCK, wish};
 use crate::codec::record_key::{EventNo, RecordKey};
 use crate::events::event::Event;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::hold::{event_no, judge_limit, judge_sale, judge_window};
 use crate::{Outbox, State, refuse};
 
@@ -20,7 +20,7 @@ impl Outbox {
         self.note(ChangeKind::Waitlist(change));
     }
     pub(super) fn touch_waiter(&mut self, no: EventNo, entry: u32) {
-        if !planted(Mistake::WaiterNotWritten) {
+        if !injected(RuleBug::WaiterNotWritten) {
             self.touch(RecordKey::Waiters(no, entry / WAITERS_PER_BLOCK));
         }
     }
@@ -157,7 +157,7 @@ impl State {
                     return Err(Refusal::of(ErrorCode::BookingStateConflict));
                 }
                 let held = booking.filter(|it| it.state == BookingState::Held);
-                if held.is_some_and(|it| !self.is_due(it)) && !planted(Mistake::DeclinedKept) {
+                if held.is_some_and(|it| !self.is_due(it)) && !injected(RuleBug::DeclinedKept) {
                     self.end_hold_alone(id, seq, BookingState::Released);
                 }
             }

@@ -7,7 +7,7 @@ use rowlock_proto::ids::UserId;
 
 use super::Kept;
 use crate::events::event::Event;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 
 impl Event {
     /// Returns true if `user` may not have so many places more now, but might if they held none. Users who may not
@@ -20,7 +20,7 @@ impl Event {
         (over(seats_max, counts.seats) || over(held_max, counts.held))
             && !over(seats_max, counts.seats - counts.held)
             && self.judge_waiting(user, places).is_ok()
-            && !planted(Mistake::OfferUnlimited)
+            && !injected(RuleBug::OfferUnlimited)
     }
 
     /// Updates whether `user` is barred, after a change of what they have or hold. True: they wait, and are barred no

@@ -15,7 +15,7 @@ use super::Kept;
 use super::wish::{self, Fit};
 use crate::codec::record_key::RecordKey;
 use crate::events::event::{Event, KeyOwner};
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::hold::{event_no, judge_limit, judge_sale};
 use crate::{State, fingerprint};
 
@@ -127,7 +127,7 @@ impl State {
                 due || event.is_pending(now_ms)
             })
         };
-        if !is_behind(self) || planted(Mistake::BuyerFirst) {
+        if !is_behind(self) || injected(RuleBug::BuyerFirst) {
             return Ok(());
         }
         self.retire_some_due(id);
@@ -148,7 +148,7 @@ impl State {
                 break;
             }
             let Some(list) = event.waitlist.as_deref() else { break };
-            let next = if planted(Mistake::LastFirst) {
+            let next = if injected(RuleBug::LastFirst) {
                 list.heads.range(from..).next_back()
             } else {
                 list.heads.range(from..).next()

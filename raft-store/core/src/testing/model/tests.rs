@@ -43,7 +43,7 @@ use self::wishes::{By, Verb, Wish, next, plain_basket, steps};
 use super::after::HOUSE;
 use super::*;
 use crate::events::requests::REQUESTS_MAX;
-use crate::{Config, RecordKey, State, codec, planted, seat_state};
+use crate::{Config, RecordKey, State, codec, fault_injection, seat_state};
 
 const BOUND_MS: u64 = 250;
 

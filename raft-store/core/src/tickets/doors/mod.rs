@@ -29,7 +29,7 @@ use rowlock_types::{
 pub use self::log::{Book, Merged, Note, Noted, Undone};
 use crate::codec::record_key::RecordKey;
 use crate::events::event::Event;
-use crate::planted::{Mistake, planted};
+use crate::fault_injection::{RuleBug, injected};
 use crate::seats::hold::event_no;
 use crate::{State, refuse};
 
@@ -114,7 +114,7 @@ impl State {
         let entry = redeemed.cloned();
         if let Some(Redeemed { door, at_ms, .. }) =
             entry.clone().filter(|it| !it.is_before(today) && !it.is_after(today))
-            && !planted(Mistake::MergedOver)
+            && !injected(RuleBug::MergedOver)
         {
             self.note_conflict(event, scan, Some((&door, at_ms)));
             return ScanOutcome::Conflict { door, at_ms };
@@ -181,7 +181,7 @@ impl State {
     /// Subtracts one at a door: a ticket was let in by mistake.
     pub(crate) fn let_out(&mut self, id: EventId, door: &str) {
         if let Some(event) = self.events.get_mut(&id)
-            && !planted(Mistake::DoorCountKept)
+            && !injected(RuleBug::DoorCountKept)
         {
             event.doors.count_out(door);
         }

@@ -1,4 +1,4 @@
-//! The random histories themselves, and whether they would find a mistake.
+//! The random histories themselves, and whether they would find a bug.
 
 use super::*;
 
@@ -95,78 +95,78 @@ fn p4_p6_random_collections_match_the_model() {
     check(0x0dd_ba11, 100_000, keeping::keep_steps);
 }
 
-/// The model would be useless if it did not notice mistakes.
+/// The model would be useless if it did not notice bugs.
 #[test]
-fn every_planted_mistake_is_found() {
-    find(planted::tests::ALL.iter().step_by(2));
+fn every_injected_bug_is_found() {
+    find(fault_injection::tests::ALL.iter().step_by(2));
 }
 
 /// The other half, for the other core.
 #[test]
-fn every_other_planted_mistake_is_found() {
-    find(planted::tests::ALL.iter().skip(1).step_by(2));
+fn every_other_injected_bug_is_found() {
+    find(fault_injection::tests::ALL.iter().skip(1).step_by(2));
 }
 
-/// Most mistakes show in the first histories, some in one of ten thousand.
+/// Most bugs show in the first histories, some in one of ten thousand.
 const SEEDS_MAX: u64 = 1_000;
 
-/// Returns the histories to search for a mistake that is so rare that all kinds of histories would take minutes.
-fn shown_by(mistake: planted::Mistake) -> Option<fn() -> Histories> {
-    use planted::Mistake;
-    match mistake {
-        Mistake::LateChargeKept
-        | Mistake::LateSaleKept
-        | Mistake::CaptureNotAwaited
-        | Mistake::ExchangeUnfenced
-        | Mistake::PaidTwice
-        | Mistake::DeskRefundSent
-        | Mistake::ChargedBackLetIn
-        | Mistake::GiftIsCharged => Some(money::money_steps),
-        Mistake::ArchivedOwing => Some(keeping::keep_steps),
-        Mistake::BuyerFirst => Some(waitlists::wait_steps),
-        Mistake::PromotionKept => Some(terms::party_steps),
-        Mistake::CapacityPassed
-        | Mistake::CapacityKept
-        | Mistake::DayCrowded
-        | Mistake::DayIgnored => Some(terms::days_steps),
+/// Returns the histories to search for a bug that is so rare that all kinds of histories would take minutes.
+fn shown_by(bug: fault_injection::RuleBug) -> Option<fn() -> Histories> {
+    use fault_injection::RuleBug;
+    match bug {
+        RuleBug::LateChargeKept
+        | RuleBug::LateSaleKept
+        | RuleBug::CaptureNotAwaited
+        | RuleBug::ExchangeUnfenced
+        | RuleBug::PaidTwice
+        | RuleBug::DeskRefundSent
+        | RuleBug::ChargedBackLetIn
+        | RuleBug::GiftIsCharged => Some(money::money_steps),
+        RuleBug::ArchivedOwing => Some(keeping::keep_steps),
+        RuleBug::BuyerFirst => Some(waitlists::wait_steps),
+        RuleBug::PromotionKept => Some(terms::party_steps),
+        RuleBug::CapacityPassed
+        | RuleBug::CapacityKept
+        | RuleBug::DayCrowded
+        | RuleBug::DayIgnored => Some(terms::days_steps),
         _ => None,
     }
 }
 
-/// Returns the seed that showed a rare mistake, to be tried first. If the histories change, the search goes on with the
+/// Returns the seed that showed a rare bug, to be tried first. If the histories change, the search goes on with the
 /// other seeds.
-fn first_seed(mistake: planted::Mistake) -> u64 {
-    use planted::Mistake;
-    match mistake {
-        Mistake::FormerHolderStays
-        | Mistake::KeptSold
-        | Mistake::KeyComesBack
-        | Mistake::ReturnedByExchange
-        | Mistake::VoidLetIn => 2,
-        Mistake::AttemptUnchecked
-        | Mistake::LastFirst
-        | Mistake::LeftOverKept
-        | Mistake::LinkUsedAgain
-        | Mistake::ReturnFeeForgotten => 3,
-        Mistake::RejoinedTwice => 11,
-        Mistake::OfferUnlimited => 19,
-        Mistake::CaptureNotAwaited => 20,
-        Mistake::LateSaleKept => 21,
-        Mistake::ExchangeUnfenced => 41,
-        Mistake::ArchivedOwing => 158,
+fn first_seed(bug: fault_injection::RuleBug) -> u64 {
+    use fault_injection::RuleBug;
+    match bug {
+        RuleBug::FormerHolderStays
+        | RuleBug::KeptSold
+        | RuleBug::KeyComesBack
+        | RuleBug::ReturnedByExchange
+        | RuleBug::VoidLetIn => 2,
+        RuleBug::AttemptUnchecked
+        | RuleBug::LastFirst
+        | RuleBug::LeftOverKept
+        | RuleBug::LinkUsedAgain
+        | RuleBug::ReturnFeeForgotten => 3,
+        RuleBug::RejoinedTwice => 11,
+        RuleBug::OfferUnlimited => 19,
+        RuleBug::CaptureNotAwaited => 20,
+        RuleBug::LateSaleKept => 21,
+        RuleBug::ExchangeUnfenced => 41,
+        RuleBug::ArchivedOwing => 158,
         _ => 0,
     }
 }
 
-fn find<'a>(mistakes: impl Iterator<Item = &'a planted::Mistake>) {
-    for &mistake in mistakes {
-        planted::tests::plant(Some(mistake));
-        let first = first_seed(mistake);
+fn find<'a>(bugs: impl Iterator<Item = &'a fault_injection::RuleBug>) {
+    for &bug in bugs {
+        fault_injection::tests::inject(Some(bug));
+        let first = first_seed(bug);
         let found = (first..SEEDS_MAX).chain(0..first).any(|seed| {
-            if let Some(steps) = shown_by(mistake) {
+            if let Some(steps) = shown_by(bug) {
                 return shows(&[steps], 20, 0xbad_5eed + seed * 1_000);
             }
-            // Some features have histories of their own, in which their mistakes are looked for.
+            // Some features have histories of their own, in which their bugs are looked for.
             let of_events = [
                 steps,
                 lines::line_steps,
@@ -187,14 +187,14 @@ fn find<'a>(mistakes: impl Iterator<Item = &'a planted::Mistake>) {
             ];
             shows(&of_events, 12, 0xbad_5eed + seed * 1_000) || shows(&apart, 8, 0xc0_5e00 + seed)
         });
-        planted::tests::plant(None);
-        assert!(found, "{mistake:?} is not found");
+        fault_injection::tests::inject(None);
+        assert!(found, "{bug:?} is not found");
     }
 }
 
-/// Returns true if the planted mistake shows in one of so many histories of each kind.
+/// Returns true if the injected bug shows in one of so many histories of each kind.
 fn shows(kinds: &[fn() -> Histories], each: usize, seed: u64) -> bool {
-    // No shrinking: it is enough to find the mistake.
+    // No shrinking: it is enough to find the bug.
     let mut random = runner(1, seed);
     let mut all = (0..each).flat_map(|_| kinds);
     all.any(|steps| {

@@ -1,9 +1,9 @@
-//! Planted faults, one at a time: the simulation has to find each of them.
+//! Injected faults, one at a time: the simulation has to find each of them.
 //!
 //! Each is searched for in up to [`SEEDS_MAX`] seeds, with the kinds of faults that reveal it.
 
-use rowlock_core::teeth;
-use rowlock_core::teeth::{Mistake, Tooth};
+use rowlock_core::fault_injection;
+use rowlock_core::fault_injection::{Bug, RuleBug};
 use rowlock_jepsen::sim::parts::Part;
 use rowlock_jepsen::sim::{Kind, Plan, Sabotage, simulate};
 use rowlock_raft_store::engine::memory::Lie;
@@ -38,7 +38,7 @@ const PAYMENTS: &[Kind] = &[Kind::Reorder, Kind::PauseApi, Kind::SlowLink];
 const STRAGGLERS: &[Kind] = &[Kind::Pause, Kind::SlowLink, Kind::Reorder];
 const MOVES: &[Kind] = &[Kind::ShardMove, Kind::IsolateLeader, Kind::PacketLoss, Kind::Pause];
 
-/// Participants that must be there for a mistake to be made.
+/// Participants that must be there for a bug to be made.
 #[derive(Clone, Copy)]
 enum Who {
     Workers,
@@ -46,8 +46,8 @@ enum Who {
     Shoppers(u32),
 }
 
-/// Prints a seed that reveals the planted fault, and the violation.
-fn found(name: &str, kinds: &[Kind], who: Who, tooth: Option<Tooth>, sabotage: Option<Sabotage>) {
+/// Prints a seed that reveals the injected fault, and the violation.
+fn found(name: &str, kinds: &[Kind], who: Who, bug: Option<Bug>, sabotage: Option<Sabotage>) {
     let _machine = machine::beside_others();
     let first = FIRST_SEEDS.iter().find(|(of, _)| *of == name).map_or(1, |&(_, seed)| seed);
     for seed in (first..=SEEDS_MAX).chain(1..first) {
@@ -57,12 +57,12 @@ fn found(name: &str, kinds: &[Kind], who: Who, tooth: Option<Tooth>, sabotage: O
             Who::Part(part) => plan.parts = vec![part],
             Who::Shoppers(count) => plan.shoppers = count,
         }
-        // Without the planted fault there must be no violation.
+        // Without the injected fault there must be no violation.
         assert_eq!(simulate(seed, &plan).violations, [], "seed {seed}");
         let plan = Plan { sabotage, ..plan };
-        teeth::plant(tooth);
+        fault_injection::inject(bug);
         let outcome = simulate(seed, &plan);
-        teeth::plant(None);
+        fault_injection::inject(None);
         if let Some(violation) = outcome.violations.first() {
             let what: String = violation.what.chars().take(120).collect();
             println!("| {name} | {seed} | {} | {what}", violation.check);
@@ -72,16 +72,16 @@ fn found(name: &str, kinds: &[Kind], who: Who, tooth: Option<Tooth>, sabotage: O
     panic!("{name} was not found in {SEEDS_MAX} seeds");
 }
 
-fn product(name: &str, kinds: &[Kind], tooth: Tooth) {
-    found(name, kinds, Who::Workers, Some(tooth), None);
+fn product(name: &str, kinds: &[Kind], bug: Bug) {
+    found(name, kinds, Who::Workers, Some(bug), None);
 }
 
-fn core(name: &str, kinds: &[Kind], mistake: Mistake) {
-    product(name, kinds, Tooth::Core(mistake));
+fn core(name: &str, kinds: &[Kind], bug: RuleBug) {
+    product(name, kinds, Bug::Rule(bug));
 }
 
-fn part(name: &str, kinds: &[Kind], who: Part, mistake: Mistake) {
-    found(name, kinds, Who::Part(who), Some(Tooth::Core(mistake)), None);
+fn part(name: &str, kinds: &[Kind], who: Part, bug: RuleBug) {
+    found(name, kinds, Who::Part(who), Some(Bug::Rule(bug)), None);
 }
 
 fn world(name: &str, kinds: &[Kind], sabotage: Sabotage) {
@@ -118,7 +118,7 @@ fn a_vote_that_is_written_behind_an_append_is_found() {
 
 #[test]
 fn who_comes_back_under_an_old_id_on_an_empty_disk_is_found() {
-    product("empty disk under an old id", STRANGERS, Tooth::StrangerTrusted);
+    product("empty disk under an old id", STRANGERS, Bug::StrangerTrusted);
 }
 
 #[test]
@@ -128,43 +128,43 @@ fn a_learner_whose_word_counts_is_found() {
 
 #[test]
 fn a_new_leader_that_renews_holds_is_found() {
-    product("holds renewed by a new leader", PARTITIONS, Tooth::HoldsRenewed);
+    product("holds renewed by a new leader", PARTITIONS, Bug::HoldsRenewed);
 }
 
 #[test]
 fn request_keys_that_a_snapshot_loses_are_found() {
-    product("request keys lost in a snapshot", SNAPSHOTS, Tooth::SnapshotKeysLost);
+    product("request keys lost in a snapshot", SNAPSHOTS, Bug::SnapshotKeysLost);
 }
 
 #[test]
 fn a_hold_that_is_granted_in_part_is_found() {
-    core("hold granted in part", &[Kind::Kill], Mistake::GrantedInPart);
+    core("hold granted in part", &[Kind::Kill], RuleBug::GrantedInPart);
 }
 
 #[test]
 fn an_overtaken_attempt_that_is_obeyed_is_found() {
-    let tooth = Some(Tooth::Core(Mistake::AttemptUnchecked));
-    found("overtaken attempt obeyed", PAYMENTS, Who::Shoppers(24), tooth, None);
+    let bug = Some(Bug::Rule(RuleBug::AttemptUnchecked));
+    found("overtaken attempt obeyed", PAYMENTS, Who::Shoppers(24), bug, None);
 }
 
 #[test]
 fn a_late_listing_that_passes_for_a_new_one_is_found() {
-    part("late listing taken", STRAGGLERS, Part::Lists, Mistake::OldListingTaken);
+    part("late listing taken", STRAGGLERS, Part::Lists, RuleBug::OldListingTaken);
 }
 
 #[test]
 fn a_vote_that_counts_early_is_found() {
-    product("vote not awaited", &[Kind::PowerCutAll, Kind::SlowDisk], Tooth::VoteNotAwaited);
+    product("vote not awaited", &[Kind::PowerCutAll, Kind::SlowDisk], Bug::VoteNotAwaited);
 }
 
 #[test]
 fn an_append_that_counts_early_is_found() {
-    product("append not awaited", CRASHES, Tooth::AppendNotAwaited);
+    product("append not awaited", CRASHES, Bug::AppendNotAwaited);
 }
 
 #[test]
 fn a_read_that_is_not_confirmed_is_found() {
-    product("read not confirmed", PARTITIONS, Tooth::ReadUnconfirmed);
+    product("read not confirmed", PARTITIONS, Bug::ReadUnconfirmed);
 }
 
 #[test]
@@ -174,105 +174,105 @@ fn a_lost_request_that_is_called_unsent_is_found() {
 
 #[test]
 fn an_unchecked_clock_is_found() {
-    product("clock not checked", CLOCKS, Tooth::ClockUnchecked);
+    product("clock not checked", CLOCKS, Bug::ClockUnchecked);
 }
 
 #[test]
 fn entries_that_are_applied_again_are_found() {
-    product("applied again after a restart", CRASHES, Tooth::AppliedBehind);
+    product("applied again after a restart", CRASHES, Bug::AppliedBehind);
 }
 
 #[test]
 fn a_row_that_a_snapshot_loses_is_found() {
-    product("row of a snapshot lost", SNAPSHOTS, Tooth::SnapshotRowLost);
+    product("row of a snapshot lost", SNAPSHOTS, Bug::SnapshotRowLost);
 }
 
 #[test]
 fn members_that_a_snapshot_forgets_are_found() {
-    product("members forgotten with a snapshot", SNAPSHOTS, Tooth::MembersForgotten);
+    product("members forgotten with a snapshot", SNAPSHOTS, Bug::MembersForgotten);
 }
 
 #[test]
 fn a_taken_seat_that_is_given_again_is_found() {
-    core("taken seat given again", &[Kind::Kill], Mistake::TakenIsFree);
+    core("taken seat given again", &[Kind::Kill], RuleBug::TakenIsFree);
 }
 
 #[test]
 fn a_forgotten_key_is_found() {
-    core("request key forgotten", RETRIES, Mistake::KeyForgotten);
+    core("request key forgotten", RETRIES, RuleBug::KeyForgotten);
 }
 
 #[test]
 fn a_hold_that_ends_early_is_found() {
-    core("hold ends early", CLOCKS, Mistake::DueTooEarly);
+    core("hold ends early", CLOCKS, RuleBug::DueTooEarly);
 }
 
 #[test]
 fn a_hold_that_is_swept_before_its_time_is_found() {
-    core("hold swept before its time", &[Kind::Kill], Mistake::DueUnchecked);
+    core("hold swept before its time", &[Kind::Kill], RuleBug::DueUnchecked);
 }
 
 #[test]
 fn an_answer_before_its_commit_is_found() {
-    product("answer before its commit", PARTITIONS, Tooth::SilenceCounted);
+    product("answer before its commit", PARTITIONS, Bug::SilenceCounted);
 }
 
 #[test]
 fn a_fence_that_is_ignored_is_found() {
-    core("payment fence ignored", PARTITIONS, Mistake::FenceIgnored);
+    core("payment fence ignored", PARTITIONS, RuleBug::FenceIgnored);
 }
 
 #[test]
 fn a_failed_sync_that_is_tried_again_is_found() {
-    product("failed sync tried again", &[Kind::DiskError], Tooth::SyncRetried);
+    product("failed sync tried again", &[Kind::DiskError], Bug::SyncRetried);
 }
 
 #[test]
 fn a_gap_in_the_feed_is_found() {
-    product("gap in the feed after a snapshot", SNAPSHOTS, Tooth::FeedGapped);
+    product("gap in the feed after a snapshot", SNAPSHOTS, Bug::FeedGapped);
 }
 
 #[test]
 fn a_ticket_that_is_let_in_twice_is_found() {
-    part("ticket let in twice", RETRIES, Part::Crowd, Mistake::RedeemedAgain);
+    part("ticket let in twice", RETRIES, Part::Crowd, RuleBug::RedeemedAgain);
 }
 
 #[test]
 fn a_redemption_that_is_not_written_is_found() {
-    part("redemption forgotten by a restart", CRASHES, Part::Crowd, Mistake::ExtrasNotWritten);
+    part("redemption forgotten by a restart", CRASHES, Part::Crowd, RuleBug::ExtrasNotWritten);
 }
 
 #[test]
 fn who_is_served_out_of_turn_is_found() {
-    part("last in line served first", RETRIES, Part::Waitlist, Mistake::LastFirst);
+    part("last in line served first", RETRIES, Part::Waitlist, RuleBug::LastFirst);
 }
 
 #[test]
 fn a_buyer_who_overtakes_those_who_wait_is_found() {
-    part("buyer before those who wait", RETRIES, Part::Waitlist, Mistake::BuyerFirst);
+    part("buyer before those who wait", RETRIES, Part::Waitlist, RuleBug::BuyerFirst);
 }
 
 #[test]
 fn who_shops_without_a_pass_is_found() {
-    part("holds without a pass", RETRIES, Part::Room, Mistake::PassUnchecked);
+    part("holds without a pass", RETRIES, Part::Room, RuleBug::PassUnchecked);
 }
 
 #[test]
 fn a_promotion_that_too_many_have_is_found() {
-    part("promotion used too often", RETRIES, Part::Terms, Mistake::PromotionOverused);
+    part("promotion used too often", RETRIES, Part::Terms, RuleBug::PromotionOverused);
 }
 
 #[test]
 fn a_user_with_too_many_places_is_found() {
-    part("places in areas not counted", RETRIES, Part::Terms, Mistake::AreasUncounted);
+    part("places in areas not counted", RETRIES, Part::Terms, RuleBug::AreasUncounted);
 }
 
 #[test]
 fn a_hold_while_the_sale_rests_is_found() {
-    part("holds while the sale is paused", RETRIES, Part::Office, Mistake::PauseIgnored);
+    part("holds while the sale is paused", RETRIES, Part::Office, RuleBug::PauseIgnored);
 }
 
 #[test]
 fn an_exchange_that_is_done_again_is_found() {
-    part("exchange done again", RETRIES, Part::Office, Mistake::ExchangeRepeated);
+    part("exchange done again", RETRIES, Part::Office, RuleBug::ExchangeRepeated);
 }

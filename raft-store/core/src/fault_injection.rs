@@ -1,13 +1,76 @@
-//! Mistakes that tests plant in the core, one at a time, to see that the model and the fault suite find them. Outside
-//! tests nothing is planted, and the checks for it compile to nothing: see [`crate::teeth`].
+//! Bugs that tests inject, one at a time, to see that the model and the fault suite find them.
+//!
+//! With the feature `fault-injection`, a test selects a bug for its thread with [`inject`]; without it, the checks
+//! compile to nothing. No shipped program has the feature.
 
+use crate::State;
 use crate::seats::deadlines::Deadline;
-use crate::teeth::Tooth;
-use crate::{State, teeth};
 
-/// A mistake.
+/// A bug that a test can inject.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Mistake {
+pub enum Bug {
+    /// In the core.
+    Rule(RuleBug),
+    /// A vote counts before it is durable.
+    VoteNotAwaited,
+    /// An append counts before it is durable.
+    AppendNotAwaited,
+    /// A leader answers a read without confirming that it still leads.
+    ReadUnconfirmed,
+    /// Batches are stamped with the node's own wall clock, which was not checked.
+    ClockUnchecked,
+    /// The last row of each part of a snapshot is lost.
+    SnapshotRowLost,
+    /// The members of a group are forgotten with a snapshot.
+    MembersForgotten,
+    /// State is flushed as if less had been applied, so entries are applied again after a restart.
+    AppliedBehind,
+    /// A failed sync is retried, and its success believed.
+    SyncRetried,
+    /// The change feed silently skips changes that a replica does not have in memory.
+    FeedGapped,
+    /// Each new leader gives every hold its whole time again.
+    HoldsRenewed,
+    /// A snapshot lacks the keys of granted requests.
+    SnapshotKeysLost,
+    /// Any store with a replica's id is taken for that replica, even one with an empty disk.
+    StrangerTrusted,
+    /// A follower that is silent counts as having the entries, so answers leave before a majority has them.
+    SilenceCounted,
+}
+
+#[cfg(not(any(test, feature = "fault-injection")))]
+#[inline]
+pub const fn is_injected(_: Bug) -> bool {
+    false
+}
+
+#[cfg(any(test, feature = "fault-injection"))]
+mod armed {
+    use std::cell::Cell;
+
+    use super::Bug;
+
+    thread_local! {
+        static INJECTED: Cell<Option<Bug>> = const { Cell::new(None) };
+    }
+
+    pub fn is_injected(bug: Bug) -> bool {
+        INJECTED.get() == Some(bug)
+    }
+
+    /// Injects one bug, or none, in this thread.
+    pub fn inject(bug: Option<Bug>) {
+        INJECTED.set(bug);
+    }
+}
+
+#[cfg(any(test, feature = "fault-injection"))]
+pub use armed::{inject, is_injected};
+
+/// A bug in the rules of the inventory.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum RuleBug {
     /// A taken seat passes for a free one.
     TakenIsFree,
     /// Of seats that are wanted together, only the free ones are granted.
@@ -199,8 +262,8 @@ pub enum Mistake {
 }
 
 #[inline]
-pub(crate) fn planted(mistake: Mistake) -> bool {
-    teeth::planted(Tooth::Core(mistake))
+pub(crate) fn injected(bug: RuleBug) -> bool {
+    is_injected(Bug::Rule(bug))
 }
 
 /// Faults that hit a whole state: only tests ask for them.
@@ -229,109 +292,107 @@ impl State {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use super::Mistake;
-    use crate::teeth;
-    use crate::teeth::Tooth;
+    use super::RuleBug;
 
-    pub(crate) const ALL: &[Mistake] = &[
-        Mistake::TakenIsFree,
-        Mistake::GrantedInPart,
-        Mistake::KeyForgotten,
-        Mistake::DueTooEarly,
-        Mistake::DueUnchecked,
-        Mistake::DeadlineKept,
-        Mistake::FenceIgnored,
-        Mistake::AttemptUnchecked,
-        Mistake::AreasUncounted,
-        Mistake::OwnerUnchecked,
-        Mistake::RedeemedAgain,
-        Mistake::OldCodeGood,
-        Mistake::RefundRepeated,
-        Mistake::OtherUnderKey,
-        Mistake::BlockedIsFree,
-        Mistake::GoneIsCharged,
-        Mistake::SinglesLeft,
-        Mistake::FarthestFirst,
-        Mistake::ExtrasNotWritten,
-        Mistake::HoldsKept,
-        Mistake::EvictedUnwritten,
-        Mistake::EvictedWhileHeld,
-        Mistake::DrawSkipped,
-        Mistake::HoleUncounted,
-        Mistake::RejoinedTwice,
-        Mistake::PassUnchecked,
-        Mistake::PassKept,
-        Mistake::LeftNotWritten,
-        Mistake::PauseIgnored,
-        Mistake::LateSaleKept,
-        Mistake::VoidLetIn,
-        Mistake::MergedOver,
-        Mistake::DoorCountKept,
-        Mistake::SellerUnchecked,
-        Mistake::GiftIsCharged,
-        Mistake::LateChargeKept,
-        Mistake::DeskRefundSent,
-        Mistake::CaptureNotAwaited,
-        Mistake::PaidTwice,
-        Mistake::ChargedBackLetIn,
-        Mistake::MoneyNotWritten,
-        Mistake::ExchangeRepeated,
-        Mistake::RefusedGivesUp,
-        Mistake::LeftOverKept,
-        Mistake::DearerForNothing,
-        Mistake::ExchangeUnfenced,
-        Mistake::FencedObeyed,
-        Mistake::LeaseTakenEarly,
-        Mistake::AcknowledgedBack,
-        Mistake::LastFirst,
-        Mistake::OfferUnlimited,
-        Mistake::BuyerFirst,
-        Mistake::DeclinedKept,
-        Mistake::WaiterNotWritten,
-        Mistake::TermsNotWritten,
-        Mistake::KeptSold,
-        Mistake::QuotaSold,
-        Mistake::PoolUncounted,
-        Mistake::PromotionOverused,
-        Mistake::PromotionKept,
-        Mistake::LapsedUncounted,
-        Mistake::SingleLeft,
-        Mistake::ReturnedLate,
-        Mistake::ReturnFeeForgotten,
-        Mistake::OldListingTaken,
-        Mistake::DroppedListedAgain,
-        Mistake::ListingNotWritten,
-        Mistake::CollectedEarly,
-        Mistake::PaymentCollected,
-        Mistake::CollectedKeyKept,
-        Mistake::ArchivedOwing,
-        Mistake::OldPasswordSignsIn,
-        Mistake::StolenSecretKept,
-        Mistake::SessionsOutlivePassword,
-        Mistake::FormerHolderStays,
-        Mistake::LinkUsedAgain,
-        Mistake::AccountNotWritten,
-        Mistake::StrangerLeads,
-        Mistake::NoOwnerLeft,
-        Mistake::InvitationUsedAgain,
-        Mistake::OldMembershipNoted,
-        Mistake::OrganisationNotWritten,
-        Mistake::KeyComesBack,
-        Mistake::KeysOutliveMembers,
-        Mistake::ReturnedByExchange,
-        Mistake::ClosedKeeps,
-        Mistake::OrderRepeated,
-        Mistake::SessionComesBack,
-        Mistake::TypesUnlimited,
-        Mistake::TaxKept,
-        Mistake::CapacityPassed,
-        Mistake::CapacityKept,
-        Mistake::DayCrowded,
-        Mistake::DayIgnored,
+    pub(crate) const ALL: &[RuleBug] = &[
+        RuleBug::TakenIsFree,
+        RuleBug::GrantedInPart,
+        RuleBug::KeyForgotten,
+        RuleBug::DueTooEarly,
+        RuleBug::DueUnchecked,
+        RuleBug::DeadlineKept,
+        RuleBug::FenceIgnored,
+        RuleBug::AttemptUnchecked,
+        RuleBug::AreasUncounted,
+        RuleBug::OwnerUnchecked,
+        RuleBug::RedeemedAgain,
+        RuleBug::OldCodeGood,
+        RuleBug::RefundRepeated,
+        RuleBug::OtherUnderKey,
+        RuleBug::BlockedIsFree,
+        RuleBug::GoneIsCharged,
+        RuleBug::SinglesLeft,
+        RuleBug::FarthestFirst,
+        RuleBug::ExtrasNotWritten,
+        RuleBug::HoldsKept,
+        RuleBug::EvictedUnwritten,
+        RuleBug::EvictedWhileHeld,
+        RuleBug::DrawSkipped,
+        RuleBug::HoleUncounted,
+        RuleBug::RejoinedTwice,
+        RuleBug::PassUnchecked,
+        RuleBug::PassKept,
+        RuleBug::LeftNotWritten,
+        RuleBug::PauseIgnored,
+        RuleBug::LateSaleKept,
+        RuleBug::VoidLetIn,
+        RuleBug::MergedOver,
+        RuleBug::DoorCountKept,
+        RuleBug::SellerUnchecked,
+        RuleBug::GiftIsCharged,
+        RuleBug::LateChargeKept,
+        RuleBug::DeskRefundSent,
+        RuleBug::CaptureNotAwaited,
+        RuleBug::PaidTwice,
+        RuleBug::ChargedBackLetIn,
+        RuleBug::MoneyNotWritten,
+        RuleBug::ExchangeRepeated,
+        RuleBug::RefusedGivesUp,
+        RuleBug::LeftOverKept,
+        RuleBug::DearerForNothing,
+        RuleBug::ExchangeUnfenced,
+        RuleBug::FencedObeyed,
+        RuleBug::LeaseTakenEarly,
+        RuleBug::AcknowledgedBack,
+        RuleBug::LastFirst,
+        RuleBug::OfferUnlimited,
+        RuleBug::BuyerFirst,
+        RuleBug::DeclinedKept,
+        RuleBug::WaiterNotWritten,
+        RuleBug::TermsNotWritten,
+        RuleBug::KeptSold,
+        RuleBug::QuotaSold,
+        RuleBug::PoolUncounted,
+        RuleBug::PromotionOverused,
+        RuleBug::PromotionKept,
+        RuleBug::LapsedUncounted,
+        RuleBug::SingleLeft,
+        RuleBug::ReturnedLate,
+        RuleBug::ReturnFeeForgotten,
+        RuleBug::OldListingTaken,
+        RuleBug::DroppedListedAgain,
+        RuleBug::ListingNotWritten,
+        RuleBug::CollectedEarly,
+        RuleBug::PaymentCollected,
+        RuleBug::CollectedKeyKept,
+        RuleBug::ArchivedOwing,
+        RuleBug::OldPasswordSignsIn,
+        RuleBug::StolenSecretKept,
+        RuleBug::SessionsOutlivePassword,
+        RuleBug::FormerHolderStays,
+        RuleBug::LinkUsedAgain,
+        RuleBug::AccountNotWritten,
+        RuleBug::StrangerLeads,
+        RuleBug::NoOwnerLeft,
+        RuleBug::InvitationUsedAgain,
+        RuleBug::OldMembershipNoted,
+        RuleBug::OrganisationNotWritten,
+        RuleBug::KeyComesBack,
+        RuleBug::KeysOutliveMembers,
+        RuleBug::ReturnedByExchange,
+        RuleBug::ClosedKeeps,
+        RuleBug::OrderRepeated,
+        RuleBug::SessionComesBack,
+        RuleBug::TypesUnlimited,
+        RuleBug::TaxKept,
+        RuleBug::CapacityPassed,
+        RuleBug::CapacityKept,
+        RuleBug::DayCrowded,
+        RuleBug::DayIgnored,
     ];
 
-    /// Plants one mistake, or none, in this thread.
-    pub(crate) fn plant(mistake: Option<Mistake>) {
-        teeth::plant(mistake.map(Tooth::Core));
+    /// Injects one bug, or none, in this thread.
+    pub(crate) fn inject(bug: Option<RuleBug>) {
+        super::inject(bug.map(super::Bug::Rule));
     }
 }
