@@ -2,6 +2,8 @@
 
 /// State of a booking. Wire messages and stored data have their own numbers for the states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "grpc", derive(crate::wire::FromWire, crate::wire::IntoWire))]
+#[cfg_attr(feature = "grpc", wire(enumeration = BookingState))]
 pub enum BookingState {
     Held,
     Paying,

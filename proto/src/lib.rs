@@ -1,10 +1,11 @@
 //! The wire contract of Rowlock: what every other crate, and every other program, agrees on.
 //!
-//! Owns: the protobuf messages and services (`v1`, feature `grpc`), the ids and how they are written ([`ids`]),
+//! Owns: the protobuf messages and services (`v1`) and conversions from and to them (`wire`), both with the feature
+//! `grpc`; the ids and how they are written ([`ids`]),
 //! slots ([`shard`]), the error codes ([`error_code`]), the states of a booking ([`BookingState`]), in which
 //! steps money is charged ([`currency`]), the bytes of a seat map ([`seat_map`]) and of a backup's files
 //! ([`backup`]), and the names by which programs are told what to log ([`log`]).
-//! Must not: depend on anything of ours, or open files and connections.
+//! Must not: depend on anything of ours but the derive macros, or open files and connections.
 //!
 //! Invariants:
 //! - An id that belongs to an event carries that event's slot, so it routes without a look-up.
@@ -21,6 +22,12 @@ pub mod log;
 mod rounded_share;
 pub mod seat_map;
 pub mod shard;
+#[cfg(feature = "grpc")]
+pub mod wire;
+
+// Derived code names this crate.
+#[cfg(feature = "grpc")]
+extern crate self as rowlock_proto;
 
 pub use booking_state::BookingState;
 pub use error_code::ErrorCode;

@@ -10,7 +10,8 @@ use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, PackageId};
 
 /// Our crates, and which of ours each may use.
 const ARROWS: &[(&str, &[&str])] = &[
-    ("rowlock-proto", &[]),
+    ("rowlock-derive", &[]),
+    ("rowlock-proto", &["rowlock-derive"]),
     ("rowlock-features", &[]),
     ("rowlock-tls", &[]),
     ("rowlock-types", &["rowlock-proto"]),
