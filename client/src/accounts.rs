@@ -1,6 +1,5 @@
 //! The typed calls of accounts: sessions, letters, passwords, and the end of a user.
 
-use bytes::Bytes;
 use rowlock_proto::v1::account_command::Kind as Ask;
 use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::query::Kind as Query;
@@ -12,13 +11,14 @@ use crate::calls::done;
 use crate::client::Client;
 use crate::error::Error;
 use crate::types::Answered;
-use crate::wire::{self, Unreadable};
+use crate::wire::{FromWire, IntoWire, Unreadable, case};
 
 /// SHA-256 of a secret. The secret itself is never sent to the cluster.
 pub type SecretHash = [u8; 32];
 
 /// Account data of a user, besides their identity.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire)]
+#[wire(message = Account)]
 pub struct Account {
     /// Number of password changes.
     pub passwords: u32,
@@ -34,7 +34,8 @@ pub struct Account {
 }
 
 /// Permission for a program to act for a user. The meaning of roles and scopes is up to the caller.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = ApiKey)]
 pub struct ApiKey {
     pub secret: SecretHash,
     pub name: String,
@@ -45,7 +46,8 @@ pub struct ApiKey {
 }
 
 /// A session of a user who is signed in.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = Session)]
 pub struct Session {
     pub session: u128,
     pub started_ms: u64,
@@ -55,7 +57,8 @@ pub struct Session {
 
 /// Exchange of a session's secret for the next. Repeating the exchange gives the same answer: for ten seconds, or, if
 /// it is `keyed`, as long as the next secret is unused. Any other use of a secret that was exchanged ends the session.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoWire)]
+#[wire(message = RotateSession, except(session))]
 pub struct Rotation {
     pub from: SecretHash,
     pub to: SecretHash,
@@ -65,14 +68,16 @@ pub struct Rotation {
 }
 
 /// Purpose of a letter to a user's address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoWire)]
+#[wire(enumeration = LinkPurpose)]
 pub enum LinkPurpose {
     Verify,
     Reset,
 }
 
 /// Proof that the user may change the password.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoWire)]
+#[wire(oneof = set_password::Proof)]
 pub enum PasswordProof {
     /// The user has shown the current password, when [`Account::passwords`] was this number.
     Passwords(u32),
@@ -80,25 +85,12 @@ pub enum PasswordProof {
     Link(SecretHash),
 }
 
-pub(crate) fn raw(hash: &SecretHash) -> Bytes {
-    Bytes::copy_from_slice(hash)
-}
-
-/// Encodes the id of a session, a key or an invitation.
-pub(crate) fn id(session: u128) -> Bytes {
-    Bytes::copy_from_slice(&session.to_be_bytes())
-}
-
 /// All of these are safe to repeat.
 impl Client {
     /// A user of whom nothing is kept has an empty account.
     pub async fn account(&self, user: UserId) -> Result<Answered<Account>, Error> {
-        let kind = Query::GetAccount(v1::GetAccount { user: wire::id(user.to_bytes()) });
-        self.read(user.slot(), kind, |found| match found {
-            Found::Account(view) => Some(account(view)),
-            _ => None,
-        })
-        .await
+        let kind = Query::GetAccount(v1::GetAccount { user: user.into_wire() });
+        self.read(user.slot(), kind, case!(Found::Account)).await
     }
 
     /// Starts a session for a user who has just shown the password of number `passwords`. Refused with
@@ -111,7 +103,7 @@ impl Client {
         ttl_ms: u64,
         passwords: u32,
     ) -> Result<Answered<()>, Error> {
-        let (session, secret) = (id(session), raw(&secret));
+        let (session, secret) = (session.into_wire(), secret.into_wire());
         let start = v1::StartSession { session, secret, ttl_ms, passwords };
         self.of_account(user, Ask::StartSession(start), done).await
     }
@@ -123,14 +115,9 @@ impl Client {
         session: u128,
         rotation: Rotation,
     ) -> Result<Answered<bool>, Error> {
-        let Rotation { from, to, ttl_ms, keyed } = rotation;
-        let (session, from, to) = (id(session), raw(&from), raw(&to));
-        let rotate = v1::RotateSession { session, from, to, ttl_ms, keyed };
-        self.of_account(user, Ask::RotateSession(rotate), |reply| match reply {
-            Reply::Session(v1::SessionAnswer { alive }) => Ok(alive),
-            _ => Err(Unreadable("session")),
-        })
-        .await
+        let rotate = v1::RotateSession { session: session.into_wire(), ..rotation.into_wire() };
+        let alive = case!(Reply::Session(answer) => answer.alive);
+        self.of_account(user, Ask::RotateSession(rotate), alive).await
     }
 
     /// Ends one session, or all that the user has.
@@ -140,7 +127,7 @@ impl Client {
         session: Option<u128>,
     ) -> Result<Answered<()>, Error> {
         let ask = match session {
-            Some(session) => Ask::EndSession(id(session)),
+            Some(session) => Ask::EndSession(session.into_wire()),
             None => Ask::EndSessions(v1::Done {}),
         };
         self.of_account(user, ask, done).await
@@ -153,11 +140,7 @@ impl Client {
         password_hash: String,
         proof: PasswordProof,
     ) -> Result<Answered<()>, Error> {
-        let proof = match proof {
-            PasswordProof::Passwords(number) => v1::set_password::Proof::Passwords(number),
-            PasswordProof::Link(secret) => v1::set_password::Proof::Link(raw(&secret)),
-        };
-        let set = v1::SetPassword { password_hash, proof: Some(proof) };
+        let set = v1::SetPassword { password_hash, proof: proof.into_wire() };
         self.of_account(user, Ask::SetPassword(set), done).await
     }
 
@@ -169,11 +152,8 @@ impl Client {
         secret: SecretHash,
         ttl_ms: u64,
     ) -> Result<Answered<()>, Error> {
-        let purpose = match purpose {
-            LinkPurpose::Verify => v1::LinkPurpose::Verify,
-            LinkPurpose::Reset => v1::LinkPurpose::Reset,
-        };
-        let link = v1::IssueLink { purpose: purpose.into(), secret: raw(&secret), ttl_ms };
+        let link =
+            v1::IssueLink { purpose: purpose.into_wire(), secret: secret.into_wire(), ttl_ms };
         self.of_account(user, Ask::IssueLink(link), done).await
     }
 
@@ -183,7 +163,7 @@ impl Client {
         user: UserId,
         secret: SecretHash,
     ) -> Result<Answered<()>, Error> {
-        self.of_account(user, Ask::VerifyEmail(raw(&secret)), done).await
+        self.of_account(user, Ask::VerifyEmail(secret.into_wire()), done).await
     }
 
     /// Forgets who the user was, and frees their address. What they bought stays, under an id that says nothing; see
@@ -200,7 +180,8 @@ impl Client {
         key: u128,
         grant: Option<ApiKey>,
     ) -> Result<Answered<()>, Error> {
-        self.of_account(user, Ask::SetApiKey(set_api_key(key, grant)), done).await
+        let set = v1::SetApiKey { key: key.into_wire(), grant: grant.into_wire() };
+        self.of_account(user, Ask::SetApiKey(set), done).await
     }
 
     /// Sets whether the user wants text messages.
@@ -214,50 +195,8 @@ impl Client {
         ask: Ask,
         read: fn(Reply) -> Result<T, Unreadable>,
     ) -> Result<Answered<T>, Error> {
-        let command = v1::AccountCommand { user: wire::id(user.to_bytes()), kind: Some(ask) };
+        let command = v1::AccountCommand { user: user.into_wire(), kind: Some(ask) };
         let key = crate::key::request_key();
         self.write(user.slot(), user, key, Kind::Account(command), read).await
     }
-}
-
-pub(crate) fn set_api_key(key: u128, grant: Option<ApiKey>) -> v1::SetApiKey {
-    let grant = grant.map(|ApiKey { secret, name, role, scopes, until_ms }| v1::ApiKey {
-        secret: raw(&secret),
-        name,
-        role,
-        scopes,
-        until_ms,
-    });
-    v1::SetApiKey { key: id(key), grant }
-}
-
-pub(crate) fn number(bytes: &[u8], what: &'static str) -> Result<u128, Unreadable> {
-    Ok(u128::from_be_bytes(bytes.try_into().map_err(|_| Unreadable(what))?))
-}
-
-pub(crate) fn api_key(entry: v1::ApiKeyEntry) -> Result<(u128, ApiKey), Unreadable> {
-    let key = number(&entry.key, "key")?;
-    let v1::ApiKey { secret, name, role, scopes, until_ms } =
-        entry.grant.ok_or(Unreadable("key without its grant"))?;
-    let secret = secret.as_ref().try_into().map_err(|_| Unreadable("secret"))?;
-    Ok((key, ApiKey { secret, name, role, scopes, until_ms }))
-}
-
-fn account(view: v1::Account) -> Result<Account, Unreadable> {
-    let session = |it: v1::Session| {
-        Ok(Session {
-            session: number(&it.session, "session")?,
-            started_ms: it.started_ms,
-            used_ms: it.used_ms,
-            until_ms: it.until_ms,
-        })
-    };
-    Ok(Account {
-        passwords: view.passwords,
-        verified_ms: view.verified_ms,
-        deleted: view.deleted,
-        sessions: view.sessions.into_iter().map(session).collect::<Result<_, Unreadable>>()?,
-        api_keys: view.api_keys.into_iter().map(api_key).collect::<Result<_, Unreadable>>()?,
-        texts: view.texts,
-    })
 }

@@ -14,10 +14,11 @@ pub use self::as_of::{AsOfError, BookingAsOf, EventAsOf, RefundAsOf, SeatAsOf, T
 use crate::client::Client;
 use crate::error::Error;
 use crate::types::{Answered, Change, ChangeKind};
-use crate::wire::{self, Unreadable};
+use crate::wire::{FromWire, IntoWire, UNEXPECTED, decode};
 
 /// Head of an event's audit chain.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire)]
+#[wire(message = AuditHead, except(event_no))]
 pub struct AuditHead {
     pub head: [u8; 32],
     /// Number of changes in the chain.
@@ -41,19 +42,16 @@ pub enum Unverifiable {
 impl Client {
     /// Returns the current head of an event's audit chain, and the number by which its bookings name the event.
     pub async fn audit_head(&self, event: EventId) -> Result<Answered<(AuditHead, u32)>, Error> {
-        let kind = Query::GetAuditHead(v1::GetAuditHead { event: wire::id(event.to_bytes()) });
+        let kind = Query::GetAuditHead(v1::GetAuditHead { event: event.into_wire() });
         self.read(event.slot(), kind, |found| match found {
-            Found::AuditHead(head) => Some(read(&head)),
-            _ => None,
+            Found::AuditHead(head) => {
+                let event_no = head.event_no;
+                Ok((decode(head)?, event_no))
+            }
+            _ => Err(UNEXPECTED),
         })
         .await
     }
-}
-
-fn read(wire: &v1::AuditHead) -> Result<(AuditHead, u32), Unreadable> {
-    let head = wire.head[..].try_into().map_err(|_| Unreadable("head of an audit chain"))?;
-    let (changes, revision) = (wire.changes, wire.revision);
-    Ok((AuditHead { head, changes, revision }, wire.event_no))
 }
 
 /// The chain of one event, as far as it was computed.

@@ -10,23 +10,26 @@ use crate::calls::done;
 use crate::client::Client;
 use crate::error::Error;
 use crate::types::Answered;
-use crate::wire;
+use crate::wire::{FromWire, IntoWire, case};
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire)]
+#[wire(message = Blocked)]
 pub struct Blocked {
     pub seats: Vec<BlockedSeats>,
     pub places: Vec<BlockedPlaces>,
 }
 
 /// All seats that are blocked for one reason.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = BlockedSeats)]
 pub struct BlockedSeats {
     pub reason: String,
     pub seats: Vec<u32>,
 }
 
 /// Number of places of an area that are blocked for one reason.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = BlockedPlaces)]
 pub struct BlockedPlaces {
     pub reason: String,
     /// Index into the map's areas.
@@ -45,8 +48,7 @@ impl Client {
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
         let (seats, reason) = (seats.to_vec(), reason.to_owned());
-        let event_bytes = wire::id(event.to_bytes());
-        let kind = Kind::BlockSeats(v1::BlockSeats { event: event_bytes, seats, reason });
+        let kind = Kind::BlockSeats(v1::BlockSeats { event: event.into_wire(), seats, reason });
         self.write(event.slot(), principal, key, kind, done).await
     }
 
@@ -58,8 +60,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let (event_bytes, seats) = (wire::id(event.to_bytes()), seats.to_vec());
-        let kind = Kind::UnblockSeats(v1::UnblockSeats { event: event_bytes, seats });
+        let seats = seats.to_vec();
+        let kind = Kind::UnblockSeats(v1::UnblockSeats { event: event.into_wire(), seats });
         self.write(event.slot(), principal, key, kind, done).await
     }
 
@@ -73,27 +75,15 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let (event_bytes, reason) = (wire::id(event.to_bytes()), reason.to_owned());
-        let kind = Kind::BlockPlaces(v1::BlockPlaces { event: event_bytes, area, count, reason });
+        let reason = reason.to_owned();
+        let kind =
+            Kind::BlockPlaces(v1::BlockPlaces { event: event.into_wire(), area, count, reason });
         self.write(event.slot(), principal, key, kind, done).await
     }
 
     /// Returns the seats and places that are not for sale, and why.
     pub async fn blocked(&self, event: EventId) -> Result<Answered<Blocked>, Error> {
-        let query = Query::GetBlocked(v1::GetBlocked { event: wire::id(event.to_bytes()) });
-        self.read(event.slot(), query, |found| match found {
-            Found::Blocked(all) => Some(Ok(blocked(all))),
-            _ => None,
-        })
-        .await
-    }
-}
-
-fn blocked(wire: v1::Blocked) -> Blocked {
-    let seats = |v1::BlockedSeats { reason, seats }| BlockedSeats { reason, seats };
-    let places = |v1::BlockedPlaces { reason, area, count }| BlockedPlaces { reason, area, count };
-    Blocked {
-        seats: wire.seats.into_iter().map(seats).collect(),
-        places: wire.places.into_iter().map(places).collect(),
+        let query = Query::GetBlocked(v1::GetBlocked { event: event.into_wire() });
+        self.read(event.slot(), query, case!(Found::Blocked)).await
     }
 }

@@ -12,7 +12,7 @@ use crate::principal::Principal;
 use crate::types::{
     Answered, Booking, Confirmed, EventPatch, EventSpec, PaymentBegun, User, UserPatch, Venue,
 };
-use crate::wire::{self, Unreadable};
+use crate::wire::{self, IntoWire, UNEXPECTED, Unreadable, decode};
 
 /// Bytes of one part of a seat map.
 const PART_BYTES_MAX: usize = 1 << 20;
@@ -34,7 +34,7 @@ impl Client {
         let parts = u32::try_from(chunks.len()).map_err(|_| too_long())?;
         for (part, data) in (0..parts).zip(chunks) {
             let kind = Kind::PutSeatMapPart(v1::PutSeatMapPart {
-                map: Bytes::copy_from_slice(&map.0),
+                map: map.into_wire(),
                 part,
                 parts,
                 data: Bytes::copy_from_slice(data),
@@ -52,8 +52,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let doc = Some(wire::venue_out(doc));
-        let kind = Kind::PutVenue(v1::PutVenue { venue: wire::id(venue.to_bytes()), doc });
+        let doc = doc.into_wire();
+        let kind = Kind::PutVenue(v1::PutVenue { venue: venue.into_wire(), doc });
         self.write(venue.slot(), principal, key, kind, done).await
     }
 
@@ -65,8 +65,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let spec = Some(wire::spec_out(spec));
-        let kind = Kind::CreateEvent(v1::CreateEvent { event: wire::id(event.to_bytes()), spec });
+        let spec = spec.into_wire();
+        let kind = Kind::CreateEvent(v1::CreateEvent { event: event.into_wire(), spec });
         self.write(event.slot(), principal, key, kind, done).await
     }
 
@@ -78,7 +78,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let kind = Kind::UpdateEvent(wire::patch_out(event, patch));
+        let kind =
+            Kind::UpdateEvent(v1::UpdateEvent { event: event.into_wire(), ..patch.into_wire() });
         self.write(event.slot(), principal, key, kind, done).await
     }
 
@@ -89,7 +90,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let kind = Kind::PublishEvent(v1::PublishEvent { event: wire::id(event.to_bytes()) });
+        let kind = Kind::PublishEvent(v1::PublishEvent { event: event.into_wire() });
         self.write(event.slot(), principal, key, kind, done).await
     }
 
@@ -100,7 +101,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let kind = Kind::CancelEvent(v1::CancelEvent { event: wire::id(event.to_bytes()) });
+        let kind = Kind::CancelEvent(v1::CancelEvent { event: event.into_wire() });
         self.write(event.slot(), principal, key, kind, done).await
     }
 
@@ -112,7 +113,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<Booking>, Error> {
-        let hold = v1::HoldSeats { event: wire::id(event.to_bytes()), seats: seats.to_vec() };
+        let hold = v1::HoldSeats { event: event.into_wire(), seats: seats.to_vec() };
         self.write(event.slot(), principal, key, Kind::HoldSeats(hold), booking).await
     }
 
@@ -123,7 +124,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let kind = Kind::ReleaseHold(v1::ReleaseHold { booking: wire::id(id.to_bytes()) });
+        let kind = Kind::ReleaseHold(v1::ReleaseHold { booking: id.into_wire() });
         self.write(id.slot(), principal, key, kind, done).await
     }
 
@@ -136,8 +137,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<PaymentBegun>, Error> {
-        let kind =
-            Kind::BeginPayment(v1::BeginPayment { booking: wire::id(id.to_bytes()), amount });
+        let kind = Kind::BeginPayment(v1::BeginPayment { booking: id.into_wire(), amount });
         self.write(id.slot(), principal, key, kind, begun).await
     }
 
@@ -152,8 +152,9 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let (id_bytes, intent) = (wire::id(id.to_bytes()), intent.to_owned());
-        let kind = Kind::AttachIntent(v1::AttachIntent { booking: id_bytes, attempt, intent });
+        let intent = intent.to_owned();
+        let kind =
+            Kind::AttachIntent(v1::AttachIntent { booking: id.into_wire(), attempt, intent });
         self.write(id.slot(), principal, key, kind, done).await
     }
 
@@ -167,9 +168,10 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<Confirmed>, Error> {
-        let (id_bytes, intent) = (wire::id(id.to_bytes()), intent.to_owned());
-        let kind = Kind::ConfirmPayment(v1::ConfirmPayment { booking: id_bytes, attempt, intent });
-        self.write(id.slot(), principal, key, kind, confirmed).await
+        let intent = intent.to_owned();
+        let kind =
+            Kind::ConfirmPayment(v1::ConfirmPayment { booking: id.into_wire(), attempt, intent });
+        self.write(id.slot(), principal, key, kind, decode).await
     }
 
     /// Last step if nothing was charged and nothing will be. The hold goes on for the rest of its time, so
@@ -182,8 +184,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<Booking>, Error> {
-        let (id_bytes, reason) = (wire::id(id.to_bytes()), reason.to_owned());
-        let kind = Kind::FailPayment(v1::FailPayment { booking: id_bytes, attempt, reason });
+        let reason = reason.to_owned();
+        let kind = Kind::FailPayment(v1::FailPayment { booking: id.into_wire(), attempt, reason });
         self.write(id.slot(), principal, key, kind, booking).await
     }
 
@@ -196,8 +198,8 @@ impl Client {
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
         let doc = User { email: crate::key::normal_email(&doc.email), ..doc };
-        let doc = Some(wire::user_out(doc));
-        let kind = Kind::RegisterUser(v1::RegisterUser { user: wire::id(user.to_bytes()), doc });
+        let doc = doc.into_wire();
+        let kind = Kind::RegisterUser(v1::RegisterUser { user: user.into_wire(), doc });
         self.write(user.slot(), principal, key, kind, done).await
     }
 
@@ -209,7 +211,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let kind = Kind::UpdateUser(wire::user_patch_out(user, patch));
+        let kind = Kind::UpdateUser(v1::UpdateUser { user: user.into_wire(), ..patch.into_wire() });
         self.write(user.slot(), principal, key, kind, done).await
     }
 
@@ -233,7 +235,7 @@ impl Client {
                     | v1::answer::Body::Refusal(_)
                     | v1::answer::Body::Retry(_),
                 )
-                | None => Err(Unreadable("reply")),
+                | None => Err(UNEXPECTED),
             };
             match reply {
                 Ok(value) => Ok(Answered { value, at }),
@@ -256,66 +258,24 @@ pub(crate) fn done(_reply: Reply) -> Result<(), Unreadable> {
     Ok(())
 }
 
+/// Reads the booking of any reply that has one.
 pub(crate) fn booking(reply: Reply) -> Result<Booking, Unreadable> {
     match reply {
-        Reply::Booking(view) => wire::booking(view),
-        Reply::PaymentBegun(v1::PaymentBegun { booking: Some(view), .. })
-        | Reply::RefundDue(v1::RefundDue { booking: Some(view) })
-        | Reply::Refund(v1::RefundDecided { booking: Some(view), .. }) => wire::booking(view),
-        Reply::PaymentBegun(_)
-        | Reply::RefundDue(_)
-        | Reply::Refund(_)
-        | Reply::Done(_)
-        | Reply::QueuePlace(_)
-        | Reply::Tended(_)
-        | Reply::Waiter(_)
-        | Reply::Session(_)
-        | Reply::Scans(_)
-        | Reply::Consumer(_)
-        | Reply::Expired(_) => Err(Unreadable("reply without its booking")),
+        Reply::Booking(booking) => decode(booking),
+        Reply::PaymentBegun(v1::PaymentBegun { booking, .. })
+        | Reply::RefundDue(v1::RefundDue { booking })
+        | Reply::Refund(v1::RefundDecided { booking, .. }) => decode(booking),
+        _ => Err(UNEXPECTED),
     }
 }
 
 fn begun(reply: Reply) -> Result<PaymentBegun, Unreadable> {
     match reply {
-        Reply::PaymentBegun(v1::PaymentBegun { booking: Some(view), attempt }) => {
-            Ok(PaymentBegun { booking: wire::booking(view)?, attempt })
-        }
+        Reply::PaymentBegun(begun) => decode(begun),
         // Paid for already.
-        Reply::Booking(view) => {
-            let booking = wire::booking(view)?;
-            Ok(PaymentBegun { attempt: booking.attempt, booking })
+        Reply::Booking(booking) => {
+            Ok(PaymentBegun { attempt: booking.attempt, booking: decode(booking)? })
         }
-        Reply::PaymentBegun(_)
-        | Reply::RefundDue(_)
-        | Reply::Refund(_)
-        | Reply::Done(_)
-        | Reply::QueuePlace(_)
-        | Reply::Tended(_)
-        | Reply::Waiter(_)
-        | Reply::Session(_)
-        | Reply::Scans(_)
-        | Reply::Consumer(_)
-        | Reply::Expired(_) => Err(Unreadable("reply to the begin of a payment")),
-    }
-}
-
-fn confirmed(reply: Reply) -> Result<Confirmed, Unreadable> {
-    match reply {
-        Reply::Booking(view) => Ok(Confirmed::Sold(wire::booking(view)?)),
-        Reply::RefundDue(v1::RefundDue { booking: Some(view) }) => {
-            Ok(Confirmed::RefundDue(wire::booking(view)?))
-        }
-        Reply::RefundDue(_)
-        | Reply::PaymentBegun(_)
-        | Reply::Refund(_)
-        | Reply::Done(_)
-        | Reply::QueuePlace(_)
-        | Reply::Tended(_)
-        | Reply::Waiter(_)
-        | Reply::Session(_)
-        | Reply::Scans(_)
-        | Reply::Consumer(_)
-        | Reply::Expired(_) => Err(Unreadable("reply to a payment's confirmation")),
+        _ => Err(UNEXPECTED),
     }
 }

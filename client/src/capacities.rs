@@ -8,9 +8,10 @@ use crate::client::Client;
 use crate::error::Error;
 use crate::terms::EventTerms;
 use crate::types::Answered;
-use crate::wire::{self, Unreadable};
+use crate::wire::{FromWire, IntoWire};
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = Capacity)]
 pub struct Capacity {
     pub name: String,
     /// Tickets that may be held or sold at one time.
@@ -22,7 +23,8 @@ pub struct Capacity {
 }
 
 /// Time span in which a ticket is valid.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = Day)]
 pub struct Day {
     pub from_ms: u64,
     pub until_ms: u64,
@@ -58,21 +60,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let capacities = capacities.into_iter().map(out).collect();
-        let ask = v1::SetCapacities { event: wire::id(event.to_bytes()), capacities };
+        let capacities = capacities.into_wire();
+        let ask = v1::SetCapacities { event: event.into_wire(), capacities };
         self.set_terms(event, Ask::SetCapacities(ask), principal, key).await
     }
-}
-
-fn out(Capacity { name, places, ticket_types, day }: Capacity) -> v1::Capacity {
-    let day = day.map(|Day { from_ms, until_ms }| v1::Day { from_ms, until_ms });
-    v1::Capacity { name, places, ticket_types, day }
-}
-
-/// Returns a capacity, and how many of its tickets are held or sold.
-pub(crate) fn used(wire: v1::CapacityUse) -> Result<(Capacity, u32), Unreadable> {
-    let it = wire.capacity.ok_or(Unreadable("capacity"))?;
-    let v1::Capacity { name, places, ticket_types, day } = it;
-    let day = day.map(|v1::Day { from_ms, until_ms }| Day { from_ms, until_ms });
-    Ok((Capacity { name, places, ticket_types, day }, wire.tickets))
 }

@@ -14,19 +14,21 @@ use crate::calls::done;
 use crate::client::Client;
 use crate::error::Error;
 use crate::types::Answered;
-use crate::wire::Unreadable;
+use crate::wire::{FromWire, Malformed, Unreadable, case};
 
 /// The cluster itself: consumers belong to no user.
 const NOBODY: UserId = UserId(0);
 
 /// A named consumer of one shard's feed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = Consumer)]
 pub struct Consumer {
     pub name: String,
     /// Everything up to this revision is done.
     pub position: u64,
     /// When the position last moved.
     pub moved_ms: u64,
+    #[wire(fields(lease, holder, until_ms), from = lease)]
     pub lease: Option<Lease>,
 }
 
@@ -39,6 +41,10 @@ pub struct Lease {
     pub until_ms: u64,
 }
 
+fn lease((number, holder, until_ms): (u64, String, u64)) -> Result<Option<Lease>, Malformed> {
+    Ok((number != 0).then_some(Lease { number, holder, until_ms }))
+}
+
 impl Client {
     /// Registers a consumer: from then on the shard keeps its feed for it. If `after` is `None`, it begins with the
     /// next change. If it is registered already, nothing changes.
@@ -49,7 +55,7 @@ impl Client {
         after: Option<u64>,
     ) -> Result<Answered<Consumer>, Error> {
         let register = v1::RegisterConsumer { after };
-        self.consumer_write(shard, name, Of::Register(register), consumer).await
+        self.consumer_write(shard, name, Of::Register(register), case!(Reply::Consumer)).await
     }
 
     /// Takes the lease, or renews the caller's own. `holder` must be unique to this run of the caller.
@@ -62,7 +68,7 @@ impl Client {
     ) -> Result<Answered<Consumer>, Error> {
         let ttl_ms = u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX);
         let lease = v1::LeaseConsumer { holder: holder.to_owned(), ttl_ms };
-        self.consumer_write(shard, name, Of::Lease(lease), consumer).await
+        self.consumer_write(shard, name, Of::Lease(lease), case!(Reply::Consumer)).await
     }
 
     /// Records that everything up to `revision` is done. Refused with `ConsumerFenced` once another has the lease.
@@ -76,7 +82,7 @@ impl Client {
     ) -> Result<Answered<Consumer>, Error> {
         let holder = holder.to_owned();
         let acknowledge = v1::AcknowledgeChanges { holder, lease, revision };
-        self.consumer_write(shard, name, Of::Acknowledge(acknowledge), consumer).await
+        self.consumer_write(shard, name, Of::Acknowledge(acknowledge), case!(Reply::Consumer)).await
     }
 
     /// Gives the lease back before its time, so that another need not wait.
@@ -103,11 +109,7 @@ impl Client {
     /// Every consumer of the shard, by name.
     pub async fn consumers(&self, shard: ShardId) -> Result<Answered<Vec<Consumer>>, Error> {
         let kind = Query::ListConsumers(v1::ListConsumers {});
-        self.read(self.slot_of(shard)?, kind, |found| match found {
-            Found::Consumers(list) => Some(Ok(list.consumers.into_iter().map(read).collect())),
-            _ => None,
-        })
-        .await
+        self.read(self.slot_of(shard)?, kind, case!(Found::Consumers(list) => list.consumers)).await
     }
 
     async fn consumer_write<T>(
@@ -121,27 +123,4 @@ impl Client {
         let key = crate::key::request_key();
         self.write(self.slot_of(shard)?, NOBODY, key, Kind::Consumer(command), answer).await
     }
-}
-
-fn consumer(reply: Reply) -> Result<Consumer, Unreadable> {
-    match reply {
-        Reply::Consumer(wire) => Ok(read(wire)),
-        Reply::Booking(_)
-        | Reply::PaymentBegun(_)
-        | Reply::RefundDue(_)
-        | Reply::Refund(_)
-        | Reply::Done(_)
-        | Reply::QueuePlace(_)
-        | Reply::Tended(_)
-        | Reply::Waiter(_)
-        | Reply::Session(_)
-        | Reply::Scans(_)
-        | Reply::Expired(_) => Err(Unreadable("reply to a consumer")),
-    }
-}
-
-fn read(wire: v1::Consumer) -> Consumer {
-    let v1::Consumer { name, position, moved_ms, lease: number, holder, until_ms } = wire;
-    let lease = (number != 0).then_some(Lease { number, holder, until_ms });
-    Consumer { name, position, moved_ms, lease }
 }

@@ -8,10 +8,11 @@ use crate::calls::booking;
 use crate::client::Client;
 use crate::error::Error;
 use crate::types::{Answered, Booking};
-use crate::wire::{self, Unreadable};
+use crate::wire::{FromWire, IntoWire, Malformed, case};
 
 /// One scan, as the door saw it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[wire(message = Scan)]
 pub struct Scan {
     /// Identifies the scan: the same key however often the scan is sent, online or later.
     pub key: RequestKey,
@@ -43,7 +44,8 @@ pub enum ScanOutcome {
 }
 
 /// Tickets that were let in.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire)]
+#[wire(message = DoorCounts)]
 pub struct DoorCounts {
     pub total: u32,
     /// By door; the first thousand by name.
@@ -60,8 +62,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<Booking>, Error> {
-        let (id_bytes, reason) = (wire::id(id.to_bytes()), reason.to_owned());
-        let kind = Kind::VoidTicket(v1::VoidTicket { booking: id_bytes, place, reason });
+        let reason = reason.to_owned();
+        let kind = Kind::VoidTicket(v1::VoidTicket { booking: id.into_wire(), place, reason });
         self.write(id.slot(), principal, key, kind, booking).await
     }
 
@@ -74,46 +76,26 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<Vec<ScanOutcome>>, Error> {
-        let scan = |scan: Scan| v1::Scan {
-            key: wire::id(scan.key.to_bytes()),
-            booking: wire::id(scan.booking.to_bytes()),
-            place: scan.place,
-            version: scan.version,
-            door: scan.door,
-            seen_ms: scan.seen_ms,
-        };
-        let scans = scans.into_iter().map(scan).collect();
-        let kind = Kind::MergeScans(v1::MergeScans { event: wire::id(event.to_bytes()), scans });
-        self.write(event.slot(), principal, key, kind, outcomes).await
+        let scans = scans.into_wire();
+        let kind = Kind::MergeScans(v1::MergeScans { event: event.into_wire(), scans });
+        self.write(event.slot(), principal, key, kind, case!(Reply::Scans(all) => all.outcomes))
+            .await
     }
 }
 
-fn outcomes(reply: Reply) -> Result<Vec<ScanOutcome>, Unreadable> {
-    match reply {
-        Reply::Scans(scans) => scans.outcomes.into_iter().map(outcome).collect(),
-        Reply::Booking(_)
-        | Reply::PaymentBegun(_)
-        | Reply::RefundDue(_)
-        | Reply::Refund(_)
-        | Reply::Done(_)
-        | Reply::QueuePlace(_)
-        | Reply::Tended(_)
-        | Reply::Consumer(_)
-        | Reply::Waiter(_)
-        | Reply::Session(_)
-        | Reply::Expired(_) => Err(Unreadable("reply to scans")),
-    }
-}
-
-fn outcome(wire: v1::ScanOutcome) -> Result<ScanOutcome, Unreadable> {
-    use v1::scan_outcome::Kind;
-    match wire.kind() {
-        Kind::Taken => Ok(ScanOutcome::Taken),
-        Kind::Repeat => Ok(ScanOutcome::Repeat),
-        Kind::Conflict => Ok(ScanOutcome::Conflict { door: wire.door, at_ms: wire.at_ms }),
-        Kind::Replaced => Ok(ScanOutcome::Replaced),
-        Kind::Void => Ok(ScanOutcome::Void),
-        Kind::Unknown => Ok(ScanOutcome::Unknown),
-        Kind::Unspecified => Err(Unreadable("outcome of a scan")),
+/// Written by hand, because the message has an enum where the type has variants.
+#[doc(hidden)]
+impl FromWire<v1::ScanOutcome> for ScanOutcome {
+    fn from_wire(wire: v1::ScanOutcome) -> Result<Self, Malformed> {
+        use v1::scan_outcome::Kind;
+        match wire.kind() {
+            Kind::Taken => Ok(Self::Taken),
+            Kind::Repeat => Ok(Self::Repeat),
+            Kind::Conflict => Ok(Self::Conflict { door: wire.door, at_ms: wire.at_ms }),
+            Kind::Replaced => Ok(Self::Replaced),
+            Kind::Void => Ok(Self::Void),
+            Kind::Unknown => Ok(Self::Unknown),
+            Kind::Unspecified => Err(Malformed::new("unknown outcome of a scan")),
+        }
     }
 }

@@ -6,10 +6,10 @@ use rowlock_proto::{BookingId, EventId, RequestKey, v1};
 
 use crate::client::Client;
 use crate::error::Error;
-use crate::money::{DirectSale, money, sale_out};
+use crate::money::{DirectSale, money};
 use crate::principal::Principal;
 use crate::types::{Answered, Booking, Cart};
-use crate::wire::{self, Unreadable};
+use crate::wire::{IntoWire, UNEXPECTED, Unreadable, decode};
 
 /// Name in the feed of the command that exchanges places.
 pub const COMMAND: &str = "exchange-places";
@@ -45,10 +45,9 @@ impl Client {
         principal: impl Into<Principal>,
         key: RequestKey,
     ) -> Result<Answered<Exchanged>, Error> {
-        let take = Some(wire::cart_out(event, order.take));
-        let paid = order.paid.map(sale_out);
-        let ExchangeOrder { give, give_seats, .. } = order;
-        let exchange = v1::ExchangePlaces { give, give_seats, take, paid };
+        let ExchangeOrder { give, give_seats, take, paid } = order;
+        let take = Some(take.in_event(event));
+        let exchange = v1::ExchangePlaces { give, give_seats, take, paid: paid.into_wire() };
         let kind = money(id, Deed::Exchange(exchange));
         self.write(id.slot(), principal, key, kind, exchanged).await
     }
@@ -56,20 +55,10 @@ impl Client {
 
 fn exchanged(reply: Reply) -> Result<Exchanged, Unreadable> {
     match reply {
-        Reply::Booking(view) => Ok(Exchanged { booking: wire::booking(view)?, refund: None }),
-        Reply::Refund(v1::RefundDecided { booking: Some(view), refund }) => {
-            Ok(Exchanged { booking: wire::booking(view)?, refund: Some(refund) })
+        Reply::Booking(booking) => Ok(Exchanged { booking: decode(booking)?, refund: None }),
+        Reply::Refund(v1::RefundDecided { booking, refund }) => {
+            Ok(Exchanged { booking: decode(booking)?, refund: Some(refund) })
         }
-        Reply::Refund(_)
-        | Reply::RefundDue(_)
-        | Reply::PaymentBegun(_)
-        | Reply::Done(_)
-        | Reply::QueuePlace(_)
-        | Reply::Tended(_)
-        | Reply::Waiter(_)
-        | Reply::Session(_)
-        | Reply::Scans(_)
-        | Reply::Consumer(_)
-        | Reply::Expired(_) => Err(Unreadable("reply to an exchange")),
+        _ => Err(UNEXPECTED),
     }
 }

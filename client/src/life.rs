@@ -9,13 +9,14 @@ use crate::calls::done;
 use crate::client::Client;
 use crate::error::Error;
 use crate::types::{Answered, Booking, BookingState};
-use crate::wire::{self, Unreadable};
+use crate::wire::{FromWire, IntoWire, Malformed, case};
 
 /// Number of the refund for a payment that came when its seats were gone: its booking has no other refund.
 pub const LATE_REFUND: u32 = 0;
 
 /// Details of an event's life cycle, besides its state.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire)]
+#[wire(message = EventLife, or_default)]
 pub struct EventLife {
     /// Why it is paused; empty if it is not.
     pub pause_reason: String,
@@ -33,7 +34,8 @@ pub struct EventLife {
 }
 
 /// A refund, paid or still owed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = RefundLine)]
 pub struct RefundLine {
     pub booking: BookingId,
     pub user: UserId,
@@ -57,12 +59,19 @@ impl Booking {
 }
 
 /// A page of refunds.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = RefundList)]
 pub struct RefundPage {
     /// May be empty on a page that is not the last.
+    #[wire(name = refunds)]
     pub lines: Vec<RefundLine>,
     /// The booking number to go on from; `None`: that was the last page.
+    #[wire(from = unless_zero)]
     pub next_seq: Option<u32>,
+}
+
+fn unless_zero(number: u32) -> Result<Option<u32>, Malformed> {
+    Ok((number != 0).then_some(number))
 }
 
 impl Client {
@@ -74,8 +83,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let (id, reason) = (wire::id(event.to_bytes()), reason.to_owned());
-        let kind = Kind::PauseSales(v1::PauseSales { event: id, reason });
+        let reason = reason.to_owned();
+        let kind = Kind::PauseSales(v1::PauseSales { event: event.into_wire(), reason });
         self.write(event.slot(), principal, key, kind, done).await
     }
 
@@ -86,7 +95,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let kind = Kind::ResumeSales(v1::ResumeSales { event: wire::id(event.to_bytes()) });
+        let kind = Kind::ResumeSales(v1::ResumeSales { event: event.into_wire() });
         self.write(event.slot(), principal, key, kind, done).await
     }
 
@@ -97,7 +106,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let kind = Kind::EndSales(v1::EndSales { event: wire::id(event.to_bytes()) });
+        let kind = Kind::EndSales(v1::EndSales { event: event.into_wire() });
         self.write(event.slot(), principal, key, kind, done).await
     }
 
@@ -109,7 +118,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let end = v1::SetSaleEnd { event: wire::id(event.to_bytes()), ends_ms };
+        let end = v1::SetSaleEnd { event: event.into_wire(), ends_ms };
         self.write(event.slot(), principal, key, Kind::SetSaleEnd(end), done).await
     }
 
@@ -122,8 +131,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let id = wire::id(event.to_bytes());
-        let times = v1::SetEventTimes { event: id, doors_before_ms, lasts_ms };
+        let times = v1::SetEventTimes { event: event.into_wire(), doors_before_ms, lasts_ms };
         self.write(event.slot(), principal, key, Kind::SetEventTimes(times), done).await
     }
 
@@ -136,43 +144,12 @@ impl Client {
         limit: u32,
         owed_only: bool,
     ) -> Result<Answered<RefundPage>, Error> {
-        let id = wire::id(event.to_bytes());
-        let kind = Query::ListRefunds(v1::ListRefunds { event: id, after_seq, limit, owed_only });
-        self.read(event.slot(), kind, |found| match found {
-            Found::Refunds(list) => Some(page(list)),
-            _ => None,
-        })
-        .await
+        let kind = Query::ListRefunds(v1::ListRefunds {
+            event: event.into_wire(),
+            after_seq,
+            limit,
+            owed_only,
+        });
+        self.read(event.slot(), kind, case!(Found::Refunds)).await
     }
-}
-
-pub(crate) fn event_life(wire: v1::EventLife) -> EventLife {
-    EventLife {
-        pause_reason: wire.pause_reason,
-        sale_ends_ms: wire.sale_ends_ms,
-        sold_out: wire.sold_out,
-        refunding: wire.refunding,
-        archived_ms: wire.archived_ms,
-        doors_before_ms: wire.doors_before_ms,
-        lasts_ms: wire.lasts_ms,
-    }
-}
-
-fn page(list: v1::RefundList) -> Result<RefundPage, Unreadable> {
-    let line = |line: v1::RefundLine| {
-        Ok(RefundLine {
-            booking: wire::booking_id(&line.booking)?,
-            user: wire::user_id(&line.user)?,
-            refund: line.refund,
-            amount: line.amount,
-            decided_ms: line.decided_ms,
-            reason: line.reason,
-            reference: line.reference,
-            intent: line.intent,
-        })
-    };
-    Ok(RefundPage {
-        lines: list.refunds.into_iter().map(line).collect::<Result<_, _>>()?,
-        next_seq: (list.next_seq != 0).then_some(list.next_seq),
-    })
 }

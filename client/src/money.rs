@@ -14,10 +14,11 @@ use crate::error::Error;
 use crate::key;
 use crate::principal::{CLUSTER, Principal};
 use crate::types::{Answered, Booking, Cart};
-use crate::wire::{self, Unreadable};
+use crate::wire::{FromWire, IntoWire, case};
 
 /// Means of payment for a booking, without a payment provider.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(enumeration = Tender)]
 pub enum Tender {
     /// It costs nothing.
     Free,
@@ -29,7 +30,8 @@ pub enum Tender {
 }
 
 /// Sale of a hold without a payment provider.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = DirectSale)]
 pub struct DirectSale {
     pub tender: Tender,
     /// The price; 0 for what is given away.
@@ -41,7 +43,8 @@ pub struct DirectSale {
 }
 
 /// Record of money that was taken without a payment provider, or of a sale without money.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = Receipt)]
 pub struct Receipt {
     pub tender: Tender,
     pub amount: u64,
@@ -51,7 +54,8 @@ pub struct Receipt {
 }
 
 /// Money that a bank took back.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = Chargeback, except(at_ms, reversed_ms))]
 pub struct ChargebackOrder {
     /// The provider's id of the chargeback; the same id again is the same chargeback.
     pub reference: String,
@@ -62,7 +66,8 @@ pub struct ChargebackOrder {
 }
 
 /// A receipt or a credit note as it was first issued. Its content is up to the caller.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = Paper)]
 pub struct Paper {
     /// Index among the papers of its booking.
     pub place: u32,
@@ -78,8 +83,10 @@ impl std::fmt::Debug for Paper {
 }
 
 /// A chargeback, and whether it was reversed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = Chargeback)]
 pub struct Chargeback {
+    #[wire(flatten)]
     pub order: ChargebackOrder,
     pub at_ms: u64,
     /// When the money came back; `None`: the chargeback stands.
@@ -87,7 +94,8 @@ pub struct Chargeback {
 }
 
 /// Money movements of a booking, besides its one payment.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire)]
+#[wire(message = BookingMoney)]
 pub struct BookingMoney {
     /// It was sold without a payment provider: the first receipt says how.
     pub direct: bool,
@@ -100,7 +108,8 @@ pub struct BookingMoney {
 }
 
 /// The sums of an event, in minor units of its currency.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire)]
+#[wire(message = EventMoney)]
 pub struct EventMoney {
     /// Sum charged through payment providers.
     pub provider: u64,
@@ -120,24 +129,29 @@ pub struct EventMoney {
 }
 
 /// Change of a booking's money.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = MoneyChanged, except(booking))]
 pub enum MoneyChange {
     SoldDirect(DirectSale),
     /// A refund of money that was taken at the desk, and is owed there.
+    #[wire(message = RefundPart)]
     DeskRefundOwed {
         refund: u32,
         amount: u64,
     },
     /// The payment is authorised, and about to be captured.
+    #[wire(message = CommitAuthorized)]
     PaymentCommitted {
         attempt: u32,
         intent: String,
     },
     ChargedBack(ChargebackOrder),
     ChargebackReversed {
+        #[wire(flatten)]
         reference: String,
     },
     /// A bank had paid back a part of a refund that was still owed: only this amount is left of it.
+    #[wire(message = RefundPart)]
     RefundCut {
         refund: u32,
         amount: u64,
@@ -162,8 +176,8 @@ impl Client {
         seller: UserId,
         key: RequestKey,
     ) -> Result<Answered<Booking>, Error> {
-        let (cart, code) = (Some(wire::cart_out(event, cart)), code.to_owned());
-        let hold = v1::HoldAtDesk { cart, code, seller: wire::id(seller.to_bytes()) };
+        let (cart, code) = (Some(cart.in_event(event)), code.to_owned());
+        let hold = v1::HoldAtDesk { cart, code, seller: seller.into_wire() };
         let kind = Kind::Terms(v1::TermsCommand { kind: Some(Ask::HoldAtDesk(hold)) });
         self.write(event.slot(), Principal::seller(seller), key, kind, booking).await
     }
@@ -177,7 +191,7 @@ impl Client {
         principal: impl Into<Principal>,
         key: RequestKey,
     ) -> Result<Answered<Booking>, Error> {
-        let kind = money(id, Deed::ConfirmDirect(sale_out(sale)));
+        let kind = money(id, Deed::ConfirmDirect(sale.into_wire()));
         self.write(id.slot(), principal, key, kind, booking).await
     }
 
@@ -204,10 +218,7 @@ impl Client {
         principal: impl Into<Principal>,
         key: RequestKey,
     ) -> Result<Answered<Booking>, Error> {
-        let ChargebackOrder { reference, amount, reason, void } = order;
-        let rest = v1::Chargeback::default();
-        let chargeback = v1::Chargeback { reference, amount, reason, void, ..rest };
-        let kind = money(id, Deed::MarkChargeback(chargeback));
+        let kind = money(id, Deed::MarkChargeback(order.into_wire()));
         self.write(id.slot(), principal, key, kind, booking).await
     }
 
@@ -226,137 +237,23 @@ impl Client {
 
     /// Stores a paper of a sold booking, unless there is one at its place. It never appears in the feed.
     pub async fn keep_paper(&self, id: BookingId, paper: Paper) -> Result<Answered<()>, Error> {
-        let Paper { place, content } = paper;
-        let kind = money(id, Deed::KeepPaper(v1::Paper { place, content: content.into() }));
+        let kind = money(id, Deed::KeepPaper(paper.into_wire()));
         self.write(id.slot(), CLUSTER, key::request_key(), kind, done).await
     }
 
     /// Returns the papers of a booking, in the order in which they were issued.
     pub async fn papers(&self, id: BookingId) -> Result<Answered<Vec<Paper>>, Error> {
-        let query = v1::GetPapers { booking: wire::id(id.to_bytes()) };
-        self.read(id.slot(), Query::GetPapers(query), |found| match found {
-            Found::Papers(all) => {
-                let paper = |v1::Paper { place, content }| Paper { place, content: content.into() };
-                Some(Ok(all.papers.into_iter().map(paper).collect()))
-            }
-            _ => None,
-        })
-        .await
+        let query = v1::GetPapers { booking: id.into_wire() };
+        self.read(id.slot(), Query::GetPapers(query), case!(Found::Papers(all) => all.papers)).await
     }
 
     /// Returns an event's sums of money received and refunded.
     pub async fn event_money(&self, event: EventId) -> Result<Answered<EventMoney>, Error> {
-        let query = v1::GetEventMoney { event: wire::id(event.to_bytes()) };
-        self.read(event.slot(), Query::GetEventMoney(query), |found| match found {
-            Found::EventMoney(sums) => Some(Ok(event_money(&sums))),
-            _ => None,
-        })
-        .await
+        let query = v1::GetEventMoney { event: event.into_wire() };
+        self.read(event.slot(), Query::GetEventMoney(query), case!(Found::EventMoney)).await
     }
-}
-
-pub(crate) fn sale_out(sale: DirectSale) -> v1::DirectSale {
-    let DirectSale { tender, amount, reference, reason } = sale;
-    v1::DirectSale { tender: tender_out(tender), amount, reference, reason }
 }
 
 pub(crate) fn money(booking: BookingId, kind: Deed) -> Kind {
-    Kind::Money(v1::MoneyCommand { booking: wire::id(booking.to_bytes()), kind: Some(kind) })
-}
-
-fn tender_out(tender: Tender) -> i32 {
-    let wire = match tender {
-        Tender::Free => v1::Tender::Free,
-        Tender::Complimentary => v1::Tender::Complimentary,
-        Tender::Cash => v1::Tender::Cash,
-        Tender::Card => v1::Tender::Card,
-        Tender::Invoice => v1::Tender::Invoice,
-    };
-    wire.into()
-}
-
-fn tender(wire: v1::Tender) -> Result<Tender, Unreadable> {
-    match wire {
-        v1::Tender::Free => Ok(Tender::Free),
-        v1::Tender::Complimentary => Ok(Tender::Complimentary),
-        v1::Tender::Cash => Ok(Tender::Cash),
-        v1::Tender::Card => Ok(Tender::Card),
-        v1::Tender::Invoice => Ok(Tender::Invoice),
-        v1::Tender::Unspecified => Err(Unreadable("tender")),
-    }
-}
-
-pub(crate) fn booking_money(wire: v1::BookingMoney) -> Result<BookingMoney, Unreadable> {
-    let receipt = |wire: v1::Receipt| {
-        Ok(Receipt {
-            tender: tender(wire.tender())?,
-            amount: wire.amount,
-            reference: wire.reference,
-            reason: wire.reason,
-            at_ms: wire.at_ms,
-        })
-    };
-    Ok(BookingMoney {
-        direct: wire.direct,
-        receipts: wire.receipts.into_iter().map(receipt).collect::<Result<_, Unreadable>>()?,
-        desk_refunds: wire.desk_refunds,
-        chargebacks: wire.chargebacks.into_iter().map(chargeback).collect(),
-        return_fees: wire.return_fees,
-    })
-}
-
-fn order(wire: v1::Chargeback) -> ChargebackOrder {
-    let v1::Chargeback { reference, amount, reason, void, at_ms: _, reversed_ms: _ } = wire;
-    ChargebackOrder { reference, amount, reason, void }
-}
-
-fn chargeback(wire: v1::Chargeback) -> Chargeback {
-    Chargeback { at_ms: wire.at_ms, reversed_ms: wire.reversed_ms, order: order(wire) }
-}
-
-fn event_money(wire: &v1::EventMoney) -> EventMoney {
-    EventMoney {
-        provider: wire.provider,
-        cash: wire.cash,
-        card: wire.card,
-        invoice: wire.invoice,
-        refunded: wire.refunded,
-        owed: wire.owed,
-        charged_back: wire.charged_back,
-        chargebacks: wire.chargebacks,
-        sold: wire.sold,
-        complimentary: wire.complimentary,
-    }
-}
-
-/// The change, or `None` if it is of a kind that this client is too old to know.
-pub(crate) fn change(
-    wire: v1::MoneyChanged,
-) -> Result<Option<(BookingId, MoneyChange)>, Unreadable> {
-    use v1::money_changed::Kind;
-    let booking = wire::booking_id(&wire.booking)?;
-    let Some(kind) = wire.kind else { return Ok(None) };
-    let change = match kind {
-        Kind::SoldDirect(wire) => MoneyChange::SoldDirect(DirectSale {
-            tender: tender(wire.tender())?,
-            amount: wire.amount,
-            reference: wire.reference,
-            reason: wire.reason,
-        }),
-        Kind::DeskRefundOwed(v1::RefundPart { refund, amount }) => {
-            MoneyChange::DeskRefundOwed { refund, amount }
-        }
-        Kind::PaymentCommitted(v1::CommitAuthorized { attempt, intent }) => {
-            MoneyChange::PaymentCommitted { attempt, intent }
-        }
-        Kind::ChargedBack(wire) => MoneyChange::ChargedBack(order(wire)),
-        Kind::ChargebackReversed(reference) => MoneyChange::ChargebackReversed { reference },
-        Kind::RefundCut(v1::RefundPart { refund, amount }) => {
-            MoneyChange::RefundCut { refund, amount }
-        }
-        Kind::PlacesExchanged(v1::PlacesExchanged { gone, came, amount }) => {
-            MoneyChange::PlacesExchanged { gone, came, amount }
-        }
-    };
-    Ok(Some((booking, change)))
+    Kind::Money(v1::MoneyCommand { booking: booking.into_wire(), kind: Some(kind) })
 }

@@ -6,18 +6,19 @@ use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::{BookingId, OrganisationId, RequestKey, ShardId, UserId, v1};
 
-use crate::accounts::{ApiKey, SecretHash, api_key, id, number, raw, set_api_key};
+use crate::accounts::{ApiKey, SecretHash};
 use crate::calls::done;
 use crate::client::Client;
 use crate::error::Error;
 use crate::key;
 use crate::principal::{CLUSTER, Principal};
 use crate::types::{Answered, Page};
-use crate::webhooks::{self, Endpoint, Report, Webhook};
-use crate::wire::{self, Unreadable};
+use crate::webhooks::{Endpoint, Report, Webhook};
+use crate::wire::{FromWire, IntoWire, Malformed, case};
 
 /// Role of a member, from most to least rights. Its meaning for events is up to the caller.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, FromWire, IntoWire)]
+#[wire(enumeration = MemberRole)]
 pub enum MemberRole {
     /// May do everything, and manages the members.
     Owner,
@@ -26,8 +27,10 @@ pub enum MemberRole {
     Door,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = Organisation)]
 pub struct Organisation {
+    #[wire(name = organisation)]
     pub id: OrganisationId,
     pub name: String,
     pub created_ms: u64,
@@ -45,7 +48,8 @@ pub struct Organisation {
 }
 
 /// Legal details of a seller. Each part may be empty.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = LegalDetails, or_default)]
 pub struct Legal {
     pub name: String,
     /// As it stands on an envelope, in lines.
@@ -56,7 +60,8 @@ pub struct Legal {
 }
 
 /// The running number of a receipt or a credit note.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = PaperNumber)]
 pub struct PaperNumber {
     /// Index of the paper among those of its booking.
     pub place: u32,
@@ -79,8 +84,10 @@ impl Organisation {
 }
 
 /// An invitation that was not accepted yet.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, FromWire)]
+#[wire(message = Invitation)]
 pub struct Invitation {
+    #[wire(name = invitation)]
     pub id: u128,
     pub email: String,
     pub role: MemberRole,
@@ -95,15 +102,18 @@ impl std::fmt::Debug for Invitation {
 }
 
 /// Command to an organisation. All of them are safe to repeat.
-#[derive(Clone)]
+#[derive(Clone, IntoWire)]
+#[wire(oneof = organisation_command::Kind)]
 pub enum OrganisationOrder {
     Rename(String),
     SetLegal(Box<Legal>),
     /// See [`Organisation::language`].
     SetLanguage(String),
     /// Invites somebody, by a letter that has the secret.
+    #[wire(message = InviteMember)]
     Invite {
         invitation: u128,
+        #[wire(into = normal_email)]
         email: String,
         role: MemberRole,
         secret: SecretHash,
@@ -111,20 +121,26 @@ pub enum OrganisationOrder {
     },
     Withdraw(u128),
     /// Accepts an invitation, with the secret of the letter. Refused with `invitation-unknown`.
+    #[wire(message = AcceptInvitation)]
     Accept {
         invitation: u128,
         secret: SecretHash,
         user: UserId,
     },
     /// Refused with `last-owner`, as is the next.
-    SetRole(UserId, MemberRole),
+    #[wire(message = Member)]
+    SetRole(#[wire(name = user)] UserId, #[wire(name = role)] MemberRole),
     Remove(UserId),
     /// Adds an API key, with which a program acts for the organisation, or revokes it.
-    SetApiKey(u128, Option<ApiKey>),
+    SetApiKey(#[wire(name = key)] u128, #[wire(name = grant)] Option<ApiKey>),
     /// Sets the endpoint of a webhook, or removes it.
-    SetWebhook(u128, Option<Endpoint>),
+    SetWebhook(#[wire(name = webhook)] u128, #[wire(name = endpoint)] Option<Endpoint>),
     /// Outcome of a webhook's messages. Only the cluster itself may report it.
-    ReportWebhook(u128, Report),
+    ReportWebhook(#[wire(name = webhook)] u128, Report),
+}
+
+fn normal_email(email: String) -> String {
+    key::normal_email(&email)
 }
 
 impl std::fmt::Debug for OrganisationOrder {
@@ -142,39 +158,16 @@ pub enum OrganisationChange {
     MemberSet { organisation: OrganisationId, user: UserId, role: Option<MemberRole> },
 }
 
-impl OrganisationOrder {
-    fn ask(self) -> Ask {
-        match self {
-            Self::Rename(name) => Ask::Rename(name),
-            Self::SetLegal(legal) => {
-                let Legal { name, address, tax_id, email, terms_url } = *legal;
-                Ask::SetLegal(v1::LegalDetails { name, address, tax_id, email, terms_url })
-            }
-            Self::SetLanguage(language) => Ask::SetLanguage(language),
-            Self::Invite { invitation, email, role, secret, ttl_ms } => {
-                Ask::Invite(v1::InviteMember {
-                    invitation: id(invitation),
-                    email: key::normal_email(&email),
-                    role: role_out(role).into(),
-                    secret: raw(&secret),
-                    ttl_ms,
-                })
-            }
-            Self::Withdraw(invitation) => Ask::Withdraw(id(invitation)),
-            Self::Accept { invitation, secret, user } => Ask::Accept(v1::AcceptInvitation {
-                invitation: id(invitation),
-                secret: raw(&secret),
-                user: wire::id(user.to_bytes()),
-            }),
-            Self::SetRole(user, role) => {
-                let user = wire::id(user.to_bytes());
-                Ask::SetRole(v1::Member { user, role: role_out(role).into() })
-            }
-            Self::Remove(user) => Ask::Remove(wire::id(user.to_bytes())),
-            Self::SetApiKey(key, grant) => Ask::SetApiKey(set_api_key(key, grant)),
-            Self::SetWebhook(id, endpoint) => Ask::SetWebhook(webhooks::set(id, endpoint)),
-            Self::ReportWebhook(id, report) => Ask::ReportWebhook(webhooks::report(id, report)),
-        }
+/// Written by hand, because the variant depends on whether the message names a user.
+#[doc(hidden)]
+impl FromWire<v1::OrganisationChanged> for OrganisationChange {
+    fn from_wire(wire: v1::OrganisationChanged) -> Result<Self, Malformed> {
+        let v1::OrganisationChanged { organisation, user, role } = wire;
+        let organisation = FromWire::from_wire(organisation)?;
+        Ok(match FromWire::from_wire(user)? {
+            Some(user) => Self::MemberSet { organisation, user, role: FromWire::from_wire(role)? },
+            None => Self::Changed { organisation },
+        })
     }
 }
 
@@ -188,7 +181,7 @@ impl Client {
         principal: impl Into<Principal>,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let (owner, name) = (wire::id(owner.to_bytes()), name.to_owned());
+        let (owner, name) = (owner.into_wire(), name.to_owned());
         let ask = Ask::Create(v1::CreateOrganisation { owner, name });
         self.of_organisation(organisation, ask, principal, key).await
     }
@@ -201,7 +194,7 @@ impl Client {
         principal: impl Into<Principal>,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        self.of_organisation(organisation, order.ask(), principal, key).await
+        self.of_organisation(organisation, order.into_wire(), principal, key).await
     }
 
     async fn of_organisation(
@@ -211,8 +204,8 @@ impl Client {
         principal: impl Into<Principal>,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let id = wire::id(organisation.to_bytes());
-        let command = v1::OrganisationCommand { organisation: id, kind: Some(ask) };
+        let command =
+            v1::OrganisationCommand { organisation: organisation.into_wire(), kind: Some(ask) };
         let kind = Kind::Organisation(command);
         self.write(organisation.slot(), principal, key, kind, done).await
     }
@@ -222,13 +215,9 @@ impl Client {
         &self,
         organisation: OrganisationId,
     ) -> Result<Answered<Organisation>, Error> {
-        let id = wire::id(organisation.to_bytes());
-        let kind = Query::GetOrganisation(v1::GetOrganisation { organisation: id });
-        self.read(organisation.slot(), kind, |found| match found {
-            Found::Organisation(view) => Some(read(view)),
-            _ => None,
-        })
-        .await
+        let kind =
+            Query::GetOrganisation(v1::GetOrganisation { organisation: organisation.into_wire() });
+        self.read(organisation.slot(), kind, case!(Found::Organisation)).await
     }
 
     /// Organisations of one shard by id, after `after`.
@@ -238,12 +227,13 @@ impl Client {
         after: Option<OrganisationId>,
         limit: u32,
     ) -> Result<Answered<Page<Organisation>>, Error> {
-        let after = after.map(|after| wire::id(after.to_bytes())).unwrap_or_default();
+        let after = after.into_wire();
         let kind = Query::ListOrganisations(v1::ListOrganisations { after, limit });
-        self.read(self.slot_of(shard)?, kind, |found| match found {
-            Found::Organisations(list) => Some(wire::page(list.organisations, list.more, read)),
-            _ => None,
-        })
+        self.read(
+            self.slot_of(shard)?,
+            kind,
+            case!(Found::Organisations(list) => (list.organisations, list.more)),
+        )
         .await
     }
 
@@ -255,7 +245,7 @@ impl Client {
         (booking, place): (BookingId, u32),
         year: u32,
     ) -> Result<Answered<()>, Error> {
-        let booking = wire::id(booking.to_bytes());
+        let booking = booking.into_wire();
         let ask = Ask::NumberPaper(v1::NumberPaper { booking, place, year });
         self.of_organisation(seller, ask, CLUSTER, key::request_key()).await
     }
@@ -266,17 +256,9 @@ impl Client {
         seller: OrganisationId,
         booking: BookingId,
     ) -> Result<Answered<Vec<PaperNumber>>, Error> {
-        let (organisation, booking) = (wire::id(seller.to_bytes()), wire::id(booking.to_bytes()));
+        let (organisation, booking) = (seller.into_wire(), booking.into_wire());
         let kind = Query::GetPaperNumbers(v1::GetPaperNumbers { organisation, booking });
-        self.read(seller.slot(), kind, |found| match found {
-            Found::PaperNumbers(all) => {
-                let number =
-                    |v1::PaperNumber { place, year, number }| PaperNumber { place, year, number };
-                Some(Ok(all.numbers.into_iter().map(number).collect()))
-            }
-            _ => None,
-        })
-        .await
+        self.read(seller.slot(), kind, case!(Found::PaperNumbers(all) => all.numbers)).await
     }
 
     /// Tells a user's shard whether the user was a member at `revision` of the organisation's shard. Safe to
@@ -288,8 +270,8 @@ impl Client {
         revision: u64,
         member: bool,
     ) -> Result<Answered<()>, Error> {
-        let note = v1::MembershipNote { user: wire::id(user.to_bytes()), revision, member };
-        let (organisation, kind) = (wire::id(organisation.to_bytes()), Some(Ask::Note(note)));
+        let note = v1::MembershipNote { user: user.into_wire(), revision, member };
+        let (organisation, kind) = (organisation.into_wire(), Some(Ask::Note(note)));
         let command = Kind::Organisation(v1::OrganisationCommand { organisation, kind });
         self.write(user.slot(), CLUSTER, key::request_key(), command, done).await
     }
@@ -297,72 +279,7 @@ impl Client {
     /// Returns the organisations of which a user may be a member, as far as it was brought to the user's shard: the
     /// organisations themselves say whether it is so.
     pub async fn memberships(&self, user: UserId) -> Result<Answered<Vec<OrganisationId>>, Error> {
-        let kind = Query::GetMemberships(v1::GetMemberships { user: wire::id(user.to_bytes()) });
-        self.read(user.slot(), kind, |found| match found {
-            Found::Memberships(all) => {
-                Some(all.organisations.iter().map(|id| wire::organisation_id(id)).collect())
-            }
-            _ => None,
-        })
-        .await
+        let kind = Query::GetMemberships(v1::GetMemberships { user: user.into_wire() });
+        self.read(user.slot(), kind, case!(Found::Memberships(all) => all.organisations)).await
     }
-}
-
-const fn role_out(role: MemberRole) -> v1::MemberRole {
-    match role {
-        MemberRole::Owner => v1::MemberRole::Owner,
-        MemberRole::Manager => v1::MemberRole::Manager,
-        MemberRole::Seller => v1::MemberRole::Seller,
-        MemberRole::Door => v1::MemberRole::Door,
-    }
-}
-
-fn role(number: i32) -> Result<Option<MemberRole>, Unreadable> {
-    match v1::MemberRole::try_from(number) {
-        Ok(v1::MemberRole::Owner) => Ok(Some(MemberRole::Owner)),
-        Ok(v1::MemberRole::Manager) => Ok(Some(MemberRole::Manager)),
-        Ok(v1::MemberRole::Seller) => Ok(Some(MemberRole::Seller)),
-        Ok(v1::MemberRole::Door) => Ok(Some(MemberRole::Door)),
-        Ok(v1::MemberRole::Unspecified) => Ok(None),
-        Err(_) => Err(Unreadable("role of a member")),
-    }
-}
-
-fn read(view: v1::Organisation) -> Result<Organisation, Unreadable> {
-    let known = |number| role(number)?.ok_or(Unreadable("member of no role"));
-    let member = |it: v1::Member| Ok((wire::user_id(&it.user)?, known(it.role)?));
-    let invitation = |it: v1::Invitation| {
-        let (id, role) = (number(&it.invitation, "invitation")?, known(it.role)?);
-        Ok(Invitation { id, email: it.email, role, until_ms: it.until_ms })
-    };
-    let v1::LegalDetails { name, address, tax_id, email, terms_url } =
-        view.legal.unwrap_or_default();
-    Ok(Organisation {
-        legal: Legal { name, address, tax_id, email, terms_url },
-        language: view.language,
-        id: wire::organisation_id(&view.organisation)?,
-        name: view.name,
-        created_ms: view.created_ms,
-        members: view.members.into_iter().map(member).collect::<Result<_, Unreadable>>()?,
-        invitations: view
-            .invitations
-            .into_iter()
-            .map(invitation)
-            .collect::<Result<_, Unreadable>>()?,
-        api_keys: view.api_keys.into_iter().map(api_key).collect::<Result<_, Unreadable>>()?,
-        webhooks: view
-            .webhooks
-            .into_iter()
-            .map(webhooks::read)
-            .collect::<Result<_, Unreadable>>()?,
-    })
-}
-
-pub(crate) fn change(change: &v1::OrganisationChanged) -> Result<OrganisationChange, Unreadable> {
-    let organisation = wire::organisation_id(&change.organisation)?;
-    if change.user.is_empty() {
-        return Ok(OrganisationChange::Changed { organisation });
-    }
-    let (user, role) = (wire::user_id(&change.user)?, role(change.role)?);
-    Ok(OrganisationChange::MemberSet { organisation, user, role })
 }

@@ -1,7 +1,10 @@
 //! Fields that updates set; `None` leaves a field as it is.
 
+use crate::wire::IntoWire;
+
 /// Fields that an update of an event sets; `None` (or no prices) leaves a field as it is.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, IntoWire)]
+#[wire(message = UpdateEvent, except(event))]
 pub struct EventPatch {
     pub name: Option<String>,
     pub description: Option<String>,
@@ -17,18 +20,21 @@ pub struct EventPatch {
 }
 
 /// Venue details of an event, after they were corrected.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, IntoWire)]
+#[wire(message = EventPlace)]
 pub struct EventPlace {
     pub venue_name: String,
     pub city: String,
     pub country: String,
     /// Millionths of a degree, latitude and longitude.
+    #[wire(fields(latitude_e6, longitude_e6))]
     pub position_e6: Option<(i64, i64)>,
     pub time_zone: String,
 }
 
 /// Fields that an update of an account sets.
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq, IntoWire)]
+#[wire(message = UpdateUser, except(user))]
 pub struct UserPatch {
     pub first_name: Option<String>,
     pub last_name: Option<String>,

@@ -10,10 +10,11 @@ use crate::client::Client;
 use crate::error::Error;
 use crate::principal::Principal;
 use crate::types::{Answered, Booking, Buyer, Cart, RefundDecided};
-use crate::wire::{self, Unreadable};
+use crate::wire::{FromWire, IntoWire, case};
 
 /// Places of an area without seats.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire)]
+#[wire(message = AreaCounts)]
 pub struct AreaCounts {
     pub capacity: u32,
     pub held: u32,
@@ -53,7 +54,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<Booking>, Error> {
-        let kind = Kind::HoldCart(wire::cart_out(event, cart));
+        let kind = Kind::HoldCart(cart.in_event(event));
         self.write(event.slot(), principal, key, kind, booking).await
     }
 
@@ -64,7 +65,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<Booking>, Error> {
-        let kind = Kind::ExtendHold(v1::ExtendHold { booking: wire::id(id.to_bytes()) });
+        let kind = Kind::ExtendHold(v1::ExtendHold { booking: id.into_wire() });
         self.write(id.slot(), principal, key, kind, booking).await
     }
 
@@ -77,8 +78,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<Booking>, Error> {
-        let (id_bytes, places) = (wire::id(id.to_bytes()), places.to_vec());
-        let kind = Kind::ReleasePlaces(v1::ReleasePlaces { booking: id_bytes, places });
+        let places = places.to_vec();
+        let kind = Kind::ReleasePlaces(v1::ReleasePlaces { booking: id.into_wire(), places });
         self.write(id.slot(), principal, key, kind, booking).await
     }
 
@@ -94,9 +95,10 @@ impl Client {
         key: RequestKey,
     ) -> Result<Answered<RefundDecided>, Error> {
         let (places, seats) = (named.places.to_vec(), named.seats.to_vec());
-        let (id_bytes, reason) = (wire::id(id.to_bytes()), reason.to_owned());
-        let refund = v1::RefundPlaces { booking: id_bytes, places, reason, block, seats };
-        self.write(id.slot(), principal, key, Kind::RefundPlaces(refund), decided).await
+        let reason = reason.to_owned();
+        let refund = v1::RefundPlaces { booking: id.into_wire(), places, reason, block, seats };
+        self.write(id.slot(), principal, key, Kind::RefundPlaces(refund), case!(Reply::Refund))
+            .await
     }
 
     /// Records that the provider has paid a refund, with the provider's id of it. The refund for a payment that came
@@ -109,8 +111,9 @@ impl Client {
         principal: impl Into<Principal>,
         key: RequestKey,
     ) -> Result<Answered<Booking>, Error> {
-        let (id_bytes, reference) = (wire::id(id.to_bytes()), reference.to_owned());
-        let kind = Kind::SettleRefund(v1::SettleRefund { booking: id_bytes, refund, reference });
+        let reference = reference.to_owned();
+        let kind =
+            Kind::SettleRefund(v1::SettleRefund { booking: id.into_wire(), refund, reference });
         self.write(id.slot(), principal, key, kind, booking).await
     }
 
@@ -124,8 +127,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<Booking>, Error> {
-        let (id_bytes, to) = (wire::id(id.to_bytes()), wire::id(to.to_bytes()));
-        let ticket = v1::TransferTicket { booking: id_bytes, place, version, to };
+        let to = to.into_wire();
+        let ticket = v1::TransferTicket { booking: id.into_wire(), place, version, to };
         self.write(id.slot(), principal, key, Kind::TransferTicket(ticket), booking).await
     }
 
@@ -139,8 +142,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<Booking>, Error> {
-        let (id_bytes, door) = (wire::id(id.to_bytes()), door.to_owned());
-        let ticket = v1::RedeemTicket { booking: id_bytes, place, version, door };
+        let door = door.to_owned();
+        let ticket = v1::RedeemTicket { booking: id.into_wire(), place, version, door };
         self.write(id.slot(), principal, key, Kind::RedeemTicket(ticket), booking).await
     }
 
@@ -152,13 +155,8 @@ impl Client {
         buyer: Option<Buyer>,
         principal: impl Into<Principal>,
     ) -> Result<Answered<Booking>, Error> {
-        let buyer = buyer.map(|Buyer { name, email, phone, address }| v1::Buyer {
-            name,
-            email,
-            phone,
-            address,
-        });
-        let kind = Kind::SetBuyer(v1::SetBuyer { booking: wire::id(id.to_bytes()), buyer });
+        let buyer = buyer.into_wire();
+        let kind = Kind::SetBuyer(v1::SetBuyer { booking: id.into_wire(), buyer });
         self.write(id.slot(), principal, crate::key::request_key(), kind, booking).await
     }
 
@@ -170,27 +168,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<Booking>, Error> {
-        let ticket = v1::UnredeemTicket { booking: wire::id(id.to_bytes()), place };
+        let ticket = v1::UnredeemTicket { booking: id.into_wire(), place };
         self.write(id.slot(), principal, key, Kind::UnredeemTicket(ticket), booking).await
-    }
-}
-
-pub(crate) fn decided(reply: Reply) -> Result<RefundDecided, Unreadable> {
-    match reply {
-        Reply::Refund(v1::RefundDecided { booking: Some(view), refund }) => {
-            Ok(RefundDecided { booking: wire::booking(view)?, refund })
-        }
-        Reply::Refund(_)
-        | Reply::Booking(_)
-        | Reply::RefundDue(_)
-        | Reply::PaymentBegun(_)
-        | Reply::Done(_)
-        | Reply::QueuePlace(_)
-        | Reply::Tended(_)
-        | Reply::Waiter(_)
-        | Reply::Session(_)
-        | Reply::Scans(_)
-        | Reply::Consumer(_)
-        | Reply::Expired(_) => Err(Unreadable("reply to a refund")),
     }
 }

@@ -13,7 +13,7 @@ use crate::key;
 use crate::types::{
     Answered, Booking, Event, Page, Seats, ShardId, ShardStats, UserEntry, VenueEntry,
 };
-use crate::wire::{self, Unreadable};
+use crate::wire::{IntoWire, UNEXPECTED, Unreadable, case};
 
 /// Items of one page when a list is read to its end.
 const PAGE_ITEMS: u32 = 500;
@@ -21,12 +21,8 @@ const PAGE_ITEMS: u32 = 500;
 impl Client {
     /// Returns an event with its counts of free, held and sold seats.
     pub async fn event(&self, event: EventId) -> Result<Answered<Event>, Error> {
-        let kind = Kind::GetEvent(v1::GetEvent { event: wire::id(event.to_bytes()) });
-        self.read(event.slot(), kind, |found| match found {
-            Found::Event(event) => Some(wire::event(event)),
-            _ => None,
-        })
-        .await
+        let kind = Kind::GetEvent(v1::GetEvent { event: event.into_wire() });
+        self.read(event.slot(), kind, case!(Found::Event)).await
     }
 
     /// Events of one shard by id, after `after`.
@@ -36,12 +32,13 @@ impl Client {
         after: Option<EventId>,
         limit: u32,
     ) -> Result<Answered<Page<Event>>, Error> {
-        let after = after.map_or_else(Bytes::new, |after| wire::id(after.to_bytes()));
+        let after = after.into_wire();
         let kind = Kind::ListEvents(v1::ListEvents { after, limit });
-        self.read(self.slot_of(shard)?, kind, |found| match found {
-            Found::Events(list) => Some(wire::page(list.events, list.more, wire::event)),
-            _ => None,
-        })
+        self.read(
+            self.slot_of(shard)?,
+            kind,
+            case!(Found::Events(list) => (list.events, list.more)),
+        )
         .await
     }
 
@@ -52,14 +49,13 @@ impl Client {
         after: Option<EventId>,
         limit: u32,
     ) -> Result<Answered<Page<EventId>>, Error> {
-        let after = after.map_or_else(Bytes::new, |after| wire::id(after.to_bytes()));
+        let after = after.into_wire();
         let kind = Kind::ListEventIds(v1::ListEventIds { after, limit });
-        self.read(self.slot_of(shard)?, kind, |found| match found {
-            Found::EventIds(list) => {
-                Some(wire::page(list.events, list.more, |id| wire::event_id(&id)))
-            }
-            _ => None,
-        })
+        self.read(
+            self.slot_of(shard)?,
+            kind,
+            case!(Found::EventIds(list) => (list.events, list.more)),
+        )
         .await
     }
 
@@ -91,12 +87,8 @@ impl Client {
     }
 
     async fn seats_with(&self, event: EventId, stale: bool) -> Result<Answered<Seats>, Error> {
-        let kind = Kind::GetSeats(v1::GetSeats { event: wire::id(event.to_bytes()) });
-        self.query(event.slot(), stale, kind, |found| match found {
-            Found::Seats(seats) => Some(wire::seats(seats)),
-            _ => None,
-        })
-        .await
+        let kind = Kind::GetSeats(v1::GetSeats { event: event.into_wire() });
+        self.query(event.slot(), stale, kind, case!(Found::Seats)).await
     }
 
     /// Returns whether the shard of `slot` has a seat map.
@@ -105,12 +97,8 @@ impl Client {
         slot: Slot,
         map: SeatMapHash,
     ) -> Result<Answered<bool>, Error> {
-        let kind = Kind::HasSeatMap(v1::HasSeatMap { map: Bytes::copy_from_slice(&map.0) });
-        self.read(slot, kind, |found| match found {
-            Found::Flag(flag) => Some(Ok(flag.value)),
-            _ => None,
-        })
-        .await
+        let kind = Kind::HasSeatMap(v1::HasSeatMap { map: map.into_wire() });
+        self.read(slot, kind, case!(Found::Flag(flag) => flag.value)).await
     }
 
     /// Returns the bytes of a seat map. `slot` is that of a venue or event that refers to the map.
@@ -118,14 +106,11 @@ impl Client {
         let mut bytes = Vec::new();
         let mut next = 0;
         loop {
-            let kind = Kind::GetSeatMap(v1::GetSeatMap {
-                map: Bytes::copy_from_slice(&map.0),
-                part: next,
-            });
+            let kind = Kind::GetSeatMap(v1::GetSeatMap { map: map.into_wire(), part: next });
             let part = self
                 .read(slot, kind, |found| match found {
-                    Found::SeatMap(part) => Some(Ok(part)),
-                    _ => None,
+                    Found::SeatMap(part) => Ok(part),
+                    _ => Err(UNEXPECTED),
                 })
                 .await?
                 .value;
@@ -139,8 +124,8 @@ impl Client {
 
     /// Returns a booking, also one that has ended.
     pub async fn booking(&self, id: BookingId) -> Result<Answered<Booking>, Error> {
-        let query = v1::GetBooking { booking: wire::id(id.to_bytes()), locator: 0 };
-        self.read(id.slot(), Kind::GetBooking(query), found_booking).await
+        let query = v1::GetBooking { booking: id.into_wire(), locator: 0 };
+        self.read(id.slot(), Kind::GetBooking(query), case!(Found::Booking)).await
     }
 
     /// Returns the booking with this reference.
@@ -149,7 +134,7 @@ impl Client {
         locator: BookingLocator,
     ) -> Result<Answered<Booking>, Error> {
         let query = v1::GetBooking { booking: Bytes::new(), locator: locator.to_bits() };
-        self.read(locator.slot(), Kind::GetBooking(query), found_booking).await
+        self.read(locator.slot(), Kind::GetBooking(query), case!(Found::Booking)).await
     }
 
     /// Bookings of an event by sequence number, after `after_seq` (0: from the first).
@@ -159,13 +144,10 @@ impl Client {
         after_seq: u32,
         limit: u32,
     ) -> Result<Answered<Page<Booking>>, Error> {
-        let event_bytes = wire::id(event.to_bytes());
-        let kind = Kind::ListBookings(v1::ListBookings { event: event_bytes, after_seq, limit });
-        self.read(event.slot(), kind, |found| match found {
-            Found::Bookings(list) => Some(wire::page(list.bookings, list.more, wire::booking)),
-            _ => None,
-        })
-        .await
+        let kind =
+            Kind::ListBookings(v1::ListBookings { event: event.into_wire(), after_seq, limit });
+        self.read(event.slot(), kind, case!(Found::Bookings(list) => (list.bookings, list.more)))
+            .await
     }
 
     /// Every booking of an event.
@@ -185,12 +167,8 @@ impl Client {
 
     /// Returns a venue.
     pub async fn venue(&self, venue: VenueId) -> Result<Answered<VenueEntry>, Error> {
-        let kind = Kind::GetVenue(v1::GetVenue { venue: wire::id(venue.to_bytes()) });
-        self.read(venue.slot(), kind, |found| match found {
-            Found::Venue(entry) => Some(wire::venue_entry(entry)),
-            _ => None,
-        })
-        .await
+        let kind = Kind::GetVenue(v1::GetVenue { venue: venue.into_wire() });
+        self.read(venue.slot(), kind, case!(Found::Venue)).await
     }
 
     /// Venues of one shard by id, after `after`.
@@ -200,12 +178,13 @@ impl Client {
         after: Option<VenueId>,
         limit: u32,
     ) -> Result<Answered<Page<VenueEntry>>, Error> {
-        let after = after.map_or_else(Bytes::new, |after| wire::id(after.to_bytes()));
+        let after = after.into_wire();
         let kind = Kind::ListVenues(v1::ListVenues { after, limit });
-        self.read(self.slot_of(shard)?, kind, |found| match found {
-            Found::Venues(list) => Some(wire::page(list.venues, list.more, wire::venue_entry)),
-            _ => None,
-        })
+        self.read(
+            self.slot_of(shard)?,
+            kind,
+            case!(Found::Venues(list) => (list.venues, list.more)),
+        )
         .await
     }
 
@@ -228,37 +207,26 @@ impl Client {
 
     /// Returns an account.
     pub async fn user(&self, user: UserId) -> Result<Answered<UserEntry>, Error> {
-        let kind = Kind::GetUser(v1::GetUser { user: wire::id(user.to_bytes()) });
-        self.read(user.slot(), kind, found_user).await
+        let kind = Kind::GetUser(v1::GetUser { user: user.into_wire() });
+        self.read(user.slot(), kind, case!(Found::User)).await
     }
 
     /// Returns the account with this email address, however it is capitalised.
     pub async fn user_by_email(&self, email: &str) -> Result<Answered<UserEntry>, Error> {
         let kind = Kind::FindUser(v1::FindUser { email: key::normal_email(email) });
-        self.read(key::email_slot(email), kind, found_user).await
+        self.read(key::email_slot(email), kind, case!(Found::User)).await
     }
 
     /// Returns how much one shard holds.
     pub async fn stats(&self, shard: ShardId) -> Result<Answered<ShardStats>, Error> {
         let kind = Kind::ShardStats(v1::ShardStats {});
-        self.read(self.slot_of(shard)?, kind, |found| match found {
-            Found::Stats(stats) => Some(Ok(wire::stats(stats))),
-            _ => None,
-        })
-        .await
+        self.read(self.slot_of(shard)?, kind, case!(Found::Stats)).await
     }
 
     /// Returns the number of tickets that were let in, in all and at each door.
     pub async fn doors(&self, event: EventId) -> Result<Answered<DoorCounts>, Error> {
-        let kind = Kind::GetDoors(v1::GetDoors { event: wire::id(event.to_bytes()) });
-        self.read(event.slot(), kind, |found| match found {
-            Found::Doors(counts) => Some(Ok(DoorCounts {
-                total: counts.total,
-                doors: counts.doors.into_iter().map(|it| (it.door, it.count)).collect(),
-            })),
-            _ => None,
-        })
-        .await
+        let kind = Kind::GetDoors(v1::GetDoors { event: event.into_wire() });
+        self.read(event.slot(), kind, case!(Found::Doors)).await
     }
 
     pub(crate) fn slot_of(&self, shard: ShardId) -> Result<Slot, Error> {
@@ -270,18 +238,17 @@ impl Client {
         &self,
         slot: Slot,
         kind: Kind,
-        read: fn(Found) -> Option<Result<T, Unreadable>>,
+        read: fn(Found) -> Result<T, Unreadable>,
     ) -> Result<Answered<T>, Error> {
         self.query(slot, false, kind, read).await
     }
 
-    /// `read` returns `None` for a reply that does not answer the query.
     pub(crate) async fn query<T>(
         &self,
         slot: Slot,
         stale: bool,
         kind: Kind,
-        read: fn(Found) -> Option<Result<T, Unreadable>>,
+        read: fn(Found) -> Result<T, Unreadable>,
     ) -> Result<Answered<T>, Error> {
         let age_max_ms =
             self.age_max().map(|max| u32::try_from(max.as_millis()).unwrap_or(u32::MAX));
@@ -312,25 +279,11 @@ impl Client {
                 | v1::answer::Body::Refusal(_)
                 | v1::answer::Body::Retry(_),
             )
-            | None => None,
+            | None => Err(UNEXPECTED),
         };
-        match value.unwrap_or(Err(Unreadable("answer to another question"))) {
+        match value {
             Ok(value) => Ok(Answered { value, at }),
             Err(error) => Err(Error::unavailable(error.to_string())),
         }
-    }
-}
-
-fn found_booking(found: Found) -> Option<Result<Booking, Unreadable>> {
-    match found {
-        Found::Booking(view) => Some(wire::booking(view)),
-        _ => None,
-    }
-}
-
-fn found_user(found: Found) -> Option<Result<UserEntry, Unreadable>> {
-    match found {
-        Found::User(entry) => Some(wire::user_entry(entry)),
-        _ => None,
     }
 }

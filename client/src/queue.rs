@@ -10,10 +10,11 @@ use crate::calls::done;
 use crate::client::Client;
 use crate::error::Error;
 use crate::types::Answered;
-use crate::wire::{self, Unreadable};
+use crate::wire::{FromWire, IntoWire, Unreadable, case};
 
 /// Rules with which a queue is opened.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = QueueRules)]
 pub struct QueueRules {
     /// Time from which users may enter.
     pub draw_opens_ms: u64,
@@ -31,7 +32,8 @@ pub struct QueueRules {
 }
 
 /// Rules for letting users in.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = Admission)]
 pub struct Admission {
     /// 0: as many as there is room for.
     pub rate_per_minute: u32,
@@ -47,17 +49,20 @@ impl Default for Admission {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire)]
+#[wire(enumeration = QueuePhase)]
 pub enum QueuePhase {
     /// Users who enter are in the draw.
     Entering,
     /// The draw is not made yet.
     Drawing,
     Admitting,
+    #[wire(name = QueueClosed)]
     Closed,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = Queue)]
 pub struct Queue {
     pub event: EventId,
     pub rules: QueueRules,
@@ -75,7 +80,8 @@ pub struct Queue {
     pub admitted: u64,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire)]
+#[wire(enumeration = QueueStanding)]
 pub enum QueueStanding {
     /// The draw is not made yet.
     InDraw,
@@ -89,7 +95,8 @@ pub enum QueueStanding {
 }
 
 /// A user's place in a queue.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = QueuePlace)]
 pub struct QueuePlace {
     pub event: EventId,
     pub user: UserId,
@@ -108,7 +115,8 @@ pub struct QueuePlace {
 pub type QueueEntry = (UserId, u32);
 
 /// Change of a queue.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = QueueChanged, except(event))]
 pub enum QueueChange {
     Opened(Box<QueueRules>),
     AdmissionSet(Admission),
@@ -118,11 +126,13 @@ pub enum QueueChange {
     EntriesClosed(u32),
     PublicValueFixed(Vec<u8>),
     /// Without a secret, it was not revealed in time.
+    #[wire(message = QueueDrawn)]
     Drawn {
         secret: Option<[u8; 32]>,
         public_value: Vec<u8>,
         seed: [u8; 32],
     },
+    #[wire(message = QueueAdmitted)]
     Admitted {
         entries: Vec<QueueEntry>,
         until_ms: u64,
@@ -134,7 +144,8 @@ pub enum QueueChange {
     Closed,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire)]
+#[wire(enumeration = passes_ended::Why)]
 pub enum PassEnd {
     TimeOver,
     GivenBack,
@@ -150,8 +161,7 @@ impl Client {
         kind: Ask,
         read: fn(Reply) -> Result<T, Unreadable>,
     ) -> Result<Answered<T>, Error> {
-        let event_bytes = wire::id(event.to_bytes());
-        let kind = Kind::Queue(v1::QueueCommand { event: event_bytes, kind: Some(kind) });
+        let kind = Kind::Queue(v1::QueueCommand { event: event.into_wire(), kind: Some(kind) });
         self.write(event.slot(), principal, key, kind, read).await
     }
 
@@ -163,7 +173,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        self.ask_queue(event, principal, key, Ask::Open(rules_out(rules)), done).await
+        self.ask_queue(event, principal, key, Ask::Open(rules.into_wire()), done).await
     }
 
     /// Changes how users are let in, from now on; pauses and resumes it.
@@ -174,7 +184,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let kind = Ask::SetAdmission(admission_out(admission));
+        let kind = Ask::SetAdmission(admission.into_wire());
         self.ask_queue(event, principal, key, kind, done).await
     }
 
@@ -185,7 +195,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<QueuePlace>, Error> {
-        self.ask_queue(event, principal, key, Ask::Join(v1::Done {}), placed).await
+        self.ask_queue(event, principal, key, Ask::Join(v1::Done {}), case!(Reply::QueuePlace))
+            .await
     }
 
     /// Gives up the place or the pass of `principal`.
@@ -195,7 +206,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<QueuePlace>, Error> {
-        self.ask_queue(event, principal, key, Ask::Leave(v1::Done {}), placed).await
+        self.ask_queue(event, principal, key, Ask::Leave(v1::Done {}), case!(Reply::QueuePlace))
+            .await
     }
 
     /// Fixes the public value of the draw, once, after entries have closed.
@@ -218,7 +230,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let kind = Ask::Reveal(Bytes::copy_from_slice(&secret));
+        let kind = Ask::Reveal(secret.into_wire());
         self.ask_queue(event, principal, key, kind, done).await
     }
 
@@ -236,12 +248,8 @@ impl Client {
     pub async fn queue(&self, event: EventId) -> Result<Answered<Queue>, Error> {
         use rowlock_proto::v1::query::Kind;
         use rowlock_proto::v1::query_reply::Kind as Found;
-        let kind = Kind::GetQueue(v1::GetQueue { event: wire::id(event.to_bytes()) });
-        self.query(event.slot(), false, kind, |found| match found {
-            Found::Queue(view) => Some(queue(view)),
-            _ => None,
-        })
-        .await
+        let kind = Kind::GetQueue(v1::GetQueue { event: event.into_wire() });
+        self.query(event.slot(), false, kind, case!(Found::Queue)).await
     }
 
     /// Returns a user's place. With `stale`, any replica may answer, because waiting users ask often.
@@ -253,157 +261,8 @@ impl Client {
     ) -> Result<Answered<QueuePlace>, Error> {
         use rowlock_proto::v1::query::Kind;
         use rowlock_proto::v1::query_reply::Kind as Found;
-        let (event_bytes, user) = (wire::id(event.to_bytes()), wire::id(user.to_bytes()));
-        let kind = Kind::GetQueuePlace(v1::GetQueuePlace { event: event_bytes, user });
-        self.query(event.slot(), stale, kind, |found| match found {
-            Found::QueuePlace(view) => Some(place(view)),
-            _ => None,
-        })
-        .await
+        let user = user.into_wire();
+        let kind = Kind::GetQueuePlace(v1::GetQueuePlace { event: event.into_wire(), user });
+        self.query(event.slot(), stale, kind, case!(Found::QueuePlace)).await
     }
-}
-
-fn bytes32(bytes: &[u8]) -> Result<[u8; 32], Unreadable> {
-    bytes.try_into().map_err(|_| Unreadable("32 bytes"))
-}
-
-fn some_bytes32(bytes: &[u8]) -> Result<Option<[u8; 32]>, Unreadable> {
-    if bytes.is_empty() { Ok(None) } else { bytes32(bytes).map(Some) }
-}
-
-const fn admission(wire: v1::Admission) -> Admission {
-    let v1::Admission { rate_per_minute, shopping_max, pass_ms, paused } = wire;
-    Admission { rate_per_minute, shopping_max, pass_ms, paused }
-}
-
-const fn admission_out(admission: Admission) -> v1::Admission {
-    let Admission { rate_per_minute, shopping_max, pass_ms, paused } = admission;
-    v1::Admission { rate_per_minute, shopping_max, pass_ms, paused }
-}
-
-fn rules(wire: v1::QueueRules) -> Result<QueueRules, Unreadable> {
-    Ok(QueueRules {
-        draw_opens_ms: wire.draw_opens_ms,
-        opens_ms: wire.opens_ms,
-        reveal_by_ms: wire.reveal_by_ms,
-        commitment: bytes32(&wire.commitment)?,
-        public_source: wire.public_source,
-        token_ms: wire.token_ms,
-        admission: admission(wire.admission.ok_or(Unreadable("queue without its admission"))?),
-    })
-}
-
-fn rules_out(rules: QueueRules) -> v1::QueueRules {
-    v1::QueueRules {
-        draw_opens_ms: rules.draw_opens_ms,
-        opens_ms: rules.opens_ms,
-        reveal_by_ms: rules.reveal_by_ms,
-        commitment: Bytes::copy_from_slice(&rules.commitment),
-        public_source: rules.public_source,
-        token_ms: rules.token_ms,
-        admission: Some(admission_out(rules.admission)),
-    }
-}
-
-fn queue(wire: v1::Queue) -> Result<Queue, Unreadable> {
-    let phase = match wire.phase() {
-        v1::QueuePhase::Entering => QueuePhase::Entering,
-        v1::QueuePhase::Drawing => QueuePhase::Drawing,
-        v1::QueuePhase::Admitting => QueuePhase::Admitting,
-        v1::QueuePhase::QueueClosed => QueuePhase::Closed,
-        v1::QueuePhase::Unspecified => return Err(Unreadable("phase of a queue")),
-    };
-    Ok(Queue {
-        event: wire::event_id(&wire.event)?,
-        phase,
-        drawn: wire.drawn,
-        secret: some_bytes32(&wire.secret)?,
-        seed: some_bytes32(&wire.seed)?,
-        public_value: wire.public_value.into(),
-        entries: wire.entries,
-        waiting: wire.waiting,
-        shopping: wire.shopping,
-        admitted: wire.admitted,
-        rules: rules(wire.rules.ok_or(Unreadable("queue without its rules"))?)?,
-    })
-}
-
-fn place(wire: v1::QueuePlace) -> Result<QueuePlace, Unreadable> {
-    let standing = match wire.standing() {
-        v1::QueueStanding::InDraw => QueueStanding::InDraw,
-        v1::QueueStanding::Waiting => QueueStanding::Waiting,
-        v1::QueueStanding::Admitted => QueueStanding::Admitted,
-        v1::QueueStanding::Over => QueueStanding::Over,
-        v1::QueueStanding::Left => QueueStanding::Left,
-        v1::QueueStanding::Unspecified => return Err(Unreadable("standing in a queue")),
-    };
-    Ok(QueuePlace {
-        event: wire::event_id(&wire.event)?,
-        user: wire::user_id(&wire.user)?,
-        entry: wire.entry,
-        standing,
-        position: wire.position,
-        ahead: wire.ahead,
-        wait_ms: wire.wait_ms,
-        admitted_until_ms: wire.admitted_until_ms,
-    })
-}
-
-fn placed(reply: Reply) -> Result<QueuePlace, Unreadable> {
-    match reply {
-        Reply::QueuePlace(view) => place(view),
-        Reply::Booking(_)
-        | Reply::RefundDue(_)
-        | Reply::PaymentBegun(_)
-        | Reply::Refund(_)
-        | Reply::Done(_)
-        | Reply::Tended(_)
-        | Reply::Waiter(_)
-        | Reply::Session(_)
-        | Reply::Scans(_)
-        | Reply::Consumer(_)
-        | Reply::Expired(_) => Err(Unreadable("reply without a place in a queue")),
-    }
-}
-
-fn entry(wire: v1::QueueEntry) -> Result<QueueEntry, Unreadable> {
-    Ok((wire::user_id(&wire.user)?, wire.entry))
-}
-
-/// The change, or `None` if it is of a kind that this client is too old to know.
-pub(crate) fn change(wire: v1::QueueChanged) -> Result<Option<(EventId, QueueChange)>, Unreadable> {
-    use v1::passes_ended::Why;
-    use v1::queue_changed::Kind;
-    let event = wire::event_id(&wire.event)?;
-    let entries = |list: Vec<v1::QueueEntry>| {
-        list.into_iter().map(entry).collect::<Result<Vec<QueueEntry>, Unreadable>>()
-    };
-    let Some(kind) = wire.kind else { return Ok(None) };
-    let change = match kind {
-        Kind::Opened(wire) => QueueChange::Opened(Box::new(rules(wire)?)),
-        Kind::AdmissionSet(wire) => QueueChange::AdmissionSet(admission(wire)),
-        Kind::Joined(wire) => QueueChange::Joined(entry(wire)?),
-        Kind::Left(wire) => QueueChange::Left(entry(wire)?),
-        Kind::EntriesClosed(entries) => QueueChange::EntriesClosed(entries),
-        Kind::PublicValueFixed(value) => QueueChange::PublicValueFixed(value.into()),
-        Kind::Drawn(wire) => QueueChange::Drawn {
-            secret: some_bytes32(&wire.secret)?,
-            seed: bytes32(&wire.seed)?,
-            public_value: wire.public_value.into(),
-        },
-        Kind::Admitted(wire) => {
-            QueueChange::Admitted { entries: entries(wire.entries)?, until_ms: wire.until_ms }
-        }
-        Kind::PassesEnded(wire) => {
-            let why = match wire.why() {
-                Why::TimeOver => PassEnd::TimeOver,
-                Why::GivenBack => PassEnd::GivenBack,
-                Why::Bought => PassEnd::Bought,
-                Why::Unspecified => return Err(Unreadable("why a pass ended")),
-            };
-            QueueChange::PassesEnded { entries: entries(wire.entries)?, why }
-        }
-        Kind::Closed(_) => QueueChange::Closed,
-    };
-    Ok(Some((event, change)))
 }

@@ -2,7 +2,7 @@
 
 use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::money_command::Kind as Deed;
-use rowlock_proto::v1::refund_policy::Fee as Wire;
+use rowlock_proto::v1::reply::Kind as Reply;
 use rowlock_proto::v1::terms_command::Kind as Ask;
 use rowlock_proto::{BookingId, EventId, RequestKey, UserId, v1};
 
@@ -10,12 +10,13 @@ use crate::calls::done;
 use crate::client::Client;
 use crate::error::Error;
 use crate::money::money;
-use crate::places::{Named, decided};
+use crate::places::Named;
 use crate::terms::Sum;
 use crate::types::{Answered, RefundDecided};
-use crate::wire::{self, Unreadable};
+use crate::wire::{FromWire, IntoWire, case};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = RefundPolicy)]
 pub struct RefundPolicy {
     /// Time before the event's date at which refunds end.
     pub notice_ms: u64,
@@ -32,8 +33,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let policy = policy.map(policy_out);
-        let ask = v1::SetRefundPolicy { event: wire::id(event.to_bytes()), policy };
+        let policy = policy.into_wire();
+        let ask = v1::SetRefundPolicy { event: event.into_wire(), policy };
         let kind = Kind::Terms(v1::TermsCommand { kind: Some(Ask::SetRefundPolicy(ask)) });
         self.write(event.slot(), principal, key, kind, done).await
     }
@@ -51,26 +52,6 @@ impl Client {
         let (places, seats) = (named.places.to_vec(), named.seats.to_vec());
         let order = v1::ReturnPlaces { places, reason: reason.to_owned(), seats };
         let kind = money(id, Deed::ReturnPlaces(order));
-        self.write(id.slot(), principal, key, kind, decided).await
+        self.write(id.slot(), principal, key, kind, case!(Reply::Refund)).await
     }
-}
-
-const fn policy_out(policy: RefundPolicy) -> v1::RefundPolicy {
-    let fee = match policy.fee {
-        Sum::PerPlace(minor) => Wire::PerPlace(minor),
-        Sum::PerBooking(minor) => Wire::PerBooking(minor),
-        Sum::Share(hundredths) => Wire::Share(hundredths),
-        Sum::RoundedShare(hundredths) => Wire::RoundedShare(hundredths),
-    };
-    v1::RefundPolicy { notice_ms: policy.notice_ms, fee: Some(fee) }
-}
-
-pub(crate) fn policy(wire: v1::RefundPolicy) -> Result<RefundPolicy, Unreadable> {
-    let fee = match wire.fee.ok_or(Unreadable("refund policy"))? {
-        Wire::PerPlace(minor) => Sum::PerPlace(minor),
-        Wire::PerBooking(minor) => Sum::PerBooking(minor),
-        Wire::Share(hundredths) => Sum::Share(hundredths),
-        Wire::RoundedShare(hundredths) => Sum::RoundedShare(hundredths),
-    };
-    Ok(RefundPolicy { notice_ms: wire.notice_ms, fee })
 }

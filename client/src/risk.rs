@@ -11,30 +11,38 @@ use crate::client::Client;
 use crate::error::Error;
 use crate::principal::Principal;
 use crate::types::{Answered, Booking};
-use crate::wire::{self, Unreadable};
+use crate::wire::{FromWire, IntoWire, Malformed, case};
 
 /// Scores from which an order is reviewed, and from which it is refused; 0: never.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = RiskLimits, or_default)]
 pub struct RiskLimits {
     pub look_from: u32,
     pub refuse_from: u32,
 }
 
 /// A rule that speaks against an order.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = RiskReason)]
 pub struct Reason {
     pub rule: String,
     pub points: u32,
 }
 
 /// Risk assessment of an order.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire)]
+#[wire(message = RiskNote, or_default)]
 pub struct RiskNote {
     pub reasons: Vec<Reason>,
     /// True if the tickets are valid only after a review.
     pub look: bool,
     /// Verdict of somebody who has looked, and when.
+    #[wire(fields(fine, judged_ms), from = verdict)]
     pub judged: Option<(bool, u64)>,
+}
+
+fn verdict((fine, at_ms): (bool, u64)) -> Result<Option<(bool, u64)>, Malformed> {
+    Ok((at_ms != 0).then_some((fine, at_ms)))
 }
 
 impl RiskNote {
@@ -50,33 +58,13 @@ impl RiskNote {
 }
 
 /// A page of suspicious orders.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire)]
+#[wire(message = RiskReply)]
 pub struct RiskPage {
     pub limits: RiskLimits,
     pub orders: Vec<(BookingId, RiskNote)>,
     /// Start of the next page; 0: there is none.
     pub next_seq: u32,
-}
-
-pub(crate) fn note(wire: v1::RiskNote) -> RiskNote {
-    let reason = |v1::RiskReason { rule, points }| Reason { rule, points };
-    RiskNote {
-        reasons: wire.reasons.into_iter().map(reason).collect(),
-        look: wire.look,
-        judged: (wire.judged_ms != 0).then_some((wire.fine, wire.judged_ms)),
-    }
-}
-
-fn page(wire: v1::RiskReply) -> Result<RiskPage, Unreadable> {
-    let v1::RiskLimits { look_from, refuse_from } = wire.limits.unwrap_or_default();
-    let order = |order: v1::RiskOrder| {
-        Ok((wire::booking_id(&order.booking)?, note(order.note.unwrap_or_default())))
-    };
-    Ok(RiskPage {
-        limits: RiskLimits { look_from, refuse_from },
-        orders: wire.orders.into_iter().map(order).collect::<Result<_, _>>()?,
-        next_seq: wire.next_seq,
-    })
 }
 
 fn command(kind: Risk) -> Kind {
@@ -92,9 +80,8 @@ impl Client {
         principal: impl Into<Principal>,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let RiskLimits { look_from, refuse_from } = limits;
-        let limits = Some(v1::RiskLimits { look_from, refuse_from });
-        let set = v1::SetRiskLimits { event: wire::id(event.to_bytes()), limits };
+        let limits = limits.into_wire();
+        let set = v1::SetRiskLimits { event: event.into_wire(), limits };
         self.write(event.slot(), principal, key, command(Risk::SetLimits(set)), done).await
     }
 
@@ -107,9 +94,8 @@ impl Client {
         look: bool,
         principal: impl Into<Principal>,
     ) -> Result<Answered<Booking>, Error> {
-        let reason = |Reason { rule, points }| v1::RiskReason { rule, points };
-        let reasons = reasons.into_iter().map(reason).collect();
-        let note = v1::NoteRisk { booking: wire::id(id.to_bytes()), reasons, look };
+        let reasons = reasons.into_wire();
+        let note = v1::NoteRisk { booking: id.into_wire(), reasons, look };
         let key = crate::key::request_key();
         self.write(id.slot(), principal, key, command(Risk::Note(note)), booking).await
     }
@@ -122,7 +108,7 @@ impl Client {
         principal: impl Into<Principal>,
         key: RequestKey,
     ) -> Result<Answered<Booking>, Error> {
-        let judge = v1::JudgeOrder { booking: wire::id(id.to_bytes()), fine };
+        let judge = v1::JudgeOrder { booking: id.into_wire(), fine };
         self.write(id.slot(), principal, key, command(Risk::Judge(judge)), booking).await
     }
 
@@ -133,11 +119,7 @@ impl Client {
         after_seq: u32,
         limit: u32,
     ) -> Result<Answered<RiskPage>, Error> {
-        let ask = v1::GetRisk { event: wire::id(event.to_bytes()), after_seq, limit };
-        self.read(event.slot(), Ask::GetRisk(ask), |found| match found {
-            Found::Risk(reply) => Some(page(reply)),
-            _ => None,
-        })
-        .await
+        let ask = v1::GetRisk { event: event.into_wire(), after_seq, limit };
+        self.read(event.slot(), Ask::GetRisk(ask), case!(Found::Risk)).await
     }
 }

@@ -19,10 +19,11 @@ use crate::error::Error;
 use crate::key;
 use crate::principal::CLUSTER;
 use crate::types::Answered;
-use crate::wire::{self, Unreadable};
+use crate::wire::{FromWire, IntoWire, case};
 
 /// Money that a clerk took at the desk, in minor units.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = Till, or_default)]
 pub struct Till {
     /// Sales and exchanges that were paid at the desk.
     pub sales: u64,
@@ -56,21 +57,25 @@ impl Till {
 /// Sums of a seller's clerks, by clerk and currency.
 pub type Tills = BTreeMap<(UserId, String), Till>;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = Shift)]
 pub struct Shift {
     /// The key of the request that opened it.
+    #[wire(name = shift)]
     pub id: RequestKey,
     pub clerk: UserId,
     pub currency: String,
     pub opened_ms: u64,
     /// Cash in the drawer at the beginning.
+    #[wire(name = float_amount)]
     pub float: u64,
     pub before: Till,
     /// `None` while it is open.
     pub end: Option<ShiftEnd>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = ShiftEnd)]
 pub struct ShiftEnd {
     /// Key of the request that closed the shift.
     pub key: RequestKey,
@@ -85,20 +90,16 @@ impl Client {
     /// that belong to no organisation.
     pub async fn tills(&self, seller: OrganisationId) -> Result<Tills, Error> {
         let ask = async |shard| {
-            let organisation = wire::id(seller.to_bytes());
+            let organisation = seller.into_wire();
             let kind = Query::GetTills(v1::GetTills { organisation });
-            let found = self.read(self.slot_of(shard)?, kind, |found| match found {
-                Found::Tills(all) => {
-                    Some(all.tills.into_iter().map(clerk).collect::<Result<Vec<_>, Unreadable>>())
-                }
-                _ => None,
-            });
-            Ok::<_, Error>(found.await?.value)
+            let found =
+                self.read(self.slot_of(shard)?, kind, case!(Found::Tills(all) => all.tills));
+            Ok::<Vec<(UserId, String, Till)>, Error>(found.await?.value)
         };
         let mut tills = Tills::new();
         let all = try_join_all((0..self.shard_count()).map(ShardId).map(ask)).await?;
-        for (of, sums) in all.into_iter().flatten() {
-            let till = tills.entry(of).or_default();
+        for (clerk, currency, sums) in all.into_iter().flatten() {
+            let till = tills.entry((clerk, currency)).or_default();
             *till = till.each(sums, u64::saturating_add);
         }
         Ok(tills)
@@ -114,19 +115,18 @@ impl Client {
         float: u64,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let id = wire::id(clerk.to_bytes());
         let open = async |shard| {
-            let till = v1::OpenTill { clerk: id.clone(), currency: currency.to_owned() };
+            let till = v1::OpenTill { clerk: clerk.into_wire(), currency: currency.to_owned() };
             let command = command(seller, Ask::OpenTill(till));
             self.write(self.slot_of(shard)?, CLUSTER, key::request_key(), command, done).await
         };
         try_join_all((0..self.shard_count()).map(ShardId).map(open)).await?;
         let before = self.tills(seller).await?.remove(&(clerk, currency.to_owned()));
         let opening = v1::OpenShift {
-            clerk: id.clone(),
+            clerk: clerk.into_wire(),
             currency: currency.to_owned(),
             float_amount: float,
-            before: before.map(till_out),
+            before: before.into_wire(),
         };
         let command = command(seller, Ask::OpenShift(opening));
         self.write(seller.slot(), CLUSTER, key, command, done).await
@@ -142,8 +142,8 @@ impl Client {
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
         let of = (shift.clerk, shift.currency.clone());
-        let after = self.tills(seller).await?.remove(&of).map(till_out);
-        let closing = v1::CloseShift { shift: wire::id(shift.id.to_bytes()), after, counted };
+        let after = self.tills(seller).await?.remove(&of).into_wire();
+        let closing = v1::CloseShift { shift: shift.id.into_wire(), after, counted };
         let command = command(seller, Ask::CloseShift(closing));
         self.write(seller.slot(), CLUSTER, key, command, done).await
     }
@@ -156,55 +156,16 @@ impl Client {
         opened_ms: Range<u64>,
     ) -> Result<Answered<Vec<Shift>>, Error> {
         let kind = Query::ListShifts(v1::ListShifts {
-            organisation: wire::id(seller.to_bytes()),
-            clerk: clerk.map(|clerk| wire::id(clerk.to_bytes())).unwrap_or_default(),
+            organisation: seller.into_wire(),
+            clerk: clerk.into_wire(),
             from_ms: opened_ms.start,
             until_ms: opened_ms.end,
         });
-        self.read(seller.slot(), kind, |found| match found {
-            Found::Shifts(all) => Some(all.shifts.into_iter().map(shift).collect()),
-            _ => None,
-        })
-        .await
+        self.read(seller.slot(), kind, case!(Found::Shifts(all) => all.shifts)).await
     }
 }
 
 fn command(seller: OrganisationId, ask: Ask) -> Kind {
-    let organisation = wire::id(seller.to_bytes());
+    let organisation = seller.into_wire();
     Kind::Organisation(v1::OrganisationCommand { organisation, kind: Some(ask) })
-}
-
-const fn till_out(till: Till) -> v1::Till {
-    let Till { sales, cash, card, invoice, cash_refunds, other_refunds } = till;
-    v1::Till { sales, cash, card, invoice, cash_refunds, other_refunds }
-}
-
-fn till(wire: Option<v1::Till>) -> Till {
-    let v1::Till { sales, cash, card, invoice, cash_refunds, other_refunds } =
-        wire.unwrap_or_default();
-    Till { sales, cash, card, invoice, cash_refunds, other_refunds }
-}
-
-fn clerk(wire: v1::ClerkTill) -> Result<((UserId, String), Till), Unreadable> {
-    Ok(((wire::user_id(&wire.clerk)?, wire.currency), till(wire.sums)))
-}
-
-fn request(bytes: &[u8]) -> Result<RequestKey, Unreadable> {
-    RequestKey::from_slice(bytes).ok_or(Unreadable("name of a shift"))
-}
-
-fn shift(wire: v1::Shift) -> Result<Shift, Unreadable> {
-    let end = |it: v1::ShiftEnd| {
-        let v1::ShiftEnd { key, at_ms, after, counted } = it;
-        Ok(ShiftEnd { key: request(&key)?, at_ms, after: till(after), counted })
-    };
-    Ok(Shift {
-        id: request(&wire.shift)?,
-        clerk: wire::user_id(&wire.clerk)?,
-        currency: wire.currency,
-        opened_ms: wire.opened_ms,
-        float: wire.float_amount,
-        before: till(wire.before),
-        end: wire.end.map(end).transpose()?,
-    })
 }

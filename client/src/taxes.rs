@@ -6,10 +6,11 @@ use rowlock_proto::{EventId, RequestKey, UserId, v1};
 use crate::client::Client;
 use crate::error::Error;
 use crate::types::Answered;
-use crate::wire;
+use crate::wire::{FromWire, IntoWire};
 
 /// A tax rate, and the categories and fees that it applies to. If several apply, the first counts.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = Tax)]
 pub struct Tax {
     pub name: String,
     /// Thousandths of a percent.
@@ -22,7 +23,8 @@ pub struct Tax {
 }
 
 /// Amount that is paid or refunded at one rate.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = TaxLine)]
 pub struct TaxLine {
     pub name: String,
     /// Thousandths of a percent.
@@ -42,23 +44,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let taxes = taxes.into_iter().map(tax_out).collect();
-        let ask = v1::SetTaxes { event: wire::id(event.to_bytes()), taxes };
+        let taxes = taxes.into_wire();
+        let ask = v1::SetTaxes { event: event.into_wire(), taxes };
         self.set_terms(event, Ask::SetTaxes(ask), principal, key).await
     }
-}
-
-fn tax_out(tax: Tax) -> v1::Tax {
-    let Tax { name, rate, included, categories, fees } = tax;
-    v1::Tax { name, rate, included, categories, fees }
-}
-
-pub(crate) fn tax(wire: v1::Tax) -> Tax {
-    let v1::Tax { name, rate, included, categories, fees } = wire;
-    Tax { name, rate, included, categories, fees }
-}
-
-pub(crate) fn line(wire: v1::TaxLine) -> TaxLine {
-    let v1::TaxLine { name, rate, included, gross, tax } = wire;
-    TaxLine { name, rate, included, gross, tax }
 }

@@ -10,14 +10,15 @@ use crate::calls::{booking, done};
 pub use crate::capacities::{Capacity, Day};
 use crate::client::Client;
 use crate::error::Error;
-use crate::returns::{self, RefundPolicy};
+use crate::returns::RefundPolicy;
 pub use crate::taxes::Tax;
 pub use crate::ticket_types::{TicketType, TypePrice};
 use crate::types::{Answered, Booking, Cart};
-use crate::wire::{self, Unreadable};
+use crate::wire::{FromWire, IntoWire, case};
 
 /// 0 means no limit.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = Limits, or_default)]
 pub struct Limits {
     /// Largest number of places in one hold.
     pub places_per_order_max: u32,
@@ -30,7 +31,10 @@ pub struct Limits {
 }
 
 /// An amount of money, in minor units or as a share of another amount.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(oneof = fee::Kind)]
+#[wire(oneof = promotion::Discount)]
+#[wire(oneof = refund_policy::Fee)]
 pub enum Sum {
     PerPlace(u64),
     PerBooking(u64),
@@ -41,16 +45,19 @@ pub enum Sum {
 }
 
 /// A fee on top of the prices of the places.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = Fee)]
 pub struct Fee {
     pub name: String,
+    #[wire(name = kind)]
     pub sum: Sum,
     /// Indexes into the map's categories; none: all.
     pub categories: Vec<u32>,
 }
 
 /// A promotion code and its discount. It never changes.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = Promotion)]
 pub struct Promotion {
     pub code: String,
     pub discount: Sum,
@@ -67,7 +74,8 @@ pub struct Promotion {
 }
 
 /// A sales channel: a presale, a sponsor, the box office.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = Channel)]
 pub struct Channel {
     pub name: String,
     /// Start and end of sales through the channel; 0: those of the event.
@@ -82,7 +90,8 @@ pub struct Channel {
 }
 
 /// An access code, and the live bookings that have it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = CodeUse)]
 pub struct AccessCode {
     pub code: String,
     pub channel: String,
@@ -92,7 +101,8 @@ pub struct AccessCode {
     pub revoked: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = EventTerms)]
 pub struct EventTerms {
     pub limits: Limits,
     /// Fees in force.
@@ -114,24 +124,28 @@ pub struct EventTerms {
 }
 
 /// Change of an event's terms.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = TermsChanged, except(event))]
 pub enum TermsChange {
     LimitsSet(Limits),
     /// The version of fees and taxes that is in force.
     FeesSet(u32),
-    RefundPolicySet(Option<RefundPolicy>),
+    RefundPolicySet(#[wire(name = policy)] Option<RefundPolicy>),
     /// The date of a published event was moved.
     DateMoved {
         from_ms: u64,
         to_ms: u64,
     },
     ChannelPut(String),
+    #[wire(message = KeptSeats)]
     SeatsKept {
         channel: String,
         seats: Vec<u32>,
     },
-    SeatsFreed(Vec<u32>),
+    #[wire(message = KeptSeats, except(channel))]
+    SeatsFreed(#[wire(name = seats)] Vec<u32>),
     ChannelReleased(String),
+    #[wire(message = CodesChanged)]
     CodesAdded {
         channel: String,
         count: u32,
@@ -140,6 +154,7 @@ pub enum TermsChange {
     PromotionAdded(String),
     PromotionClosed(String),
     /// An empty code: the promotion was taken off.
+    #[wire(message = ApplyPromotion)]
     PromotionApplied {
         booking: BookingId,
         code: String,
@@ -166,11 +181,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let Limits { places_per_order_max, held_places_max, lapsed_holds_max, no_single_seats } =
-            limits;
-        let limits =
-            v1::Limits { places_per_order_max, held_places_max, lapsed_holds_max, no_single_seats };
-        let ask = v1::SetLimits { event: wire::id(event.to_bytes()), limits: Some(limits) };
+        let ask = v1::SetLimits { event: event.into_wire(), limits: limits.into_wire() };
         self.set_terms(event, Ask::SetLimits(ask), principal, key).await
     }
 
@@ -182,8 +193,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let fees = fees.into_iter().map(fee_out).collect();
-        let ask = v1::SetFees { event: wire::id(event.to_bytes()), fees };
+        let fees = fees.into_wire();
+        let ask = v1::SetFees { event: event.into_wire(), fees };
         self.set_terms(event, Ask::SetFees(ask), principal, key).await
     }
 
@@ -195,7 +206,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let ask = v1::Reprice { event: wire::id(event.to_bytes()), prices };
+        let ask = v1::Reprice { event: event.into_wire(), prices };
         self.set_terms(event, Ask::Reprice(ask), principal, key).await
     }
 
@@ -207,8 +218,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let channel = Some(channel_out(channel));
-        let ask = v1::PutChannel { event: wire::id(event.to_bytes()), channel };
+        let channel = channel.into_wire();
+        let ask = v1::PutChannel { event: event.into_wire(), channel };
         self.set_terms(event, Ask::PutChannel(ask), principal, key).await
     }
 
@@ -222,7 +233,7 @@ impl Client {
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
         let (channel, seats) = (channel.to_owned(), seats.to_vec());
-        let ask = v1::KeepSeats { event: wire::id(event.to_bytes()), channel, seats };
+        let ask = v1::KeepSeats { event: event.into_wire(), channel, seats };
         self.set_terms(event, Ask::KeepSeats(ask), principal, key).await
     }
 
@@ -234,7 +245,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let ask = v1::FreeSeats { event: wire::id(event.to_bytes()), seats: seats.to_vec() };
+        let ask = v1::FreeSeats { event: event.into_wire(), seats: seats.to_vec() };
         self.set_terms(event, Ask::FreeSeats(ask), principal, key).await
     }
 
@@ -247,7 +258,7 @@ impl Client {
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
         let channel = channel.to_owned();
-        let ask = v1::ReleaseChannel { event: wire::id(event.to_bytes()), channel };
+        let ask = v1::ReleaseChannel { event: event.into_wire(), channel };
         self.set_terms(event, Ask::ReleaseChannel(ask), principal, key).await
     }
 
@@ -261,8 +272,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let (id, channel) = (wire::id(event.to_bytes()), channel.to_owned());
-        let ask = v1::AddCodes { event: id, channel, uses_max, codes };
+        let channel = channel.to_owned();
+        let ask = v1::AddCodes { event: event.into_wire(), channel, uses_max, codes };
         self.set_terms(event, Ask::AddCodes(ask), principal, key).await
     }
 
@@ -274,7 +285,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let ask = v1::RevokeCodes { event: wire::id(event.to_bytes()), codes };
+        let ask = v1::RevokeCodes { event: event.into_wire(), codes };
         self.set_terms(event, Ask::RevokeCodes(ask), principal, key).await
     }
 
@@ -286,8 +297,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let promotion = Some(promotion_out(promotion));
-        let ask = v1::AddPromotion { event: wire::id(event.to_bytes()), promotion };
+        let promotion = promotion.into_wire();
+        let ask = v1::AddPromotion { event: event.into_wire(), promotion };
         self.set_terms(event, Ask::AddPromotion(ask), principal, key).await
     }
 
@@ -299,7 +310,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let ask = v1::ClosePromotion { event: wire::id(event.to_bytes()), code: code.to_owned() };
+        let ask = v1::ClosePromotion { event: event.into_wire(), code: code.to_owned() };
         self.set_terms(event, Ask::ClosePromotion(ask), principal, key).await
     }
 
@@ -311,7 +322,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<Booking>, Error> {
-        let ask = v1::ApplyPromotion { booking: wire::id(id.to_bytes()), code: code.to_owned() };
+        let ask = v1::ApplyPromotion { booking: id.into_wire(), code: code.to_owned() };
         let kind = Kind::Terms(v1::TermsCommand { kind: Some(Ask::ApplyPromotion(ask)) });
         self.write(id.slot(), principal, key, kind, booking).await
     }
@@ -325,7 +336,7 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<Booking>, Error> {
-        let cart = Some(wire::cart_out(event, cart));
+        let cart = Some(cart.in_event(event));
         let ask = Ask::Hold(v1::HoldWithCode { cart, code: code.to_owned() });
         let kind = Kind::Terms(v1::TermsCommand { kind: Some(ask) });
         self.write(event.slot(), principal, key, kind, booking).await
@@ -338,170 +349,7 @@ impl Client {
         after_code: u32,
         limit: u32,
     ) -> Result<Answered<EventTerms>, Error> {
-        let query = v1::GetTerms { event: wire::id(event.to_bytes()), after_code, limit };
-        self.read(event.slot(), Query::GetTerms(query), |found| match found {
-            Found::EventTerms(terms) => Some(event_terms(terms)),
-            _ => None,
-        })
-        .await
+        let query = v1::GetTerms { event: event.into_wire(), after_code, limit };
+        self.read(event.slot(), Query::GetTerms(query), case!(Found::EventTerms)).await
     }
-}
-
-const fn limits(wire: v1::Limits) -> Limits {
-    let v1::Limits { places_per_order_max, held_places_max, lapsed_holds_max, no_single_seats } =
-        wire;
-    Limits { places_per_order_max, held_places_max, lapsed_holds_max, no_single_seats }
-}
-
-/// `None`: a kind that this client is too old to know.
-pub(crate) fn change(wire: v1::TermsChanged) -> Result<Option<(EventId, TermsChange)>, Unreadable> {
-    use v1::terms_changed::Kind;
-    let event = wire::event_id(&wire.event)?;
-    let Some(kind) = wire.kind else { return Ok(None) };
-    let change = match kind {
-        Kind::LimitsSet(wire) => TermsChange::LimitsSet(limits(wire)),
-        Kind::FeesSet(version) => TermsChange::FeesSet(version),
-        Kind::DateMoved(v1::DateMoved { from_ms, to_ms }) => {
-            TermsChange::DateMoved { from_ms, to_ms }
-        }
-        Kind::RefundPolicySet(v1::RefundPolicySet { policy }) => {
-            TermsChange::RefundPolicySet(policy.map(returns::policy).transpose()?)
-        }
-        Kind::ChannelPut(channel) => TermsChange::ChannelPut(channel),
-        Kind::SeatsKept(v1::KeptSeats { channel, seats }) => {
-            TermsChange::SeatsKept { channel, seats }
-        }
-        Kind::SeatsFreed(v1::KeptSeats { channel: _, seats }) => TermsChange::SeatsFreed(seats),
-        Kind::ChannelReleased(channel) => TermsChange::ChannelReleased(channel),
-        Kind::CodesAdded(v1::CodesChanged { channel, count }) => {
-            TermsChange::CodesAdded { channel, count }
-        }
-        Kind::CodesRevoked(count) => TermsChange::CodesRevoked(count),
-        Kind::PromotionAdded(code) => TermsChange::PromotionAdded(code),
-        Kind::PromotionClosed(code) => TermsChange::PromotionClosed(code),
-        Kind::PromotionApplied(v1::ApplyPromotion { booking, code }) => {
-            TermsChange::PromotionApplied { booking: wire::booking_id(&booking)?, code }
-        }
-    };
-    Ok(Some((event, change)))
-}
-
-fn fee_out(fee: Fee) -> v1::Fee {
-    use v1::fee::Kind;
-    let kind = match fee.sum {
-        Sum::PerPlace(minor) => Kind::PerPlace(minor),
-        Sum::PerBooking(minor) => Kind::PerBooking(minor),
-        Sum::Share(hundredths) => Kind::Share(hundredths),
-        Sum::RoundedShare(hundredths) => Kind::RoundedShare(hundredths),
-    };
-    v1::Fee { name: fee.name, kind: Some(kind), categories: fee.categories }
-}
-
-fn fee(wire: v1::Fee) -> Result<Fee, Unreadable> {
-    use v1::fee::Kind;
-    let sum = match wire.kind.ok_or(Unreadable("fee"))? {
-        Kind::PerPlace(minor) => Sum::PerPlace(minor),
-        Kind::PerBooking(minor) => Sum::PerBooking(minor),
-        Kind::Share(hundredths) => Sum::Share(hundredths),
-        Kind::RoundedShare(hundredths) => Sum::RoundedShare(hundredths),
-    };
-    Ok(Fee { name: wire.name, sum, categories: wire.categories })
-}
-
-fn promotion_out(it: Promotion) -> v1::Promotion {
-    use v1::promotion::Discount;
-    let discount = match it.discount {
-        Sum::Share(hundredths) => Discount::Share(hundredths),
-        Sum::RoundedShare(hundredths) => Discount::RoundedShare(hundredths),
-        Sum::PerPlace(minor) => Discount::PerPlace(minor),
-        Sum::PerBooking(minor) => Discount::PerBooking(minor),
-    };
-    v1::Promotion {
-        code: it.code,
-        discount: Some(discount),
-        categories: it.categories,
-        uses_max: it.uses_max,
-        uses_per_user_max: it.uses_per_user_max,
-        places_min: it.places_min,
-        from_ms: it.from_ms,
-        until_ms: it.until_ms,
-        closed: it.closed,
-    }
-}
-
-fn promotion(wire: v1::Promotion) -> Result<Promotion, Unreadable> {
-    use v1::promotion::Discount;
-    let discount = match wire.discount.ok_or(Unreadable("promotion"))? {
-        Discount::Share(hundredths) => Sum::Share(hundredths),
-        Discount::RoundedShare(hundredths) => Sum::RoundedShare(hundredths),
-        Discount::PerPlace(minor) => Sum::PerPlace(minor),
-        Discount::PerBooking(minor) => Sum::PerBooking(minor),
-    };
-    Ok(Promotion {
-        code: wire.code,
-        discount,
-        categories: wire.categories,
-        uses_max: wire.uses_max,
-        uses_per_user_max: wire.uses_per_user_max,
-        places_min: wire.places_min,
-        from_ms: wire.from_ms,
-        until_ms: wire.until_ms,
-        closed: wire.closed,
-    })
-}
-
-fn channel_out(it: Channel) -> v1::Channel {
-    let quota = |(category, count)| v1::Quota { category, count };
-    v1::Channel {
-        name: it.name,
-        opens_ms: it.opens_ms,
-        closes_ms: it.closes_ms,
-        places_max: it.places_max,
-        quotas: it.quotas.into_iter().map(quota).collect(),
-        released: it.released,
-    }
-}
-
-fn channel(wire: v1::Channel) -> Channel {
-    Channel {
-        name: wire.name,
-        opens_ms: wire.opens_ms,
-        closes_ms: wire.closes_ms,
-        places_max: wire.places_max,
-        quotas: wire.quotas.into_iter().map(|quota| (quota.category, quota.count)).collect(),
-        released: wire.released,
-    }
-}
-
-fn event_terms(wire: v1::EventTerms) -> Result<EventTerms, Unreadable> {
-    let with_uses = |it: v1::PromotionUse| {
-        Ok((promotion(it.promotion.ok_or(Unreadable("promotion"))?)?, it.uses))
-    };
-    let with_places = |it: v1::ChannelUse| {
-        Ok((channel(it.channel.ok_or(Unreadable("channel"))?), it.places, it.kept))
-    };
-    let code = |it: v1::CodeUse| {
-        let v1::CodeUse { code, channel, uses_max, uses, revoked } = it;
-        AccessCode { code, channel, uses_max, uses, revoked }
-    };
-    Ok(EventTerms {
-        limits: limits(wire.limits.unwrap_or_default()),
-        fees: wire.fees.into_iter().map(fee).collect::<Result<_, _>>()?,
-        taxes: wire.taxes.into_iter().map(crate::taxes::tax).collect(),
-        ticket_types: wire
-            .ticket_types
-            .into_iter()
-            .map(crate::ticket_types::offer)
-            .collect::<Result<_, _>>()?,
-        capacities: wire
-            .capacities
-            .into_iter()
-            .map(crate::capacities::used)
-            .collect::<Result<_, _>>()?,
-        refund_policy: wire.refund_policy.map(returns::policy).transpose()?,
-        promotions: wire.promotions.into_iter().map(with_uses).collect::<Result<_, _>>()?,
-        channels: wire.channels.into_iter().map(with_places).collect::<Result<_, _>>()?,
-        codes: wire.codes.into_iter().map(code).collect(),
-        more_codes: wire.more_codes,
-    })
 }

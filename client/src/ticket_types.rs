@@ -1,15 +1,15 @@
 //! Ticket types of an event: adult, child, carer.
 
 use rowlock_proto::v1::terms_command::Kind as Ask;
-use rowlock_proto::v1::ticket_type::Price as Wire;
 use rowlock_proto::{EventId, RequestKey, UserId, v1};
 
 use crate::client::Client;
 use crate::error::Error;
 use crate::types::Answered;
-use crate::wire::{self, Unreadable};
+use crate::wire::{FromWire, IntoWire};
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = TicketType)]
 pub struct TicketType {
     pub name: String,
     /// Condition for buyers to read.
@@ -21,10 +21,12 @@ pub struct TicketType {
     pub companion: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(oneof = ticket_type::Price)]
 pub enum TypePrice {
     /// Minor units, for each category of the map.
-    Fixed(Vec<u64>),
+    #[wire(message = PriceList)]
+    Fixed(#[wire(name = prices)] Vec<u64>),
     /// Hundredths of a percent of the category's price, rounded half up to what can be charged.
     Share(u32),
 }
@@ -39,31 +41,8 @@ impl Client {
         principal: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
-        let types = types.into_iter().map(out).collect();
-        let ask = v1::SetTicketTypes { event: wire::id(event.to_bytes()), types };
+        let types = types.into_wire();
+        let ask = v1::SetTicketTypes { event: event.into_wire(), types };
         self.set_terms(event, Ask::SetTicketTypes(ask), principal, key).await
     }
-}
-
-fn out(it: TicketType) -> v1::TicketType {
-    let price = match it.price {
-        TypePrice::Fixed(prices) => Wire::Fixed(v1::PriceList { prices }),
-        TypePrice::Share(hundredths) => Wire::Share(hundredths),
-    };
-    let TicketType { name, condition, per_booking_max, companion, .. } = it;
-    v1::TicketType { name, condition, price: Some(price), per_booking_max, companion }
-}
-
-pub(crate) fn offer(wire: v1::TicketTypeOffer) -> Result<(TicketType, Vec<u64>), Unreadable> {
-    let it = ticket_type(wire.r#type.ok_or(Unreadable("ticket type"))?)?;
-    Ok((it, wire.prices))
-}
-
-fn ticket_type(wire: v1::TicketType) -> Result<TicketType, Unreadable> {
-    let price = match wire.price.ok_or(Unreadable("price of a ticket type"))? {
-        Wire::Fixed(v1::PriceList { prices }) => TypePrice::Fixed(prices),
-        Wire::Share(hundredths) => TypePrice::Share(hundredths),
-    };
-    let v1::TicketType { name, condition, per_booking_max, companion, .. } = wire;
-    Ok(TicketType { name, condition, price, per_booking_max, companion })
 }

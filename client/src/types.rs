@@ -1,7 +1,9 @@
-//! Types that callers of the client see: plain Rust, with ids as types. The wire's messages stop at `wire`.
+//! Types that callers of the client see: plain Rust, with ids as types.
 //!
 //! Times are milliseconds since 1970 by a shard's replicated clock, amounts are integers in the minor unit of the
 //! event's currency, and seats are dense indexes into the event's seat map.
+
+use bytes::Bytes;
 
 pub use crate::exchange::{ExchangeOrder, Exchanged};
 pub use crate::life::{EventLife, RefundLine, RefundPage};
@@ -12,6 +14,7 @@ pub use crate::patches::{EventPatch, EventPlace, UserPatch};
 pub use crate::places::{AreaCounts, Named};
 pub use crate::returns::RefundPolicy;
 pub use crate::taxes::TaxLine;
+use crate::wire::{FromWire, IntoWire, Malformed};
 pub use rowlock_proto::{
     BookingId, BookingLocator, BookingReference, BookingState, ErrorCode, EventId, NodeId,
     OrganisationId, ReplicaId, RequestKey, SeatId, SeatMapHash, ShardId, Slot, TicketId, UserId,
@@ -19,7 +22,8 @@ pub use rowlock_proto::{
 };
 
 /// Position in a shard's history at which an answer was made.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire)]
+#[wire(message = Position, except(queued_us, applied_us), or_default)]
 pub struct Position {
     pub shard: u32,
     pub term: u64,
@@ -50,13 +54,15 @@ impl<T> Answered<T> {
 }
 
 /// Name, location and seat map of a venue.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = Venue)]
 pub struct Venue {
     pub name: String,
     pub city: String,
     pub country: String,
     pub address: String,
     /// Latitude and longitude in millionths of a degree.
+    #[wire(fields(latitude_e6, longitude_e6))]
     pub position_e6: Option<(i64, i64)>,
     pub map: SeatMapHash,
     pub capacity: u32,
@@ -66,14 +72,18 @@ pub struct Venue {
     pub organisation: Option<OrganisationId>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = VenueEntry)]
 pub struct VenueEntry {
+    #[wire(name = venue)]
     pub id: VenueId,
+    #[wire(name = doc)]
     pub venue: Venue,
 }
 
 /// Definition of an event.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = EventSpec)]
 pub struct EventSpec {
     pub name: String,
     pub description: String,
@@ -94,6 +104,7 @@ pub struct EventSpec {
     /// 0: no limit.
     pub max_seats_per_user: u32,
     pub map: SeatMapHash,
+    #[wire(fields(latitude_e6, longitude_e6))]
     pub position_e6: Option<(i64, i64)>,
     /// Copied from the venue.
     pub time_zone: String,
@@ -101,7 +112,8 @@ pub struct EventSpec {
     pub organisation: Option<OrganisationId>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire)]
+#[wire(enumeration = EventState)]
 pub enum EventState {
     Draft,
     Published,
@@ -112,7 +124,8 @@ pub enum EventState {
     Ended,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire)]
+#[wire(message = SeatCounts, or_default)]
 pub struct SeatCounts {
     pub total: u32,
     pub available: u32,
@@ -121,8 +134,10 @@ pub struct SeatCounts {
     pub blocked: u32,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = Event)]
 pub struct Event {
+    #[wire(name = event)]
     pub id: EventId,
     pub spec: EventSpec,
     pub state: EventState,
@@ -148,17 +163,34 @@ pub enum SeatState {
     Blocked,
 }
 
+/// Decodes one byte for each seat.
+fn seat_states(bytes: Bytes) -> Result<Vec<SeatState>, Malformed> {
+    let state = |byte: &u8| match byte {
+        0 => Ok(SeatState::Available),
+        1 => Ok(SeatState::Held),
+        2 => Ok(SeatState::Sold),
+        // Seats that are allocated to a channel are not for sale, either.
+        3 | 4 => Ok(SeatState::Blocked),
+        _ => Err(Malformed::new("unknown seat state")),
+    };
+    bytes.iter().map(state).collect()
+}
+
 /// The state of every seat of an event, and the event, at one revision.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = Seats)]
 pub struct Seats {
     /// In map order.
+    #[wire(from = seat_states)]
     pub states: Vec<SeatState>,
     pub event: Event,
 }
 
 /// A booking as its shard knows it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = Booking)]
 pub struct Booking {
+    #[wire(name = booking)]
     pub id: BookingId,
     pub event: EventId,
     pub user: UserId,
@@ -180,12 +212,16 @@ pub struct Booking {
     pub confirmed_ms: u64,
     /// Why the last attempt failed; empty if it did not.
     pub decline_reason: String,
+    #[wire(flatten)]
     pub extras: BookingExtras,
 }
 
 /// Fields that only some bookings have. Places are numbered from 0: the seats of the grant in order, then the places
 /// in areas, then those that came by exchange.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire)]
+#[wire(message = Booking,
+    except(booking, event, user, state, seats, prices, total, currency, created_ms, expires_ms),
+    except(payment_deadline_ms, attempt, intent, confirmed_ms, decline_reason))]
 pub struct BookingExtras {
     /// Places in areas without seats.
     pub areas: Vec<AreaLine>,
@@ -229,7 +265,8 @@ pub struct BookingExtras {
 }
 
 /// A buyer's details, as they gave them. Each part may be empty.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = Buyer)]
 pub struct Buyer {
     pub name: String,
     pub email: String,
@@ -238,7 +275,8 @@ pub struct Buyer {
     pub address: String,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = AreaLine)]
 pub struct AreaLine {
     /// Index into the map's areas.
     pub area: u32,
@@ -248,7 +286,8 @@ pub struct AreaLine {
 }
 
 /// A refund; still owed while `reference` is empty.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = Refund)]
 pub struct Refund {
     pub amount: u64,
     pub decided_ms: u64,
@@ -260,7 +299,8 @@ pub struct Refund {
     pub taxes: Vec<TaxLine>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = Ticket)]
 pub struct Ticket {
     pub place: u32,
     /// Its holder, if not the buyer.
@@ -268,10 +308,16 @@ pub struct Ticket {
     /// Number of times that it changed hands.
     pub version: u32,
     /// Time and door at which the ticket was redeemed.
+    #[wire(fields(redeemed_ms, door), from = redeemed)]
     pub redeemed: Option<(u64, String)>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+fn redeemed((at_ms, door): (u64, String)) -> Result<Option<(u64, String)>, Malformed> {
+    Ok((at_ms != 0).then_some((at_ms, door)))
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = VoidedTicket)]
 pub struct VoidedTicket {
     pub place: u32,
     pub at_ms: u64,
@@ -279,7 +325,8 @@ pub struct VoidedTicket {
 }
 
 /// Seats and places that one hold takes, all or nothing.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, IntoWire)]
+#[wire(message = HoldCart, except(event))]
 pub struct Cart {
     pub seats: Vec<u32>,
     pub best: Option<Best>,
@@ -291,7 +338,8 @@ pub struct Cart {
 }
 
 /// A request for the best available seats.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, IntoWire)]
+#[wire(message = BestAvailable)]
 pub struct Best {
     pub quantity: u32,
     /// Indexes into the map's categories; none: any.
@@ -304,7 +352,8 @@ pub struct Best {
     pub accessible: bool,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, IntoWire)]
+#[wire(enumeration = Together)]
 pub enum Together {
     /// Side by side if possible, otherwise in one row, otherwise in groups as large as possible.
     #[default]
@@ -314,7 +363,8 @@ pub enum Together {
 }
 
 /// The outcome of [`crate::Client::refund_places`].
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = RefundDecided)]
 pub struct RefundDecided {
     pub booking: Booking,
     /// Index of the refund in `booking.extras.refunds`.
@@ -322,15 +372,18 @@ pub struct RefundDecided {
 }
 
 /// The outcome of [`crate::Client::confirm_payment`].
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(oneof = reply::Kind, partial)]
 pub enum Confirmed {
+    #[wire(name = Booking)]
     Sold(Booking),
     /// The seats are gone: the money must go back.
-    RefundDue(Booking),
+    RefundDue(#[wire(name = booking)] Booking),
 }
 
 /// The outcome of [`crate::Client::begin_payment`].
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = PaymentBegun)]
 pub struct PaymentBegun {
     /// `Paying`, or `Confirmed` if the booking was already paid for: then it must not be charged again.
     pub booking: Booking,
@@ -338,7 +391,8 @@ pub struct PaymentBegun {
 }
 
 /// An account.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = User)]
 pub struct User {
     pub email: String,
     pub password_hash: String,
@@ -356,9 +410,12 @@ impl std::fmt::Debug for User {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = UserEntry)]
 pub struct UserEntry {
+    #[wire(name = user)]
     pub id: UserId,
+    #[wire(name = doc)]
     pub user: User,
 }
 
@@ -371,7 +428,8 @@ pub struct Page<T> {
 }
 
 /// Statistics of one shard.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire)]
+#[wire(message = ShardStatsReply)]
 pub struct ShardStats {
     pub events: u64,
     pub bookings: u64,
@@ -402,7 +460,8 @@ pub struct Change {
     pub kind: ChangeKind,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(oneof = change::Kind)]
 pub enum ChangeKind {
     EventChanged {
         event: EventId,
@@ -416,7 +475,7 @@ pub enum ChangeKind {
         expires_ms: u64,
     },
     SeatsReturned(SeatsReturned),
-    HoldsExpired(Vec<SeatsReturned>),
+    HoldsExpired(#[wire(name = holds)] Vec<SeatsReturned>),
     PaymentStarted {
         booking: BookingId,
         attempt: u32,
@@ -509,16 +568,22 @@ pub enum ChangeKind {
         place: u32,
     },
     /// Change of a waiting room.
+    #[wire(name = QueueChanged)]
     Queue {
         event: EventId,
+        #[wire(flatten)]
         change: crate::queue::QueueChange,
     },
+    #[wire(name = WaitlistChanged)]
     Waitlist {
         event: EventId,
+        #[wire(flatten)]
         change: crate::waitlist::WaitlistChange,
     },
+    #[wire(name = TermsChanged)]
     Terms {
         event: EventId,
+        #[wire(flatten)]
         change: crate::terms::TermsChange,
     },
     TicketVoided {
@@ -536,22 +601,28 @@ pub enum ChangeKind {
         first_door: String,
         first_ms: u64,
     },
+    #[wire(name = MoneyChanged)]
     Money {
         booking: BookingId,
+        #[wire(flatten)]
         change: MoneyChange,
     },
     /// New position of a named consumer of the feed; `None`: the feed is no longer kept for it.
+    #[wire(name = ConsumerChanged)]
     Consumer {
         name: String,
         position: Option<u64>,
     },
+    #[wire(name = OrganisationChanged)]
     Organisation(crate::organisations::OrganisationChange),
     /// A kind that this client is too old to know.
+    #[wire(skip)]
     Other,
 }
 
 /// Seats that came back: released, expired, or of a payment that failed too late.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = SeatsReturned)]
 pub struct SeatsReturned {
     pub event: EventId,
     pub booking: BookingId,

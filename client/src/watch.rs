@@ -12,8 +12,8 @@ use tonic::{Code, Status};
 
 use crate::client::Client;
 use crate::shared_feed::{Follower, Next};
-use crate::types::{Change, ChangeKind, RequestKey, SeatsReturned, ShardId, UserId, WatchBatch};
-use crate::wire::{self, Unreadable};
+use crate::types::{Change, ChangeKind, RequestKey, ShardId, UserId, WatchBatch};
+use crate::wire::{Unreadable, decode};
 
 /// Silence after which a feed is opened at another node. Nodes send a heartbeat every 2 s.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
@@ -237,163 +237,32 @@ impl Change {
     }
 }
 
+/// Written by hand, because old changes have no principal or key, and `encoded` is not a field of the message.
 fn read(change: v1::Change, encoded: Option<Vec<u8>>) -> Result<Change, Unreadable> {
+    let v1::Change { revision, index, time_ms, principal, command, key, kind } = change;
+    let (principal, key) = (UserId::from_slice(&principal), RequestKey::from_slice(&key));
     Ok(Change {
-        revision: change.revision,
-        index: change.index,
-        time_ms: change.time_ms,
-        principal: UserId::from_slice(&change.principal),
-        command: change.command,
-        key: RequestKey::from_slice(&change.key),
+        revision,
+        index,
+        time_ms,
+        principal,
+        command,
+        key,
         encoded,
-        kind: change.kind.map_or(Ok(ChangeKind::Other), kind)?,
+        kind: read_kind(kind)?,
     })
 }
 
-fn kind(kind: Kind) -> Result<ChangeKind, Unreadable> {
-    Ok(match kind {
-        Kind::EventChanged(change) => ChangeKind::EventChanged {
-            event: wire::event_id(&change.event)?,
-            state: wire::event_state(change.state)?,
-        },
-        Kind::SeatsHeld(change) => ChangeKind::SeatsHeld {
-            event: wire::event_id(&change.event)?,
-            booking: wire::booking_id(&change.booking)?,
-            user: wire::user_id(&change.user)?,
-            seats: change.seats,
-            expires_ms: change.expires_ms,
-        },
-        Kind::SeatsReturned(change) => ChangeKind::SeatsReturned(returned(change)?),
-        Kind::HoldsExpired(change) => ChangeKind::HoldsExpired(
-            change.holds.into_iter().map(returned).collect::<Result<_, _>>()?,
-        ),
-        Kind::PaymentStarted(change) => ChangeKind::PaymentStarted {
-            booking: wire::booking_id(&change.booking)?,
-            attempt: change.attempt,
-            amount: change.amount,
-        },
-        Kind::IntentAttached(change) => ChangeKind::IntentAttached {
-            booking: wire::booking_id(&change.booking)?,
-            attempt: change.attempt,
-            intent: change.intent,
-        },
-        Kind::PaymentFailed(change) => ChangeKind::PaymentFailed {
-            booking: wire::booking_id(&change.booking)?,
-            attempt: change.attempt,
-            reason: change.reason,
-        },
-        Kind::SeatsSold(change) => ChangeKind::SeatsSold {
-            event: wire::event_id(&change.event)?,
-            booking: wire::booking_id(&change.booking)?,
-            user: wire::user_id(&change.user)?,
-            seats: change.seats,
-            amount: change.amount,
-            intent: change.intent,
-        },
-        Kind::RefundOwed(change) => ChangeKind::RefundOwed {
-            booking: wire::booking_id(&change.booking)?,
-            intent: change.intent,
-            amount: change.amount,
-        },
-        Kind::VenuePut(change) => ChangeKind::VenuePut { venue: wire::venue_id(&change.venue)? },
-        Kind::UserChanged(change) => ChangeKind::UserChanged { user: wire::user_id(&change.user)? },
-        Kind::SeatMapSealed(change) => {
-            ChangeKind::SeatMapSealed { map: wire::map_hash(&change.map)?, seats: change.seats }
-        }
-        Kind::PlacesChanged(change) => ChangeKind::PlacesChanged {
-            event: wire::event_id(&change.event)?,
-            booking: wire::booking_id(&change.booking)?,
-            areas: change.areas.iter().map(|places| (places.area, places.count)).collect(),
-            state: wire::booking_state(change.state)?,
-        },
-        Kind::HoldExtended(change) => ChangeKind::HoldExtended {
-            booking: wire::booking_id(&change.booking)?,
-            expires_ms: change.expires_ms,
-        },
-        Kind::SeatsBlocked(change) => ChangeKind::SeatsBlocked {
-            event: wire::event_id(&change.event)?,
-            seats: change.seats,
-            reason: change.reason,
-        },
-        Kind::SeatsUnblocked(change) => ChangeKind::SeatsUnblocked {
-            event: wire::event_id(&change.event)?,
-            seats: change.seats,
-        },
-        Kind::PlacesBlocked(change) => ChangeKind::PlacesBlocked {
-            event: wire::event_id(&change.event)?,
-            area: change.area,
-            count: change.count,
-            reason: change.reason,
-        },
-        Kind::PlacesRefunded(change) => ChangeKind::PlacesRefunded {
-            booking: wire::booking_id(&change.booking)?,
-            refund: change.refund,
-            places: change.places,
-            amount: change.amount,
-        },
-        Kind::RefundSettled(change) => ChangeKind::RefundSettled {
-            booking: wire::booking_id(&change.booking)?,
-            refund: change.refund,
-            reference: change.reference,
-        },
-        Kind::TicketTransferred(change) => ChangeKind::TicketTransferred {
-            booking: wire::booking_id(&change.booking)?,
-            place: change.place,
-            to: wire::user_id(&change.to)?,
-            version: change.version,
-        },
-        Kind::TicketRedeemed(change) => ChangeKind::TicketRedeemed {
-            booking: wire::booking_id(&change.booking)?,
-            place: change.place,
-            door: change.door,
-        },
-        Kind::QueueChanged(change) => match crate::queue::change(change)? {
-            Some((event, change)) => ChangeKind::Queue { event, change },
-            None => ChangeKind::Other,
-        },
-        Kind::MoneyChanged(change) => match crate::money::change(change)? {
-            Some((booking, change)) => ChangeKind::Money { booking, change },
-            None => ChangeKind::Other,
-        },
-        Kind::ConsumerChanged(v1::ConsumerChanged { name, position }) => {
-            ChangeKind::Consumer { name, position }
-        }
-        Kind::WaitlistChanged(change) => match crate::waitlist::change(change)? {
-            Some((event, change)) => ChangeKind::Waitlist { event, change },
-            None => ChangeKind::Other,
-        },
-        Kind::TermsChanged(change) => match crate::terms::change(change)? {
-            Some((event, change)) => ChangeKind::Terms { event, change },
-            None => ChangeKind::Other,
-        },
-        Kind::OrganisationChanged(change) => {
-            ChangeKind::Organisation(crate::organisations::change(&change)?)
-        }
-        Kind::TicketUnredeemed(change) => ChangeKind::TicketUnredeemed {
-            booking: wire::booking_id(&change.booking)?,
-            place: change.place,
-        },
-        Kind::TicketVoided(change) => ChangeKind::TicketVoided {
-            booking: wire::booking_id(&change.booking)?,
-            place: change.place,
-            reason: change.reason,
-        },
-        Kind::ScanConflict(change) => ChangeKind::ScanConflict {
-            booking: wire::booking_id(&change.booking)?,
-            place: change.place,
-            door: change.door,
-            seen_ms: change.seen_ms,
-            first_door: change.first_door,
-            first_ms: change.first_ms,
-        },
-    })
-}
-
-fn returned(change: v1::SeatsReturned) -> Result<SeatsReturned, Unreadable> {
-    Ok(SeatsReturned {
-        event: wire::event_id(&change.event)?,
-        booking: wire::booking_id(&change.booking)?,
-        seats: change.seats,
-        state: wire::booking_state(change.state)?,
-    })
+/// A kind that this client is too old to know arrives as an empty oneof, at either level.
+fn read_kind(kind: Option<Kind>) -> Result<ChangeKind, Unreadable> {
+    match kind {
+        None => Ok(ChangeKind::Other),
+        Some(
+            Kind::QueueChanged(v1::QueueChanged { event: id, kind: None })
+            | Kind::TermsChanged(v1::TermsChanged { event: id, kind: None })
+            | Kind::WaitlistChanged(v1::WaitlistChanged { event: id, kind: None, .. })
+            | Kind::MoneyChanged(v1::MoneyChanged { booking: id, kind: None }),
+        ) => decode(id).map(|_: u128| ChangeKind::Other),
+        Some(kind) => decode(kind),
+    }
 }

@@ -2,10 +2,9 @@
 //! and reported by [`OrganisationOrder`](crate::organisations::OrganisationOrder).
 
 use rowlock_proto::v1;
-use rowlock_proto::v1::report_webhook::Progress as Told;
+use rowlock_proto::v1::report_webhook::Progress as Kind;
 
-use crate::accounts::{id, number};
-use crate::wire::Unreadable;
+use crate::wire::{FromWire, IntoWire};
 
 /// Deliveries that one report may have; as many are remembered.
 pub const DELIVERIES_MAX: usize = 32;
@@ -13,7 +12,8 @@ pub const DELIVERIES_MAX: usize = 32;
 pub const SECRETS_MAX: usize = 4;
 
 /// URL that is called, and its settings.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = WebhookEndpoint)]
 pub struct Endpoint {
     /// Version of these settings, which increases with each change. A change based on an older version is refused with
     /// `idempotency-key-reused`.
@@ -34,7 +34,8 @@ impl std::fmt::Debug for Endpoint {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = Webhook, except(webhook))]
 pub struct Webhook {
     pub endpoint: Endpoint,
     /// Changes that it has not taken yet, by shard.
@@ -46,7 +47,8 @@ pub struct Webhook {
 }
 
 /// Changes that were not delivered: after `after`, up to `until`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = WebhookLate, except(shard))]
 pub struct Late {
     pub after: u64,
     pub until: u64,
@@ -58,7 +60,8 @@ pub struct Late {
 }
 
 /// One message, identified by the change that it reports.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = WebhookDelivery)]
 pub struct Delivery {
     pub shard: u32,
     pub revision: u64,
@@ -76,7 +79,8 @@ impl Delivery {
 }
 
 /// Outcome of the messages about a shard's changes.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[wire(message = ReportWebhook, except(webhook))]
 pub struct Report {
     pub shard: u32,
     pub progress: Progress,
@@ -93,51 +97,14 @@ pub enum Progress {
     CaughtUp { to: u64 },
 }
 
-pub(crate) fn set(webhook: u128, endpoint: Option<Endpoint>) -> v1::SetWebhook {
-    let secret = |(number, until_ms)| v1::WebhookSecret { number: id(number), until_ms };
-    let endpoint = endpoint.map(|it| v1::WebhookEndpoint {
-        edition: it.edition,
-        url: it.url,
-        kinds: it.kinds,
-        enabled: it.enabled,
-        secrets: it.secrets.into_iter().map(secret).collect(),
-    });
-    v1::SetWebhook { webhook: id(webhook), endpoint }
-}
-
-pub(crate) fn report(webhook: u128, report: Report) -> v1::ReportWebhook {
-    let Report { shard, progress, deliveries } = report;
-    let progress = match progress {
-        Progress::Taken => None,
-        Progress::Missed { after, until } => Some(Told::Missed(v1::WebhookMissed { after, until })),
-        Progress::CaughtUp { to } => Some(Told::CaughtUp(to)),
-    };
-    let delivery = |it: Delivery| {
-        let Delivery { shard, revision, kind, at_ms, status } = it;
-        v1::WebhookDelivery { shard, revision, kind, at_ms, status }
-    };
-    let deliveries = deliveries.into_iter().map(delivery).collect();
-    v1::ReportWebhook { webhook: id(webhook), shard, progress, deliveries }
-}
-
-pub(crate) fn read(wire: v1::Webhook) -> Result<(u128, Webhook), Unreadable> {
-    let v1::WebhookEndpoint { edition, url, kinds, enabled, secrets } =
-        wire.endpoint.ok_or(Unreadable("webhook without its endpoint"))?;
-    let secret = |it: v1::WebhookSecret| Ok((number(&it.number, "secret")?, it.until_ms));
-    let secrets = secrets.into_iter().map(secret).collect::<Result<_, Unreadable>>()?;
-    let late = |it: v1::WebhookLate| {
-        let v1::WebhookLate { shard, after, until, since_ms, tried_ms, tries } = it;
-        (shard, Late { after, until, since_ms, tried_ms, tries })
-    };
-    let delivery = |it: v1::WebhookDelivery| {
-        let v1::WebhookDelivery { shard, revision, kind, at_ms, status } = it;
-        Delivery { shard, revision, kind, at_ms, status }
-    };
-    let webhook = Webhook {
-        endpoint: Endpoint { edition, url, kinds, enabled, secrets },
-        late: wire.late.into_iter().map(late).collect(),
-        taken_ms: wire.taken_ms,
-        deliveries: wire.deliveries.into_iter().map(delivery).collect(),
-    };
-    Ok((number(&wire.webhook, "webhook")?, webhook))
+/// Written by hand, because one variant is the absence of the oneof.
+#[doc(hidden)]
+impl IntoWire<Option<Kind>> for Progress {
+    fn into_wire(self) -> Option<Kind> {
+        match self {
+            Self::Taken => None,
+            Self::Missed { after, until } => Some(Kind::Missed(v1::WebhookMissed { after, until })),
+            Self::CaughtUp { to } => Some(Kind::CaughtUp(to)),
+        }
+    }
 }

@@ -8,6 +8,7 @@ use std::cmp::Reverse;
 
 use super::{Listing, ListingAge, UserList};
 use crate::types::BookingState;
+use crate::wire::FromWire;
 
 /// Largest number of fresh bookings that are listed: more than people have, and their ids fit into one query.
 const FRESH_MAX: usize = 500;
@@ -15,8 +16,10 @@ const FRESH_MAX: usize = 500;
 const ENDED_MAX: usize = 20;
 
 /// Rows of the user's shard, the newest first.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, FromWire)]
+#[wire(message = UserList)]
 pub(super) struct Kept {
+    #[wire(name = listings)]
     pub(super) items: Vec<Listing>,
     pub(super) total: u64,
     pub(super) more: bool,

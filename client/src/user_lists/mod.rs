@@ -28,7 +28,7 @@ use crate::calls::done;
 use crate::client::Client;
 use crate::error::Error;
 use crate::types::{Answered, Booking, BookingState};
-use crate::wire::{self, Unreadable};
+use crate::wire::{FromWire, IntoWire, case};
 
 /// The cluster itself: lists are kept for users, not by them.
 const NOBODY: UserId = UserId(0);
@@ -40,7 +40,8 @@ const PAGE_MAX: u32 = 1_000;
 const ANSWER_WAIT: Duration = Duration::from_secs(3);
 
 /// A booking as listed for one of its users: the buyer, or somebody who has or had tickets of it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = Listing)]
 pub struct Listing {
     pub user: UserId,
     pub booking: BookingId,
@@ -72,7 +73,8 @@ pub struct UserList {
 }
 
 /// Cursor in a user's list: a page begins behind it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, IntoWire)]
+#[wire(message = ListingAge)]
 pub struct ListingAge {
     pub created_ms: u64,
     pub booking: BookingId,
@@ -102,20 +104,14 @@ impl Client {
         let (fresh, silent) = self.fresh_listings(user).await;
         let part = merge::Part::of(&fresh, after, skip, limit);
         let kept = v1::GetUserList {
-            user: wire::id(user.to_bytes()),
-            after: after.map(|it| v1::ListingAge {
-                created_ms: it.created_ms,
-                booking: wire::id(it.booking.to_bytes()),
-            }),
+            user: user.into_wire(),
+            after: after.into_wire(),
             skip: part.skip,
             limit: part.limit,
             paid_only: true,
-            known: fresh.iter().map(|listing| wire::id(listing.booking.to_bytes())).collect(),
+            known: fresh.iter().map(|listing| listing.booking.into_wire()).collect(),
         };
-        let found = self.read(user.slot(), Query::GetUserList(kept), |found| match found {
-            Found::UserList(list) => Some(rows(list)),
-            _ => None,
-        });
+        let found = self.read(user.slot(), Query::GetUserList(kept), case!(Found::UserList));
         Ok(found.await?.map(|kept| UserList { silent, ..part.merge(fresh, kept) }))
     }
 
@@ -148,17 +144,17 @@ impl Client {
         shard: ShardId,
         user: UserId,
     ) -> Result<Answered<Vec<Booking>>, Error> {
-        let user = wire::id(user.to_bytes());
+        let user = user.into_wire();
         let kind = Query::ListUserBookings(v1::ListUserBookings { user, limit: 0 });
-        self.read(self.slot_of(shard)?, kind, bookings).await
+        self.read(self.slot_of(shard)?, kind, case!(Found::Bookings(list) => list.bookings)).await
     }
 
     /// Returns bookings of one event by id, at most [`LISTINGS_MAX`]. Bookings that don't exist are left out.
     pub async fn bookings_by_id(&self, ids: &[BookingId]) -> Result<Answered<Vec<Booking>>, Error> {
         let first = ids.first().ok_or_else(|| Error::unavailable("no bookings were named"))?;
-        let asked = ids.iter().map(|id| wire::id(id.to_bytes())).collect();
+        let asked = ids.iter().map(|id| id.into_wire()).collect();
         let kind = Query::GetBookings(v1::GetBookings { bookings: asked });
-        self.read(first.slot(), kind, bookings).await
+        self.read(first.slot(), kind, case!(Found::Bookings(list) => list.bookings)).await
     }
 
     /// Sends the listings of bookings of the shard `source` to users of the shard `to`: at most [`LISTINGS_MAX`]. Safe
@@ -169,7 +165,7 @@ impl Client {
         source: ShardId,
         listings: &[Listing],
     ) -> Result<Answered<()>, Error> {
-        let listings = listings.iter().map(listing_out).collect();
+        let listings = listings.to_vec().into_wire();
         let apply = v1::ApplyListings { source: source.0, listings };
         let command = v1::UserListCommand { kind: Some(Ask::Apply(apply)) };
         let (slot, key) = (self.slot_of(to)?, crate::key::request_key());
@@ -178,7 +174,7 @@ impl Client {
 
     /// Deletes a user's list for good.
     pub async fn forget_user_list(&self, user: UserId) -> Result<Answered<()>, Error> {
-        let command = v1::UserListCommand { kind: Some(Ask::Forget(wire::id(user.to_bytes()))) };
+        let command = v1::UserListCommand { kind: Some(Ask::Forget(user.into_wire())) };
         let key = crate::key::request_key();
         self.write(user.slot(), NOBODY, key, Kind::UserList(command), done).await
     }
@@ -192,77 +188,9 @@ impl Client {
         revision: u64,
         after: Option<ListingKey>,
     ) -> Result<Answered<(Vec<ListingKey>, Option<ListingKey>)>, Error> {
-        let after = after.map(|(user, booking)| v1::ListingKey {
-            user: wire::id(user.to_bytes()),
-            booking: wire::id(booking.to_bytes()),
-        });
+        let after = after.into_wire();
         let limit = u32::try_from(LISTINGS_MAX).unwrap_or(u32::MAX);
         let kind = v1::ListOldListings { source: source.0, revision, after, limit };
-        self.read(self.slot_of(of)?, Query::ListOldListings(kind), |found| match found {
-            Found::OldListings(page) => Some(old(page)),
-            _ => None,
-        })
-        .await
+        self.read(self.slot_of(of)?, Query::ListOldListings(kind), case!(Found::OldListings)).await
     }
-}
-
-fn bookings(found: Found) -> Option<Result<Vec<Booking>, Unreadable>> {
-    match found {
-        Found::Bookings(list) => Some(list.bookings.into_iter().map(wire::booking).collect()),
-        _ => None,
-    }
-}
-
-fn rows(list: v1::UserList) -> Result<merge::Kept, Unreadable> {
-    let v1::UserList { listings, total, more, forgotten } = list;
-    let items = listings.into_iter().map(listing).collect::<Result<_, _>>()?;
-    Ok(merge::Kept { items, total, more, forgotten })
-}
-
-fn listing(wire: v1::Listing) -> Result<Listing, Unreadable> {
-    Ok(Listing {
-        user: wire::user_id(&wire.user)?,
-        booking: wire::booking_id(&wire.booking)?,
-        event: wire::event_id(&wire.event)?,
-        revision: wire.revision,
-        created_ms: wire.created_ms,
-        state: wire::booking_state(wire.state)?,
-        buyer: wire.buyer,
-        places: wire.places,
-        total: wire.total,
-        currency: wire.currency,
-        tickets: wire.tickets,
-    })
-}
-
-fn listing_out(listing: &Listing) -> v1::Listing {
-    let state = match listing.state {
-        BookingState::Held => v1::BookingState::Held,
-        BookingState::Paying => v1::BookingState::Paying,
-        BookingState::Confirmed => v1::BookingState::Confirmed,
-        BookingState::Released => v1::BookingState::Released,
-        BookingState::Expired => v1::BookingState::Expired,
-        BookingState::RefundDue => v1::BookingState::RefundDue,
-        BookingState::Refunded => v1::BookingState::Refunded,
-        BookingState::Capturing => v1::BookingState::Capturing,
-    };
-    v1::Listing {
-        user: wire::id(listing.user.to_bytes()),
-        booking: wire::id(listing.booking.to_bytes()),
-        event: wire::id(listing.event.to_bytes()),
-        revision: listing.revision,
-        created_ms: listing.created_ms,
-        state: state.into(),
-        buyer: listing.buyer,
-        places: listing.places,
-        total: listing.total,
-        currency: listing.currency.clone(),
-        tickets: listing.tickets.clone(),
-    }
-}
-
-fn old(page: v1::OldListings) -> Result<(Vec<ListingKey>, Option<ListingKey>), Unreadable> {
-    let key = |it: v1::ListingKey| Ok((wire::user_id(&it.user)?, wire::booking_id(&it.booking)?));
-    let found = page.listings.into_iter().map(key).collect::<Result<_, _>>()?;
-    Ok((found, page.next.map(key).transpose()?))
 }
