@@ -3,20 +3,19 @@
 //!
 //! - `script`: transcripts, readable by one who knows seats but not Rust
 //! - `promises`: Rowlock's promises, each by its number
-//! - `crowd`: many who ask for the best seats at once
-//! - `endings`: thousands of holds that end in the same second
+//! - `best_available`: many who ask for the best seats at once
+//! - `mass_expiry`: thousands of holds that end in the same second
 //! - `documents`: seat maps, venues and users
-//! - `papers`: receipts and their running numbers
+//! - `receipts`: receipts and their running numbers
 //! - `shifts`: what clerks took at the desk
-//! - `queue`: the draw of a waiting room, computed from the feed alone
+//! - `waiting_room`: the draw of a waiting room, computed from the feed alone
 //! - `waitlist`: ten thousand who wait for places of a sold-out house
 //! - `terms`: fees that were changed as often as they may be
 //! - `recorded`: recorded logs, and the state that they lead to
 //! - `goldens*`: the stored bytes of commands, changes and records, which never change
 
-mod crowd;
+mod best_available;
 mod documents;
-mod endings;
 mod fixture;
 mod goldens;
 mod goldens_accounts;
@@ -53,13 +52,13 @@ mod goldens_user_lists;
 mod goldens_waitlist;
 mod goldens_webhooks;
 mod goldens_zones;
-mod papers;
+mod mass_expiry;
 mod promises;
-mod queue;
+mod receipts;
 mod recorded;
 mod risk;
 mod script;
-mod script_queue;
 mod shifts;
 mod terms;
+mod waiting_room;
 mod waitlist;

@@ -2,10 +2,10 @@
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::basket::repeated;
+use super::hold::repeated;
 use super::places::Where;
+use super::refunds::{agreed_now, kept};
 use super::refusal::{no_room, over_limit};
-use super::returns::{agreed_now, kept};
 use super::terms::Way;
 use super::{Basket, Coin, Model, Phase, SEATS_OF_A_HOLD, Said, Sale, Show, Standing, no};
 

@@ -3,7 +3,7 @@
 use rowlock_types::ScanOutcome;
 use rowlock_types::doors::{DoorCommand, Scan};
 
-use super::wishes::{off_by, seats, timed};
+use super::ops::{off_by, seats, timed};
 use super::*;
 
 /// Request about doors, before its booking is known; scans are of the latest few.

@@ -2,8 +2,8 @@
 
 use rowlock_types::money::{DirectSale, ExchangeOrder};
 
-use super::money::tender;
-use super::wishes::basket;
+use super::ops::basket;
+use super::payments::tender;
 use super::*;
 
 /// Exchange, before it is known which places there are.

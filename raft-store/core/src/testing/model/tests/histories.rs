@@ -49,27 +49,27 @@ fn p1_p2_p4_p5_p6_p7_another_half_million_match_the_model() {
 
 #[test]
 fn p8_random_waiting_rooms_match_the_model() {
-    check(0x11ee, 100_000, lines::line_steps);
+    check(0x11ee, 100_000, waiting_rooms::line_steps);
 }
 
 #[test]
 fn random_consumers_match_the_model() {
-    check(0xc0_5e, 50_000, readers::reader_steps);
+    check(0xc0_5e, 50_000, consumers::reader_steps);
 }
 
 #[test]
 fn random_lists_of_users_match_the_model() {
-    check(0x115_7ed, 50_000, shelves::shelf_steps);
+    check(0x115_7ed, 50_000, user_lists::shelf_steps);
 }
 
 #[test]
 fn random_accounts_match_the_model() {
-    check(0xacc_0047, 50_000, tenants::key_steps);
+    check(0xacc_0047, 50_000, accounts::key_steps);
 }
 
 #[test]
 fn random_organisations_match_the_model() {
-    check(0x0f_f1ce, 50_000, firms::firm_steps);
+    check(0x0f_f1ce, 50_000, organisations::firm_steps);
 }
 
 #[test]
@@ -87,12 +87,12 @@ fn p1_p4_p6_random_terms_match_the_model() {
 
 #[test]
 fn p4_random_orders_match_the_model() {
-    check(0x0_4de4, 50_000, orders::order_steps);
+    check(0x0_4de4, 50_000, idempotency::order_steps);
 }
 
 #[test]
 fn p4_p6_random_collections_match_the_model() {
-    check(0x0dd_ba11, 100_000, keeping::keep_steps);
+    check(0x0dd_ba11, 100_000, retention::keep_steps);
 }
 
 /// The model would be useless if it did not notice bugs.
@@ -121,8 +121,8 @@ fn shown_by(bug: fault_injection::RuleBug) -> Option<fn() -> Histories> {
         | RuleBug::PaidTwice
         | RuleBug::DeskRefundSent
         | RuleBug::ChargedBackLetIn
-        | RuleBug::GiftIsCharged => Some(money::money_steps),
-        RuleBug::ArchivedOwing => Some(keeping::keep_steps),
+        | RuleBug::GiftIsCharged => Some(payments::money_steps),
+        RuleBug::ArchivedOwing => Some(retention::keep_steps),
         RuleBug::BuyerFirst => Some(waitlists::wait_steps),
         RuleBug::PromotionKept => Some(terms::party_steps),
         RuleBug::CapacityPassed
@@ -169,20 +169,20 @@ fn find<'a>(bugs: impl Iterator<Item = &'a fault_injection::RuleBug>) {
             // Some features have histories of their own, in which their bugs are looked for.
             let of_events = [
                 steps,
-                lines::line_steps,
+                waiting_rooms::line_steps,
                 doors::door_steps,
-                money::money_steps,
+                payments::money_steps,
                 waitlists::wait_steps,
                 terms::terms_steps,
-                keeping::keep_steps,
-                orders::order_steps,
+                retention::keep_steps,
+                idempotency::order_steps,
             ];
             // Consumers, lists of users, accounts and organisations have nothing to do with events.
             let apart = [
-                readers::reader_steps,
-                shelves::shelf_steps,
-                tenants::key_steps,
-                firms::firm_steps,
+                consumers::reader_steps,
+                user_lists::shelf_steps,
+                accounts::key_steps,
+                organisations::firm_steps,
                 terms::promotion_steps,
             ];
             shows(&of_events, 12, 0xbad_5eed + seed * 1_000) || shows(&apart, 8, 0xc0_5e00 + seed)

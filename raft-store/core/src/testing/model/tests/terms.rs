@@ -5,7 +5,7 @@ use rowlock_types::terms::{
     TicketType, TypePrice,
 };
 
-use super::wishes::{basket, party, places, timed, word};
+use super::ops::{basket, party, places, timed, word};
 use super::*;
 
 /// Request about terms, before its booking is known.
@@ -329,8 +329,8 @@ pub(super) fn terms_steps() -> BoxedStrategy<Vec<(i64, Wish)>> {
         1 => (0_u8..3)
             .prop_map(|pick| Wish::Of { event: 0, pick, by: By::Owner, verb: Verb::Release }),
         5 => terms_wish().prop_map(|wish| Wish::Terms { event: 0, wish }),
-        2 => money::exchange_wish(),
-        3 => money::return_wish(),
+        2 => payments::exchange_wish(),
+        3 => payments::return_wish(),
     ])
 }
 
@@ -371,8 +371,8 @@ pub(super) fn party_steps() -> BoxedStrategy<Vec<(i64, Wish)>> {
         5 => apply.prop_map(|wish| Wish::Terms { event: 0, wish }),
         5 => (0_u8..3, verb)
             .prop_map(|(pick, verb)| Wish::Of { event: 0, pick, by: By::Owner, verb }),
-        1 => money::exchange_wish(),
-        1 => money::return_wish(),
+        1 => payments::exchange_wish(),
+        1 => payments::return_wish(),
     ])
 }
 
@@ -403,7 +403,7 @@ pub(super) fn days_steps() -> BoxedStrategy<Vec<(i64, Wish)>> {
         3 => caps(8).prop_map(move |caps| terms(TermsAsk::Caps(caps))),
         16 => (0_u8..4, verb)
             .prop_map(|(pick, verb)| Wish::Of { event: 0, pick, by: By::Owner, verb }),
-        4 => money::exchange_wish(),
+        4 => payments::exchange_wish(),
         3 => waitlists::wait_wish().prop_map(|wish| Wish::Wait { event: 0, wish }),
         4 => doors::door_wish().prop_map(Wish::Door),
         1 => Just(Wish::Restart),

@@ -3,7 +3,7 @@
 use rowlock_types::WaitlistCommand;
 use rowlock_types::waitlist::{WaitStanding, WaiterView, WaitlistRules, Wish as RealWish};
 
-use super::wishes::{basket, seats, timed, wish};
+use super::ops::{basket, seats, timed, wish};
 use super::*;
 use crate::testing::model::waitlist::{Seat, WaitAsk, Want};
 
@@ -72,7 +72,7 @@ pub(super) fn wait_steps() -> BoxedStrategy<Vec<(i64, Wish)>> {
             let basket = Basket { areas: vec![(0, count)], ..plain_basket(Vec::new()) };
             Wish::Ask(Ask::Hold { event, user, key, basket: Basket { plain: false, ..basket } })
         }),
-        3 => money::exchange_wish(),
+        3 => payments::exchange_wish(),
         2 => (event(), seats(), any::<bool>()).prop_map(|(event, seats, block)| {
             let seats: Vec<u32> = seats.into_iter().collect::<BTreeSet<_>>().into_iter().collect();
             Wish::Ask(if block {

@@ -33,7 +33,7 @@ pub(super) fn plain(sale: &Sale) -> Sale {
         areas: Vec::new(),
         moves: Moves::default(),
         extended_from_ms: u64::from(sale.extended_from_ms != 0),
-        till: money::plain(&sale.till),
+        till: payments::plain(&sale.till),
         back: sale.back.iter().map(|(_, amount, name)| (0, *amount, name.clone())).collect(),
         ..sale.clone()
     };
@@ -155,7 +155,7 @@ pub(super) fn seen(view: BookingView) -> Seen {
             voids: view.voids.into_iter().map(|(place, _)| (place, 0)).collect(),
             ..AtDoors::default()
         },
-        till: Till { levied_back, ..money::seen(view.money, view.charged) },
+        till: Till { levied_back, ..payments::seen(view.money, view.charged) },
         moves: Moves { shown: view.numbers, ..Moves::default() },
         bill: Bill {
             way: view.channel,
@@ -179,9 +179,9 @@ pub(super) fn heard(answer: Answer) -> Said {
         Ok(Reply::PaymentBegun { booking, attempt }) => Said::Begun(seen(*booking), attempt),
         Ok(Reply::RefundDue(view)) => Said::RefundDue(seen(*view)),
         Ok(Reply::Refund { booking, refund }) => Said::Back(seen(*booking), refund),
-        Ok(Reply::Queue(reply)) => lines::line_heard(reply),
+        Ok(Reply::Queue(reply)) => waiting_rooms::line_heard(reply),
         Ok(Reply::Tended { steps, more }) => Said::Tended(steps, more),
-        Ok(Reply::Consumer(view)) => Said::Reader(readers::reader(&view)),
+        Ok(Reply::Consumer(view)) => Said::Reader(consumers::reader(&view)),
         Ok(Reply::Scans(outcomes)) => doors::heard(outcomes),
         Ok(Reply::Session { alive }) => Said::Alive(alive),
         Ok(Reply::Waiter(view)) => Said::Turn(waitlists::seat(*view)),

@@ -1,8 +1,8 @@
 //! Histories in which days pass, with collection and archiving.
 
-use super::lines::line_wish;
-use super::money::{exchange_wish, money_wish};
-use super::wishes::{basket, verb};
+use super::ops::{basket, verb};
+use super::payments::{exchange_wish, money_wish};
+use super::waiting_rooms::line_wish;
 use super::*;
 
 const DAY_MS: i64 = 86_400_000;

@@ -5,9 +5,9 @@ use rowlock_types::waiting_room::{
 };
 use rowlock_types::{QueueCommand, QueueReply};
 
-use super::wishes::{seats, timed, wish};
+use super::ops::{seats, timed, wish};
 use super::*;
-use crate::testing::model::line::{Doors, LineAsk, Spot as LineSpot, Stage, Terms, sha};
+use crate::testing::model::waiting_room::{Doors, LineAsk, Spot as LineSpot, Stage, Terms, sha};
 
 /// Request about a waiting room, before its time is known.
 #[derive(Clone, Debug)]

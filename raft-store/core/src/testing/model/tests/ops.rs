@@ -1,10 +1,10 @@
 //! Random requests to the inventory and the model.
 
+use super::consumers::ReaderWish;
 use super::doors::{DoorWish, door_wish};
-use super::lines::{LineWish, line_wish};
-use super::money::{MoneyWish, money_wish};
-use super::readers::ReaderWish;
+use super::payments::{MoneyWish, money_wish};
 use super::terms::{TermsWish, terms_wish};
+use super::waiting_rooms::{LineWish, line_wish};
 use super::waitlists::{WaitWish, wait_wish};
 use super::*;
 

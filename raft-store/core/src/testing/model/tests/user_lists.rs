@@ -2,9 +2,9 @@
 
 use rowlock_types::{BookingView, Listing, UserListCommand, UserListView};
 
-use super::wishes::{timed, wish};
+use super::ops::{timed, wish};
 use super::*;
-use crate::testing::model::shelf::{ShelfAsk, Slip};
+use crate::testing::model::user_lists::{ShelfAsk, Slip};
 
 /// Few users and bookings, so that they meet; many that end unpaid.
 const USERS: u64 = 4;

@@ -3,9 +3,9 @@
 use rowlock_types::accounts::{ApiKey, Proof, Purpose, SecretHash, SessionView};
 use rowlock_types::{AccountCommand, AccountView, User};
 
-use super::wishes::{timed, wish};
+use super::ops::{timed, wish};
 use super::*;
-use crate::testing::model::keys::{Deed, Key, KeyAsk, Tenant, Why};
+use crate::testing::model::accounts::{Deed, Key, KeyAsk, Tenant, Why};
 
 /// Few of each, so that they meet.
 const USERS: u64 = 4;

@@ -130,7 +130,7 @@ fn a_waitlist_that_is_left_on_disk_and_read_back_is_what_it_was() {
 
 #[test]
 fn an_archive_that_is_left_on_disk_and_read_back_is_what_it_was() {
-    sleeps(150, &keeping::keep_steps());
+    sleeps(150, &retention::keep_steps());
 }
 
 fn sleeps(cases: u32, steps: &BoxedStrategy<Vec<(i64, Wish)>>) {

@@ -1,6 +1,6 @@
 //! Requests of organisers that are repeated, at once or long after, when somebody has undone them.
 
-use super::wishes::{basket, timed, wish};
+use super::ops::{basket, timed, wish};
 use super::*;
 
 /// Returns the usual request under each key; now and then something else is asked.

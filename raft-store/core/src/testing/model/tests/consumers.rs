@@ -3,9 +3,9 @@
 use rowlock_types::consumers::Lease;
 use rowlock_types::{ConsumerCommand, ConsumerView};
 
-use super::wishes::{timed, wish};
+use super::ops::{timed, wish};
 use super::*;
-use crate::testing::model::reader::{Reader, ReaderAsk};
+use crate::testing::model::consumers::{Reader, ReaderAsk};
 
 /// Request of a consumer, before it is known how far the feed is and which lease is the latest.
 #[derive(Clone, Debug)]

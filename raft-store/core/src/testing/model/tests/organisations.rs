@@ -4,10 +4,10 @@ use rowlock_proto::ids::OrganisationId;
 use rowlock_types::organisations::{Invitation, Invite, Legal, MemberRole, Membership};
 use rowlock_types::{OrganisationCommand, OrganisationView};
 
-use super::wires;
-use super::wishes::{timed, wish};
+use super::ops::{timed, wish};
+use super::webhooks;
 use super::*;
-use crate::testing::model::firm::{Badge, Firm, FirmAsk, FirmDeed, Hat, Letter};
+use crate::testing::model::organisations::{Badge, Firm, FirmAsk, FirmDeed, Hat, Letter};
 
 /// Few of each, so that they meet.
 const USERS: u64 = 4;
@@ -38,7 +38,7 @@ fn deed() -> impl Strategy<Value = FirmDeed> {
             .prop_map(|(number, to)| FirmDeed::Pin { number, to }),
         8 => (user(), 1_u64..9, prop_oneof![2 => Just(true), 1 => Just(false)])
             .prop_map(|(user, at, is_in)| FirmDeed::Whisper { user, at, is_in }),
-        4 => wires::deed(),
+        4 => webhooks::deed(),
     ]
 }
 
@@ -51,7 +51,7 @@ fn ask() -> impl Strategy<Value = FirmAsk> {
 pub(super) fn firm_steps() -> BoxedStrategy<Vec<(i64, Wish)>> {
     timed(prop_oneof![
         10 => ask().prop_map(|ask| Wish::Ask(Ask::Firm(ask))),
-        1 => tenants::ask().prop_map(|ask| Wish::Ask(Ask::Keys(ask))),
+        1 => accounts::ask().prop_map(|ask| Wish::Ask(Ask::Keys(ask))),
         1 => wish(),
     ])
 }
@@ -82,7 +82,7 @@ pub(super) fn command(ask: FirmAsk) -> (UserId, u64, CommandKind) {
         FirmDeed::Rename { name } => OrganisationCommand::Rename { organisation, name },
         FirmDeed::Speak(language) => OrganisationCommand::SetLanguage { organisation, language },
         FirmDeed::Write { number, secret, hat, ms: ttl_ms } => {
-            let (email, role, secret) = (email(number), role(hat), tenants::hash(secret));
+            let (email, role, secret) = (email(number), role(hat), accounts::hash(secret));
             let invite = Box::new(Invite { email, role, secret, ttl_ms });
             OrganisationCommand::Invite { organisation, invitation: number.into(), invite }
         }
@@ -92,7 +92,7 @@ pub(super) fn command(ask: FirmAsk) -> (UserId, u64, CommandKind) {
         FirmDeed::ComeIn { number, secret, user: who } => OrganisationCommand::Accept {
             organisation,
             invitation: number.into(),
-            secret: tenants::hash(secret),
+            secret: accounts::hash(secret),
             user: user(who),
         },
         FirmDeed::Dress { user: who, hat } => {
@@ -102,7 +102,7 @@ pub(super) fn command(ask: FirmAsk) -> (UserId, u64, CommandKind) {
             OrganisationCommand::Remove { organisation, user: user(who) }
         }
         FirmDeed::Pin { number, to } => {
-            let grant = to.map(|to| Box::new(tenants::api_key(to)));
+            let grant = to.map(|to| Box::new(accounts::api_key(to)));
             OrganisationCommand::SetApiKey { organisation, key: number.into(), grant }
         }
         FirmDeed::Whisper { user: who, at: revision, is_in: member } => {
@@ -110,11 +110,11 @@ pub(super) fn command(ask: FirmAsk) -> (UserId, u64, CommandKind) {
             OrganisationCommand::Note(Membership { user, organisation, revision, member })
         }
         FirmDeed::Lay { number, lead } => {
-            let endpoint = lead.map(|lead| Box::new(wires::endpoint(lead)));
+            let endpoint = lead.map(|lead| Box::new(webhooks::endpoint(lead)));
             OrganisationCommand::SetWebhook { organisation, webhook: number.into(), endpoint }
         }
         FirmDeed::Ring { number, shard, news, rings } => {
-            let report = Box::new(wires::report(shard, news, &rings));
+            let report = Box::new(webhooks::report(shard, news, &rings));
             OrganisationCommand::ReportWebhook { organisation, webhook: number.into(), report }
         }
     };
@@ -128,7 +128,7 @@ fn view(firm: &Firm, now: u64) -> OrganisationView {
         firm.people.iter().map(|&(user, hat)| (UserId(user.into()), role(hat))).collect();
     members.sort_unstable();
     let invitation = |it: Letter| {
-        let (role, secret) = (role(it.hat), tenants::hash(it.secret));
+        let (role, secret) = (role(it.hat), accounts::hash(it.secret));
         let invitation =
             Invitation { email: email(it.number), role, secret, until_ms: it.until_ms };
         (it.number.into(), invitation)
@@ -141,8 +141,8 @@ fn view(firm: &Firm, now: u64) -> OrganisationView {
         created_ms: firm.since_ms,
         members,
         invitations: firm.good_letters(now).into_iter().map(invitation).collect(),
-        api_keys: badges.into_iter().map(|(id, to)| (id.into(), tenants::api_key(to))).collect(),
-        webhooks: wires::view(&firm.wires),
+        api_keys: badges.into_iter().map(|(id, to)| (id.into(), accounts::api_key(to))).collect(),
+        webhooks: webhooks::view(&firm.wires),
         legal: Legal::default(),
         language: firm.language.clone(),
     }

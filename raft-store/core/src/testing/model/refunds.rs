@@ -2,7 +2,7 @@
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::after::Undo;
+use super::booking::Undo;
 use super::{Basket, Model, Phase, Said, Sale, Standing, Sum, Swap, no};
 
 /// Refund policy: how long before the show it ends, and the fee.

@@ -1,16 +1,16 @@
 //! Terms of sale of a show. A sale has copies of its terms, not their numbers.
 
-mod caps;
+mod best_available;
+mod capacities;
 mod kept;
-mod party;
-mod sale;
-mod sorts;
+mod price;
+mod ticket_types;
 
 use rowlock_proto::error_code::ErrorCode;
 
-pub use self::caps::Cap;
-use self::sorts::Named;
-pub use self::sorts::{Levied, Levy, On, Sort};
+pub use self::capacities::Cap;
+use self::ticket_types::Named;
+pub use self::ticket_types::{Levied, Levy, On, Sort};
 use super::{Agreed, Basket, Model, Phase, Said, Sale, Show, Standing, Where, no};
 
 /// Terms of a show.

@@ -1,24 +1,24 @@
 //! Random commands, to the inventory and to the model: nothing that can be observed may differ.
 //! The inventory is also written out and read back as it goes, as a restart would.
 
+mod accounts;
+mod consumers;
 mod doors;
+mod eviction;
 mod exchanges;
-mod firms;
 mod hall;
 mod histories;
-mod keeping;
-mod lines;
-mod money;
-mod orders;
-mod readers;
-mod shelves;
-mod shown;
-mod sleeper;
-mod tenants;
+mod idempotency;
+mod normalise;
+mod ops;
+mod organisations;
+mod payments;
+mod retention;
 mod terms;
+mod user_lists;
+mod waiting_rooms;
 mod waitlists;
-mod wires;
-mod wishes;
+mod webhooks;
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,12 +35,12 @@ use rowlock_types::{
 };
 use sha2::{Digest as _, Sha256};
 
+use self::eviction::Sleeper;
 use self::hall::{FOCUS_MM, HALL, LAWN, SEATS, map};
 use self::histories::runner;
-use self::shown::{heard, is_own_doing, plain, seen, told};
-use self::sleeper::Sleeper;
-use self::wishes::{By, Verb, Wish, next, plain_basket, steps};
-use super::after::HOUSE;
+use self::normalise::{heard, is_own_doing, plain, seen, told};
+use self::ops::{By, Verb, Wish, next, plain_basket, steps};
+use super::booking::HOUSE;
 use super::*;
 use crate::events::requests::REQUESTS_MAX;
 use crate::{Config, RecordKey, State, codec, fault_injection, seat_state};
@@ -288,7 +288,7 @@ impl Pair {
             Wish::Ask(ask) => ask,
             Wish::Of { event, pick, by, verb } => self.resolve(event, pick, by, verb),
             Wish::Door(wish) => Ask::Door(doors::resolve(&self.model, wish)),
-            Wish::Money(wish) => Ask::Money(money::resolve(&self.model, wish)),
+            Wish::Money(wish) => Ask::Money(payments::resolve(&self.model, wish)),
             Wish::Wait { event, wish } => {
                 Ask::Wait { event, ask: waitlists::resolve(&self.model, event, wish) }
             }
@@ -317,12 +317,12 @@ impl Pair {
     fn command(&self, ask: &Ask) -> (UserId, u64, CommandKind) {
         let user = |user: u64| UserId(user.into());
         match ask.clone() {
-            Ask::Line { event, ask } => lines::line_command(event, ask),
-            Ask::Money(ask) => money::command(self, ask),
-            Ask::Reader(ask) => (SYSTEM, 0, readers::reader_command(ask)),
-            Ask::Shelf(ask) => shelves::command(ask),
-            Ask::Keys(ask) => tenants::command(ask),
-            Ask::Firm(ask) => firms::command(ask),
+            Ask::Line { event, ask } => waiting_rooms::line_command(event, ask),
+            Ask::Money(ask) => payments::command(self, ask),
+            Ask::Reader(ask) => (SYSTEM, 0, consumers::reader_command(ask)),
+            Ask::Shelf(ask) => user_lists::command(ask),
+            Ask::Keys(ask) => accounts::command(ask),
+            Ask::Firm(ask) => organisations::command(ask),
             Ask::Wait { event, ask } => waitlists::command(event, ask),
             Ask::Terms { event, ask } => terms::command(self, event, ask),
             Ask::Order { key, ask } => {
@@ -455,7 +455,7 @@ impl Pair {
             assert_eq!(view.counts.sold as usize, count(seat_state::SOLD));
             assert_eq!(view.counts.blocked as usize, count(seat_state::BLOCKED));
             doors::compare(&self.state, event, show);
-            money::compare(&self.state, event, show);
+            payments::compare(&self.state, event, show);
             waitlists::compare(&self.state, event, show, self.model.clock_ms);
             let taken: Vec<u32> =
                 view.areas.iter().map(|area| area.capacity - area.available()).collect();
@@ -495,9 +495,9 @@ impl Pair {
         assert_eq!(self.state.clock_ms(), self.model.clock_ms);
         self.compare_lines();
         self.compare_readers();
-        shelves::compare(&self.model, &self.state);
-        tenants::compare(&self.model, &self.state);
-        firms::compare(&self.model, &self.state);
+        user_lists::compare(&self.model, &self.state);
+        accounts::compare(&self.model, &self.state);
+        organisations::compare(&self.model, &self.state);
     }
 }
 

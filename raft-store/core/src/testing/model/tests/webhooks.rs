@@ -3,8 +3,8 @@
 use rowlock_types::webhooks::{Delivery, Endpoint, Late, Progress, Report, Webhook};
 
 use super::*;
-use crate::testing::model::firm::FirmDeed;
-use crate::testing::model::wires::{Debt, Lead, News, Ring, Wire};
+use crate::testing::model::organisations::FirmDeed;
+use crate::testing::model::webhooks::{Debt, Lead, News, Ring, Wire};
 
 const KIND: &str = "ticket.redeemed";
 

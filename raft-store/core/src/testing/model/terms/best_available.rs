@@ -2,7 +2,7 @@
 
 use rowlock_proto::error_code::ErrorCode;
 
-use crate::testing::model::{Near, Party, Said, Show, brute};
+use crate::testing::model::{Near, Party, Said, Show, brute_force};
 
 /// Seats by name, and places in areas, in the same basket.
 type Besides<'a> = (&'a [u32], &'a [(u16, u32)]);
@@ -17,7 +17,7 @@ impl Show {
     ) -> Result<Vec<u32>, Box<Said>> {
         let (seats, areas) = besides;
         let over = |best: &[u32]| self.over_quota(&[seats, best].concat(), areas, way);
-        let first = match brute::best(self, party, seats, way) {
+        let first = match brute_force::best(self, party, seats, way) {
             Err((code, most)) => Said::Refused(code, Vec::new(), most),
             Ok(best) => match over(&best) {
                 None => return Ok(best),
@@ -29,7 +29,7 @@ impl Show {
             let full =
                 |kind: &usize| self.left_for(*kind, way).is_some_and(|left| left < party.size);
             let full: Vec<usize> = (0..self.prices.len()).filter(full).collect();
-            let kept = brute::best_but_for(self, party, seats, way, &full);
+            let kept = brute_force::best_but_for(self, party, seats, way, &full);
             if let Some(kept) = kept.ok().filter(|kept| over(kept).is_none()) {
                 return Ok(kept);
             }
@@ -49,14 +49,14 @@ impl Show {
             return None;
         }
         let mut found: Vec<u32> = Vec::new();
-        for kind in brute::kinds_by_distance(self, party) {
+        for kind in brute_force::kinds_by_distance(self, party) {
             let taken = [seats, &found].concat();
             let missing = party.size - u32::try_from(found.len()).unwrap_or(u32::MAX);
             let own = self.against_quotas(kind, &taken, areas);
             let left = self.left_for(kind, way).map(|left| left.saturating_sub(own));
             let some = |size| {
                 let part = Party { size, categories: vec![kind], ..party.clone() };
-                brute::best(self, &part, &taken, way).ok()
+                brute_force::best(self, &part, &taken, way).ok()
             };
             let most = left.unwrap_or(missing).min(missing);
             found.extend((1..=most).rev().find_map(some).unwrap_or_default());

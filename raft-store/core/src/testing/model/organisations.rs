@@ -2,7 +2,7 @@
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::wires::{Lead, News, Ring, Wire, lay, ring};
+use super::webhooks::{Lead, News, Ring, Wire, lay, ring};
 use super::{Model, Said, no};
 
 const PEOPLE: usize = 256;

@@ -12,7 +12,7 @@ use rowlock_types::waiting_room::{Admission, PassEnd, PlaceView, QueueRules, Que
 use rowlock_types::{QueueChange, QueueCommand, QueueReply};
 use sha2::{Digest as _, Sha256};
 
-use super::script::{number, seconds, small, time};
+use super::{number, seconds, small, time};
 
 fn secret(text: &str) -> [u8; 32] {
     [u8::try_from(number(text)).expect("a byte"); 32]
@@ -33,14 +33,14 @@ fn admission(words: &[&str]) -> Admission {
 }
 
 /// Returns a user's command to join or leave the queue.
-pub(crate) fn own(event: EventId, verb: &str) -> QueueCommand {
+pub(super) fn own(event: EventId, verb: &str) -> QueueCommand {
     match verb {
         "queues" => QueueCommand::Join { event },
         _ => QueueCommand::Leave { event },
     }
 }
 
-pub(crate) fn command(event: EventId, words: &[&str]) -> QueueCommand {
+pub(super) fn command(event: EventId, words: &[&str]) -> QueueCommand {
     match words {
         ["open", rest @ ..] => {
             let mut rules = QueueRules {
@@ -78,7 +78,7 @@ pub(crate) fn command(event: EventId, words: &[&str]) -> QueueCommand {
     }
 }
 
-pub(crate) fn place(view: &PlaceView) -> String {
+pub(super) fn place(view: &PlaceView) -> String {
     let entry = view.entry;
     match view.standing {
         Standing::InDraw => format!("entry {entry}: in the draw"),
@@ -97,7 +97,7 @@ pub(crate) fn place(view: &PlaceView) -> String {
     }
 }
 
-pub(crate) fn reply(reply: &QueueReply) -> String {
+pub(super) fn reply(reply: &QueueReply) -> String {
     match reply {
         QueueReply::Place(view) => place(view),
         QueueReply::Stepped { admitted, ended, more } => {
@@ -107,14 +107,14 @@ pub(crate) fn reply(reply: &QueueReply) -> String {
     }
 }
 
-pub(crate) fn view(view: &QueueView) -> String {
+pub(super) fn view(view: &QueueView) -> String {
     format!(
         "{:?}: {} entries, {} drawn, {} wait, {} shop, {} were admitted",
         view.phase, view.entries, view.drawn.entries, view.waiting, view.shopping, view.admitted
     )
 }
 
-pub(crate) fn change(change: &QueueChange, name: impl Fn(UserId) -> String) -> String {
+pub(super) fn change(change: &QueueChange, name: impl Fn(UserId) -> String) -> String {
     let names = |users: &[(UserId, u32)]| {
         let named = users.iter().map(|&(user, entry)| format!("{} ({entry})", name(user)));
         named.collect::<Vec<_>>().join(" ")

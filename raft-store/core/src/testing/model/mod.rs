@@ -4,51 +4,51 @@
 //! to go unseen. It ends holds exactly at their deadline, while the real one leaves them until something touches them:
 //! whatever can be observed must be the same.
 
-mod after;
-mod basket;
-mod brute;
-mod door;
+pub mod accounts;
+mod booking;
+mod brute_force;
+pub mod consumers;
 mod exchange;
-pub mod firm;
 mod granted;
-pub mod keeping;
-pub mod keys;
-mod life;
-pub mod line;
-mod money;
-mod orders;
+mod hold;
+mod idempotency;
+mod lifecycle;
+pub mod organisations;
+mod payments;
 mod places;
-pub mod reader;
+mod refunds;
 mod refusal;
-mod returns;
-pub mod shelf;
+pub mod retention;
 mod terms;
+mod tickets;
+pub mod user_lists;
+pub mod waiting_room;
 pub mod waitlist;
-pub mod wires;
+pub mod webhooks;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_proto::error_code::ErrorCode;
 
-use self::after::Asked;
-pub use self::basket::Basket;
-pub use self::brute::{Kind, Near, Party, Spot};
-pub use self::door::{AtDoors, DoorAsk, Heard, Late};
+use self::accounts::{KeyAsk, Loan, Tenant};
+use self::booking::Asked;
+pub use self::brute_force::{Kind, Near, Party, Spot};
+use self::consumers::{Reader, ReaderAsk, Readers};
 pub use self::exchange::{Moves, Swap};
-use self::firm::{Firm, FirmAsk, Rumour};
 use self::granted::as_granted;
-use self::keeping::Keeping;
-use self::keys::{KeyAsk, Loan, Tenant};
-pub use self::life::{Amendment, Deed};
-use self::line::{Line, LineAsk};
-pub use self::money::{Coin, MoneyAsk, Till};
-use self::orders::Order;
+pub use self::hold::Basket;
+use self::idempotency::Order;
+pub use self::lifecycle::{Amendment, Deed};
+use self::organisations::{Firm, FirmAsk, Rumour};
+pub use self::payments::{Coin, MoneyAsk, Till};
 use self::places::Where;
-use self::reader::{Reader, ReaderAsk, Readers};
+pub use self::refunds::Agreed;
 use self::refusal::{no, unfree, why_not};
-pub use self::returns::Agreed;
-use self::shelf::{ShelfAsk, Shelves};
+use self::retention::Keeping;
 pub use self::terms::{Bill, Cap, Deal, Extra, Levied, Levy, On, Rules, Sort, Sum, TermsAsk, Way};
+pub use self::tickets::{AtDoors, DoorAsk, Heard, Late};
+use self::user_lists::{ShelfAsk, Shelves};
+use self::waiting_room::{Line, LineAsk};
 use self::waitlist::{List, Seat, WaitAsk};
 
 /// Promised durations and limits, as the promises are written (not as they are coded).
@@ -162,7 +162,7 @@ pub enum Said {
     Begun(Seen, u32),
     RefundDue(Seen),
     Back(Seen, u32),
-    Spot(line::Spot),
+    Spot(waiting_room::Spot),
     /// Number of users who were let in.
     Stepped(u32),
     Tended(u32, bool),

@@ -5,7 +5,7 @@ use rowlock_types::{MoneyCommand, MoneyView, Tender};
 
 use super::exchanges;
 use super::exchanges::{Exchange, exchange};
-use super::wishes::{intent, off_by, seats, timed};
+use super::ops::{intent, off_by, seats, timed};
 use super::*;
 use crate::Takings;
 
@@ -70,7 +70,7 @@ pub(super) fn exchange_wish() -> impl Strategy<Value = Wish> {
 /// Places of the first event that are given back, mostly by the owner.
 pub(super) fn return_wish() -> impl Strategy<Value = Wish> {
     let by = prop_oneof![6 => Just(By::Owner), 1 => Just(By::Stranger), 1 => Just(By::Cluster)];
-    let places = prop_oneof![3 => wishes::places(), 1 => Just(Vec::new())];
+    let places = prop_oneof![3 => ops::places(), 1 => Just(Vec::new())];
     (0_u8..4, by, 0_u64..6, places).prop_map(|(pick, by, key, places)| {
         let deed = MoneyDeed::HandBack { key, places };
         Wish::Money(MoneyWish { event: 0, pick, by, deed })
@@ -229,7 +229,7 @@ pub(super) fn compare(state: &State, event: usize, show: &Show) {
 pub(super) fn money_steps() -> BoxedStrategy<Vec<(i64, Wish)>> {
     let hold = (1_u64..4, 0_u64..60, seats());
     let verb = || (0_u8..8).prop_map(|dice| Verb::Next { dice });
-    let refund = (0_u64..6, wishes::places()).prop_map(|(key, places)| Verb::Refund {
+    let refund = (0_u64..6, ops::places()).prop_map(|(key, places)| Verb::Refund {
         key,
         places,
         block: false,

@@ -26,7 +26,6 @@ use rowlock_types::{
 };
 
 use super::fixture::{World, arena_bytes, spec};
-use super::script_queue;
 
 mod accounts;
 mod blocked;
@@ -34,11 +33,12 @@ mod buyers;
 mod carts;
 mod consumers;
 mod doors;
-mod life;
-mod lists;
+mod lifecycle;
 mod money;
 mod organisations;
 mod terms;
+mod user_lists;
+mod waiting_room;
 mod waitlist;
 
 use self::carts::cart;
@@ -171,7 +171,7 @@ fn answer(answer: &Answer) -> String {
         Ok(Reply::Expired { retired, more }) => {
             format!("{retired} retired{}", if *more { ", more are due" } else { "" })
         }
-        Ok(Reply::Queue(reply)) => script_queue::reply(reply),
+        Ok(Reply::Queue(reply)) => waiting_room::reply(reply),
         Ok(Reply::Scans(outcomes)) => {
             outcomes.iter().map(doors::outcome).collect::<Vec<_>>().join("; ")
         }
@@ -277,7 +277,7 @@ impl Script {
     fn changes(&mut self) {
         for change in self.world.state.take_changes() {
             let text = match &change.kind {
-                ChangeKind::Queue { change, .. } => script_queue::change(change, |user| {
+                ChangeKind::Queue { change, .. } => waiting_room::change(change, |user| {
                     self.users.get(&user).map_or("?", String::as_str).to_owned()
                 }),
                 ChangeKind::EventChanged { state, .. } => format!("event is {state:?}"),
@@ -433,20 +433,20 @@ impl Script {
             }
             ["terms", words @ ..] => self.terms(words),
             ["queue", words @ ..] => {
-                let command = script_queue::command(event, words);
+                let command = waiting_room::command(event, words);
                 self.apply(SYSTEM, key, CommandKind::Queue(command));
             }
             ["queue?"] => {
                 let view = self.world.state.queue(event);
-                self.say(view.map_or("no queue".to_owned(), |view| script_queue::view(&view)));
+                self.say(view.map_or("no queue".to_owned(), |view| waiting_room::view(&view)));
             }
             ["queue?", user] => {
                 let user = self.user(user);
                 let view = self.world.state.queue_place(event, user);
-                self.say(view.map_or("no place".to_owned(), |view| script_queue::place(&view)));
+                self.say(view.map_or("no place".to_owned(), |view| waiting_room::place(&view)));
             }
             [user, verb @ ("queues" | "unqueues")] => {
-                let (user, command) = (self.user(user), script_queue::own(event, verb));
+                let (user, command) = (self.user(user), waiting_room::own(event, verb));
                 self.apply(user, key, CommandKind::Queue(command));
             }
             [user, "with", code, "wants", wishes @ ..] => {
