@@ -232,21 +232,40 @@ async fn one_probe_finds_out_that_a_provider_answers_again() {
     use crate::gate::{Gate, Gated, Mood};
     use futures_util::future::join_all;
     use rowlock_api_server::payment::sandbox::Sandbox;
-    use rowlock_api_server::payment::{Error, Provider};
+    use rowlock_api_server::payment::{Error, NewIntent, Provider};
     let dir = tempfile::tempdir().unwrap();
-    let sandbox = Arc::new(Sandbox::open(&dir.path().join("ledger.jsonl")).unwrap());
-    let (gate, create) = (Gate::new(u32::MAX), Mood::Answers);
-    let silent = Gated { inner: sandbox, gate, create, mood: Mood::Silent };
-    let guarded = Guarded::new(Arc::new(silent));
+    let inner = Arc::new(Sandbox::open(&dir.path().join("ledger.jsonl")).unwrap());
+    // Each of the five silent calls passes the gate twice, so the probe is the one that stops there.
+    let gate = Gate::new(10);
+    let gated = Gated { inner, gate: Arc::clone(&gate), create: Mood::Silent, mood: Mood::Answers };
+    let guarded = Guarded::new(Arc::new(gated));
+    let new = NewIntent {
+        key: "k".to_owned(),
+        booking: String::new(),
+        event: String::new(),
+        user: String::new(),
+        amount: 16_000,
+        currency: "USD".to_owned(),
+        method: "pm_card_visa".to_owned(),
+        request: String::new(),
+        fingerprint: String::new(),
+        previous: String::new(),
+    };
     for _ in 0..5 {
-        assert!(matches!(guarded.cancel("pi_1").await, Err(Error::Silent(_))));
+        assert!(matches!(guarded.create(new.clone()).await, Err(Error::Silent(_))));
     }
     assert!(matches!(guarded.retrieve("pi_1").await, Err(Error::Down(_))));
     tokio::time::advance(Duration::from_secs(6)).await;
     assert_eq!(guarded.down_for(""), None);
-    let all = join_all((0..4).map(|_| guarded.retrieve("pi_1"))).await;
-    let asked = all.iter().filter(|answer| matches!(answer, Err(Error::NoIntent(_)))).count();
-    assert_eq!(asked, 1, "{all:?}");
+    let meanwhile = async {
+        gate.stopped().await;
+        let others = join_all((0..3).map(|_| guarded.retrieve("pi_1"))).await;
+        gate.open();
+        others
+    };
+    let (probe, others) = tokio::join!(guarded.cancel("pi_1"), meanwhile);
+    assert!(matches!(probe, Err(Error::NoIntent(_))), "{probe:?}");
+    assert!(others.iter().all(|answer| matches!(answer, Err(Error::Down(_)))), "{others:?}");
     // The provider has answered: all calls are allowed again.
     assert!(matches!(guarded.retrieve("pi_1").await, Err(Error::NoIntent(_))));
 }
