@@ -12,18 +12,20 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use rowlock_raft_store::engine::rocks::RocksEngine;
 use tokio::time::Instant;
 
 use super::{Aim, Error};
+use crate::admin;
 use crate::faults::Kind;
-use crate::supervisor::Cluster;
+use crate::supervisor::{self, Cluster};
 
 /// Longest time for a damaged node to refuse.
 const REFUSE_MAX: Duration = Duration::from_secs(8);
 /// Time in which a node reads what it needs to start. Only after it does the time count in which the node may run on
 /// damage that it has not met.
 const START_MAX: Duration = Duration::from_secs(2);
-/// Longest time for a node to write enough to be damaged.
+/// Longest time for a node to serve, and to write enough to be damaged.
 const WRITTEN_MAX: Duration = Duration::from_secs(12);
 const POLL: Duration = Duration::from_millis(200);
 /// Damage near the end of a write-ahead log can't be told from a torn write, so there must be blocks of valid records
@@ -79,23 +81,39 @@ fn targets(dir: &Path, kind: Kind) -> std::io::Result<Vec<PathBuf>> {
     Ok(found)
 }
 
-/// Waits until there is something to damage. A node that was never restarted may have no table
-/// files: a restart writes them.
+const fn is_of_table(kind: Kind) -> bool {
+    matches!(kind, Kind::BitFlipSst | Kind::TruncateSst)
+}
+
+/// Waits until the node serves and has something to damage. A node that is still starting has logs and a manifest that
+/// it is about to replace, and nothing would read their damage.
 async fn ready(cluster: &mut Cluster, node: u64, kind: Kind) -> Result<(), Error> {
     let dir = cluster.disk(node)?.data();
-    let is_of_log = matches!(kind, Kind::BitFlipWal | Kind::TruncateWal);
-    if !is_of_log && targets(&dir, kind)?.is_empty() {
-        cluster.kill(node).await?;
-        cluster.restart(node)?;
-    }
+    let address = *cluster.direct_addresses().get(&node).ok_or(supervisor::Error::NoNode(node))?;
     let deadline = Instant::now() + WRITTEN_MAX;
-    while targets(&dir, kind)?.is_empty() {
+    loop {
+        let lack = match admin::status(address).await {
+            Err(error) => format!("does not serve: {error}"),
+            // Tables are written by `keep_live_tables` at the latest.
+            Ok(_) if is_of_table(kind) || !targets(&dir, kind)?.is_empty() => return Ok(()),
+            Ok(_) => "has written too little".to_owned(),
+        };
         if Instant::now() >= deadline {
-            return Err(Error::Tool(format!("node {node} has written too little")));
+            return Err(Error::Tool(format!("node {node} {lack}")));
         }
         tokio::time::sleep(POLL).await;
     }
-    Ok(())
+}
+
+/// Opens and closes the database of a stopped node, which moves its log into tables and leaves only live ones. A kill
+/// during a flush or a compaction leaves tables that the manifest does not name, and RocksDB deletes those unread.
+async fn keep_live_tables(dir: &Path) -> Result<(), Error> {
+    let store = dir.join("store");
+    let opened = tokio::task::spawn_blocking(move || RocksEngine::open(&store).map(drop)).await;
+    let opened = opened.map_err(|error| Error::Tool(error.to_string()))?;
+    opened.map_err(|error| {
+        Error::Found(format!("{} does not open before any damage: {error:?}", dir.display()))
+    })
 }
 
 /// Overwrites a part of a file. Returns the old bytes.
@@ -184,9 +202,13 @@ async fn meet(
 ) -> Result<(), Error> {
     for (turn, &node) in (0..).zip(nodes) {
         cluster.kill(node).await?;
+        let dir = cluster.disk(node)?.data();
+        if is_of_table(kind) {
+            keep_live_tables(&dir).await?;
+        }
         // Each node is damaged at another place.
         let pick = aim.pick.rotate_left(turn);
-        damaged.push(hurt(&cluster.disk(node)?.data(), node, kind, pick)?);
+        damaged.push(hurt(&dir, node, kind, pick)?);
     }
     for &node in nodes {
         cluster.restart(node)?;
@@ -220,6 +242,18 @@ async fn meet(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_table_that_the_manifest_does_not_name_is_no_target() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = dir.path().join("store");
+        drop(RocksEngine::open(&store).unwrap());
+        let orphan = store.join("000099.sst");
+        fs::write(&orphan, vec![0x5a; 4 << 10]).unwrap();
+        assert_eq!(targets(dir.path(), Kind::TruncateSst).unwrap(), [orphan]);
+        keep_live_tables(dir.path()).await.unwrap();
+        assert!(targets(dir.path(), Kind::TruncateSst).unwrap().is_empty());
+    }
 
     #[test]
     fn sound_bytes_follow_the_damage_and_all_is_as_before_once_it_is_undone() {
