@@ -114,8 +114,6 @@ const ODD_HEADERS: &[(&str, &str)] = &[
 ];
 
 fn odd_value(dice: &mut Dice) -> Value {
-    let long = "x".repeat(70_000);
-    let deep = (0..200).fold(json!(1), |inner, _| json!([inner]));
     match dice.below(18) {
         0 => Value::Null,
         1 => json!(true),
@@ -125,8 +123,8 @@ fn odd_value(dice: &mut Dice) -> Value {
         5 => json!(1e308),
         6 => json!(0.001),
         7 => json!(""),
-        8 => json!(long),
-        9 => deep,
+        8 => json!("x".repeat(70_000)),
+        9 => (0..200).fold(json!(1), |inner, _| Value::Array(vec![inner])),
         10 => json!("\u{0}\u{1f}\u{202e}\u{feff}"),
         11 => json!({}),
         12 => json!([]),
@@ -299,9 +297,10 @@ async fn ten_thousand_bad_requests_break_nothing_and_change_nothing() {
                 format!("{} {} {body} -> {} {}", bad.method, bad.path, reply.status, reply.text);
             complaints.push(format!("{complaint}: {what:.600}"));
         }
-        let reads = bad.method == Method::GET || bad.method == Method::HEAD;
         // Work begun by a request that passes may go on in the background, and end during another.
-        if !reads && reply.status.as_u16() < 403 {
+        // A new world costs more than ten requests, so one that a refusal has left unchanged is kept.
+        let passed = matches!(reply.status.as_u16(), ..400 | 402);
+        if !bad.method.is_safe() && (passed || changed) {
             world = World::new().await;
         }
     }
