@@ -1,6 +1,7 @@
 //! Rate limits, and what replies say of them.
 
 use std::net::SocketAddr;
+use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use axum::extract::ConnectInfo;
@@ -115,16 +116,24 @@ async fn phones_at_the_doors_that_share_a_key_have_more() {
 #[tokio::test]
 async fn users_of_one_address_share_more() {
     let server = Server::rate_limited();
-    let from = "198.51.100.1";
-    let tokens = ["alice", "bob"].map(|name| server.token(name, Role::Customer));
-    let alice = ask(&server, Method::GET, SEARCH, from, &tokens[0]).await;
-    assert_eq!((left(&alice, "user"), left(&alice, "address")), (99, 999));
-    // A burst, so that the buckets hardly refill meanwhile.
-    let burst = (0..50).map(|_| ask(&server, Method::GET, SEARCH, from, &tokens[0]));
-    futures_util::future::join_all(burst).await;
-    let bob = ask(&server, Method::GET, SEARCH, from, &tokens[1]).await;
-    assert_eq!(left(&bob, "user"), 99);
-    assert!(left(&bob, "address") < 999, "{:?}", bob.headers);
+    // The bucket of an address gets one request back in 60 ms, so a round counts only if the burst had no time to
+    // come back.
+    for round in 1..=250 {
+        let from = format!("198.51.100.{round}");
+        let [alice, bob] =
+            ["alice", "bob"].map(|name| server.token(&format!("{name}-{round}"), Role::Customer));
+        let began = Instant::now();
+        let first = ask(&server, Method::GET, SEARCH, &from, &alice).await;
+        assert_eq!((left(&first, "user"), left(&first, "address")), (99, 999));
+        let burst = (0..50).map(|_| ask(&server, Method::GET, SEARCH, &from, &alice));
+        futures_util::future::join_all(burst).await;
+        let last = ask(&server, Method::GET, SEARCH, &from, &bob).await;
+        assert_eq!(left(&last, "user"), 99);
+        if began.elapsed() < Duration::from_secs(3) {
+            return assert!(left(&last, "address") < 999, "{:?}", last.headers);
+        }
+    }
+    panic!("no round was quick enough");
 }
 
 #[tokio::test]

@@ -96,7 +96,7 @@ async fn numbers_have_no_gaps_though_two_servers_issue_the_same_papers_at_once()
     }
     // A server died after it had stored the first paper, and before that paper had a number.
     let id: BookingId = bookings[0].parse().unwrap();
-    let content = br#"{"issuedMs": 1800000000000, "currency": "USD", "total": 8000}"#.to_vec();
+    let content = br#"{"issuedMs": 1700000000000, "currency": "USD", "total": 8000}"#.to_vec();
     server.cluster.keep_paper(id, Paper { place: 0, content }).await.unwrap();
     let asks = bookings.iter().flat_map(|id| [(&server, id), (&other, id), (&server, id)]);
     let asks = asks.map(|(server, id)| papers(server, id, "alice"));
@@ -105,7 +105,7 @@ async fn numbers_have_no_gaps_though_two_servers_issue_the_same_papers_at_once()
         assert!(same.iter().all(|reply| reply.json["receipts"] == same[0].json["receipts"]));
     }
     // That paper is of another year than the rest.
-    assert_eq!(all[0].word("/receipts/0/number"), "2027-00001");
+    assert_eq!(all[0].word("/receipts/0/number"), "2023-00001");
     let mut numbers: Vec<u32> = all.chunks(3).skip(1).map(|same| number(&same[0], 0)).collect();
     numbers.sort_unstable();
     assert_eq!(numbers, (1..=4).collect::<Vec<u32>>());

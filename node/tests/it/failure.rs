@@ -125,18 +125,18 @@ async fn a_cluster_that_stopped_whole_comes_back_with_everything() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leadership_goes_where_it_is_sent() {
     let cluster = Cluster::start(3);
-    let mut to_node = 0;
-    until("a leader that hands over", async || {
-        // On a slow machine, another one may have been elected since.
+    // A node that has just started takes its shard back, and on a slow machine another one may be elected: either can
+    // happen before the new leader is seen.
+    until("a leader that hands over, and the new leader", async || {
         let leader = cluster.leader(0).await;
-        to_node = leader % 3 + 1;
+        let to_node = leader % 3 + 1;
         let mut admin = ClusterClient::new(channel(cluster.addr(leader)));
         let request = v1::TransferLeaderRequest { shard: 0, to_node };
         let sent = admin.transfer_leader(request).await;
         sent.is_ok_and(|sent| sent.into_inner().leader_node == to_node)
+            && cluster.leader(0).await == to_node
     })
     .await;
-    until("the new leader", async || cluster.leader(0).await == to_node).await;
 }
 
 /// Waits until every replica has the same state at the same index.
