@@ -1,4 +1,4 @@
-//! A crowd that asks for the best seats at once.
+//! Best-available search when many parties book at once.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use super::fixture::{World, booking, map_hash, spec};
 const EVENT: EventId = EventId(9);
 const ROWS: u32 = 25;
 /// Rows with an odd number of seats: the last of each can't be sold to a pair.
-const SEATS_A_ROW: u32 = 41;
+const SEATS_PER_ROW: u32 = 41;
 const BEST: u8 = 0;
 
 /// The nearer rows are the best category, the rest another.
@@ -28,7 +28,7 @@ fn hall() -> Vec<u8> {
     let row = |row: u32| Row {
         label: row.to_string(),
         shape: Shape::Line,
-        seats: (1..=SEATS_A_ROW).map(|number| seat(row, number)).collect(),
+        seats: (1..=SEATS_PER_ROW).map(|number| seat(row, number)).collect(),
     };
     SeatMap {
         categories: ["Best", "Rest"]
@@ -57,27 +57,27 @@ fn party(quantity: u32, together: Together) -> CommandKind {
     CommandKind::HoldCart { event: EVENT, cart: Box::new(cart) }
 }
 
-/// Free seats of the best category without a free neighbour.
-fn stranded(states: &[u8]) -> usize {
-    let best = &states[..(ROWS * SEATS_A_ROW) as usize];
+/// Counts the orphan seats of the best category: free seats without a free neighbour.
+fn orphans(states: &[u8]) -> usize {
+    let best = &states[..(ROWS * SEATS_PER_ROW) as usize];
     let free = |state: Option<&u8>| state == Some(&seat_state::AVAILABLE);
-    let rows = best.chunks(SEATS_A_ROW as usize);
+    let rows = best.chunks(SEATS_PER_ROW as usize);
     rows.map(|row| {
-        let alone = |place: &usize| {
+        let is_orphan = |place: &usize| {
             free(row.get(*place))
                 && !free(row.get(place.wrapping_sub(1)))
                 && !free(row.get(place + 1))
         };
-        (0..row.len()).filter(alone).count()
+        (0..row.len()).filter(is_orphan).count()
     })
     .sum()
 }
 
-/// Sells seats to parties and takes some back.
-trait House {
-    /// Returns false if there are no such seats left together.
+/// A strategy for assigning seats to parties.
+trait Allocator {
+    /// Returns false if there are not enough adjacent seats.
     fn hold(&mut self, size: u32) -> bool;
-    /// Gives back the seats of the nth party that got some.
+    /// Releases the seats of the nth party that got seats.
     fn release(&mut self, nth: usize);
     fn states(&self) -> Vec<u8>;
 }
@@ -88,9 +88,9 @@ struct FirstFit {
     parties: Vec<std::ops::Range<usize>>,
 }
 
-impl House for FirstFit {
+impl Allocator for FirstFit {
     fn hold(&mut self, size: u32) -> bool {
-        let row = SEATS_A_ROW as usize;
+        let row = SEATS_PER_ROW as usize;
         let fits = |start: &usize| {
             let seats = *start..start + size as usize;
             seats.end <= self.states.len()
@@ -111,12 +111,12 @@ impl House for FirstFit {
     }
 }
 
-struct Ours {
+struct BestAvailable {
     world: World,
     parties: Vec<BookingId>,
 }
 
-impl House for Ours {
+impl Allocator for BestAvailable {
     fn hold(&mut self, size: u32) -> bool {
         let number = self.world.index.into();
         match self.world.answer(UserId(number), number, party(size, Together::Adjacent)) {
@@ -136,29 +136,30 @@ impl House for Ours {
     }
 }
 
-/// Parties of one to five come, every third leaves again, and others come until no pair is left.
-fn evening(house: &mut impl House) -> (usize, usize) {
+/// Seats parties of one to five, releases every third, and seats more until no pair is left. Returns the numbers of
+/// held seats and orphan seats.
+fn simulate_sale(allocator: &mut impl Allocator) -> (usize, usize) {
     let size = |n: u32| [2, 3, 2, 4, 1, 2, 5, 2, 3, 2][(n * 7 % 10) as usize];
     for n in 0..330 {
-        assert!(house.hold(size(n)), "the house is large enough");
+        assert!(allocator.hold(size(n)), "the house is large enough");
     }
     for nth in (0..330).step_by(3) {
-        house.release(nth);
+        allocator.release(nth);
     }
     for n in 0..60 {
-        house.hold(size(n * 3 + 1));
+        allocator.hold(size(n * 3 + 1));
     }
-    while house.hold(2) {}
-    let states = house.states();
-    let best = &states[..(ROWS * SEATS_A_ROW) as usize];
+    while allocator.hold(2) {}
+    let states = allocator.states();
+    let best = &states[..(ROWS * SEATS_PER_ROW) as usize];
     let sold = best.iter().filter(|&&state| state == seat_state::HELD).count();
-    (sold, stranded(&states))
+    (sold, orphans(&states))
 }
 
 #[test]
-fn p1_five_hundred_at_once_get_different_pairs_while_there_are_any() {
+fn p1_five_hundred_parties_each_get_a_different_adjacent_pair() {
     let mut world = on_sale();
-    let pairs = ROWS * (SEATS_A_ROW / 2);
+    let pairs = ROWS * (SEATS_PER_ROW / 2);
     let mut given = BTreeSet::new();
     for user in 0..u128::from(pairs) {
         let view = booking(world.answer(UserId(user + 1), user, party(2, Together::Preferred)));
@@ -167,24 +168,24 @@ fn p1_five_hundred_at_once_get_different_pairs_while_there_are_any() {
         assert!(view.seats.iter().all(|&seat| given.insert(seat)), "to nobody else");
     }
     assert!(pairs >= 500);
-    // Only single seats are left, one a row: as few as there can be.
+    // Each row has one orphan seat, which is the minimum.
     let states = world.state.seats(EVENT).unwrap();
-    assert_eq!(stranded(&states), ROWS as usize);
+    assert_eq!(orphans(&states), ROWS as usize);
 }
 
 #[test]
-fn mixed_parties_leave_fewer_single_seats_than_a_first_fit() {
-    let ours = evening(&mut Ours { world: on_sale(), parties: Vec::new() });
-    let states = vec![seat_state::AVAILABLE; (ROWS * SEATS_A_ROW) as usize];
-    let theirs = evening(&mut FirstFit { states, parties: Vec::new() });
+fn best_available_leaves_fewer_orphan_seats_than_first_fit() {
+    let ours = simulate_sale(&mut BestAvailable { world: on_sale(), parties: Vec::new() });
+    let states = vec![seat_state::AVAILABLE; (ROWS * SEATS_PER_ROW) as usize];
+    let theirs = simulate_sale(&mut FirstFit { states, parties: Vec::new() });
     println!("seats sold and single seats left over: {ours:?}, by a first fit: {theirs:?}");
     assert!(ours.1 < theirs.1, "{ours:?} {theirs:?}");
 }
 
 #[test]
-fn a_refusal_says_how_many_there_are() {
+fn refusal_for_sold_out_category_reports_zero_seats_left() {
     let mut world = on_sale();
-    let seats = ROWS * SEATS_A_ROW;
+    let seats = ROWS * SEATS_PER_ROW;
     for user in 0..u128::from(seats / 25) {
         booking(world.answer(UserId(user + 1), user, party(25, Together::Preferred)));
     }

@@ -8,7 +8,7 @@ use super::fixture::{World, arena_bytes, map_hash};
 use super::goldens::{user, venue};
 
 #[test]
-fn a_map_is_there_once_its_parts_add_up_to_it() {
+fn seat_map_exists_once_all_parts_match_its_hash() {
     let (mut world, bytes) = (World::new(), arena_bytes());
     let map = map_hash(&bytes);
     let (first, second) = bytes.split_at(bytes.len() / 2);
@@ -29,7 +29,7 @@ fn a_map_is_there_once_its_parts_add_up_to_it() {
 }
 
 #[test]
-fn a_venue_has_a_map_that_is_there_and_stays_its_organisations() {
+fn venue_requires_an_existing_map_and_cannot_change_organisation() {
     let (mut world, id) = (World::new(), VenueId(5));
     let put = |world: &mut World, doc: &Venue| {
         let (key, doc) = (world.index.into(), Box::new(doc.clone()));
@@ -48,7 +48,7 @@ fn a_venue_has_a_map_that_is_there_and_stays_its_organisations() {
 }
 
 #[test]
-fn a_patch_of_a_user_changes_what_it_names() {
+fn user_patch_changes_only_the_given_fields() {
     let (mut world, id) = (World::new(), UserId(3));
     let phone = "+1".to_owned();
     let patch = |world: &mut World, key: u128| {

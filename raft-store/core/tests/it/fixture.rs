@@ -1,4 +1,4 @@
-//! A hall, an event in it, and short ways to apply commands.
+//! Test fixtures: seat maps, an event, and helpers that apply commands.
 
 use rowlock_core::codec;
 use rowlock_core::{Config, State};
@@ -123,7 +123,7 @@ pub(crate) fn spec(map: SeatMapHash) -> EventSpec {
     }
 }
 
-/// A state, the time, and the log's length.
+/// A state machine with its clock and its log.
 #[derive(Debug)]
 pub(crate) struct World {
     pub(crate) state: State,

@@ -1,16 +1,17 @@
 #![cfg(test)]
 //! Black-box tests of the inventory.
 //!
-//! - `script`: transcripts, readable by one who knows seats but not Rust
+//! - `script`: transcripts that can be read without knowing Rust
 //! - `promises`: Rowlock's promises, each by its number
-//! - `best_available`: many who ask for the best seats at once
-//! - `mass_expiry`: thousands of holds that end in the same second
+//! - `best_available`: many parties that ask for the best seats at once
+//! - `mass_expiry`: thousands of holds that expire in the same second
 //! - `documents`: seat maps, venues and users
-//! - `receipts`: receipts and their running numbers
-//! - `shifts`: what clerks took at the desk
-//! - `waiting_room`: the draw of a waiting room, computed from the feed alone
-//! - `waitlist`: ten thousand who wait for places of a sold-out house
-//! - `terms`: fees that were changed as often as they may be
+//! - `receipts`: receipts and their sequential numbers
+//! - `risk`: fraud review of orders
+//! - `shifts`: tills and shifts at the desk
+//! - `waiting_room`: admission, and the draw recomputed from the feed alone
+//! - `waitlist`: large waitlists of a sold-out event
+//! - `terms`: the largest terms that an event may have
 //! - `recorded`: recorded logs, and the state that they lead to
 //! - `goldens*`: the stored bytes of commands, changes and records, which never change
 

@@ -1,4 +1,4 @@
-//! Each promise that the core alone can keep, under its number.
+//! Tests of the promises that the core alone keeps. Each name starts with the promise's number.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,10 +20,10 @@ fn code(answer: Result<Reply, Refusal>) -> ErrorCode {
     answer.expect_err("this is refused").code
 }
 
-/// A small generator, so that the same crowd comes at every run.
-struct Dice(u64);
+/// A deterministic random number generator, so that every run is the same.
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn below(&mut self, bound: u32) -> u32 {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         u32::try_from(self.0 >> 33).unwrap() % bound
@@ -31,12 +31,12 @@ impl Dice {
 }
 
 #[test]
-fn p1_a_crowd_sells_each_seat_once() {
+fn p1_seat_wanted_by_many_users_is_granted_once() {
     let mut world = World::on_sale(GALA, 50, |_| ());
-    let mut dice = Dice(1);
+    let mut rng = Rng(1);
     let mut owner: BTreeMap<u32, u128> = BTreeMap::new();
     for user in 1..=400 {
-        let first = dice.below(49);
+        let first = rng.below(49);
         let seats = [first, first + 1];
         match world.hold(user, user, GALA, &seats) {
             Ok(_) => {
@@ -65,7 +65,7 @@ fn p2_a_group_is_granted_whole_or_not_at_all() {
 }
 
 #[test]
-fn p4_a_retry_has_the_effect_and_the_answer_of_one_call() {
+fn p4_retry_gets_the_first_answer_and_changes_nothing() {
     let mut world = World::on_sale(GALA, 10, |_| ());
     let kind = CommandKind::HoldSeats { event: GALA, seats: vec![1, 2] };
     let first = world.apply(UserId(1), 9, kind.clone());
@@ -97,7 +97,7 @@ fn p4_a_grant_is_remembered_after_its_hold_and_after_a_restart() {
 }
 
 #[test]
-fn p4_refusals_are_remembered_for_ten_minutes_and_no_more_than_so_many() {
+fn p4_refusals_are_cached_for_ten_minutes_and_limited_per_user() {
     let mut world = World::on_sale(GALA, 10, |_| ());
     let holder = world.held(1, GALA, &[1]);
     let refused = world.hold(2, 9, GALA, &[1]);
@@ -117,7 +117,7 @@ fn p4_refusals_are_remembered_for_ten_minutes_and_no_more_than_so_many() {
 }
 
 #[test]
-fn p4_a_refusal_costs_a_record_or_two_however_many_are_remembered() {
+fn p4_refusal_writes_few_records_however_many_are_cached() {
     let mut world = World::on_sale(GALA, 10, |_| ());
     world.held(1, GALA, &[1]);
     for user in 0..5_000 {
@@ -138,7 +138,7 @@ fn p5_hold_never_ends_early() {
     world.now_ms = 1_000;
     let view = booking(world.hold(1, 1, GALA, &[1]));
     assert_eq!(view.expires_ms, 1_000 + ttl_ms, "what the customer is told");
-    // A leader may be ahead of true time by the bound, and the one before behind by as much.
+    // The current leader's clock may be ahead by the bound, and the previous leader's behind by as much.
     let due_ms = view.expires_ms + 2 * BOUND_MS;
     for now_ms in [view.expires_ms - 1, view.expires_ms, view.expires_ms + BOUND_MS, due_ms - 1] {
         world.now_ms = now_ms;
@@ -170,7 +170,7 @@ fn p5_a_clock_that_goes_back_neither_revives_nor_shortens_a_hold() {
 }
 
 #[test]
-fn p5_a_booking_in_payment_does_not_end_by_time() {
+fn p5_booking_with_a_payment_in_progress_does_not_expire() {
     let mut world = World::on_sale(GALA, 10, |spec| spec.hold_ttl_ms = 6_000);
     let view = booking(world.hold(1, 1, GALA, &[1]));
     let pay = CommandKind::BeginPayment { booking: view.booking, amount: view.total };
@@ -205,7 +205,7 @@ fn p5_ten_thousand_holds_that_end_at_once_do_not_stall_the_shard() {
     }
     world.state.take_changes();
     world.now_ms = 60_000;
-    // A buyer does not wait for the sweeper, and touches no more than the seats named.
+    // A buyer does not wait for the sweeper, and retires only the holds on the requested seats.
     hold(&mut world, 99_999, [1, 2]).expect("due seats are free seats");
     let changes = world.state.take_changes();
     assert_eq!(changes.len(), 3, "two holds retired before the new one: {changes:?}");
@@ -233,7 +233,7 @@ fn p5_ten_thousand_holds_that_end_at_once_do_not_stall_the_shard() {
 }
 
 #[test]
-fn what_is_due_in_one_event_costs_no_buyer_of_another() {
+fn hold_does_not_retire_expired_holds_of_another_event() {
     let other = EventId(0x07e4);
     let mut world = World::on_sale(GALA, 1_000, |spec| spec.hold_ttl_ms = 6_000);
     let map = world.upload(100);
@@ -252,7 +252,7 @@ fn what_is_due_in_one_event_costs_no_buyer_of_another() {
 }
 
 #[test]
-fn p6_a_cancelled_event_comes_to_owe_everybody_in_bounded_steps() {
+fn p6_cancelled_event_refunds_every_buyer_in_bounded_steps() {
     let mut world = World::on_sale(GALA, 1_000, |_| ());
     for user in 1..=600_u32 {
         let by = UserId(user.into());
@@ -287,7 +287,7 @@ fn p6_a_cancelled_event_comes_to_owe_everybody_in_bounded_steps() {
     assert_eq!(lines.iter().map(|line| line.amount).sum::<u64>(), paid);
 }
 
-/// A full category, or a flood that is refused, costs other events and other categories nothing.
+/// A sold-out category or a flood of refused requests must not affect other events or categories.
 #[test]
 fn a_flood_on_one_event_blocks_no_other_event_and_no_other_category() {
     let mut world = World::on_sale(GALA, 4, |_| ());
@@ -351,7 +351,7 @@ fn p6_only_an_intent_that_is_in_the_log_can_be_confirmed() {
     let fail = CommandKind::FailPayment { booking: id, attempt: 1, reason: "declined".to_owned() };
     world.answer(UserId(1), 0, fail).unwrap();
     world.answer(UserId(1), 3, begin).unwrap();
-    // A server that slept through all this comes back with its old attempt.
+    // A delayed server retries its old attempt.
     fenced(world.answer(UserId(1), 0, attach(1, "pi_1")));
     fenced(world.answer(UserId(1), 0, confirm(1, "pi_1")));
     world.answer(UserId(1), 0, attach(2, "pi_3")).unwrap();
@@ -360,7 +360,7 @@ fn p6_only_an_intent_that_is_in_the_log_can_be_confirmed() {
 }
 
 #[test]
-fn p7_a_ticket_is_let_in_once() {
+fn p7_ticket_scanned_twice_is_admitted_once() {
     let event = EventId(1);
     let mut world = World::on_sale(event, 6, |_| ());
     let by = UserId(2);
@@ -383,7 +383,7 @@ fn p7_a_ticket_is_let_in_once() {
 }
 
 #[test]
-fn p7_scans_that_come_later_let_a_ticket_in_once() {
+fn p7_offline_scans_of_one_ticket_admit_it_once() {
     let event = EventId(1);
     let mut world = World::on_sale(event, 6, |_| ());
     let by = UserId(2);
@@ -406,10 +406,10 @@ fn p7_scans_that_come_later_let_a_ticket_in_once() {
         world.state.take_changes();
         let kind = CommandKind::Door(DoorCommand::Merge { event, scans });
         let answer = world.answer(SYSTEM, 9, kind);
-        let told = world.state.take_changes().into_iter().filter(|change| {
+        let conflicts = world.state.take_changes().into_iter().filter(|change| {
             matches!(change.kind, ChangeKind::Door(DoorChange::ScanConflict { .. }))
         });
-        (answer, told.count())
+        (answer, conflicts.count())
     };
     let first = || ScanOutcome::Conflict { door: "north".to_owned(), at_ms: 4_000 };
     let batch = vec![scan(1, "north", 4_000), scan(2, "south", 3_000)];

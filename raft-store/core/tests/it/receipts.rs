@@ -11,17 +11,22 @@ use super::fixture::World;
 const GALA: EventId = EventId(0x600d);
 const SELLER: OrganisationId = OrganisationId(0);
 
-fn keep(booking: BookingId, place: u32, text: &str) -> CommandKind {
+fn store_receipt(booking: BookingId, place: u32, text: &str) -> CommandKind {
     let paper = Box::new(Paper { place, content: text.as_bytes().to_vec() });
     CommandKind::Money(MoneyCommand::KeepPaper { booking, paper })
 }
 
-fn number(organisation: OrganisationId, booking: BookingId, paper: u32, year: u16) -> CommandKind {
-    let number = OrganisationCommand::NumberPaper { organisation, booking, paper, year };
-    CommandKind::Organisation(number)
+fn assign_number(
+    organisation: OrganisationId,
+    booking: BookingId,
+    paper: u32,
+    year: u16,
+) -> CommandKind {
+    let command = OrganisationCommand::NumberPaper { organisation, booking, paper, year };
+    CommandKind::Organisation(command)
 }
 
-fn sold(world: &mut World, event: EventId, seat: u32) -> BookingId {
+fn sell(world: &mut World, event: EventId, seat: u32) -> BookingId {
     let booking = world.held(1, event, &[seat]);
     let amount = world.state.booking(booking).expect("held just now").total;
     let (reference, reason) = ("till 1".to_owned(), String::new());
@@ -32,51 +37,51 @@ fn sold(world: &mut World, event: EventId, seat: u32) -> BookingId {
 }
 
 #[test]
-fn a_paper_stays_as_it_was_first_issued() {
+fn receipt_stored_twice_keeps_its_first_content() {
     let mut world = World::on_sale(GALA, 6, |_| ());
     let held = world.held(1, GALA, &[0]);
-    let unpaid = world.answer(SYSTEM, 1, keep(held, 0, "too early"));
+    let unpaid = world.answer(SYSTEM, 1, store_receipt(held, 0, "too early"));
     assert_eq!(unpaid.unwrap_err().code, ErrorCode::BookingStateConflict);
-    let booking = sold(&mut world, GALA, 1);
+    let booking = sell(&mut world, GALA, 1);
     let before = world.state.booking(booking);
     // The buyer may not write receipts.
-    let own = world.answer(UserId(1), 1, keep(booking, 0, "mine"));
+    let own = world.answer(UserId(1), 1, store_receipt(booking, 0, "mine"));
     assert_eq!(own.unwrap_err().code, ErrorCode::NotAllowed);
     let changes = world.state.take_changes().len();
-    world.done(keep(booking, 0, "first"));
-    world.done(keep(booking, 0, "of another server"));
-    world.done(keep(booking, 7, "credit note"));
+    world.done(store_receipt(booking, 0, "first"));
+    world.done(store_receipt(booking, 0, "of another server"));
+    world.done(store_receipt(booking, 7, "credit note"));
     let texts = |world: &World| -> Vec<String> {
-        let papers = world.reloaded().papers(booking).unwrap();
-        papers.into_iter().map(|paper| String::from_utf8(paper.content).unwrap()).collect()
+        let receipts = world.reloaded().papers(booking).unwrap();
+        receipts.into_iter().map(|paper| String::from_utf8(paper.content).unwrap()).collect()
     };
     assert_eq!(texts(&world), ["first", "credit note"]);
     // The feed does not mention receipts, and the booking looks as before.
     assert!(changes > 0 && world.state.take_changes().is_empty());
     assert_eq!(world.state.booking(booking), before);
-    let long = keep(booking, 8, &"x".repeat((64 << 10) + 1)).check();
+    let long = store_receipt(booking, 8, &"x".repeat((64 << 10) + 1)).check();
     assert_eq!(long.unwrap_err().code, ErrorCode::Invalid);
 }
 
 #[test]
-fn numbers_of_a_year_have_no_gaps_whoever_asks_how_often() {
+fn receipt_numbers_have_no_gaps_when_requests_are_repeated() {
     let mut world = World::on_sale(GALA, 6, |_| ());
-    let (one, two) = (sold(&mut world, GALA, 0), sold(&mut world, GALA, 1));
-    let stranger = world.answer(UserId(1), 1, number(SELLER, one, 0, 2026));
+    let (one, two) = (sell(&mut world, GALA, 0), sell(&mut world, GALA, 1));
+    let stranger = world.answer(UserId(1), 1, assign_number(SELLER, one, 0, 2026));
     assert_eq!(stranger.unwrap_err().code, ErrorCode::NotAllowed);
     for (booking, paper, year) in [
         (two, 0, 2026),
         (one, 0, 2026),
-        // Repeats by a server whose clock is in another year.
+        // A retry by a server whose clock is in another year keeps the first number.
         (two, 0, 2027),
         (one, 9, 2027),
         (two, 9, 2026),
     ] {
-        world.done(number(SELLER, booking, paper, year));
+        world.done(assign_number(SELLER, booking, paper, year));
         world.state = world.reloaded();
     }
     // Another seller has numbers of its own.
-    world.done(number(OrganisationId(5), one, 0, 2026));
+    world.done(assign_number(OrganisationId(5), one, 0, 2026));
     let given = |year, number| RunningNumber { year, number };
     assert_eq!(world.state.paper_numbers(SELLER, one), [(0, given(2026, 2)), (9, given(2027, 1))]);
     assert_eq!(world.state.paper_numbers(SELLER, two), [(0, given(2026, 1)), (9, given(2026, 3))]);

@@ -1,8 +1,7 @@
-//! Logs as a version wrote them, and the state that they must lead to for ever: the effect of a command is part of the
-//! format.
+//! Replays recorded logs. They must always lead to the same state, since a command's effect is part of the format.
 //!
-//! A changed effect shows here as another digest, and has to wait for a cluster version in which it is allowed.
-//! `UPDATE=1` records the scripts that have no log yet. It never records one again, even if its script has changed.
+//! A changed effect shows here as a different digest, and must be gated on a new cluster version. `UPDATE=1` records
+//! the scripts that have no log yet. It never records one again, even if its script has changed.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,11 +11,11 @@ use rowlock_core::{Config, State};
 
 use super::fixture::BOUND_MS;
 use super::goldens_file::{self, Entry, Layout, hex, unhex};
-use super::script::played;
+use super::script::world_after;
 
 const FILE: &str = "tests/goldens/v1-logs.txt";
 
-/// Scripts whose logs are kept: together they have a command of every part.
+/// Scripts whose logs are recorded. Together they cover every area of the core.
 const SCRIPTS: &[&str] = &[
     "cancel_refunds.txt",
     "capture.txt",
@@ -45,7 +44,7 @@ pub(crate) const LOGS: Layout = Layout {
 };
 
 fn record(script: &str) -> String {
-    let world = played(script);
+    let world = world_after(script);
     let entries: Vec<String> = world.log.iter().map(|entry| hex(entry)).collect();
     format!("{}\ndigest {}", entries.join("\n"), hex(&world.state.digest()))
 }
@@ -65,7 +64,7 @@ fn replay(script: &str, log: &str) -> String {
 }
 
 #[test]
-fn recorded_logs_lead_to_the_state_that_they_led_to() {
+fn recorded_logs_replay_to_their_recorded_digests() {
     let path = Path::new(FILE);
     let mut recorded: BTreeMap<_, _> = goldens_file::read(path, &LOGS).into_iter().collect();
     let replayed = |&script: &&str| {

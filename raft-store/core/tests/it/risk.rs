@@ -1,4 +1,4 @@
-//! Orders that may be fraud: their tickets wait for a review, their seats and their money do not.
+//! Fraud review. A flagged order keeps its seats and its payment, but its tickets are not admitted until it is cleared.
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
@@ -11,13 +11,13 @@ use super::fixture::{World, booking};
 
 const GALA: EventId = EventId(0x600d);
 
-fn note(booking: BookingId, look: bool) -> CommandKind {
+fn note(booking: BookingId, needs_review: bool) -> CommandKind {
     let reasons = vec![Reason { rule: "unpaid-holds".to_owned(), points: 50 }];
-    CommandKind::Risk(RiskCommand::Note { booking, reasons, look })
+    CommandKind::Risk(RiskCommand::Note { booking, reasons, look: needs_review })
 }
 
-fn judge(booking: BookingId, fine: bool) -> CommandKind {
-    CommandKind::Risk(RiskCommand::Judge { booking, fine })
+fn review(booking: BookingId, approved: bool) -> CommandKind {
+    CommandKind::Risk(RiskCommand::Judge { booking, fine: approved })
 }
 
 fn pay(world: &mut World, id: BookingId) {
@@ -36,16 +36,16 @@ fn scan(world: &mut World, booking: BookingId) -> Result<(), ErrorCode> {
 }
 
 #[test]
-fn p6_an_order_that_is_looked_at_has_its_seats_and_its_tickets_wait() {
+fn p6_order_under_review_keeps_its_seats_but_is_not_admitted() {
     let mut world = World::on_sale(GALA, 6, |_| ());
     let id = world.held(1, GALA, &[0, 1]);
     let own = world.answer(UserId(1), 1, note(id, false)).unwrap_err();
     assert_eq!(own.code, ErrorCode::NotAllowed, "nobody notes their own order");
     // The last note before the payment counts.
-    for look in [false, true] {
-        world.answer(SYSTEM, 0, note(id, look)).unwrap();
+    for needs_review in [false, true] {
+        world.answer(SYSTEM, 0, note(id, needs_review)).unwrap();
     }
-    let early = world.answer(SYSTEM, 0, judge(id, true)).unwrap_err();
+    let early = world.answer(SYSTEM, 0, review(id, true)).unwrap_err();
     assert_eq!(early.code, ErrorCode::BookingStateConflict, "there is no order yet");
     pay(&mut world, id);
     let sold = world.state.booking(id).unwrap();
@@ -56,8 +56,8 @@ fn p6_an_order_that_is_looked_at_has_its_seats_and_its_tickets_wait() {
     let changes = world.state.take_changes().len();
     world.state = world.reloaded();
     assert_eq!(scan(&mut world, id), Err(ErrorCode::OrderUnderReview));
-    let judged = booking(world.answer(SYSTEM, 0, judge(id, true))).risk.unwrap();
-    assert_eq!(judged.judged.map(|(fine, _)| fine), Some(true));
+    let reviewed = booking(world.answer(SYSTEM, 0, review(id, true))).risk.unwrap();
+    assert_eq!(reviewed.judged.map(|(approved, _)| approved), Some(true));
     assert!(changes > 0 && world.state.take_changes().is_empty());
     let late = world.answer(SYSTEM, 0, note(id, true)).unwrap_err();
     assert_eq!(late.code, ErrorCode::BookingStateConflict, "somebody has looked");
@@ -65,7 +65,7 @@ fn p6_an_order_that_is_looked_at_has_its_seats_and_its_tickets_wait() {
 }
 
 #[test]
-fn limits_and_notes_are_read_page_by_page() {
+fn risk_limits_and_notes_are_listed_in_pages() {
     let mut world = World::on_sale(GALA, 6, |_| ());
     let wrong = RiskLimits { look_from: 90, refuse_from: 50 };
     let wrong = CommandKind::Risk(RiskCommand::SetLimits { event: GALA, limits: wrong });

@@ -1,4 +1,4 @@
-//! Shifts at the desk: what a clerk took, and what must be in the drawer.
+//! Tills and shifts at the desk: what a clerk has taken, and how much cash the drawer must hold.
 
 use rowlock_core::directory::organisations::shifts::Shift;
 use rowlock_proto::error_code::ErrorCode;
@@ -14,13 +14,13 @@ use super::fixture::World;
 use super::goldens::{Golden, check_read, check_written, numbered_changes, numbered_commands};
 
 const GALA: EventId = EventId(0x600d);
-const HOUSE: OrganisationId = OrganisationId(0);
+const ORGANISATION: OrganisationId = OrganisationId(0);
 const CLERK: UserId = UserId(0xc1);
 const OTHER: UserId = UserId(0xc2);
 const EUR: [u8; 3] = *b"EUR";
 
-/// Sends a command for a user who was checked to be a seller.
-fn ask(world: &mut World, by: UserId, key: u128, kind: CommandKind) -> Answer {
+/// Applies a command on behalf of a user who was already authorised as a seller.
+fn send(world: &mut World, by: UserId, key: u128, kind: CommandKind) -> Answer {
     world.index += 1;
     let command = Command { principal: SYSTEM, by: Some(by), key: RequestKey(key), kind };
     let answer = world.state.apply(world.now_ms, world.index, &command).answer;
@@ -34,28 +34,35 @@ fn sell(world: &mut World, by: UserId, seat: u32, tender: Tender) -> BookingId {
     let (reference, reason) = ("till 1".to_owned(), String::new());
     let sale = Box::new(DirectSale { tender, amount, reference, reason });
     let sale = CommandKind::Money(MoneyCommand::ConfirmDirect { booking, sale });
-    ask(world, by, world.index.into(), sale).expect("it is a live hold");
+    send(world, by, world.index.into(), sale).expect("it is a live hold");
     booking
 }
 
 fn open_till() -> CommandKind {
-    let open = OrganisationCommand::OpenTill { organisation: HOUSE, clerk: CLERK, currency: EUR };
+    let open =
+        OrganisationCommand::OpenTill { organisation: ORGANISATION, clerk: CLERK, currency: EUR };
     CommandKind::Organisation(open)
 }
 
 fn open(float: u64, before: Till) -> CommandKind {
     let opening = Box::new(Opening { clerk: CLERK, currency: EUR, float, before });
-    CommandKind::Organisation(OrganisationCommand::OpenShift { organisation: HOUSE, opening })
+    CommandKind::Organisation(OrganisationCommand::OpenShift {
+        organisation: ORGANISATION,
+        opening,
+    })
 }
 
 fn close(shift: u128, after: Till, counted: u64) -> CommandKind {
     let (shift, after) = (RequestKey(shift), Box::new(after));
-    let close = OrganisationCommand::CloseShift { organisation: HOUSE, shift, after, counted };
+    let close =
+        OrganisationCommand::CloseShift { organisation: ORGANISATION, shift, after, counted };
     CommandKind::Organisation(close)
 }
 
 fn till(world: &World) -> Till {
-    let [(CLERK, EUR, till)] = world.state.tills(HOUSE)[..] else { panic!("one till is open") };
+    let [(CLERK, EUR, till)] = world.state.tills(ORGANISATION)[..] else {
+        panic!("one till is open")
+    };
     till
 }
 
@@ -67,7 +74,7 @@ fn till(world: &World) -> Till {
 /// | seat 2 | | 80.00 | |
 /// | seat 1 comes back | | | 50.00 |
 #[test]
-fn a_till_has_what_its_clerk_took_since_it_was_opened() {
+fn till_counts_only_its_clerks_sales_since_it_was_opened() {
     let mut world = World::on_sale(GALA, 12, |_| ());
     // Sales don't count before the till is opened, nor for other clerks.
     sell(&mut world, CLERK, 4, Tender::Cash);
@@ -77,15 +84,16 @@ fn a_till_has_what_its_clerk_took_since_it_was_opened() {
     world.done(open_till());
     sell(&mut world, OTHER, 6, Tender::Cash);
     sell(&mut world, CLERK, 0, Tender::Cash);
-    let back = sell(&mut world, CLERK, 1, Tender::Cash);
+    let refunded = sell(&mut world, CLERK, 1, Tender::Cash);
     sell(&mut world, CLERK, 2, Tender::Card);
-    let refund = CommandKind::RefundPlaces { booking: back, refund: Box::<RefundOrder>::default() };
-    ask(&mut world, OTHER, 90, refund).expect("it is paid");
+    let refund =
+        CommandKind::RefundPlaces { booking: refunded, refund: Box::<RefundOrder>::default() };
+    send(&mut world, OTHER, 90, refund).expect("it is paid");
     assert_eq!(till(&world).cash_refunds, 0);
     let reference = "till 1".to_owned();
-    let settle = CommandKind::SettleRefund { booking: back, refund: 0, reference };
+    let settle = CommandKind::SettleRefund { booking: refunded, refund: 0, reference };
     for _ in 0..2 {
-        ask(&mut world, CLERK, 91, settle.clone()).expect("it is owed");
+        send(&mut world, CLERK, 91, settle.clone()).expect("it is owed");
     }
     let sums = Till { sales: 3, cash: 13_000, card: 8_000, cash_refunds: 5_000, ..Till::default() };
     assert_eq!(till(&world), sums);
@@ -97,28 +105,28 @@ fn a_till_has_what_its_clerk_took_since_it_was_opened() {
 fn p4_a_shift_is_opened_and_closed_once() {
     let mut world = World::on_sale(GALA, 6, |_| ());
     let (none, some) = (Till::default(), Till { cash: 500, ..Till::default() });
-    let mut go = |key: u128, kind: CommandKind| {
-        let answer = ask(&mut world, CLERK, key, kind);
+    let mut send_and_restart = |key: u128, kind: CommandKind| {
+        let answer = send(&mut world, CLERK, key, kind);
         world.state = world.reloaded();
         answer.map_err(|refusal| refusal.code)
     };
-    assert_eq!(go(1, open(100, none)), Ok(Reply::Done));
+    assert_eq!(send_and_restart(1, open(100, none)), Ok(Reply::Done));
     // The clerk sold something before the request was repeated.
-    assert_eq!(go(1, open(100, some)), Ok(Reply::Done));
-    assert_eq!(go(1, open(200, none)), Err(ErrorCode::IdempotencyKeyReused));
-    assert_eq!(go(2, open(100, none)), Err(ErrorCode::ShiftOpen));
-    assert_eq!(go(3, close(2, some, 600)), Err(ErrorCode::ShiftNotOpen));
+    assert_eq!(send_and_restart(1, open(100, some)), Ok(Reply::Done));
+    assert_eq!(send_and_restart(1, open(200, none)), Err(ErrorCode::IdempotencyKeyReused));
+    assert_eq!(send_and_restart(2, open(100, none)), Err(ErrorCode::ShiftOpen));
+    assert_eq!(send_and_restart(3, close(2, some, 600)), Err(ErrorCode::ShiftNotOpen));
     for _ in 0..2 {
-        assert_eq!(go(3, close(1, some, 600)), Ok(Reply::Done));
+        assert_eq!(send_and_restart(3, close(1, some, 600)), Ok(Reply::Done));
     }
-    assert_eq!(go(3, close(1, some, 700)), Err(ErrorCode::IdempotencyKeyReused));
-    assert_eq!(go(4, close(1, some, 600)), Err(ErrorCode::ShiftNotOpen));
-    assert_eq!(go(5, open(600, some)), Ok(Reply::Done));
-    assert_eq!(go(6, close(5, none, 0)), Err(ErrorCode::Invalid));
-    let all = world.state.shifts(HOUSE, Some(CLERK), (0, u64::MAX));
+    assert_eq!(send_and_restart(3, close(1, some, 700)), Err(ErrorCode::IdempotencyKeyReused));
+    assert_eq!(send_and_restart(4, close(1, some, 600)), Err(ErrorCode::ShiftNotOpen));
+    assert_eq!(send_and_restart(5, open(600, some)), Ok(Reply::Done));
+    assert_eq!(send_and_restart(6, close(5, none, 0)), Err(ErrorCode::Invalid));
+    let all = world.state.shifts(ORGANISATION, Some(CLERK), (0, u64::MAX));
     let ended = |(key, it): &(RequestKey, Shift)| (key.0, it.end.map(|end| end.counted));
     assert_eq!(all.iter().map(ended).collect::<Vec<_>>(), [(5, None), (1, Some(600))]);
-    assert_eq!(world.state.shifts(HOUSE, Some(OTHER), (0, u64::MAX)), []);
+    assert_eq!(world.state.shifts(ORGANISATION, Some(OTHER), (0, u64::MAX)), []);
 }
 
 fn commands() -> Vec<Command> {
@@ -135,16 +143,16 @@ fn world() -> World {
     let mut world = World::on_sale(GALA, 6, |_| ());
     world.now_ms = 1_000;
     world.done(open_till());
-    ask(&mut world, CLERK, 7, open(100, Till::default())).expect("there is none");
+    send(&mut world, CLERK, 7, open(100, Till::default())).expect("there is none");
     sell(&mut world, CLERK, 0, Tender::Cash);
     let sums = till(&world);
-    ask(&mut world, CLERK, 8, close(7, sums, 8_100)).expect("it is open");
-    ask(&mut world, CLERK, 9, open(100, sums)).expect("the other one is closed");
+    send(&mut world, CLERK, 8, close(7, sums, 8_100)).expect("it is open");
+    send(&mut world, CLERK, 9, open(100, sums)).expect("the other one is closed");
     world
 }
 
 #[test]
-fn shifts_are_read_as_they_were_written() {
+fn shifts_match_their_golden_bytes() {
     let kinds = &[0, 1, 4, 5, 6, 15, 32, 33];
     let golden = Golden { file: "v1-shifts.txt", commands, changes, world, kinds };
     check_written(&golden);

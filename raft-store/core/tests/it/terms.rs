@@ -1,4 +1,4 @@
-//! Largest terms that an event may have.
+//! The largest terms that an event may have.
 
 use rowlock_core::sales::terms::FEES_MAX;
 use rowlock_proto::ids::EventId;
@@ -18,11 +18,11 @@ fn fees(version: usize, count: usize) -> CommandKind {
 
 /// A record that can be written but not read would keep every replica from starting.
 #[test]
-fn an_event_is_read_back_whose_fees_were_changed_as_often_as_they_may_be() {
-    let most = (1..).take_while(|&count| fees(0, count).check().is_ok()).last().unwrap();
+fn event_with_the_most_fee_versions_can_be_reloaded() {
+    let count_max = (1..).take_while(|&count| fees(0, count).check().is_ok()).last().unwrap();
     let mut world = World::on_sale(EVENT, 2, |_| ());
     for version in 0..FEES_MAX {
-        world.done(fees(version, most));
+        world.done(fees(version, count_max));
     }
     assert_eq!(world.reloaded().digest(), world.state.digest());
 }

@@ -1,4 +1,4 @@
-//! P8: from the change feed alone, with code of its own, anybody can compute the order of a draw.
+//! The waiting room. P8: anybody can recompute the order of a draw from the change feed, with independent code.
 
 use std::collections::BTreeMap;
 
@@ -30,20 +30,20 @@ fn rules() -> QueueRules {
     }
 }
 
-fn ask(world: &mut World, user: u128, command: QueueCommand) -> Reply {
+fn send(world: &mut World, user: u128, command: QueueCommand) -> Reply {
     world.answer(UserId(user), 0, CommandKind::Queue(command)).expect("not refused")
 }
 
-/// A reader of the change feed that trusts nobody.
+/// An independent auditor that checks the draw using only the change feed.
 #[derive(Default)]
-struct Watcher {
+struct Auditor {
     commitment: [u8; 32],
     source: String,
     /// User, and whether the entry is still valid, by entry number.
     entries: BTreeMap<u32, (UserId, bool)>,
     drawn: Option<u32>,
     value: Vec<u8>,
-    /// Users who must be let in, in this order; filled when the draw is made.
+    /// Users in the expected order of admission; set when the draw is made.
     expected: Option<Vec<UserId>>,
     admitted: Vec<UserId>,
 }
@@ -54,31 +54,31 @@ fn hash(parts: &[&[u8]]) -> [u8; 32] {
     hash.finalize().into()
 }
 
-/// The places of all entries, as `draw.rs` describes them.
-fn places(seed: [u8; 32], entries: u32) -> Vec<u32> {
-    let wide = (2..).step_by(2).find(|wide| wide * wide >= entries).unwrap();
-    let high = entries.div_ceil(wide).max(1);
+/// Returns the position of each entry, following the description in `draw.rs`.
+fn positions(seed: [u8; 32], entries: u32) -> Vec<u32> {
+    let width = (2..).step_by(2).find(|width| width * width >= entries).unwrap();
+    let height = entries.div_ceil(width).max(1);
     let mixed = |round: u8, value: u32, modulus: u32| {
         let hash = hash(&[&seed, &[round], &value.to_be_bytes()]);
         let head = u64::from_be_bytes(hash[..8].try_into().unwrap());
         u32::try_from(head % u64::from(modulus)).unwrap()
     };
     let rounds = |x: u32| {
-        let (mut column, mut line) = (x % wide, x / wide);
+        let (mut column, mut row) = (x % width, x / width);
         for round in 0..20 {
             match round % 2 {
-                0 => column = (column + mixed(round, line, wide)) % wide,
-                _ => line = (line + mixed(round, column, high)) % high,
+                0 => column = (column + mixed(round, row, width)) % width,
+                _ => row = (row + mixed(round, column, height)) % height,
             }
         }
-        line * wide + column
+        row * width + column
     };
     let walk = |entry: u32| std::iter::successors(Some(rounds(entry)), |&x| Some(rounds(x)));
     (0..entries).map(|entry| walk(entry).find(|&place| place < entries).unwrap()).collect()
 }
 
-impl Watcher {
-    fn see(&mut self, change: &Change) {
+impl Auditor {
+    fn observe(&mut self, change: &Change) {
         let ChangeKind::Queue { change, .. } = &change.kind else { return };
         match change {
             QueueChange::Opened { rules } => {
@@ -86,7 +86,7 @@ impl Watcher {
                 self.source.clone_from(&rules.public_source);
             }
             QueueChange::Joined { user, entry } => {
-                assert!(self.entries.get(entry).is_none_or(|(of, stands)| of == user && !stands));
+                assert!(self.entries.get(entry).is_none_or(|(of, active)| of == user && !active));
                 assert!(self.entries.len() >= *entry as usize, "numbers come in the log's order");
                 self.entries.insert(*entry, (*user, true));
             }
@@ -108,9 +108,9 @@ impl Watcher {
                     None => hash(&[b"secret not revealed", &self.commitment, &self.value]),
                 };
                 assert_eq!(*seed, ours);
-                let places = places(ours, self.drawn.unwrap());
+                let positions = positions(ours, self.drawn.unwrap());
                 let mut order: Vec<u32> = (0..self.drawn.unwrap()).collect();
-                order.sort_by_key(|&entry| places[entry as usize]);
+                order.sort_by_key(|&entry| positions[entry as usize]);
                 self.expected = Some(order.iter().map(|entry| self.entries[entry].0).collect());
             }
             QueueChange::Admitted { users, .. } => {
@@ -125,14 +125,14 @@ impl Watcher {
         }
     }
 
-    /// Checks who was let in: the users of the draw, then the late ones as they came.
+    /// Checks the order of admission: first the users in the draw, then later ones in order of arrival.
     fn check(&self) {
         let drawn = self.drawn.unwrap();
         let late = self.entries.range(drawn..).map(|(_, &(user, _))| user);
-        let stands: BTreeMap<UserId, bool> =
-            self.entries.values().map(|&(user, stands)| (user, stands)).collect();
+        let active: BTreeMap<UserId, bool> =
+            self.entries.values().map(|&(user, active)| (user, active)).collect();
         let order = self.expected.clone().unwrap().into_iter().chain(late);
-        let order: Vec<UserId> = order.filter(|user| stands[user]).collect();
+        let order: Vec<UserId> = order.filter(|user| active[user]).collect();
         assert_eq!(self.admitted, order);
     }
 }
@@ -141,97 +141,97 @@ fn check_draw(reveal: bool) {
     let mut world = World::on_sale(EVENT, 6, |_| ());
     let open = QueueCommand::Open { event: EVENT, rules: Box::new(rules()) };
     world.done(CommandKind::Queue(open));
-    let mut watcher = Watcher::default();
-    let mut see = |world: &mut World| {
-        world.state.take_changes().iter().for_each(|change| watcher.see(change));
+    let mut auditor = Auditor::default();
+    let mut observe = |world: &mut World| {
+        world.state.take_changes().iter().for_each(|change| auditor.observe(change));
     };
     for user in 1..=60 {
         world.now_ms = 1_000 + u64::try_from(user).unwrap() * 100;
-        ask(&mut world, user, QueueCommand::Join { event: EVENT });
+        send(&mut world, user, QueueCommand::Join { event: EVENT });
         if user % 9 == 0 {
-            ask(&mut world, user, QueueCommand::Leave { event: EVENT });
+            send(&mut world, user, QueueCommand::Leave { event: EVENT });
         }
         if user % 18 == 0 {
-            ask(&mut world, user, QueueCommand::Join { event: EVENT });
+            send(&mut world, user, QueueCommand::Join { event: EVENT });
         }
     }
     world.now_ms = 60_000;
     for user in 61..=70 {
-        ask(&mut world, user, QueueCommand::Join { event: EVENT });
+        send(&mut world, user, QueueCommand::Join { event: EVENT });
     }
     let value = b"value of round 77".to_vec();
-    ask(&mut world, 0, QueueCommand::FixPublicValue { event: EVENT, value });
+    send(&mut world, 0, QueueCommand::FixPublicValue { event: EVENT, value });
     if reveal {
-        ask(&mut world, 0, QueueCommand::Reveal { event: EVENT, secret: SECRET });
+        send(&mut world, 0, QueueCommand::Reveal { event: EVENT, secret: SECRET });
     } else {
         world.now_ms = 600_000;
-        ask(&mut world, 0, QueueCommand::Step { event: EVENT });
+        send(&mut world, 0, QueueCommand::Step { event: EVENT });
     }
-    see(&mut world);
+    observe(&mut world);
     // Two more give up while they wait.
     for user in [7, 65] {
-        ask(&mut world, user, QueueCommand::Leave { event: EVENT });
+        send(&mut world, user, QueueCommand::Leave { event: EVENT });
     }
     for _ in 0..60 {
         world.now_ms += 500;
-        ask(&mut world, 0, QueueCommand::Step { event: EVENT });
-        see(&mut world);
+        send(&mut world, 0, QueueCommand::Step { event: EVENT });
+        observe(&mut world);
     }
-    watcher.check();
+    auditor.check();
     assert_eq!(world.state.queue(EVENT).unwrap().waiting, 0);
 }
 
 #[test]
-fn p8_the_order_follows_from_the_feed_alone() {
+fn p8_draw_order_can_be_recomputed_from_the_feed() {
     check_draw(true);
 }
 
 #[test]
-fn p8_the_order_of_a_secret_withheld_follows_from_the_feed_too() {
+fn p8_draw_order_can_be_recomputed_when_the_secret_is_withheld() {
     check_draw(false);
 }
 
 #[test]
-fn p8_nobody_gains_by_leaving_and_coming_back() {
+fn p8_user_who_leaves_and_rejoins_goes_to_the_back() {
     let mut world = World::on_sale(EVENT, 6, |_| ());
     let open = QueueCommand::Open { event: EVENT, rules: Box::new(rules()) };
     world.done(CommandKind::Queue(open));
     world.now_ms = 60_000;
     for user in 1..=5 {
-        ask(&mut world, user, QueueCommand::Join { event: EVENT });
+        send(&mut world, user, QueueCommand::Join { event: EVENT });
     }
     let position = |world: &World, user: u128| {
         world.state.queue_place(EVENT, UserId(user)).map(|view| view.position)
     };
     assert_eq!(position(&world, 3), Some(3));
-    ask(&mut world, 3, QueueCommand::Leave { event: EVENT });
-    ask(&mut world, 3, QueueCommand::Join { event: EVENT });
+    send(&mut world, 3, QueueCommand::Leave { event: EVENT });
+    send(&mut world, 3, QueueCommand::Join { event: EVENT });
     assert_eq!(position(&world, 3), Some(5));
     assert_eq!(position(&world, 4), Some(3), "the others move up");
     for _ in 1..15 {
-        ask(&mut world, 3, QueueCommand::Leave { event: EVENT });
-        ask(&mut world, 3, QueueCommand::Join { event: EVENT });
+        send(&mut world, 3, QueueCommand::Leave { event: EVENT });
+        send(&mut world, 3, QueueCommand::Join { event: EVENT });
     }
-    ask(&mut world, 3, QueueCommand::Leave { event: EVENT });
+    send(&mut world, 3, QueueCommand::Leave { event: EVENT });
     let join = CommandKind::Queue(QueueCommand::Join { event: EVENT });
     let refused = world.answer(UserId(3), 0, join).unwrap_err();
     assert_eq!((refused.code, refused.limit), (ErrorCode::LimitExceeded, 16));
 }
 
-/// The clock of a new leader may be behind, and a step may be repeated: neither lets in more users.
+/// A new leader's clock may be behind, and a step may be repeated. Neither admits extra users.
 #[test]
-fn admission_keeps_its_rate_whoever_leads() {
+fn admission_keeps_its_rate_when_the_clock_goes_back() {
     let mut world = World::on_sale(EVENT, 6, |_| ());
     let rules = QueueRules { draw_opens_ms: 0, opens_ms: 0, ..rules() };
     world.done(CommandKind::Queue(QueueCommand::Open { event: EVENT, rules: Box::new(rules) }));
     for user in 1..=200 {
-        ask(&mut world, user, QueueCommand::Join { event: EVENT });
+        send(&mut world, user, QueueCommand::Join { event: EVENT });
     }
     let mut admitted = 0;
     for at_ms in [1_000, 1_000, 400, 1_000, 2_000, 900, 2_000, 40_000, 40_000] {
         world.now_ms = at_ms;
         let step = QueueCommand::Step { event: EVENT };
-        match ask(&mut world, 0, step) {
+        match send(&mut world, 0, step) {
             Reply::Queue(QueueReply::Stepped { admitted: more, .. }) => admitted += more,
             other => panic!("{other:?}"),
         }
@@ -244,14 +244,14 @@ fn admission_keeps_its_rate_whoever_leads() {
 }
 
 #[test]
-fn a_pass_lasts_as_long_as_was_told_and_not_much_longer() {
+fn pass_expires_after_its_deadline_plus_the_clock_margin() {
     let mut world = World::on_sale(EVENT, 6, |_| ());
     let rules = QueueRules { draw_opens_ms: 0, opens_ms: 0, ..rules() };
     world.done(CommandKind::Queue(QueueCommand::Open { event: EVENT, rules: Box::new(rules) }));
     assert_eq!(world.hold(1, 1, EVENT, &[1]).unwrap_err().code, ErrorCode::QueuePassNeeded);
-    ask(&mut world, 1, QueueCommand::Join { event: EVENT });
+    send(&mut world, 1, QueueCommand::Join { event: EVENT });
     world.now_ms = 1_000;
-    ask(&mut world, 0, QueueCommand::Step { event: EVENT });
+    send(&mut world, 0, QueueCommand::Step { event: EVENT });
     let until_ms = world.state.queue_place(EVENT, UserId(1)).unwrap().admitted_until_ms;
     assert_eq!(until_ms, 1_000 + 15 * 60 * 1_000);
     world.now_ms = until_ms + 2 * BOUND_MS - 1;
@@ -263,7 +263,7 @@ fn a_pass_lasts_as_long_as_was_told_and_not_much_longer() {
     world.hold(SYSTEM.0, 3, EVENT, &[2]).expect("the desk needs no pass");
 }
 
-/// Each waiting room always has somebody to let in, but fewer rooms are processed at once than there are.
+/// Every waiting room has users to admit, but each round processes only two of the three rooms.
 #[test]
 fn waiting_rooms_of_one_shard_take_turns() {
     let mut world = World::new();
@@ -275,14 +275,14 @@ fn waiting_rooms_of_one_shard_take_turns() {
         let rules = Box::new(rules.clone());
         world.done(CommandKind::Queue(QueueCommand::Open { event, rules }));
         for user in 1..=200 {
-            ask(&mut world, user, QueueCommand::Join { event });
+            send(&mut world, user, QueueCommand::Join { event });
         }
     }
     let mut turns: BTreeMap<EventId, u32> = BTreeMap::new();
     for _ in 0..9 {
         world.now_ms += 1_000;
         for event in world.state.queue_steps_due(world.now_ms, 2) {
-            ask(&mut world, 0, QueueCommand::Step { event });
+            send(&mut world, 0, QueueCommand::Step { event });
             *turns.entry(event).or_default() += 1;
         }
     }
@@ -290,13 +290,13 @@ fn waiting_rooms_of_one_shard_take_turns() {
 }
 
 #[test]
-fn p8_who_was_not_let_in_has_nothing_through_the_waitlist() {
+fn p8_user_without_a_pass_cannot_join_the_waitlist() {
     let mut world = World::on_sale(EVENT, 2, |_| ());
     let rules = Box::new(QueueRules { draw_opens_ms: 0, opens_ms: 0, ..rules() });
     world.done(CommandKind::Queue(QueueCommand::Open { event: EVENT, rules }));
-    ask(&mut world, 1, QueueCommand::Join { event: EVENT });
+    send(&mut world, 1, QueueCommand::Join { event: EVENT });
     world.now_ms = 1_000;
-    ask(&mut world, 0, QueueCommand::Step { event: EVENT });
+    send(&mut world, 0, QueueCommand::Step { event: EVENT });
     world.hold(1, 1, EVENT, &[0, 1]).expect("they were let in");
     let wish = Wish { quantity: 1, categories: Vec::new(), adjacent: false, accessible: false };
     let join = CommandKind::Waitlist(WaitlistCommand::Join { event: EVENT, wish });
@@ -305,15 +305,15 @@ fn p8_who_was_not_let_in_has_nothing_through_the_waitlist() {
 }
 
 #[test]
-fn a_waiting_room_closes_with_the_sale_although_nobody_waits() {
+fn empty_waiting_room_closes_when_the_sale_ends() {
     let mut world = World::on_sale(EVENT, 6, |_| ());
     let rules = Box::new(QueueRules { draw_opens_ms: 0, opens_ms: 0, ..rules() });
     world.done(CommandKind::Queue(QueueCommand::Open { event: EVENT, rules }));
-    ask(&mut world, 0, QueueCommand::Step { event: EVENT });
+    send(&mut world, 0, QueueCommand::Step { event: EVENT });
     assert_eq!(world.state.queue_steps_due(world.now_ms, 2), []);
     world.done(CommandKind::Life(LifeCommand::End { event: EVENT }));
     assert_eq!(world.state.queue_steps_due(world.now_ms, 2), [EVENT]);
-    ask(&mut world, 0, QueueCommand::Step { event: EVENT });
+    send(&mut world, 0, QueueCommand::Step { event: EVENT });
     assert_eq!(world.state.queue_steps_due(world.now_ms, 2), []);
 }
 
@@ -323,9 +323,9 @@ fn event_read_from_disk_with_a_closed_waiting_room_passes_the_audit() {
     let rules = Box::new(QueueRules { draw_opens_ms: 0, opens_ms: 0, ..rules() });
     world.done(CommandKind::Queue(QueueCommand::Open { event: EVENT, rules }));
     for user in 1..=3 {
-        ask(&mut world, user, QueueCommand::Join { event: EVENT });
+        send(&mut world, user, QueueCommand::Join { event: EVENT });
     }
-    ask(&mut world, 0, QueueCommand::Close { event: EVENT });
+    send(&mut world, 0, QueueCommand::Close { event: EVENT });
     let state = &world.state;
     let no = state.event_number(EVENT).unwrap();
     let keys = state.record_keys().into_iter().filter(|key| key.event() == Some(no));

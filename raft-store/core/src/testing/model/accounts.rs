@@ -1,313 +1,342 @@
-//! Accounts, called tenants, and their sessions, called keys: who has which, and what ends them.
+//! Accounts: passwords, logins, email links and API keys.
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::{Model, Said, no};
+use super::{Model, Response, refuse};
 
-const KEYS: usize = 16;
-const LOANS: usize = 16;
-const SECOND_ASKING_MS: u64 = 10_000;
+const LOGINS_MAX: usize = 16;
+const API_KEYS_MAX: usize = 16;
+const ROTATION_RETRY_MS: u64 = 10_000;
 
-/// Secrets are numbers here.
+/// The model uses small numbers as secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Key {
+pub struct Login {
     pub number: u8,
-    pub notches: Vec<u8>,
-    pub cut_ms: u64,
-    pub turned_ms: u64,
+    pub secrets: Vec<u8>,
+    pub started_ms: u64,
+    pub rotated_ms: u64,
     pub until_ms: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Letter {
-    to_reset: bool,
+struct Link {
+    is_reset: bool,
     secret: u8,
     until_ms: u64,
-    read: bool,
+    used: bool,
 }
 
-/// An account, also after it was closed.
+/// An account. A deleted one stays, with `deleted` set.
 #[derive(Clone, Debug, Default)]
-pub struct Tenant {
+pub struct Account {
     pub user: u64,
-    pub address: u8,
-    pub lock: String,
-    pub locks: u32,
-    pub known_since_ms: u64,
-    pub keys: Vec<Key>,
-    /// Numbers of this account's revoked keys.
-    lost: Vec<u8>,
-    letters: Vec<Letter>,
-    pub gone: bool,
-    /// Has a telephone.
-    pub phone: bool,
-    /// Wants text messages.
-    pub bell: bool,
+    pub email: u8,
+    pub password: String,
+    pub password_version: u32,
+    pub verified_ms: u64,
+    pub logins: Vec<Login>,
+    /// Numbers of this account's revoked logins.
+    revoked_logins: Vec<u8>,
+    links: Vec<Link>,
+    pub deleted: bool,
+    /// True if the profile has a phone number.
+    pub has_phone: bool,
+    /// True if the user opted in to SMS.
+    pub sms_enabled: bool,
 }
 
-/// A key, whether it exists or not: its user, its number, and to whom it is lent until when.
-pub type Loan = (u64, u8, (u8, u64));
+/// A user's API key: user, key number, secret and expiry. The user need not have an account.
+pub type UserApiKey = (u64, u8, (u8, u64));
 
 #[derive(Clone, Copy, Debug)]
-pub enum Why {
-    Lock(u32),
-    Letter(u8),
+pub enum Proof {
+    PasswordVersion(u32),
+    Link(u8),
 }
 
 #[derive(Clone, Debug)]
-pub enum Deed {
-    MoveIn {
-        address: u8,
-        lock: String,
+pub enum AccountAction {
+    Register {
+        email: u8,
+        password: String,
     },
-    Cut {
+    LogIn {
         number: u8,
         secret: u8,
-        ms: u64,
-        locks: u32,
+        ttl_ms: u64,
+        password_version: u32,
     },
-    Turn {
+    Rotate {
         number: u8,
         from: u8,
         to: u8,
-        ms: u64,
-        named: bool,
+        ttl_ms: u64,
+        idempotent: bool,
     },
-    TakeBack {
+    LogOut {
         number: Option<u8>,
     },
-    Relock {
-        lock: String,
-        why: Why,
+    SetPassword {
+        password: String,
+        proof: Proof,
     },
-    Write {
-        to_reset: bool,
+    IssueLink {
+        is_reset: bool,
         secret: u8,
-        ms: u64,
+        ttl_ms: u64,
     },
-    Read {
+    VerifyEmail {
         secret: u8,
     },
-    MoveOut,
-    Bell(bool),
-    /// Lends a key to a program until a certain time, or revokes it.
-    Lend {
+    Delete,
+    SetSms(bool),
+    /// Creates an API key with a secret and an expiry, or revokes it.
+    SetApiKey {
         number: u8,
-        to: Option<(u8, u64)>,
+        grant: Option<(u8, u64)>,
     },
 }
 
 #[derive(Clone, Debug)]
-pub struct KeyAsk {
+pub struct AccountRequest {
     pub user: u64,
     /// The acting user; 0: the cluster itself.
     pub by: u64,
-    pub deed: Deed,
+    pub action: AccountAction,
 }
 
-impl Tenant {
-    /// Returns the keys that are still good.
-    pub fn good_keys(&self, now: u64) -> Vec<Key> {
-        let mut keys: Vec<Key> = self.keys.iter().filter(|it| it.until_ms > now).cloned().collect();
-        keys.sort_by_key(|key| key.number);
-        keys
+impl Account {
+    /// Returns the logins that have not expired.
+    pub fn active_logins(&self, now: u64) -> Vec<Login> {
+        let mut logins: Vec<Login> =
+            self.logins.iter().filter(|it| it.until_ms > now).cloned().collect();
+        logins.sort_by_key(|login| login.number);
+        logins
     }
 
-    fn lose(&mut self, which: impl Fn(&Key) -> bool) {
-        self.lost.extend(self.keys.iter().filter(|key| which(key)).map(|key| key.number));
-        self.keys.retain(|key| !which(key));
+    fn revoke(&mut self, which: impl Fn(&Login) -> bool) {
+        self.revoked_logins
+            .extend(self.logins.iter().filter(|login| which(login)).map(|login| login.number));
+        self.logins.retain(|login| !which(login));
     }
 
-    fn cut(&mut self, now: u64, number: u8, secret: u8, ms: u64, locks: u32) -> Said {
-        if locks != self.locks {
-            return no(ErrorCode::CredentialsChanged);
+    fn log_in(
+        &mut self,
+        now: u64,
+        number: u8,
+        secret: u8,
+        ttl_ms: u64,
+        password_version: u32,
+    ) -> Response {
+        if password_version != self.password_version {
+            return refuse(ErrorCode::CredentialsChanged);
         }
-        if self.keys.iter().any(|key| key.number == number) {
-            return Said::Done;
+        if self.logins.iter().any(|login| login.number == number) {
+            return Response::Done;
         }
-        if self.lost.contains(&number) {
-            return no(ErrorCode::SessionEnded);
+        if self.revoked_logins.contains(&number) {
+            return refuse(ErrorCode::SessionEnded);
         }
-        self.lose(|key| key.until_ms <= now);
-        if self.keys.len() == KEYS {
-            let idle = |key: &Key| (key.turned_ms, key.number);
-            let oldest = self.keys.iter().map(idle).min().expect("there are sixteen");
-            self.lose(|key| idle(key) == oldest);
+        self.revoke(|login| login.until_ms <= now);
+        if self.logins.len() == LOGINS_MAX {
+            let idle = |login: &Login| (login.rotated_ms, login.number);
+            let oldest = self.logins.iter().map(idle).min().expect("there are sixteen");
+            self.revoke(|login| idle(login) == oldest);
         }
-        let until_ms = now + ms;
-        let notches = vec![secret];
-        self.keys.push(Key { number, notches, cut_ms: now, turned_ms: now, until_ms });
-        Said::Done
+        let until_ms = now + ttl_ms;
+        let secrets = vec![secret];
+        self.logins.push(Login { number, secrets, started_ms: now, rotated_ms: now, until_ms });
+        Response::Done
     }
 
-    fn turn(&mut self, now: u64, number: u8, [from, to]: [u8; 2], ms: u64, named: bool) -> Said {
-        let Some(at) = self.keys.iter().position(|key| key.number == number) else {
-            return Said::Alive(false);
+    fn rotate(
+        &mut self,
+        now: u64,
+        number: u8,
+        [from, to]: [u8; 2],
+        ttl_ms: u64,
+        idempotent: bool,
+    ) -> Response {
+        let Some(at) = self.logins.iter().position(|login| login.number == number) else {
+            return Response::LoginAlive(false);
         };
-        let key = &mut self.keys[at];
-        let last = *key.notches.last().expect("there is one from the beginning");
-        let turned = key.notches.len() > 1;
-        if key.until_ms > now && last == from {
-            key.notches.push(to);
-            (key.turned_ms, key.until_ms) = (now, now + ms);
-            return Said::Alive(true);
+        let login = &mut self.logins[at];
+        let last = *login.secrets.last().expect("there is one from the beginning");
+        let rotated = login.secrets.len() > 1;
+        if login.until_ms > now && last == from {
+            login.secrets.push(to);
+            (login.rotated_ms, login.until_ms) = (now, now + ttl_ms);
+            return Response::LoginAlive(true);
         }
-        let again = turned && key.notches.ends_with(&[from, to]);
-        let soon = now - key.turned_ms <= SECOND_ASKING_MS;
-        if key.until_ms > now && again && (named || soon) {
-            return Said::Alive(true);
+        let is_retry = rotated && login.secrets.ends_with(&[from, to]);
+        let soon = now - login.rotated_ms <= ROTATION_RETRY_MS;
+        if login.until_ms > now && is_retry && (idempotent || soon) {
+            return Response::LoginAlive(true);
         }
-        self.lose(|key| key.number == number);
-        Said::Alive(false)
+        self.revoke(|login| login.number == number);
+        Response::LoginAlive(false)
     }
 
-    fn relock(&mut self, now: u64, lock: &str, why: Why) -> Said {
-        let same = self.lock == lock;
-        match why {
-            Why::Lock(seen) if seen == self.locks => {}
-            Why::Lock(seen) if seen + 1 == self.locks && same => return Said::Done,
-            Why::Lock(_) => return no(ErrorCode::CredentialsChanged),
-            Why::Letter(secret) => {
-                let its = |it: &&mut Letter| it.to_reset && it.secret == secret;
-                match self.letters.iter_mut().find(its) {
-                    Some(letter) if letter.read && same => return Said::Done,
-                    Some(letter) if !letter.read && letter.until_ms > now => letter.read = true,
-                    _ => return no(ErrorCode::LinkUnknown),
+    fn set_password(&mut self, now: u64, password: &str, proof: Proof) -> Response {
+        let same = self.password == password;
+        match proof {
+            Proof::PasswordVersion(seen) if seen == self.password_version => {}
+            Proof::PasswordVersion(seen) if seen + 1 == self.password_version && same => {
+                return Response::Done;
+            }
+            Proof::PasswordVersion(_) => return refuse(ErrorCode::CredentialsChanged),
+            Proof::Link(secret) => {
+                let matches = |it: &&mut Link| it.is_reset && it.secret == secret;
+                match self.links.iter_mut().find(matches) {
+                    Some(link) if link.used && same => return Response::Done,
+                    Some(link) if !link.used && link.until_ms > now => link.used = true,
+                    _ => return refuse(ErrorCode::LinkUnknown),
                 }
-                if self.known_since_ms == 0 {
-                    self.known_since_ms = now;
+                if self.verified_ms == 0 {
+                    self.verified_ms = now;
                 }
             }
         }
-        lock.clone_into(&mut self.lock);
-        self.locks += 1;
-        self.keys.clear();
-        self.lost.clear();
-        Said::Done
+        password.clone_into(&mut self.password);
+        self.password_version += 1;
+        self.logins.clear();
+        self.revoked_logins.clear();
+        Response::Done
     }
 
-    fn read(&mut self, now: u64, secret: u8) -> Said {
-        let its = |it: &&mut Letter| !it.to_reset && it.secret == secret;
-        match self.letters.iter_mut().find(its) {
-            Some(letter) if letter.read => return Said::Done,
-            Some(letter) if letter.until_ms > now => letter.read = true,
-            _ => return no(ErrorCode::LinkUnknown),
+    fn verify_email(&mut self, now: u64, secret: u8) -> Response {
+        let matches = |it: &&mut Link| !it.is_reset && it.secret == secret;
+        match self.links.iter_mut().find(matches) {
+            Some(link) if link.used => return Response::Done,
+            Some(link) if link.until_ms > now => link.used = true,
+            _ => return refuse(ErrorCode::LinkUnknown),
         }
-        if self.known_since_ms == 0 {
-            self.known_since_ms = now;
+        if self.verified_ms == 0 {
+            self.verified_ms = now;
         }
-        Said::Done
+        Response::Done
     }
 }
 
 impl Model {
-    fn move_in(&mut self, user: u64, address: u8, lock: &str) -> Said {
-        let here = |it: &&Tenant| !it.gone && it.address == address;
-        if let Some(tenant) = self.tenants.iter().find(here) {
-            let same = tenant.user == user && tenant.lock == lock;
-            return if same { Said::Done } else { no(ErrorCode::EmailTaken) };
+    fn register(&mut self, user: u64, email: u8, password: &str) -> Response {
+        let has_email = |it: &&Account| !it.deleted && it.email == email;
+        if let Some(account) = self.accounts.iter().find(has_email) {
+            let same = account.user == user && account.password == password;
+            return if same { Response::Done } else { refuse(ErrorCode::EmailTaken) };
         }
-        match self.tenants.iter().find(|it| it.user == user) {
-            Some(tenant) if tenant.gone => no(ErrorCode::IdempotencyKeyReused),
-            Some(_) => no(ErrorCode::EmailTaken),
+        match self.accounts.iter().find(|it| it.user == user) {
+            Some(account) if account.deleted => refuse(ErrorCode::IdempotencyKeyReused),
+            Some(_) => refuse(ErrorCode::EmailTaken),
             None => {
-                let lock = lock.to_owned();
-                self.tenants.push(Tenant { user, address, lock, phone: true, ..Tenant::default() });
-                Said::Done
+                let password = password.to_owned();
+                self.accounts.push(Account {
+                    user,
+                    email,
+                    password,
+                    has_phone: true,
+                    ..Account::default()
+                });
+                Response::Done
             }
         }
     }
 
-    fn lend(&mut self, user: u64, number: u8, to: Option<(u8, u64)>) -> Said {
-        if self.tenants.iter().any(|it| it.user == user && it.gone) {
-            return no(ErrorCode::UserNotFound);
+    fn set_api_key(&mut self, user: u64, number: u8, grant: Option<(u8, u64)>) -> Response {
+        if self.accounts.iter().any(|it| it.user == user && it.deleted) {
+            return refuse(ErrorCode::UserNotFound);
         }
-        let lent = self.loans.iter().find(|it| (it.0, it.1) == (user, number)).map(|it| it.2);
-        match (lent, to) {
-            (None, Some(_)) if self.lost_loans.contains(&(user, number)) => {
-                return no(ErrorCode::IdempotencyKeyReused);
+        let existing =
+            self.api_keys.iter().find(|it| (it.0, it.1) == (user, number)).map(|it| it.2);
+        match (existing, grant) {
+            (None, Some(_)) if self.revoked_api_keys.contains(&(user, number)) => {
+                return refuse(ErrorCode::IdempotencyKeyReused);
             }
-            (None, Some(to)) => {
-                if self.loans.iter().filter(|it| it.0 == user).count() == LOANS {
-                    return Said::Refused(ErrorCode::ApiKeyLimitReached, Vec::new(), 16);
+            (None, Some(grant)) => {
+                if self.api_keys.iter().filter(|it| it.0 == user).count() == API_KEYS_MAX {
+                    return Response::Refused(ErrorCode::ApiKeyLimitReached, Vec::new(), 16);
                 }
-                self.loans.push((user, number, to));
+                self.api_keys.push((user, number, grant));
             }
-            (Some(lent), Some(to)) if lent != to => return no(ErrorCode::IdempotencyKeyReused),
+            (Some(existing), Some(grant)) if existing != grant => {
+                return refuse(ErrorCode::IdempotencyKeyReused);
+            }
             (Some(_), None) => {
-                self.loans.retain(|it| (it.0, it.1) != (user, number));
-                self.lost_loans.push((user, number));
+                self.api_keys.retain(|it| (it.0, it.1) != (user, number));
+                self.revoked_api_keys.push((user, number));
             }
             (Some(_), Some(_)) | (None, None) => {}
         }
-        Said::Done
+        Response::Done
     }
 
-    pub(super) fn keys(&mut self, ask: &KeyAsk) -> Said {
-        let (now, user) = (self.clock_ms, ask.user);
-        if let Deed::MoveIn { address, lock } = &ask.deed {
-            return self.move_in(user, *address, lock);
+    pub(super) fn apply_account(&mut self, request: &AccountRequest) -> Response {
+        let (now, user) = (self.clock_ms, request.user);
+        if let AccountAction::Register { email, password } = &request.action {
+            return self.register(user, *email, password);
         }
-        if ask.by != user && ask.by != 0 {
-            return no(ErrorCode::NotAllowed);
+        if request.by != user && request.by != 0 {
+            return refuse(ErrorCode::NotAllowed);
         }
-        if let Deed::Lend { number, to } = &ask.deed {
-            return self.lend(user, *number, *to);
+        if let AccountAction::SetApiKey { number, grant } = &request.action {
+            return self.set_api_key(user, *number, *grant);
         }
-        let tenant = self.tenants.iter_mut().find(|it| it.user == user);
-        let was_here = tenant.is_some();
-        let Some(tenant) = tenant.filter(|it| !it.gone) else {
-            return match ask.deed {
-                Deed::Turn { .. } => Said::Alive(false),
-                Deed::TakeBack { .. } => Said::Done,
-                Deed::Read { .. } => no(ErrorCode::LinkUnknown),
-                Deed::MoveOut if was_here => Said::Done,
-                _ => no(ErrorCode::UserNotFound),
+        let account = self.accounts.iter_mut().find(|it| it.user == user);
+        let existed = account.is_some();
+        let Some(account) = account.filter(|it| !it.deleted) else {
+            return match request.action {
+                AccountAction::Rotate { .. } => Response::LoginAlive(false),
+                AccountAction::LogOut { .. } => Response::Done,
+                AccountAction::VerifyEmail { .. } => refuse(ErrorCode::LinkUnknown),
+                AccountAction::Delete if existed => Response::Done,
+                _ => refuse(ErrorCode::UserNotFound),
             };
         };
-        match &ask.deed {
-            Deed::MoveIn { .. } | Deed::Lend { .. } => unreachable!("was answered above"),
-            Deed::Cut { number, secret, ms, locks } => {
-                tenant.cut(now, *number, *secret, *ms, *locks)
+        match &request.action {
+            AccountAction::Register { .. } | AccountAction::SetApiKey { .. } => {
+                unreachable!("was answered above")
             }
-            Deed::Turn { number, from, to, ms, named } => {
-                tenant.turn(now, *number, [*from, *to], *ms, *named)
+            AccountAction::LogIn { number, secret, ttl_ms, password_version } => {
+                account.log_in(now, *number, *secret, *ttl_ms, *password_version)
             }
-            Deed::TakeBack { number } => {
-                tenant.lose(|key| number.is_none_or(|number| key.number == number));
-                Said::Done
+            AccountAction::Rotate { number, from, to, ttl_ms, idempotent } => {
+                account.rotate(now, *number, [*from, *to], *ttl_ms, *idempotent)
             }
-            Deed::Relock { lock, why } => {
-                let locks = tenant.locks;
-                let said = tenant.relock(now, lock, *why);
-                // The account may have been somebody else's until now.
-                if tenant.locks > locks && matches!(why, Why::Letter(_)) {
-                    (tenant.phone, tenant.bell) = (false, false);
-                    let lent = self.loans.iter().filter(|it| it.0 == user);
-                    self.lost_loans.extend(lent.map(|it| (it.0, it.1)));
-                    self.loans.retain(|it| it.0 != user);
+            AccountAction::LogOut { number } => {
+                account.revoke(|login| number.is_none_or(|number| login.number == number));
+                Response::Done
+            }
+            AccountAction::SetPassword { password, proof } => {
+                let password_version = account.password_version;
+                let response = account.set_password(now, password, *proof);
+                // A password reset may recover a stolen account, so it removes the phone number and the API keys.
+                if account.password_version > password_version && matches!(proof, Proof::Link(_)) {
+                    (account.has_phone, account.sms_enabled) = (false, false);
+                    let existing = self.api_keys.iter().filter(|it| it.0 == user);
+                    self.revoked_api_keys.extend(existing.map(|it| (it.0, it.1)));
+                    self.api_keys.retain(|it| it.0 != user);
                 }
-                said
+                response
             }
-            Deed::Write { to_reset, secret, ms } => {
-                let known = |it: &Letter| it.to_reset == *to_reset && it.secret == *secret;
-                if !tenant.letters.iter().any(known) {
-                    tenant.letters.retain(|it| it.to_reset != *to_reset);
-                    let (to_reset, secret, until_ms) = (*to_reset, *secret, now + ms);
-                    tenant.letters.push(Letter { to_reset, secret, until_ms, read: false });
+            AccountAction::IssueLink { is_reset, secret, ttl_ms } => {
+                let known = |it: &Link| it.is_reset == *is_reset && it.secret == *secret;
+                if !account.links.iter().any(known) {
+                    account.links.retain(|it| it.is_reset != *is_reset);
+                    let (is_reset, secret, until_ms) = (*is_reset, *secret, now + ttl_ms);
+                    account.links.push(Link { is_reset, secret, until_ms, used: false });
                 }
-                Said::Done
+                Response::Done
             }
-            Deed::Read { secret } => tenant.read(now, *secret),
-            Deed::Bell(wanted) => {
-                tenant.bell = *wanted;
-                Said::Done
+            AccountAction::VerifyEmail { secret } => account.verify_email(now, *secret),
+            AccountAction::SetSms(wanted) => {
+                account.sms_enabled = *wanted;
+                Response::Done
             }
-            Deed::MoveOut => {
-                self.loans.retain(|(of, ..)| *of != user);
-                self.rumours.retain(|(of, ..)| *of != user);
-                *tenant = Tenant { user, gone: true, ..Tenant::default() };
-                Said::Done
+            AccountAction::Delete => {
+                self.api_keys.retain(|(of, ..)| *of != user);
+                self.memberships.retain(|(of, ..)| *of != user);
+                *account = Account { user, deleted: true, ..Account::default() };
+                Response::Done
             }
         }
     }

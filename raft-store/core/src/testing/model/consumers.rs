@@ -1,99 +1,109 @@
-//! Named readers of the feed: each has one worker at a time.
+//! Named consumers of the change feed. Each is leased to one worker at a time.
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::{Model, Said, no};
+use super::{Model, Response, refuse};
 
-const READERS: usize = 64;
+const CONSUMERS_MAX: usize = 64;
 
-/// A reader: its name, its progress, and its worker, with the number and the end of the lease.
+/// A consumer: its name, its position in the feed, and its lease (worker, number and expiry).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Reader {
+pub struct Consumer {
     pub name: u8,
-    pub done: u64,
-    pub turn: Option<(u8, u64, u64)>,
+    pub position: u64,
+    pub lease: Option<(u8, u64, u64)>,
 }
 
-/// `newest` is the shard's revision at that moment.
+/// A request about a consumer. `newest` is the shard's revision at the time of the request.
 #[derive(Clone, Debug)]
-pub enum ReaderAsk {
+pub enum ConsumerRequest {
     Register { name: u8, after: Option<u64>, newest: u64 },
-    Lease { name: u8, by: u8, ttl_ms: u64 },
-    Done { name: u8, by: u8, turn: u64, revision: u64, newest: u64 },
-    Yield { name: u8, by: u8, turn: u64 },
+    Lease { name: u8, worker: u8, ttl_ms: u64 },
+    Acknowledge { name: u8, worker: u8, lease: u64, revision: u64, newest: u64 },
+    Yield { name: u8, worker: u8, lease: u64 },
     Unregister { name: u8 },
 }
 
-/// All readers, and the number of leases so far.
+/// All consumers, and the number of leases that were granted.
 #[derive(Clone, Debug, Default)]
-pub struct Readers {
-    pub all: Vec<Reader>,
-    pub turns: u64,
+pub struct Consumers {
+    pub all: Vec<Consumer>,
+    pub leases: u64,
 }
 
-fn its(all: &mut [Reader], name: u8) -> Option<&mut Reader> {
-    all.iter_mut().find(|reader| reader.name == name)
+fn find(all: &mut [Consumer], name: u8) -> Option<&mut Consumer> {
+    all.iter_mut().find(|consumer| consumer.name == name)
 }
 
 impl Model {
-    pub(super) fn reader(&mut self, ask: &ReaderAsk) -> Said {
+    pub(super) fn apply_consumer(&mut self, request: &ConsumerRequest) -> Response {
         let (now, grace_ms) = (self.clock_ms, 2 * self.bound_ms);
-        let Readers { all, turns } = &mut self.readers;
-        match *ask {
-            ReaderAsk::Register { name, after, newest } => {
-                if let Some(reader) = its(all, name) {
-                    return Said::Reader(reader.clone());
+        let Consumers { all, leases } = &mut self.consumers;
+        match *request {
+            ConsumerRequest::Register { name, after, newest } => {
+                if let Some(consumer) = find(all, name) {
+                    return Response::Consumer(consumer.clone());
                 }
                 if after.is_some_and(|after| after > newest) {
-                    return Said::Refused(ErrorCode::ConsumerPositionAhead, Vec::new(), newest);
+                    return Response::Refused(ErrorCode::ConsumerPositionAhead, Vec::new(), newest);
                 }
-                if all.len() == READERS {
+                if all.len() == CONSUMERS_MAX {
                     let code = ErrorCode::ConsumerLimitReached;
-                    return Said::Refused(code, Vec::new(), READERS as u64);
+                    return Response::Refused(code, Vec::new(), CONSUMERS_MAX as u64);
                 }
-                let reader = Reader { name, done: after.unwrap_or(newest + 1), turn: None };
-                all.push(reader.clone());
-                Said::Reader(reader)
+                let consumer =
+                    Consumer { name, position: after.unwrap_or(newest + 1), lease: None };
+                all.push(consumer.clone());
+                Response::Consumer(consumer)
             }
-            ReaderAsk::Lease { name, by, ttl_ms } => {
-                let Some(reader) = its(all, name) else { return no(ErrorCode::ConsumerNotFound) };
-                let live = reader.turn.filter(|&(_, _, until_ms)| until_ms + grace_ms > now);
+            ConsumerRequest::Lease { name, worker, ttl_ms } => {
+                let Some(consumer) = find(all, name) else {
+                    return refuse(ErrorCode::ConsumerNotFound);
+                };
+                let live = consumer.lease.filter(|&(_, _, until_ms)| until_ms + grace_ms > now);
                 let (number, at_least_ms) = match live {
-                    Some((holder, _, until_ms)) if holder != by => {
+                    Some((holder, _, until_ms)) if holder != worker => {
                         let code = ErrorCode::ConsumerLeased;
-                        return Said::Refused(code, Vec::new(), until_ms + grace_ms);
+                        return Response::Refused(code, Vec::new(), until_ms + grace_ms);
                     }
                     Some((_, number, until_ms)) => (number, until_ms),
                     None => {
-                        *turns += 1;
-                        (*turns, 0)
+                        *leases += 1;
+                        (*leases, 0)
                     }
                 };
-                reader.turn = Some((by, number, (now + ttl_ms).max(at_least_ms)));
-                Said::Reader(reader.clone())
+                consumer.lease = Some((worker, number, (now + ttl_ms).max(at_least_ms)));
+                Response::Consumer(consumer.clone())
             }
-            ReaderAsk::Done { name, by, turn, revision, newest } => {
-                let Some(reader) = its(all, name) else { return no(ErrorCode::ConsumerNotFound) };
-                if reader.turn.is_none_or(|(holder, number, _)| (holder, number) != (by, turn)) {
-                    return no(ErrorCode::ConsumerFenced);
+            ConsumerRequest::Acknowledge { name, worker, lease, revision, newest } => {
+                let Some(consumer) = find(all, name) else {
+                    return refuse(ErrorCode::ConsumerNotFound);
+                };
+                if consumer
+                    .lease
+                    .is_none_or(|(holder, number, _)| (holder, number) != (worker, lease))
+                {
+                    return refuse(ErrorCode::ConsumerFenced);
                 }
                 if revision > newest {
-                    return Said::Refused(ErrorCode::ConsumerPositionAhead, Vec::new(), newest);
+                    return Response::Refused(ErrorCode::ConsumerPositionAhead, Vec::new(), newest);
                 }
-                reader.done = reader.done.max(revision);
-                Said::Reader(reader.clone())
+                consumer.position = consumer.position.max(revision);
+                Response::Consumer(consumer.clone())
             }
-            ReaderAsk::Yield { name, by, turn } => {
-                if let Some(reader) = its(all, name)
-                    && reader.turn.is_some_and(|(holder, number, _)| (holder, number) == (by, turn))
+            ConsumerRequest::Yield { name, worker, lease } => {
+                if let Some(consumer) = find(all, name)
+                    && consumer
+                        .lease
+                        .is_some_and(|(holder, number, _)| (holder, number) == (worker, lease))
                 {
-                    reader.turn = None;
+                    consumer.lease = None;
                 }
-                Said::Done
+                Response::Done
             }
-            ReaderAsk::Unregister { name } => {
-                all.retain(|reader| reader.name != name);
-                Said::Done
+            ConsumerRequest::Unregister { name } => {
+                all.retain(|consumer| consumer.name != name);
+                Response::Done
             }
         }
     }

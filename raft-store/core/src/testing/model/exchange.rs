@@ -1,315 +1,341 @@
-//! Exchange of a sale's places: done on a copy of the show, without the old places.
+//! Exchanges of a booking's places. Each is tried on a copy of the event from which the old places are removed.
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::hold::repeated;
-use super::places::Where;
-use super::refunds::{agreed_now, kept};
-use super::refusal::{no_room, over_limit};
-use super::terms::Way;
-use super::{Basket, Coin, Model, Phase, SEATS_OF_A_HOLD, Said, Sale, Show, Standing, no};
+use super::hold::check_duplicate_seats;
+use super::places::Place;
+use super::refunds::{applicable_refund_policy, return_fee};
+use super::refusal::{check_availability, check_user_limit};
+use super::terms::Channel;
+use super::{
+    Booking, BookingState, Cart, Event, EventState, Model, Response, SEATS_PER_HOLD_MAX, Tender,
+    refuse,
+};
 
-const EXCHANGES_OF_A_SALE: usize = 32;
-/// Ever.
-const PLACES_OF_A_SALE: usize = 256;
+const EXCHANGES_PER_BOOKING_MAX: usize = 32;
+/// Includes the places that were removed.
+const PLACES_PER_BOOKING_MAX: usize = 256;
 
-/// Exchanges of a sale.
+/// The exchanges of a booking.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Moves {
-    pub(super) came: Vec<(Where, u64)>,
-    /// Request, its contents, and the number of the refund.
-    pub(super) done: Vec<(u64, Swap, Option<u32>)>,
-    /// Numbers of the places in display order; only in sales that are compared.
-    pub shown: Vec<u32>,
+pub struct Exchanges {
+    pub(super) added: Vec<(Place, u64)>,
+    /// Request key, contents and refund number of each exchange.
+    pub(super) history: Vec<(u64, Exchange, Option<u32>)>,
+    /// Place numbers in display order. Only set in bookings that are normalised for comparison.
+    pub display_order: Vec<u32>,
 }
 
-impl Moves {
+impl Exchanges {
     pub fn any(&self) -> bool {
-        !self.came.is_empty()
+        !self.added.is_empty()
     }
 }
 
-/// An exchange: places that go, places that come, and the payment at the desk.
+/// An exchange: the places to give up, the places to take, and any payment at the desk.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Swap {
+pub struct Exchange {
     pub give: Vec<u32>,
     pub give_seats: Vec<u32>,
-    pub basket: Basket,
-    pub paid: Option<(Coin, u64, String)>,
+    pub cart: Cart,
+    pub paid: Option<(Tender, u64, String)>,
 }
 
-fn bound(code: ErrorCode, bound: u64) -> Said {
-    Said::Refused(code, Vec::new(), bound)
+fn bound(code: ErrorCode, bound: u64) -> Response {
+    Response::Refused(code, Vec::new(), bound)
 }
 
-fn refused<T>(code: ErrorCode, limit: u64) -> Result<T, Box<Said>> {
+fn refused<T>(code: ErrorCode, limit: u64) -> Result<T, Box<Response>> {
     Err(Box::new(bound(code, limit)))
 }
 
-impl Swap {
-    fn wants(&self) -> usize {
-        self.basket.wants()
+impl Exchange {
+    fn quantity(&self) -> usize {
+        self.cart.quantity()
     }
 
     /// Refuses an exchange that is invalid whatever the state is.
-    fn malformed(&self) -> Option<Said> {
+    fn check_shape(&self) -> Option<Response> {
         if (1..self.give.len()).any(|at| self.give[..at].contains(&self.give[at])) {
-            return Some(no(ErrorCode::Invalid));
+            return Some(refuse(ErrorCode::Invalid));
         }
-        if let Some(said) = repeated(&self.give_seats) {
-            return Some(said);
+        if let Some(response) = check_duplicate_seats(&self.give_seats) {
+            return Some(response);
         }
-        if let Some(said) = self.basket.malformed() {
-            return Some(said);
+        if let Some(response) = self.cart.check_shape() {
+            return Some(response);
         }
-        let odd = |paid: &(Coin, u64, String)| matches!(paid.0, Coin::Nothing | Coin::Gift);
-        self.paid.as_ref().is_some_and(odd).then(|| no(ErrorCode::Invalid))
+        let invalid =
+            |paid: &(Tender, u64, String)| matches!(paid.0, Tender::Free | Tender::Complimentary);
+        self.paid.as_ref().is_some_and(invalid).then(|| refuse(ErrorCode::Invalid))
     }
 }
 
-impl Sale {
+impl Booking {
     /// Returns the numbers of the places to give up, or the reason for a refusal.
-    pub(super) fn gives(&self, swap: &Swap) -> Result<Vec<u32>, Box<Said>> {
-        let here: Vec<u32> = self.here().iter().map(|(number, ..)| *number).collect();
-        let all = swap.give.is_empty() && swap.give_seats.is_empty();
-        let mut going = if all { here.clone() } else { swap.give.clone() };
-        if let Some(&odd) = going.iter().find(|number| !here.contains(number)) {
-            return refused(ErrorCode::PlaceUnknown, odd.into());
+    pub(super) fn places_to_remove(&self, exchange: &Exchange) -> Result<Vec<u32>, Box<Response>> {
+        let current: Vec<u32> = self.places().iter().map(|(number, ..)| *number).collect();
+        let all = exchange.give.is_empty() && exchange.give_seats.is_empty();
+        let mut removed = if all { current.clone() } else { exchange.give.clone() };
+        if let Some(&invalid) = removed.iter().find(|number| !current.contains(number)) {
+            return refused(ErrorCode::PlaceUnknown, invalid.into());
         }
         let mut unknown = Vec::new();
-        for &seat in &swap.give_seats {
-            match self.here().iter().find(|(_, place, _)| *place == Where::Seat(seat)) {
-                Some((number, ..)) => going.push(*number),
+        for &seat in &exchange.give_seats {
+            match self.places().iter().find(|(_, place, _)| *place == Place::Seat(seat)) {
+                Some((number, ..)) => removed.push(*number),
                 None => unknown.push(seat),
             }
         }
         if !unknown.is_empty() {
-            return Err(Box::new(Said::Refused(ErrorCode::SeatUnknown, unknown, 0)));
+            return Err(Box::new(Response::Refused(ErrorCode::SeatUnknown, unknown, 0)));
         }
-        if (1..going.len()).any(|at| going[..at].contains(&going[at])) {
+        if (1..removed.len()).any(|at| removed[..at].contains(&removed[at])) {
             return refused(ErrorCode::Invalid, 0);
         }
-        let pass = |number: &u32| self.passes.get(number).cloned().unwrap_or_default();
-        if let Some(&used) = going.iter().find(|number| pass(number).2.is_some()) {
-            return refused(ErrorCode::TicketRedeemed, used.into());
+        let ticket = |number: &u32| self.tickets.get(number).cloned().unwrap_or_default();
+        if let Some(&scanned) = removed.iter().find(|number| ticket(number).2.is_some()) {
+            return refused(ErrorCode::TicketRedeemed, scanned.into());
         }
-        if let Some(&void) = going.iter().find(|number| self.doors.voids.contains_key(number)) {
+        if let Some(&void) = removed.iter().find(|number| self.check_ins.voids.contains_key(number))
+        {
             return refused(ErrorCode::TicketVoid, void.into());
         }
-        let rest = going.iter().skip(swap.wants());
-        let mut others = rest.filter(|number| pass(number).0.is_some_and(|it| it != self.user));
+        let rest = removed.iter().skip(exchange.quantity());
+        let mut others = rest.filter(|number| ticket(number).0.is_some_and(|it| it != self.user));
         match others.next() {
             Some(&number) => refused(ErrorCode::TicketPassedOn, number.into()),
-            None if self.granted().len() + swap.wants() > PLACES_OF_A_SALE => {
-                refused(ErrorCode::ExchangeLimitReached, PLACES_OF_A_SALE as u64)
+            None if self.all_places().len() + exchange.quantity() > PLACES_PER_BOOKING_MAX => {
+                refused(ErrorCode::ExchangeLimitReached, PLACES_PER_BOOKING_MAX as u64)
             }
-            None if here.len() - going.len() + swap.wants() > SEATS_OF_A_HOLD => {
-                refused(ErrorCode::TooManySeats, SEATS_OF_A_HOLD as u64)
+            None if current.len() - removed.len() + exchange.quantity() > SEATS_PER_HOLD_MAX => {
+                refused(ErrorCode::TooManySeats, SEATS_PER_HOLD_MAX as u64)
             }
-            None => Ok(going),
+            None => Ok(removed),
         }
     }
 }
 
-impl Show {
-    /// Returns the new places of a sale, once the old ones are gone.
-    fn comes(
+impl Event {
+    /// Returns the new places of a booking whose old places were already removed.
+    fn places_to_add(
         &self,
         now: u64,
-        old: &Sale,
-        swap: &Swap,
-        (by_house, grows): (bool, bool),
-    ) -> Result<Vec<(Where, u64, String)>, Box<Said>> {
-        let paid = old.standing == Standing::Confirmed;
-        let way = old.bill.way.as_str();
-        // A buyer whose way is over is treated as one who came through none.
-        let is_over = |known: &Way| known.over || known.has_closed(now);
-        let over = self.rules.ways.iter().any(|known| known.name == way && is_over(known));
-        let through = if over { "" } else { way };
-        let (opens_ms, closes_ms) = (self.opening(through), self.closing(through));
-        let desk = old.basket.desk;
-        match self.phase {
-            Phase::Cancelled => return refused(ErrorCode::SaleClosed, 0),
-            _ if paid && by_house => {}
-            Phase::Draft => return refused(ErrorCode::EventStateConflict, 0),
-            Phase::Ended => return refused(ErrorCode::SaleClosed, 0),
-            Phase::Paused if !desk => return refused(ErrorCode::SalePaused, 0),
-            Phase::Paused | Phase::OnSale if now < opens_ms && !desk => {
+        old: &Booking,
+        exchange: &Exchange,
+        (by_organiser, grows): (bool, bool),
+    ) -> Result<Vec<(Place, u64, String)>, Box<Response>> {
+        let paid = old.state == BookingState::Confirmed;
+        let channel = old.terms.channel.as_str();
+        // A booking from a closed channel follows the rules of the general sale.
+        let is_over = |known: &Channel| known.released || known.has_closed(now);
+        let released =
+            self.terms.channels.iter().any(|known| known.name == channel && is_over(known));
+        let through = if released { "" } else { channel };
+        let (opens_ms, closes_ms) = (self.opens_ms_for(through), self.closes_ms_for(through));
+        let desk = old.cart.desk;
+        match self.state {
+            EventState::Cancelled => return refused(ErrorCode::SaleClosed, 0),
+            _ if paid && by_organiser => {}
+            EventState::Draft => return refused(ErrorCode::EventStateConflict, 0),
+            EventState::Ended => return refused(ErrorCode::SaleClosed, 0),
+            EventState::Paused if !desk => return refused(ErrorCode::SalePaused, 0),
+            EventState::Paused | EventState::OnSale if now < opens_ms && !desk => {
                 return refused(ErrorCode::SaleNotOpen, opens_ms);
             }
-            Phase::Paused | Phase::OnSale if now >= closes_ms => {
+            EventState::Paused | EventState::OnSale if now >= closes_ms => {
                 return refused(ErrorCode::SaleClosed, closes_ms);
             }
-            Phase::Paused | Phase::OnSale => {}
+            EventState::Paused | EventState::OnSale => {}
         }
-        let basket = &Basket { desk, ..swap.basket.clone() };
-        let limited = || over_limit(self, old.user, basket, swap.wants()).filter(|_| grows);
-        if let Some(said) = no_room(self, basket).or_else(limited) {
-            return Err(Box::new(said));
+        let cart = &Cart { desk, ..exchange.cart.clone() };
+        let limited =
+            || check_user_limit(self, old.user, cart, exchange.quantity()).filter(|_| grows);
+        if let Some(response) = check_availability(self, cart).or_else(limited) {
+            return Err(Box::new(response));
         }
-        let keeps = u32::try_from(old.here().len()).unwrap_or(u32::MAX);
-        let wants = u32::try_from(swap.wants()).unwrap_or(u32::MAX);
-        let plain = Basket { word: String::new(), ..basket.clone() };
-        if let Some(said) = self.forbidden(old.user, &plain, wants, Some((way, keeps, paid, grows)))
+        let keeps = u32::try_from(old.places().len()).unwrap_or(u32::MAX);
+        let quantity = u32::try_from(exchange.quantity()).unwrap_or(u32::MAX);
+        let plain = Cart { access_code: String::new(), ..cart.clone() };
+        if let Some(response) =
+            self.check_terms(old.user, &plain, quantity, Some((channel, keeps, paid, grows)))
         {
-            return Err(Box::new(said));
+            return Err(Box::new(response));
         }
-        let mut seats = basket.seats.clone();
-        if let Some(party) = &basket.party {
-            seats.extend(self.best_for(party, (&basket.seats, &basket.areas), way)?);
+        let mut seats = cart.seats.clone();
+        if let Some(party) = &cart.party {
+            seats.extend(self.best_seats(party, (&cart.seats, &cart.areas), channel)?);
         }
-        let seats = seats.into_iter().map(Where::Seat);
-        let open = basket
+        let seats = seats.into_iter().map(Place::Seat);
+        let open = cart
             .areas
             .iter()
-            .flat_map(|&(area, count)| std::iter::repeat_n(Where::Area(area), count as usize));
-        let named: Vec<_> = seats.chain(open).zip(self.sorts_of(basket)?).collect();
-        if let Some(said) = self.no_tickets(&named) {
-            return Err(Box::new(said));
+            .flat_map(|&(area, count)| std::iter::repeat_n(Place::Area(area), count as usize));
+        let typed: Vec<_> = seats.chain(open).zip(self.ticket_types_of(cart)?).collect();
+        if let Some(response) = self.check_capacities(&typed) {
+            return Err(Box::new(response));
         }
-        let priced = |(place, sort): (Where, String)| (place, self.price_as(place, &sort), sort);
-        Ok(named.into_iter().map(priced).collect())
+        let priced = |(place, ticket_type): (Place, String)| {
+            (place, self.price_of(place, &ticket_type), ticket_type)
+        };
+        Ok(typed.into_iter().map(priced).collect())
     }
 }
 
 impl Model {
     pub(super) fn exchange(
         &mut self,
-        (event, number): (usize, u32),
+        (event_no, number): (usize, u32),
         user: u64,
         key: u64,
-        swap: &Swap,
-    ) -> Said {
+        exchange: &Exchange,
+    ) -> Response {
         let now = self.clock_ms;
-        let Some(sale) = self.find(event, number, user).map(|sale| sale.clone()) else {
-            return no(ErrorCode::BookingNotFound);
+        let Some(booking) =
+            self.find_booking(event_no, number, user).map(|booking| booking.clone())
+        else {
+            return refuse(ErrorCode::BookingNotFound);
         };
-        if let Some((_, asked, back)) = sale.moves.done.iter().find(|done| done.0 == key) {
-            if asked != swap {
-                return no(ErrorCode::IdempotencyKeyReused);
+        if let Some((_, earlier, refund)) =
+            booking.exchanges.history.iter().find(|done| done.0 == key)
+        {
+            if earlier != exchange {
+                return refuse(ErrorCode::IdempotencyKeyReused);
             }
-            let seen = self.seen(event, number);
-            return back.map_or(Said::Booking(seen.clone()), |back| Said::Back(seen, back));
+            let snapshot = self.snapshot(event_no, number);
+            return refund.map_or(Response::Booking(snapshot.clone()), |refund| {
+                Response::Refund(snapshot, refund)
+            });
         }
-        if let Some(said) = swap.malformed() {
-            return said;
+        if let Some(response) = exchange.check_shape() {
+            return response;
         }
-        match sale.standing {
-            Standing::Held | Standing::Confirmed => {}
-            Standing::Expired => return no(ErrorCode::BookingExpired),
-            Standing::Paying | Standing::Capturing => return no(ErrorCode::PaymentInProgress),
-            Standing::Released | Standing::RefundDue | Standing::Refunded => {
-                return no(ErrorCode::BookingStateConflict);
+        match booking.state {
+            BookingState::Held | BookingState::Confirmed => {}
+            BookingState::Expired => return refuse(ErrorCode::BookingExpired),
+            BookingState::Paying | BookingState::Capturing => {
+                return refuse(ErrorCode::PaymentInProgress);
+            }
+            BookingState::Released | BookingState::RefundDue | BookingState::Refunded => {
+                return refuse(ErrorCode::BookingStateConflict);
             }
         }
-        if sale.till.standing() > 0 {
-            return no(ErrorCode::BookingDisputed);
+        if booking.ledger.open_chargebacks() > 0 {
+            return refuse(ErrorCode::BookingDisputed);
         }
-        if sale.moves.done.len() == EXCHANGES_OF_A_SALE {
-            return bound(ErrorCode::ExchangeLimitReached, EXCHANGES_OF_A_SALE as u64);
+        if booking.exchanges.history.len() == EXCHANGES_PER_BOOKING_MAX {
+            return bound(ErrorCode::ExchangeLimitReached, EXCHANGES_PER_BOOKING_MAX as u64);
         }
-        if (swap.paid.is_some() || sale.is_gift()) && user != 0 {
-            return no(ErrorCode::NotAllowed);
+        if (exchange.paid.is_some() || booking.is_complimentary()) && user != 0 {
+            return refuse(ErrorCode::NotAllowed);
         }
-        let going = match sale.gives(swap) {
-            Ok(going) => going,
-            Err(said) => return *said,
+        let removed = match booking.places_to_remove(exchange) {
+            Ok(removed) => removed,
+            Err(response) => return *response,
         };
-        let more = swap.wants() > going.len() && user != 0;
-        if more && sale.basket.desk {
-            return no(ErrorCode::NotAllowed);
+        let more = exchange.quantity() > removed.len() && user != 0;
+        if more && booking.cart.desk {
+            return refuse(ErrorCode::NotAllowed);
         }
-        if more && self.shows[event].is_kept_out(sale.user) {
-            return no(ErrorCode::QueuePassNeeded);
+        if more && self.events[event_no].needs_queue_pass(booking.user) {
+            return refuse(ErrorCode::QueuePassNeeded);
         }
         let at = number as usize - 1;
-        let mut show = self.shows[event].clone();
-        show.sales[at].gone.extend(&going);
-        let grows = swap.wants() > going.len();
-        let named = match show.comes(now, &show.sales[at], swap, (user == 0, grows)) {
-            Ok(came) => came,
-            Err(said) => return *said,
-        };
-        let came: Vec<(Where, u64)> = named.iter().map(|it| (it.0, it.1)).collect();
-        let mut after = show.sales[at].clone();
-        after.bill.kinds.extend(came.iter().map(|&(place, _)| show.kind_of(place)));
-        after.bill.sorts.extend(named.into_iter().map(|it| it.2));
-        after.moves.came.extend(&came);
-        let paid = sale.standing == Standing::Confirmed;
-        let by_house = paid && user == 0;
-        let too_many = show.too_many(&sale.named(&[]), &after.named(&[]));
-        if let Some(said) = too_many.filter(|_| !by_house) {
-            return said;
+        let mut event = self.events[event_no].clone();
+        event.bookings[at].removed.extend(&removed);
+        let grows = exchange.quantity() > removed.len();
+        let typed =
+            match event.places_to_add(now, &event.bookings[at], exchange, (user == 0, grows)) {
+                Ok(added) => added,
+                Err(response) => return *response,
+            };
+        let added: Vec<(Place, u64)> = typed.iter().map(|it| (it.0, it.1)).collect();
+        let mut after = event.bookings[at].clone();
+        after.terms.categories.extend(added.iter().map(|&(place, _)| event.category_of(place)));
+        after.terms.ticket_types.extend(typed.into_iter().map(|it| it.2));
+        after.exchanges.added.extend(&added);
+        let paid = booking.state == BookingState::Confirmed;
+        let by_organiser = paid && user == 0;
+        let over_type_limit =
+            event.check_ticket_type_limits(&booking.typed_places(&[]), &after.typed_places(&[]));
+        if let Some(response) = over_type_limit.filter(|_| !by_organiser) {
+            return response;
         }
-        let (was, is) = (sale.total(), after.total());
-        let missing = if paid { is.saturating_sub(was) } else { 0 };
-        match &swap.paid {
-            None if missing > 0 => return bound(ErrorCode::ExchangeDearer, missing),
-            Some((_, amount, _)) if *amount != missing || missing == 0 => {
-                return bound(ErrorCode::AmountMismatch, missing);
+        let (old_total, new_total) = (booking.total(), after.total());
+        let shortfall = if paid { new_total.saturating_sub(old_total) } else { 0 };
+        match &exchange.paid {
+            None if shortfall > 0 => return bound(ErrorCode::ExchangeDearer, shortfall),
+            Some((_, amount, _)) if *amount != shortfall || shortfall == 0 => {
+                return bound(ErrorCode::AmountMismatch, shortfall);
             }
-            None | Some(_) => after.till.desk.extend(swap.paid.clone()),
+            None | Some(_) => after.ledger.desk.extend(exchange.paid.clone()),
         }
         if paid
             && user != 0
-            && let Some(said) = sale.outgrown(&after)
+            && let Some(response) = booking.check_promotion_minimum(&after)
         {
-            return said;
+            return response;
         }
-        // A buyer can't take a passed-on place back by giving its new holder a cheaper one.
-        let passed_on = |number: &u32| {
-            let owner = sale.passes.get(number).and_then(|pass| pass.0);
-            owner.is_some_and(|owner| owner != sale.user)
+        // A buyer must not exchange a transferred ticket for a cheaper one and keep the difference.
+        let is_transferred = |number: &u32| {
+            let owner = booking.tickets.get(number).and_then(|ticket| ticket.0);
+            owner.is_some_and(|owner| owner != booking.user)
         };
-        for (&number, &(_, price)) in going.iter().zip(&came) {
-            if !by_house && passed_on(&number) && price < sale.granted()[number as usize].1 {
+        for (&number, &(_, price)) in removed.iter().zip(&added) {
+            if !by_organiser
+                && is_transferred(&number)
+                && price < booking.all_places()[number as usize].1
+            {
                 return bound(ErrorCode::TicketPassedOn, number.into());
             }
         }
-        let mut house_keeps = 0;
-        if paid && was > is && user != 0 {
-            // Places that are taken again are not given back.
-            let mut again: Vec<Where> = came.iter().map(|(place, _)| *place).collect();
-            let mut back = Vec::new();
-            for &number in &going {
-                let here = sale.here();
-                let place = here.iter().find(|(its, ..)| *its == number).map(|it| it.1);
-                match again.iter().position(|it| Some(*it) == place) {
-                    Some(at) => drop(again.remove(at)),
-                    None => back.push(number),
+        let mut return_fees = 0;
+        if paid && old_total > new_total && user != 0 {
+            // Places that are both given up and taken again don't count as returned.
+            let mut retaken: Vec<Place> = added.iter().map(|(place, _)| *place).collect();
+            let mut returned = Vec::new();
+            for &number in &removed {
+                let current = booking.places();
+                let place = current.iter().find(|(its, ..)| *its == number).map(|it| it.1);
+                match retaken.iter().position(|it| Some(*it) == place) {
+                    Some(at) => drop(retaken.remove(at)),
+                    None => returned.push(number),
                 }
             }
-            if let Some(number) = back.iter().copied().find(passed_on) {
+            if let Some(number) = returned.iter().copied().find(is_transferred) {
                 return bound(ErrorCode::TicketPassedOn, number.into());
             }
-            let agreed = match agreed_now(now, self.shows[event].date_ms, &sale) {
-                Ok(agreed) => agreed,
-                Err(said) => return *said,
-            };
-            house_keeps = kept(agreed, was - is, back.len().max(1));
+            let refund_policy =
+                match applicable_refund_policy(now, self.events[event_no].date_ms, &booking) {
+                    Ok(refund_policy) => refund_policy,
+                    Err(response) => return *response,
+                };
+            return_fees = return_fee(refund_policy, old_total - new_total, returned.len().max(1));
         }
-        let first = sale.granted().len();
-        for (number, place) in (first..).take(came.len()).zip(&going) {
-            let holder = sale.passes.get(place).and_then(|pass| pass.0);
-            if let Some(holder) = holder.filter(|&holder| holder != sale.user) {
+        let first = booking.all_places().len();
+        for (number, place) in (first..).take(added.len()).zip(&removed) {
+            let holder = booking.tickets.get(place).and_then(|ticket| ticket.0);
+            if let Some(holder) = holder.filter(|&holder| holder != booking.user) {
                 let number = u32::try_from(number).unwrap_or(u32::MAX);
-                after.passes.insert(number, (Some(holder), 1, None));
+                after.tickets.insert(number, (Some(holder), 1, None));
             }
         }
-        let mut back = None;
-        after.till.house_keeps += house_keeps;
-        if paid && was - house_keeps > is {
-            back = u32::try_from(after.back.len()).ok();
-            after.levy_back(&sale.levied(&[]), &after.levied(&[]));
-            after.give_back(key, was - house_keeps - is);
+        let mut refund = None;
+        after.ledger.return_fees += return_fees;
+        if paid && old_total - return_fees > new_total {
+            refund = u32::try_from(after.refunds.len()).ok();
+            after.record_refund_taxes(&booking.tax_lines(&[]), &after.tax_lines(&[]));
+            after.add_refund(key, old_total - return_fees - new_total);
         }
         if !paid {
             after.intent.clear();
-            after.lose_deal();
+            after.drop_promotion_below_minimum();
         }
-        after.moves.done.push((key, swap.clone(), back));
-        self.shows[event].sales[at] = after;
-        let seen = self.seen(event, number);
-        back.map_or(Said::Booking(seen.clone()), |back| Said::Back(seen, back))
+        after.exchanges.history.push((key, exchange.clone(), refund));
+        self.events[event_no].bookings[at] = after;
+        let snapshot = self.snapshot(event_no, number);
+        refund.map_or(Response::Booking(snapshot.clone()), |refund| {
+            Response::Refund(snapshot, refund)
+        })
     }
 }

@@ -1,29 +1,29 @@
-//! A sale as it was when it was granted: the answer to a repeat of its request.
+//! Returns a booking as it was when it was granted, which is the response to a retry.
 
 use super::*;
 
-pub(super) fn as_granted(sale: &Sale) -> Sale {
-    Sale {
-        standing: Standing::Held,
+pub(super) fn as_granted(booking: &Booking) -> Booking {
+    Booking {
+        state: BookingState::Held,
         payment_until_ms: 0,
         attempt: 0,
         intent: String::new(),
         confirmed_ms: 0,
-        declined: String::new(),
-        asked: Asked::default(),
-        gone: BTreeSet::new(),
-        expires_ms: if sale.extended_from_ms == 0 {
-            sale.expires_ms
+        decline_reason: String::new(),
+        past_requests: PastRequests::default(),
+        removed: BTreeSet::new(),
+        expires_ms: if booking.extended_from_ms == 0 {
+            booking.expires_ms
         } else {
-            sale.extended_from_ms
+            booking.extended_from_ms
         },
         extended_from_ms: 0,
-        back: Vec::new(),
-        passes: BTreeMap::new(),
-        doors: AtDoors::default(),
-        till: Till::default(),
-        moves: Moves::default(),
-        bill: Bill { deal: None, ..sale.bill.clone() },
-        ..sale.clone()
+        refunds: Vec::new(),
+        tickets: BTreeMap::new(),
+        check_ins: CheckIns::default(),
+        ledger: Ledger::default(),
+        exchanges: Exchanges::default(),
+        terms: BookingTerms { promotion: None, ..booking.terms.clone() },
+        ..booking.clone()
     }
 }

@@ -1,52 +1,52 @@
-//! Request for one hold, and the checks that need no state.
+//! Holding seats: the cart, the checks in the order in which they apply, and the grant.
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::{Party, SEATS_OF_A_HOLD, Said, no};
+use super::{Party, Response, SEATS_PER_HOLD_MAX, refuse};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Basket {
-    /// Requested by the command that only knows seats.
-    pub plain: bool,
+pub struct Cart {
+    /// True if the request is sent as `HoldSeats`, which can only name seats.
+    pub seats_only: bool,
     pub seats: Vec<u32>,
     pub party: Option<Party>,
     /// Area and count.
     pub areas: Vec<(u16, u32)>,
-    /// Ticket type of each place, or none at all.
-    pub sorts: Vec<String>,
-    /// An access code; empty: none.
-    pub word: String,
-    /// For a customer at the desk.
+    /// Ticket type of each place, or an empty list for the default type.
+    pub ticket_types: Vec<String>,
+    /// Empty if the request has no access code.
+    pub access_code: String,
+    /// True if a seller holds the places for a customer at the desk.
     pub desk: bool,
 }
 
-impl Basket {
-    pub fn wants(&self) -> usize {
+impl Cart {
+    pub fn quantity(&self) -> usize {
         let areas: usize = self.areas.iter().map(|&(_, count)| count as usize).sum();
         let party = self.party.as_ref().map_or(0, |party| party.size as usize);
         self.seats.len() + party + areas
     }
 
-    pub(super) fn malformed(&self) -> Option<Said> {
-        if self.wants() == 0 {
-            return Some(no(ErrorCode::NoSeats));
+    pub(super) fn check_shape(&self) -> Option<Response> {
+        if self.quantity() == 0 {
+            return Some(refuse(ErrorCode::NoSeats));
         }
-        if self.wants() > SEATS_OF_A_HOLD {
-            let most = SEATS_OF_A_HOLD as u64;
-            return Some(Said::Refused(ErrorCode::TooManySeats, Vec::new(), most));
+        if self.quantity() > SEATS_PER_HOLD_MAX {
+            let max = SEATS_PER_HOLD_MAX as u64;
+            return Some(Response::Refused(ErrorCode::TooManySeats, Vec::new(), max));
         }
-        let odd = !self.sorts.is_empty() && self.sorts.len() != self.wants();
-        repeated(&self.seats).or_else(|| odd.then(|| no(ErrorCode::Invalid)))
+        let invalid = !self.ticket_types.is_empty() && self.ticket_types.len() != self.quantity();
+        check_duplicate_seats(&self.seats).or_else(|| invalid.then(|| refuse(ErrorCode::Invalid)))
     }
 }
 
-/// Seats that are named more than once.
-pub(super) fn repeated(seats: &[u32]) -> Option<Said> {
-    let mut twice = Vec::new();
+/// Refuses seats that are named more than once.
+pub(super) fn check_duplicate_seats(seats: &[u32]) -> Option<Response> {
+    let mut duplicates = Vec::new();
     for seat in seats {
-        if seats.iter().filter(|&other| other == seat).count() > 1 && !twice.contains(seat) {
-            twice.push(*seat);
+        if seats.iter().filter(|&other| other == seat).count() > 1 && !duplicates.contains(seat) {
+            duplicates.push(*seat);
         }
     }
-    (!twice.is_empty()).then_some(Said::Refused(ErrorCode::SeatRepeated, twice, 0))
+    (!duplicates.is_empty()).then_some(Response::Refused(ErrorCode::SeatRepeated, duplicates, 0))
 }

@@ -1,42 +1,43 @@
-//! Organisers' requests under a key: a repeat gets the same answer, and does nothing.
+//! Organisers' requests with an idempotency key. A retry gets the first response and changes nothing.
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::{Ask, Model, REFUSAL_LIFE_MS, Said, no};
+use super::{Model, REFUSAL_TTL_MS, Request, Response, refuse};
 
-const DONE_LIFE_MS: u64 = 86_400_000;
+const SUCCESS_TTL_MS: u64 = 86_400_000;
 
-/// Key, request, answer, and until when it is remembered.
-pub(super) type Order = (u64, String, Said, u64);
+/// Key, fingerprint of the request, response, and expiry.
+pub(super) type IdempotencyRecord = (u64, String, Response, u64);
 
-const fn event_of(ask: &Ask) -> Option<usize> {
-    match ask {
-        Ask::Life { event, .. }
-        | Ask::Reprice { event, .. }
-        | Ask::Amend { event, .. }
-        | Ask::Block { event, .. }
-        | Ask::Unblock { event, .. }
-        | Ask::Close { event, .. }
-        | Ask::Terms { event, .. } => Some(*event),
+const fn event_of(request: &Request) -> Option<usize> {
+    match request {
+        Request::Lifecycle { event_no, .. }
+        | Request::Reprice { event_no, .. }
+        | Request::UpdateEvent { event_no, .. }
+        | Request::Block { event_no, .. }
+        | Request::Unblock { event_no, .. }
+        | Request::BlockPlaces { event_no, .. }
+        | Request::Terms { event_no, .. } => Some(*event_no),
         _ => None,
     }
 }
 
 impl Model {
-    pub(super) fn order(&mut self, key: u64, ask: &Ask) -> Said {
-        let (now, words) = (self.clock_ms, format!("{ask:?}"));
-        let event = event_of(ask).expect("organisers ask this of an event");
-        let orders = self.shows.get(event).map_or(&[][..], |show| &show.orders);
-        let known = orders.iter().rfind(|(of, _, _, until_ms)| *of == key && now <= *until_ms);
-        if let Some((_, asked, said, _)) = known {
-            let same = *asked == words;
-            return if same { said.clone() } else { no(ErrorCode::IdempotencyKeyReused) };
+    pub(super) fn apply_idempotent(&mut self, key: u64, request: &Request) -> Response {
+        let (now, fingerprint) = (self.clock_ms, format!("{request:?}"));
+        let event_no = event_of(request).expect("organisers ask this of an event");
+        let records = self.events.get(event_no).map_or(&[][..], |event| &event.idempotency_records);
+        let known =
+            records.iter().rfind(|(its_key, _, _, until_ms)| *its_key == key && now <= *until_ms);
+        if let Some((_, earlier, response, _)) = known {
+            let same = *earlier == fingerprint;
+            return if same { response.clone() } else { refuse(ErrorCode::IdempotencyKeyReused) };
         }
-        let said = self.answer(ask);
-        let life_ms = if said == Said::Done { DONE_LIFE_MS } else { REFUSAL_LIFE_MS };
-        if let Some(show) = self.shows.get_mut(event) {
-            show.orders.push((key, words, said.clone(), now + life_ms));
+        let response = self.dispatch(request);
+        let ttl_ms = if response == Response::Done { SUCCESS_TTL_MS } else { REFUSAL_TTL_MS };
+        if let Some(event) = self.events.get_mut(event_no) {
+            event.idempotency_records.push((key, fingerprint, response.clone(), now + ttl_ms));
         }
-        said
+        response
     }
 }

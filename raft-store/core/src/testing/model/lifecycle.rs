@@ -1,162 +1,173 @@
-//! The life of an event, and the refunds after a cancellation.
+//! The lifecycle of an event, and the refunds after a cancellation.
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::{Model, Phase, Said, Show, Standing, no};
+use super::{BookingState, Event, EventState, Model, Response, refuse};
 
 /// An organiser's action on an event.
 #[derive(Clone, Debug)]
-pub enum Deed {
-    Pause { why: String },
+pub enum LifecycleAction {
+    Pause { reason: String },
     Resume,
     End,
     SetEnd { ends_ms: u64 },
 }
 
-/// Changes of an event from now on; `None`: as before.
+/// An update of an event. Fields that are `None` stay unchanged.
 #[derive(Clone, Debug, Default)]
-pub struct Amendment {
+pub struct EventUpdate {
     pub opens_ms: Option<u64>,
     pub date_ms: Option<u64>,
     pub ttl_ms: Option<u64>,
     pub limit: Option<u32>,
 }
 
-impl Show {
+impl Event {
     /// Ends the sale when its time is over.
-    pub(super) fn end_by_time(&mut self, now_ms: u64) {
-        let on = matches!(self.phase, Phase::OnSale | Phase::Paused);
-        if on && self.ends_ms != 0 && self.ends_ms <= now_ms {
-            self.phase = Phase::Ended;
-            self.untold = true;
+    pub(super) fn end_sale_if_due(&mut self, now_ms: u64) {
+        let selling = matches!(self.state, EventState::OnSale | EventState::Paused);
+        if selling && self.ends_ms != 0 && self.ends_ms <= now_ms {
+            self.state = EventState::Ended;
+            self.end_unannounced = true;
         }
     }
 
-    /// Returns the sale of a cancelled event to process next: first those that were paid after they were processed.
-    fn unsettled(&self) -> Option<usize> {
-        if self.phase != Phase::Cancelled {
+    /// Returns the next booking of a cancelled event to process. Bookings that were paid after the cursor passed them
+    /// come first.
+    fn next_to_refund(&self) -> Option<usize> {
+        if self.state != EventState::Cancelled {
             return None;
         }
-        let late = self.sales.iter().take(self.seen);
-        let late = late.into_iter().position(|sale| sale.standing == Standing::Confirmed);
-        late.or((self.seen < self.sales.len()).then_some(self.seen))
+        let late = self.bookings.iter().take(self.refund_cursor);
+        let late = late.into_iter().position(|booking| booking.state == BookingState::Confirmed);
+        late.or((self.refund_cursor < self.bookings.len()).then_some(self.refund_cursor))
     }
 
     pub fn refunding(&self) -> bool {
-        self.unsettled().is_some()
+        self.next_to_refund().is_some()
     }
 }
 
 impl Model {
-    pub(super) fn publish(&mut self, event: usize) -> Said {
+    pub(super) fn publish(&mut self, event_no: usize) -> Response {
         let now_ms = self.clock_ms;
-        match self.shows.get_mut(event) {
-            None => no(ErrorCode::EventNotFound),
-            Some(show) if matches!(show.phase, Phase::Cancelled | Phase::Ended) => {
-                no(ErrorCode::EventStateConflict)
+        match self.events.get_mut(event_no) {
+            None => refuse(ErrorCode::EventNotFound),
+            Some(event) if matches!(event.state, EventState::Cancelled | EventState::Ended) => {
+                refuse(ErrorCode::EventStateConflict)
             }
-            Some(show) if show.phase == Phase::Paused => Said::Done,
-            Some(show) => {
-                show.phase = Phase::OnSale;
-                show.end_by_time(now_ms);
-                Said::Done
+            Some(event) if event.state == EventState::Paused => Response::Done,
+            Some(event) => {
+                event.state = EventState::OnSale;
+                event.end_sale_if_due(now_ms);
+                Response::Done
             }
         }
     }
 
-    pub(super) fn reprice(&mut self, event: usize, prices: &[u64]) -> Said {
-        let Some(show) = self.shows.get_mut(event) else {
-            return no(ErrorCode::EventNotFound);
+    pub(super) fn reprice(&mut self, event_no: usize, prices: &[u64]) -> Response {
+        let Some(event) = self.events.get_mut(event_no) else {
+            return refuse(ErrorCode::EventNotFound);
         };
-        if show.phase == Phase::Cancelled {
-            return no(ErrorCode::EventStateConflict);
+        if event.state == EventState::Cancelled {
+            return refuse(ErrorCode::EventStateConflict);
         }
-        let in_use = show.sales.iter().any(|sale| sale.owns() && !sale.here().is_empty());
-        if prices != show.prices && in_use {
-            return no(ErrorCode::PricesInUse);
+        let in_use =
+            event.bookings.iter().any(|booking| booking.is_live() && !booking.places().is_empty());
+        if prices != event.prices && in_use {
+            return refuse(ErrorCode::PricesInUse);
         }
-        show.prices = prices.to_vec();
-        Said::Done
+        event.prices = prices.to_vec();
+        Response::Done
     }
 
-    pub(super) fn amend(&mut self, event: usize, to: &Amendment) -> Said {
-        let Some(show) = self.shows.get_mut(event) else {
-            return no(ErrorCode::EventNotFound);
+    pub(super) fn update_event(&mut self, event_no: usize, update: &EventUpdate) -> Response {
+        let Some(event) = self.events.get_mut(event_no) else {
+            return refuse(ErrorCode::EventNotFound);
         };
-        if show.phase == Phase::Cancelled {
-            return no(ErrorCode::EventStateConflict);
+        if event.state == EventState::Cancelled {
+            return refuse(ErrorCode::EventStateConflict);
         }
-        show.opens_ms = to.opens_ms.unwrap_or(show.opens_ms);
-        show.date_ms = to.date_ms.unwrap_or(show.date_ms);
-        show.ttl_ms = to.ttl_ms.unwrap_or(show.ttl_ms);
-        show.limit = to.limit.unwrap_or(show.limit);
-        Said::Done
+        event.opens_ms = update.opens_ms.unwrap_or(event.opens_ms);
+        event.date_ms = update.date_ms.unwrap_or(event.date_ms);
+        event.ttl_ms = update.ttl_ms.unwrap_or(event.ttl_ms);
+        event.limit = update.limit.unwrap_or(event.limit);
+        Response::Done
     }
 
-    pub(super) fn deed(&mut self, event: usize, deed: &Deed) -> Said {
+    pub(super) fn apply_lifecycle(
+        &mut self,
+        event_no: usize,
+        action: &LifecycleAction,
+    ) -> Response {
         let now_ms = self.clock_ms;
-        let Some(show) = self.shows.get_mut(event) else { return no(ErrorCode::EventNotFound) };
-        let on = matches!(show.phase, Phase::OnSale | Phase::Paused);
-        match deed {
-            Deed::Pause { why } if on => {
-                show.phase = Phase::Paused;
-                show.why.clone_from(why);
+        let Some(event) = self.events.get_mut(event_no) else {
+            return refuse(ErrorCode::EventNotFound);
+        };
+        let selling = matches!(event.state, EventState::OnSale | EventState::Paused);
+        match action {
+            LifecycleAction::Pause { reason } if selling => {
+                event.state = EventState::Paused;
+                event.pause_reason.clone_from(reason);
             }
-            Deed::Resume if on => {
-                show.phase = Phase::OnSale;
-                show.why.clear();
+            LifecycleAction::Resume if selling => {
+                event.state = EventState::OnSale;
+                event.pause_reason.clear();
             }
-            Deed::End if on || show.phase == Phase::Ended => {
-                show.phase = Phase::Ended;
-                show.untold = false;
-                show.why.clear();
+            LifecycleAction::End if selling || event.state == EventState::Ended => {
+                event.state = EventState::Ended;
+                event.end_unannounced = false;
+                event.pause_reason.clear();
             }
-            Deed::SetEnd { ends_ms } if show.ends_ms == *ends_ms => {}
-            Deed::SetEnd { ends_ms } if on || show.phase == Phase::Draft => {
-                show.ends_ms = *ends_ms;
-                show.end_by_time(now_ms);
+            LifecycleAction::SetEnd { ends_ms } if event.ends_ms == *ends_ms => {}
+            LifecycleAction::SetEnd { ends_ms } if selling || event.state == EventState::Draft => {
+                event.ends_ms = *ends_ms;
+                event.end_sale_if_due(now_ms);
             }
-            Deed::Pause { .. } | Deed::Resume | Deed::End | Deed::SetEnd { .. } => {
-                return no(ErrorCode::EventStateConflict);
+            LifecycleAction::Pause { .. }
+            | LifecycleAction::Resume
+            | LifecycleAction::End
+            | LifecycleAction::SetEnd { .. } => {
+                return refuse(ErrorCode::EventStateConflict);
             }
         }
-        Said::Done
+        Response::Done
     }
 
     /// Returns the event to process next: cancelled ones first, then by the end of their sale.
     fn next_event(&self) -> Option<usize> {
-        let cancelled = self.shows.iter().position(Show::refunding);
-        let ended = |at: &usize| self.shows.get(*at).is_some_and(|show| show.untold);
+        let cancelled = self.events.iter().position(Event::refunding);
+        let ended = |at: &usize| self.events.get(*at).is_some_and(|event| event.end_unannounced);
         cancelled.or_else(|| {
-            let ended = (0..self.shows.len()).filter(ended);
-            ended.min_by_key(|&at| self.shows.get(at).map(|show| show.ends_ms))
+            let ended = (0..self.events.len()).filter(ended);
+            ended.min_by_key(|&at| self.events.get(at).map(|event| event.ends_ms))
         })
     }
 
-    pub(super) fn tend(&mut self, max: u32) -> Said {
+    pub(super) fn process_lifecycle(&mut self, max: u32) -> Response {
         let mut steps = 0;
         while steps < max {
-            let Some(event) = self.next_event() else { break };
+            let Some(event_no) = self.next_event() else { break };
             steps += 1;
-            let Some(show) = self.shows.get_mut(event) else { break };
-            let Some(at) = show.unsettled() else {
-                show.untold = false;
-                show.why.clear();
+            let Some(event) = self.events.get_mut(event_no) else { break };
+            let Some(at) = event.next_to_refund() else {
+                event.end_unannounced = false;
+                event.pause_reason.clear();
                 continue;
             };
-            show.seen = show.seen.max(at + 1);
-            if let Some(sale) = show.sales.get_mut(at)
-                && sale.standing == Standing::Confirmed
+            event.refund_cursor = event.refund_cursor.max(at + 1);
+            if let Some(booking) = event.bookings.get_mut(at)
+                && booking.state == BookingState::Confirmed
             {
-                sale.levy_back(&sale.levied(&[]), &[]);
-                sale.give_back(0, sale.total());
-                // No provider is asked for a refund of nothing.
-                if let Some((_, 0, name)) = sale.back.last_mut() {
+                booking.record_refund_taxes(&booking.tax_lines(&[]), &[]);
+                booking.add_refund(0, booking.total());
+                // A refund of zero is not sent to the provider.
+                if let Some((_, 0, name)) = booking.refunds.last_mut() {
                     "nothing to pay".clone_into(name);
                 }
-                sale.standing = Standing::Refunded;
+                booking.state = BookingState::Refunded;
             }
         }
-        Said::Tended(steps, self.next_event().is_some())
+        Response::Processed(steps, self.next_event().is_some())
     }
 }

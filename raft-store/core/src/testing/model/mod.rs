@@ -1,8 +1,10 @@
-//! A second inventory, as naive as can be: lists and scans, no index, no count kept.
+//! A naive reference implementation of the inventory. It uses lists and scans, without indexes or cached counts.
 //!
-//! It shares no code and no type with `inventory/`, only ids and error codes, so that a bug has to be made twice
-//! to go unseen. It ends holds exactly at their deadline, while the real one leaves them until something touches them:
-//! whatever can be observed must be the same.
+//! The model shares only ids and error codes with the real rules, so a bug has to be made twice to go unnoticed. It
+//! expires holds exactly at their deadline, while the real inventory expires them lazily. Every observable result must
+//! still be the same.
+//!
+//! Many types share a name with their real counterpart, which the tests import with the prefix `Real`.
 
 pub mod accounts;
 mod booking;
@@ -30,35 +32,38 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_proto::error_code::ErrorCode;
 
-use self::accounts::{KeyAsk, Loan, Tenant};
-use self::booking::Asked;
-pub use self::brute_force::{Kind, Near, Party, Spot};
-use self::consumers::{Reader, ReaderAsk, Readers};
-pub use self::exchange::{Moves, Swap};
+use self::accounts::{Account, AccountRequest, UserApiKey};
+use self::booking::PastRequests;
+pub use self::brute_force::{Adjacency, Party, SeatInfo, SeatKind};
+use self::consumers::{Consumer, ConsumerRequest, Consumers};
+pub use self::exchange::{Exchange, Exchanges};
 use self::granted::as_granted;
-pub use self::hold::Basket;
-use self::idempotency::Order;
-pub use self::lifecycle::{Amendment, Deed};
-use self::organisations::{Firm, FirmAsk, Rumour};
-pub use self::payments::{Coin, MoneyAsk, Till};
-use self::places::Where;
-pub use self::refunds::Agreed;
-use self::refusal::{no, unfree, why_not};
-use self::retention::Keeping;
-pub use self::terms::{Bill, Cap, Deal, Extra, Levied, Levy, On, Rules, Sort, Sum, TermsAsk, Way};
-pub use self::tickets::{AtDoors, DoorAsk, Heard, Late};
-use self::user_lists::{ShelfAsk, Shelves};
-use self::waiting_room::{Line, LineAsk};
-use self::waitlist::{List, Seat, WaitAsk};
+pub use self::hold::Cart;
+use self::idempotency::IdempotencyRecord;
+pub use self::lifecycle::{EventUpdate, LifecycleAction};
+use self::organisations::{Membership, Organisation, OrganisationRequest};
+pub use self::payments::{Ledger, PaymentRequest, Tender};
+use self::places::Place;
+pub use self::refunds::RefundPolicy;
+use self::refusal::{check_hold, check_seats_free, refuse};
+use self::retention::Retention;
+pub use self::terms::{
+    Amount, BookingTerms, Capacity, Channel, Fee, Promotion, Tax, TaxLine, TaxScope, Terms,
+    TermsRequest, TicketType,
+};
+pub use self::tickets::{CheckIns, DoorRequest, OfflineScan, ScanOutcome};
+use self::user_lists::{UserListRequest, UserLists};
+use self::waiting_room::{WaitingRoom, WaitingRoomRequest};
+use self::waitlist::{EntryView, Waitlist, WaitlistRequest};
 
-/// Promised durations and limits, as the promises are written (not as they are coded).
-const REFUSAL_LIFE_MS: u64 = 600_000;
-const REFUSALS_OF_A_USER: usize = 32;
+/// Durations and limits, taken from the documented promises instead of the real constants.
+const REFUSAL_TTL_MS: u64 = 600_000;
+const REFUSALS_PER_USER_MAX: usize = 32;
 const PAYMENT_EXTRA_MS: u64 = 300_000;
-const SEATS_OF_A_HOLD: usize = 100;
+const SEATS_PER_HOLD_MAX: usize = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Phase {
+pub enum EventState {
     Draft,
     OnSale,
     Cancelled,
@@ -67,7 +72,7 @@ pub enum Phase {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum BookingState {
     Held,
     Paying,
     Confirmed,
@@ -80,51 +85,52 @@ pub enum Standing {
 
 /// An event. Its seats are numbered from 0.
 #[derive(Clone, Debug)]
-pub struct Show {
-    pub phase: Phase,
+pub struct Event {
+    pub state: EventState,
     pub opens_ms: u64,
     pub date_ms: u64,
     pub ttl_ms: u64,
-    /// 0: none.
+    /// Places per user; 0 means no limit.
     pub limit: u32,
     /// Price of each category, and the category of each seat.
     pub prices: Vec<u64>,
     pub seats: Vec<usize>,
-    /// Position of each seat, and the point that all look at.
-    pub spots: Vec<Spot>,
+    /// Position of each seat. The best seats are those nearest to `focus_mm`.
+    pub seat_info: Vec<SeatInfo>,
     pub focus_mm: (i32, i32),
-    /// Category and capacity of each area without seats.
+    /// Category and capacity of each general admission area.
     pub areas: Vec<(usize, u32)>,
     pub blocked: BTreeSet<u32>,
-    /// Places of areas that are not for sale, by area and reason.
-    pub closed: BTreeMap<(u16, String), u32>,
-    pub sales: Vec<Sale>,
-    /// Reason for a pause, end of the sale (0: never), and whether that end was not announced yet.
-    pub why: String,
+    /// Number of blocked places, by area and reason.
+    pub blocked_places: BTreeMap<(u16, String), u32>,
+    pub bookings: Vec<Booking>,
+    /// Reason for a pause, end of the sale (0: never), and whether that end has yet to be announced.
+    pub pause_reason: String,
     pub ends_ms: u64,
-    untold: bool,
-    /// Sales that were processed since the cancellation.
-    seen: usize,
-    pub keep: Keeping,
-    refusals: Vec<(u64, u64, Basket, u64, Said)>,
-    pub line: Option<Line>,
-    pub wait: List,
-    pub rules: Rules,
-    orders: Vec<Order>,
+    end_unannounced: bool,
+    /// Number of bookings that were processed since the cancellation.
+    refund_cursor: usize,
+    pub retention: Retention,
+    /// Cached refusals of holds: user, key, cart, time and response.
+    refusals: Vec<(u64, u64, Cart, u64, Response)>,
+    pub waiting_room: Option<WaitingRoom>,
+    pub waitlist: Waitlist,
+    pub terms: Terms,
+    idempotency_records: Vec<IdempotencyRecord>,
 }
 
-/// Money that goes back: request, amount, and the provider's name for it.
-pub type Back = (u64, u64, String);
+/// A refund: request key, amount, and the provider's reference (empty until it is paid).
+pub type Refund = (u64, u64, String);
 
-/// A ticket: holder, version, and the door, time and request of its use.
-pub type Pass = (Option<u64>, u32, Option<(String, u64, u64)>);
+/// A ticket: holder, version, and the door, time and request key of its scan.
+pub type Ticket = (Option<u64>, u32, Option<(String, u64, u64)>);
 
-/// A booking.
+/// A hold, and its payment, tickets and refunds.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sale {
+pub struct Booking {
     pub user: u64,
     pub key: u64,
-    pub standing: Standing,
+    pub state: BookingState,
     pub seats: Vec<u32>,
     pub prices: Vec<u64>,
     pub created_ms: u64,
@@ -133,155 +139,159 @@ pub struct Sale {
     pub attempt: u32,
     pub intent: String,
     pub confirmed_ms: u64,
-    pub declined: String,
-    /// Area, count and price of one place, as granted.
+    pub decline_reason: String,
+    /// General admission places, as granted: area, count and unit price.
     pub areas: Vec<(u16, u32, u64)>,
-    /// Numbers of the places that went back alone: seats first, then places in areas.
-    pub gone: BTreeSet<u32>,
-    /// Deadline that the customer was told before an extension; 0: none.
+    /// Numbers of the places that were released, refunded or exchanged. Seats are numbered before area places.
+    pub removed: BTreeSet<u32>,
+    /// Deadline before the hold was extended; 0 if it was not extended.
     pub extended_from_ms: u64,
-    pub back: Vec<Back>,
-    pub passes: BTreeMap<u32, Pass>,
-    pub doors: AtDoors,
-    pub till: Till,
-    pub bill: Bill,
-    pub moves: Moves,
-    /// The sale ended unpaid long ago, and reads as if it had never existed.
-    pub gone_for_good: bool,
-    basket: Basket,
-    asked: Asked,
+    pub refunds: Vec<Refund>,
+    pub tickets: BTreeMap<u32, Ticket>,
+    pub check_ins: CheckIns,
+    pub ledger: Ledger,
+    pub terms: BookingTerms,
+    pub exchanges: Exchanges,
+    /// The booking ended unpaid and was garbage collected. It reads as if it had never existed.
+    pub collected: bool,
+    cart: Cart,
+    past_requests: PastRequests,
 }
 
-/// A booking as one answer shows it: event, number from 1, and the booking.
-pub type Seen = (usize, u32, Sale);
+/// A booking in a response: event number, booking number (from 1), and the booking.
+pub type BookingSnapshot = (usize, u32, Booking);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Said {
+pub enum Response {
     Done,
-    Booking(Seen),
-    Begun(Seen, u32),
-    RefundDue(Seen),
-    Back(Seen, u32),
-    Spot(waiting_room::Spot),
-    /// Number of users who were let in.
-    Stepped(u32),
-    Tended(u32, bool),
-    Scans(Vec<Heard>),
-    Reader(Reader),
-    Turn(Seat),
-    Alive(bool),
+    Booking(BookingSnapshot),
+    PaymentBegun(BookingSnapshot, u32),
+    RefundDue(BookingSnapshot),
+    Refund(BookingSnapshot, u32),
+    QueuePosition(waiting_room::PositionView),
+    /// Number of users who were admitted from the waiting room.
+    Admitted(u32),
+    /// Number of background steps that were taken, and whether more are due.
+    Processed(u32, bool),
+    Scans(Vec<ScanOutcome>),
+    Consumer(Consumer),
+    WaitlistEntry(EntryView),
+    LoginAlive(bool),
+    /// Error code, the seats concerned, and the limit or other number that the refusal reports.
     Refused(ErrorCode, Vec<u32>, u64),
 }
 
-/// A request. It names a booking by event and number, which may be wrong.
+/// A request. It names a booking by event number and booking number, which may not exist.
 #[derive(Clone, Debug)]
-pub enum Ask {
-    Door(DoorAsk),
-    Money(MoneyAsk),
-    Terms { event: usize, ask: TermsAsk },
-    Order { key: u64, ask: Box<Ask> },
-    Publish { event: usize },
-    Cancel { event: usize },
-    Life { event: usize, deed: Deed },
-    Tend { max: u32 },
-    Collect { event: usize, max: u32 },
-    Reprice { event: usize, prices: Vec<u64> },
-    Amend { event: usize, to: Amendment },
-    Hold { event: usize, user: u64, key: u64, basket: Basket },
-    Block { event: usize, seats: Vec<u32> },
-    Unblock { event: usize, seats: Vec<u32> },
-    Close { event: usize, area: u16, count: u32, why: String },
-    Extend { event: usize, number: u32, user: u64, key: u64 },
-    Drop { event: usize, number: u32, user: u64, key: u64, places: Vec<u32> },
-    Refund { event: usize, number: u32, user: u64, key: u64, places: Vec<u32>, block: bool },
-    Settle { event: usize, number: u32, user: u64, refund: u32, name: String },
-    Pass { event: usize, number: u32, user: u64, place: u32, version: u32, to: u64 },
-    Scan { event: usize, number: u32, key: u64, place: u32, version: u32, door: String },
-    Unscan { event: usize, number: u32, key: u64, place: u32 },
-    Release { event: usize, number: u32, user: u64 },
-    Begin { event: usize, number: u32, user: u64, key: u64, amount: u64 },
-    Attach { event: usize, number: u32, user: u64, attempt: u32, intent: String },
-    Confirm { event: usize, number: u32, user: u64, attempt: u32, intent: String },
-    Fail { event: usize, number: u32, user: u64, attempt: u32, reason: String },
-    Line { event: usize, ask: LineAsk },
-    Reader(ReaderAsk),
-    Shelf(ShelfAsk),
-    Keys(KeyAsk),
-    Firm(FirmAsk),
-    Wait { event: usize, ask: WaitAsk },
+pub enum Request {
+    Door(DoorRequest),
+    Payment(PaymentRequest),
+    Terms { event_no: usize, request: TermsRequest },
+    Idempotent { key: u64, request: Box<Request> },
+    Publish { event_no: usize },
+    Cancel { event_no: usize },
+    Lifecycle { event_no: usize, action: LifecycleAction },
+    ProcessLifecycle { max: u32 },
+    CollectGarbage { event_no: usize, max: u32 },
+    Reprice { event_no: usize, prices: Vec<u64> },
+    UpdateEvent { event_no: usize, to: EventUpdate },
+    Hold { event_no: usize, user: u64, key: u64, cart: Cart },
+    Block { event_no: usize, seats: Vec<u32> },
+    Unblock { event_no: usize, seats: Vec<u32> },
+    BlockPlaces { event_no: usize, area: u16, count: u32, reason: String },
+    Extend { event_no: usize, number: u32, user: u64, key: u64 },
+    ReleasePlaces { event_no: usize, number: u32, user: u64, key: u64, places: Vec<u32> },
+    Refund { event_no: usize, number: u32, user: u64, key: u64, places: Vec<u32>, block: bool },
+    SettleRefund { event_no: usize, number: u32, user: u64, refund: u32, name: String },
+    Transfer { event_no: usize, number: u32, user: u64, place: u32, version: u32, to: u64 },
+    Scan { event_no: usize, number: u32, key: u64, place: u32, version: u32, door: String },
+    Unscan { event_no: usize, number: u32, key: u64, place: u32 },
+    Release { event_no: usize, number: u32, user: u64 },
+    BeginPayment { event_no: usize, number: u32, user: u64, key: u64, amount: u64 },
+    AttachIntent { event_no: usize, number: u32, user: u64, attempt: u32, intent: String },
+    ConfirmPayment { event_no: usize, number: u32, user: u64, attempt: u32, intent: String },
+    FailPayment { event_no: usize, number: u32, user: u64, attempt: u32, reason: String },
+    WaitingRoom { event_no: usize, request: WaitingRoomRequest },
+    Consumer(ConsumerRequest),
+    UserList(UserListRequest),
+    Account(AccountRequest),
+    Organisation(OrganisationRequest),
+    Waitlist { event_no: usize, request: WaitlistRequest },
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct Model {
     pub clock_ms: u64,
     pub bound_ms: u64,
-    pub shows: Vec<Show>,
-    pub readers: Readers,
-    pub shelves: Shelves,
-    pub tenants: Vec<Tenant>,
-    pub loans: Vec<Loan>,
-    /// Loans that were taken back: of whom, and their numbers.
-    pub lost_loans: Vec<(u64, u8)>,
-    pub firms: Vec<Firm>,
-    pub rumours: Vec<Rumour>,
+    pub events: Vec<Event>,
+    pub consumers: Consumers,
+    pub user_lists: UserLists,
+    pub accounts: Vec<Account>,
+    pub api_keys: Vec<UserApiKey>,
+    /// User and number of each revoked API key.
+    pub revoked_api_keys: Vec<(u64, u8)>,
+    pub organisations: Vec<Organisation>,
+    pub memberships: Vec<Membership>,
 }
 
-impl Show {
-    pub fn draft(prices: Vec<u64>, seats: Vec<usize>, spots: Vec<Spot>) -> Self {
+impl Event {
+    pub fn draft(prices: Vec<u64>, seats: Vec<usize>, seat_info: Vec<SeatInfo>) -> Self {
         Self {
-            phase: Phase::Draft,
+            state: EventState::Draft,
             opens_ms: 0,
             date_ms: u64::MAX,
             ttl_ms: 10_000,
             limit: 0,
             prices,
             seats,
-            spots,
+            seat_info,
             focus_mm: (0, 0),
             areas: Vec::new(),
             blocked: BTreeSet::new(),
-            closed: BTreeMap::new(),
-            sales: Vec::new(),
-            why: String::new(),
+            blocked_places: BTreeMap::new(),
+            bookings: Vec::new(),
+            pause_reason: String::new(),
             ends_ms: 0,
-            untold: false,
-            seen: 0,
-            keep: Keeping::default(),
+            end_unannounced: false,
+            refund_cursor: 0,
+            retention: Retention::default(),
             refusals: Vec::new(),
-            line: None,
-            wait: List::default(),
-            rules: Rules::default(),
-            orders: Vec::new(),
+            waiting_room: None,
+            waitlist: Waitlist::default(),
+            terms: Terms::default(),
+            idempotency_records: Vec::new(),
         }
     }
 
-    /// Returns the index of the sale that has the seat.
+    /// Returns the index of the booking that owns the seat.
     pub fn owner(&self, seat: u32) -> Option<usize> {
-        self.sales.iter().position(|sale| {
-            sale.owns() && sale.here().iter().any(|(_, place, _)| *place == Where::Seat(seat))
+        self.bookings.iter().position(|booking| {
+            booking.is_live()
+                && booking.places().iter().any(|(_, place, _)| *place == Place::Seat(seat))
         })
     }
 
-    /// Counts the user's places. Desk sales are not their seller's.
-    fn owned_by(&self, user: u64) -> usize {
-        let own = self.sales.iter().filter(|sale| sale.user == user && !sale.basket.desk);
-        let live = own.filter(|sale| sale.owns());
-        live.map(|sale| sale.here().len()).sum()
+    /// Counts the user's places. Desk sales don't count towards the seller.
+    fn places_owned_by(&self, user: u64) -> usize {
+        let own = self.bookings.iter().filter(|booking| booking.user == user && !booking.cart.desk);
+        let live = own.filter(|booking| booking.is_live());
+        live.map(|booking| booking.places().len()).sum()
     }
 
-    /// Returns the places of an area that are owned or not for sale.
+    /// Counts the places of an area that are owned or blocked.
     pub fn taken(&self, area: u16) -> u32 {
-        let live = self.sales.iter().filter(|sale| sale.owns());
-        let places = live.flat_map(Sale::here).filter(|(_, place, _)| *place == Where::Area(area));
-        let closed = self.closed.iter().filter(|((of, _), _)| *of == area);
-        let closed: u32 = closed.map(|(_, count)| count).sum();
-        u32::try_from(places.count()).unwrap_or(u32::MAX) + closed
+        let live = self.bookings.iter().filter(|booking| booking.is_live());
+        let places =
+            live.flat_map(Booking::places).filter(|(_, place, _)| *place == Place::Area(area));
+        let blocked = self.blocked_places.iter().filter(|((of, _), _)| *of == area);
+        let blocked: u32 = blocked.map(|(_, count)| count).sum();
+        u32::try_from(places.count()).unwrap_or(u32::MAX) + blocked
     }
 
-    fn is_free(&self, place: Where, count: u32) -> bool {
+    fn is_free(&self, place: Place, count: u32) -> bool {
         match place {
-            Where::Seat(seat) => self.owner(seat).is_none() && !self.blocked.contains(&seat),
-            Where::Area(area) => {
+            Place::Seat(seat) => self.owner(seat).is_none() && !self.blocked.contains(&seat),
+            Place::Area(area) => {
                 let room = self.areas.get(usize::from(area)).map_or(0, |&(_, room)| room);
                 self.taken(area) + count <= room
             }
@@ -290,296 +300,339 @@ impl Show {
 }
 
 impl Model {
-    pub fn new(bound_ms: u64, shows: Vec<Show>) -> Self {
-        Self { bound_ms, shows, ..Self::default() }
+    pub fn new(bound_ms: u64, events: Vec<Event>) -> Self {
+        Self { bound_ms, events, ..Self::default() }
     }
 
-    /// Advances the clock: every hold whose deadline has passed is over.
+    /// Advances the clock, and expires every hold whose deadline has passed.
     pub fn tick(&mut self, stamp_ms: u64) {
         self.clock_ms = self.clock_ms.max(stamp_ms);
         let (now, grace_ms) = (self.clock_ms, 2 * self.bound_ms);
-        self.shows.iter_mut().for_each(|show| show.end_passes(now, grace_ms));
-        self.shows.iter_mut().for_each(|show| show.end_by_time(now));
-        for sale in self.shows.iter_mut().flat_map(|show| &mut show.sales) {
-            if sale.standing == Standing::Held && sale.expires_ms + grace_ms <= now {
-                sale.standing = Standing::Expired;
+        self.events.iter_mut().for_each(|event| event.end_passes(now, grace_ms));
+        self.events.iter_mut().for_each(|event| event.end_sale_if_due(now));
+        for booking in self.events.iter_mut().flat_map(|event| &mut event.bookings) {
+            if booking.state == BookingState::Held && booking.expires_ms + grace_ms <= now {
+                booking.state = BookingState::Expired;
             }
         }
-        self.serve();
+        self.serve_waitlists();
     }
 
-    pub fn ask(&mut self, stamp_ms: u64, ask: &Ask) -> Said {
+    pub fn apply(&mut self, stamp_ms: u64, request: &Request) -> Response {
         self.tick(stamp_ms);
-        let said = self.answer(ask);
-        self.list_who_owes();
-        self.serve();
-        said
+        let response = self.dispatch(request);
+        self.unarchive_events_with_refunds_owed();
+        self.serve_waitlists();
+        response
     }
 
-    fn answer(&mut self, ask: &Ask) -> Said {
-        match ask {
-            Ask::Door(ask) => self.door(ask),
-            Ask::Money(ask) => self.money(ask),
-            Ask::Terms { event, ask } => self.terms(*event, ask),
-            Ask::Order { key, ask } => self.order(*key, ask),
-            Ask::Publish { event } => self.publish(*event),
-            Ask::Cancel { event } => match self.shows.get_mut(*event) {
-                None => no(ErrorCode::EventNotFound),
-                Some(show) => {
-                    if show.phase != Phase::Cancelled {
-                        show.keep.archived_ms = 0;
+    fn dispatch(&mut self, request: &Request) -> Response {
+        match request {
+            Request::Door(request) => self.apply_door(request),
+            Request::Payment(request) => self.apply_payment(request),
+            Request::Terms { event_no, request } => self.apply_terms(*event_no, request),
+            Request::Idempotent { key, request } => self.apply_idempotent(*key, request),
+            Request::Publish { event_no } => self.publish(*event_no),
+            Request::Cancel { event_no } => match self.events.get_mut(*event_no) {
+                None => refuse(ErrorCode::EventNotFound),
+                Some(event) => {
+                    if event.state != EventState::Cancelled {
+                        event.retention.archived_ms = 0;
                     }
-                    show.phase = Phase::Cancelled;
-                    show.untold = false;
-                    for sale in &mut show.sales {
-                        if sale.standing == Standing::Held {
-                            sale.standing = Standing::Released;
+                    event.state = EventState::Cancelled;
+                    event.end_unannounced = false;
+                    for booking in &mut event.bookings {
+                        if booking.state == BookingState::Held {
+                            booking.state = BookingState::Released;
                         }
                     }
-                    show.close_line();
-                    Said::Done
+                    event.close_waiting_room();
+                    Response::Done
                 }
             },
-            Ask::Life { event, deed } => self.deed(*event, deed),
-            Ask::Tend { max } => self.tend(*max),
-            Ask::Collect { event, max } => self.collect(*event, *max),
-            Ask::Reprice { event, prices } => self.reprice(*event, prices),
-            Ask::Amend { event, to } => self.amend(*event, to),
-            Ask::Hold { event, user, key, basket } => self.hold(*event, *user, *key, basket),
-            Ask::Block { event, seats } => self.block(*event, seats),
-            Ask::Unblock { event, seats } => self.unblock(*event, seats),
-            Ask::Close { event, area, count, why } => self.close(*event, *area, *count, why),
-            Ask::Extend { event, number, user, key } => self.extend(*event, *number, *user, *key),
-            Ask::Drop { event, number, user, key, places } => {
-                self.let_go((*event, *number), *user, *key, places)
+            Request::Lifecycle { event_no, action } => self.apply_lifecycle(*event_no, action),
+            Request::ProcessLifecycle { max } => self.process_lifecycle(*max),
+            Request::CollectGarbage { event_no, max } => self.collect_garbage(*event_no, *max),
+            Request::Reprice { event_no, prices } => self.reprice(*event_no, prices),
+            Request::UpdateEvent { event_no, to } => self.update_event(*event_no, to),
+            Request::Hold { event_no, user, key, cart } => self.hold(*event_no, *user, *key, cart),
+            Request::Block { event_no, seats } => self.block(*event_no, seats),
+            Request::Unblock { event_no, seats } => self.unblock(*event_no, seats),
+            Request::BlockPlaces { event_no, area, count, reason } => {
+                self.block_places(*event_no, *area, *count, reason)
             }
-            Ask::Refund { event, number, user, key, places, block } => {
-                self.refund(*event, *number, *user, *key, places, *block)
+            Request::Extend { event_no, number, user, key } => {
+                self.extend(*event_no, *number, *user, *key)
             }
-            Ask::Settle { event, number, user, refund, name } => {
-                self.settle(*event, *number, *user, *refund, name)
+            Request::ReleasePlaces { event_no, number, user, key, places } => {
+                self.release_places((*event_no, *number), *user, *key, places)
             }
-            Ask::Pass { event, number, user, place, version, to } => {
-                self.pass(*event, *number, *user, *place, *version, *to)
+            Request::Refund { event_no, number, user, key, places, block } => {
+                self.refund(*event_no, *number, *user, *key, places, *block)
             }
-            Ask::Scan { event, number, key, place, version, door } => {
-                self.scan(*event, *number, *key, *place, *version, door)
+            Request::SettleRefund { event_no, number, user, refund, name } => {
+                self.settle_refund(*event_no, *number, *user, *refund, name)
             }
-            Ask::Unscan { event, number, key, place } => self.unscan(*event, *number, *key, *place),
-            Ask::Release { event, number, user } => match self.find(*event, *number, *user) {
-                None => no(ErrorCode::BookingNotFound),
-                Some(sale) => match sale.standing {
-                    Standing::Held | Standing::Released => {
-                        sale.standing = Standing::Released;
-                        Said::Done
-                    }
-                    Standing::Expired => no(ErrorCode::BookingExpired),
-                    Standing::Paying
-                    | Standing::Capturing
-                    | Standing::Confirmed
-                    | Standing::RefundDue
-                    | Standing::Refunded => no(ErrorCode::BookingStateConflict),
-                },
-            },
-            Ask::Begin { event, number, user, key, amount } => {
-                self.begin(*event, *number, *user, *key, *amount)
+            Request::Transfer { event_no, number, user, place, version, to } => {
+                self.transfer(*event_no, *number, *user, *place, *version, *to)
             }
-            Ask::Attach { event, number, user, attempt, intent } => {
-                match self.find(*event, *number, *user) {
-                    None => no(ErrorCode::BookingNotFound),
-                    Some(sale)
-                        if matches!(sale.standing, Standing::Paying | Standing::Capturing)
-                            && sale.attempt == *attempt
-                            && (sale.intent.is_empty() || sale.intent == *intent) =>
+            Request::Scan { event_no, number, key, place, version, door } => {
+                self.scan(*event_no, *number, *key, *place, *version, door)
+            }
+            Request::Unscan { event_no, number, key, place } => {
+                self.unscan(*event_no, *number, *key, *place)
+            }
+            Request::Release { event_no, number, user } => {
+                match self.find_booking(*event_no, *number, *user) {
+                    None => refuse(ErrorCode::BookingNotFound),
+                    Some(booking) => match booking.state {
+                        BookingState::Held | BookingState::Released => {
+                            booking.state = BookingState::Released;
+                            Response::Done
+                        }
+                        BookingState::Expired => refuse(ErrorCode::BookingExpired),
+                        BookingState::Paying
+                        | BookingState::Capturing
+                        | BookingState::Confirmed
+                        | BookingState::RefundDue
+                        | BookingState::Refunded => refuse(ErrorCode::BookingStateConflict),
+                    },
+                }
+            }
+            Request::BeginPayment { event_no, number, user, key, amount } => {
+                self.begin_payment(*event_no, *number, *user, *key, *amount)
+            }
+            Request::AttachIntent { event_no, number, user, attempt, intent } => {
+                match self.find_booking(*event_no, *number, *user) {
+                    None => refuse(ErrorCode::BookingNotFound),
+                    Some(booking)
+                        if matches!(
+                            booking.state,
+                            BookingState::Paying | BookingState::Capturing
+                        ) && booking.attempt == *attempt
+                            && (booking.intent.is_empty() || booking.intent == *intent) =>
                     {
-                        sale.intent.clone_from(intent);
-                        Said::Done
+                        booking.intent.clone_from(intent);
+                        Response::Done
                     }
-                    Some(_) => no(ErrorCode::PaymentFenced),
+                    Some(_) => refuse(ErrorCode::PaymentFenced),
                 }
             }
-            Ask::Confirm { event, number, user, attempt, intent } => {
-                self.confirm(*event, *number, *user, *attempt, intent)
+            Request::ConfirmPayment { event_no, number, user, attempt, intent } => {
+                self.confirm_payment(*event_no, *number, *user, *attempt, intent)
             }
-            Ask::Line { event, ask } => self.line(*event, ask),
-            Ask::Reader(ask) => self.reader(ask),
-            Ask::Shelf(ask) => self.shelf(ask),
-            Ask::Keys(ask) => self.keys(ask),
-            Ask::Firm(ask) => self.firm(ask),
-            Ask::Wait { event, ask } => self.wait(*event, ask),
-            Ask::Fail { event, number, user, attempt, reason } => {
-                self.fail(*event, *number, *user, *attempt, reason)
+            Request::WaitingRoom { event_no, request } => {
+                self.apply_waiting_room(*event_no, request)
+            }
+            Request::Consumer(request) => self.apply_consumer(request),
+            Request::UserList(request) => self.apply_user_list(request),
+            Request::Account(request) => self.apply_account(request),
+            Request::Organisation(request) => self.apply_organisation(request),
+            Request::Waitlist { event_no, request } => self.apply_waitlist(*event_no, request),
+            Request::FailPayment { event_no, number, user, attempt, reason } => {
+                self.fail_payment(*event_no, *number, *user, *attempt, reason)
             }
         }
     }
 
-    fn find(&mut self, event: usize, number: u32, user: u64) -> Option<&mut Sale> {
-        let place = usize::try_from(number).ok()?.checked_sub(1)?;
+    fn find_booking(&mut self, event_no: usize, number: u32, user: u64) -> Option<&mut Booking> {
+        let index = usize::try_from(number).ok()?.checked_sub(1)?;
         // User 0 is the cluster itself and may act for anyone.
-        let sale = self.shows.get_mut(event)?.sales.get_mut(place)?;
-        (!sale.gone_for_good && (sale.user == user || user == 0)).then_some(sale)
+        let booking = self.events.get_mut(event_no)?.bookings.get_mut(index)?;
+        (!booking.collected && (booking.user == user || user == 0)).then_some(booking)
     }
 
-    fn seen(&mut self, event: usize, number: u32) -> Seen {
-        let sale = self.find(event, number, 0).expect("was found before").clone();
-        (event, number, sale)
+    fn snapshot(&mut self, event_no: usize, number: u32) -> BookingSnapshot {
+        let booking = self.find_booking(event_no, number, 0).expect("was found before").clone();
+        (event_no, number, booking)
     }
 
-    fn hold(&mut self, event: usize, user: u64, key: u64, basket: &Basket) -> Said {
+    fn hold(&mut self, event_no: usize, user: u64, key: u64, cart: &Cart) -> Response {
         let now = self.clock_ms;
-        let Some(show) = self.shows.get_mut(event) else {
-            return no(ErrorCode::EventNotFound);
+        let Some(event) = self.events.get_mut(event_no) else {
+            return refuse(ErrorCode::EventNotFound);
         };
-        // A repeat gets the grant again, as it was at the time.
-        let granted = (1_u32..).zip(&show.sales).find(|(_, sale)| sale.is(user, key));
-        if let Some((number, sale)) = granted {
-            if sale.basket != *basket {
-                return no(ErrorCode::IdempotencyKeyReused);
+        // A retry gets the original response.
+        let granted =
+            (1_u32..).zip(&event.bookings).find(|(_, booking)| booking.has_key(user, key));
+        if let Some((number, booking)) = granted {
+            if booking.cart != *cart {
+                return refuse(ErrorCode::IdempotencyKeyReused);
             }
-            return Said::Booking((event, number, as_granted(sale)));
+            return Response::Booking((event_no, number, as_granted(booking)));
         }
-        let refused = show.refusals.iter().rev().find(|(of, with, _, at, _)| {
-            *of == user && *with == key && at + REFUSAL_LIFE_MS >= now
+        let refused = event.refusals.iter().rev().find(|(its_user, its_key, _, at, _)| {
+            *its_user == user && *its_key == key && at + REFUSAL_TTL_MS >= now
         });
-        if let Some((_, _, asked, _, said)) = refused {
-            return if asked == basket {
-                said.clone()
+        if let Some((_, _, earlier, _, response)) = refused {
+            return if earlier == cart {
+                response.clone()
             } else {
-                no(ErrorCode::IdempotencyKeyReused)
+                refuse(ErrorCode::IdempotencyKeyReused)
             };
         }
-        // Refusals that need no state are not remembered.
-        let (seats, wants) = (&basket.seats, basket.wants());
-        if let Some(said) = basket.malformed() {
-            return said;
+        // Refusals of malformed requests are not cached.
+        let (seats, quantity) = (&cart.seats, cart.quantity());
+        if let Some(response) = cart.check_shape() {
+            return response;
         }
-        if !basket.desk && show.is_kept_out(user) {
-            return no(ErrorCode::QueuePassNeeded);
+        if !cart.desk && event.needs_queue_pass(user) {
+            return refuse(ErrorCode::QueuePassNeeded);
         }
-        let way = show.way_of(&basket.word).unwrap_or_default();
-        let found = match why_not(show, now, user, basket, wants) {
-            Some(said) => Err(Box::new(said)),
-            None => match &basket.party {
-                Some(party) => show.best_for(party, (&basket.seats, &basket.areas), &way),
+        let channel = event.channel_for_code(&cart.access_code).unwrap_or_default();
+        let found = match check_hold(event, now, user, cart, quantity) {
+            Some(response) => Err(Box::new(response)),
+            None => match &cart.party {
+                Some(party) => event.best_seats(party, (&cart.seats, &cart.areas), &channel),
                 None => Ok(Vec::new()),
             },
         };
-        let places = |seats: &[u32]| -> Vec<Where> {
-            let open = basket
+        let places = |seats: &[u32]| -> Vec<Place> {
+            let open = cart
                 .areas
                 .iter()
-                .flat_map(|&(area, count)| std::iter::repeat_n(Where::Area(area), count as usize));
-            seats.iter().copied().map(Where::Seat).chain(open).collect()
+                .flat_map(|&(area, count)| std::iter::repeat_n(Place::Area(area), count as usize));
+            seats.iter().copied().map(Place::Seat).chain(open).collect()
         };
         let found = found.and_then(|best| {
             let seats: Vec<u32> = seats.iter().copied().chain(best).collect();
-            let sorts = show.sorts_of(basket)?;
-            let named = places(&seats).into_iter().zip(sorts.iter().cloned());
-            let named: Vec<_> = named.collect();
-            match show.too_many(&[], &named).or_else(|| show.no_tickets(&named)) {
-                Some(said) => Err(Box::new(said)),
-                None => Ok((seats, sorts)),
+            let ticket_types = event.ticket_types_of(cart)?;
+            let typed = places(&seats).into_iter().zip(ticket_types.iter().cloned());
+            let typed: Vec<_> = typed.collect();
+            match event
+                .check_ticket_type_limits(&[], &typed)
+                .or_else(|| event.check_capacities(&typed))
+            {
+                Some(response) => Err(Box::new(response)),
+                None => Ok((seats, ticket_types)),
             }
         });
-        let (seats, sorts): (Vec<u32>, Vec<String>) = match found {
+        let (seats, ticket_types): (Vec<u32>, Vec<String>) = match found {
             Ok(found) => found,
-            Err(said) => {
-                show.refusals.retain(|(_, _, _, at, _)| at + REFUSAL_LIFE_MS >= now);
-                let many = show.refusals.iter().filter(|(of, ..)| *of == user).count();
-                if many < REFUSALS_OF_A_USER {
-                    show.refusals.push((user, key, basket.clone(), now, (*said).clone()));
+            Err(response) => {
+                event.refusals.retain(|(_, _, _, at, _)| at + REFUSAL_TTL_MS >= now);
+                let count =
+                    event.refusals.iter().filter(|(its_user, ..)| *its_user == user).count();
+                if count < REFUSALS_PER_USER_MAX {
+                    event.refusals.push((user, key, cart.clone(), now, (*response).clone()));
                 }
-                return *said;
+                return *response;
             }
         };
         let places = places(&seats);
-        let kinds = places.iter().map(|&place| show.kind_of(place)).collect();
-        let prices = places.iter().zip(&sorts).map(|(&place, sort)| show.price_as(place, sort));
+        let categories = places.iter().map(|&place| event.category_of(place)).collect();
+        let prices = places
+            .iter()
+            .zip(&ticket_types)
+            .map(|(&place, ticket_type)| event.price_of(place, ticket_type));
         let prices: Vec<u64> = prices.collect();
-        let (fees, word) = (show.rules.fees.clone(), basket.word.clone());
-        let (agreed, levies) = (show.rules.agreed, show.rules.levies.clone());
-        let bill = Bill { kinds, sorts, fees, levies, agreed, way, word, ..Bill::default() };
-        // One by one: two in one area may cost different sums.
+        let (fees, access_code) = (event.terms.fees.clone(), cart.access_code.clone());
+        let (refund_policy, taxes) = (event.terms.refund_policy, event.terms.taxes.clone());
+        let terms = BookingTerms {
+            categories,
+            ticket_types,
+            fees,
+            taxes,
+            refund_policy,
+            channel,
+            access_code,
+            ..BookingTerms::default()
+        };
+        // Places are listed singly, because two in one area may have different prices.
         let open = places.iter().zip(&prices).filter_map(|(place, &price)| match place {
-            Where::Area(area) => Some((*area, 1, price)),
-            Where::Seat(_) => None,
+            Place::Area(area) => Some((*area, 1, price)),
+            Place::Seat(_) => None,
         });
         let areas = open.collect();
-        let sale = Sale {
-            bill,
+        let booking = Booking {
+            terms,
             user,
             key,
-            standing: Standing::Held,
+            state: BookingState::Held,
             prices: prices[..seats.len()].to_vec(),
             seats,
             created_ms: now,
-            expires_ms: now + show.ttl_ms,
+            expires_ms: now + event.ttl_ms,
             payment_until_ms: 0,
             attempt: 0,
             intent: String::new(),
             confirmed_ms: 0,
-            declined: String::new(),
+            decline_reason: String::new(),
             areas,
-            gone: BTreeSet::new(),
+            removed: BTreeSet::new(),
             extended_from_ms: 0,
-            back: Vec::new(),
-            passes: BTreeMap::new(),
-            doors: AtDoors::default(),
-            till: Till::default(),
-            moves: Moves::default(),
-            gone_for_good: false,
-            basket: basket.clone(),
-            asked: Asked::default(),
+            refunds: Vec::new(),
+            tickets: BTreeMap::new(),
+            check_ins: CheckIns::default(),
+            ledger: Ledger::default(),
+            exchanges: Exchanges::default(),
+            collected: false,
+            cart: cart.clone(),
+            past_requests: PastRequests::default(),
         };
-        show.sales.push(sale.clone());
-        let number = u32::try_from(show.sales.len()).unwrap_or(u32::MAX);
-        Said::Booking((event, number, sale))
+        event.bookings.push(booking.clone());
+        let number = u32::try_from(event.bookings.len()).unwrap_or(u32::MAX);
+        Response::Booking((event_no, number, booking))
     }
 
-    fn confirm(
+    fn confirm_payment(
         &mut self,
-        event: usize,
+        event_no: usize,
         number: u32,
         user: u64,
         attempt: u32,
         intent: &str,
-    ) -> Said {
+    ) -> Response {
         let now = self.clock_ms;
-        let Some(sale) = self.find(event, number, user).map(|sale| sale.clone()) else {
-            return no(ErrorCode::BookingNotFound);
+        let Some(booking) =
+            self.find_booking(event_no, number, user).map(|booking| booking.clone())
+        else {
+            return refuse(ErrorCode::BookingNotFound);
         };
-        if attempt == 0 || sale.attempt != attempt || intent.is_empty() || sale.intent != intent {
-            return no(ErrorCode::PaymentFenced);
+        if attempt == 0
+            || booking.attempt != attempt
+            || intent.is_empty()
+            || booking.intent != intent
+        {
+            return refuse(ErrorCode::PaymentFenced);
         }
-        let show = self.shows.get(event).expect("its booking was found");
-        let places = sale.here();
-        let as_many = |of: Where| {
+        let event = self.events.get(event_no).expect("its booking was found");
+        let places = booking.places();
+        let count_of = |of: Place| {
             let same = places.iter().filter(|(_, place, _)| *place == of).count();
             u32::try_from(same).unwrap_or(u32::MAX)
         };
-        let free = show.phase != Phase::Cancelled
-            && show.may_come_back(&sale)
-            && places.iter().all(|&(_, place, _)| show.is_free(place, as_many(place)));
-        let standing = match sale.standing {
-            Standing::Confirmed => Standing::Confirmed,
-            Standing::Refunded => Standing::Refunded,
-            Standing::Held | Standing::Paying | Standing::Capturing => Standing::Confirmed,
-            Standing::Released | Standing::Expired if free => Standing::Confirmed,
-            Standing::Released | Standing::Expired | Standing::RefundDue => Standing::RefundDue,
+        let free = event.state != EventState::Cancelled
+            && event.can_reinstate(&booking)
+            && places.iter().all(|&(_, place, _)| event.is_free(place, count_of(place)));
+        let state = match booking.state {
+            BookingState::Confirmed => BookingState::Confirmed,
+            BookingState::Refunded => BookingState::Refunded,
+            BookingState::Held | BookingState::Paying | BookingState::Capturing => {
+                BookingState::Confirmed
+            }
+            BookingState::Released | BookingState::Expired if free => BookingState::Confirmed,
+            BookingState::Released | BookingState::Expired | BookingState::RefundDue => {
+                BookingState::RefundDue
+            }
         };
-        let fresh = sale.standing != standing;
-        let sale = self.find(event, number, user).expect("was found");
-        sale.standing = standing;
-        if fresh {
-            sale.till.provider += sale.till.asked;
+        let changed = booking.state != state;
+        let booking = self.find_booking(event_no, number, user).expect("was found");
+        booking.state = state;
+        if changed {
+            booking.ledger.provider += booking.ledger.requested;
         }
-        if fresh && standing == Standing::Confirmed {
-            sale.confirmed_ms = now;
-            let (buyer, desk) = (sale.user, sale.basket.desk);
-            self.shows[event].has_shopped(buyer, desk);
+        if changed && state == BookingState::Confirmed {
+            booking.confirmed_ms = now;
+            let (buyer, desk) = (booking.user, booking.cart.desk);
+            self.events[event_no].end_pass_after_purchase(buyer, desk);
         }
-        let seen = self.seen(event, number);
-        if standing == Standing::RefundDue { Said::RefundDue(seen) } else { Said::Booking(seen) }
+        let snapshot = self.snapshot(event_no, number);
+        if state == BookingState::RefundDue {
+            Response::RefundDue(snapshot)
+        } else {
+            Response::Booking(snapshot)
+        }
     }
 }
 

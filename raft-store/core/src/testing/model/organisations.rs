@@ -1,285 +1,320 @@
-//! Organisations, called firms: their members and roles, and what users heard of them.
+//! Organisations: members, roles, invitations, API keys, and each user's list of memberships.
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::webhooks::{Lead, News, Ring, Wire, lay, ring};
-use super::{Model, Said, no};
+use super::webhooks::{Delivery, Endpoint, Progress, Webhook, record_deliveries, set_webhook};
+use super::{Model, Response, refuse};
 
-const PEOPLE: usize = 256;
-const LETTERS: usize = 64;
-const BADGES: usize = 16;
+const MEMBERS_MAX: usize = 256;
+const INVITATIONS_MAX: usize = 64;
+const API_KEYS_MAX: usize = 16;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Hat {
-    Boss,
+pub enum Role {
+    Owner,
     Manager,
     Seller,
     Door,
 }
 
-/// Secrets are numbers here.
+/// The model uses small numbers as secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Letter {
+pub struct Invitation {
     pub number: u8,
     pub secret: u8,
-    pub hat: Hat,
+    pub role: Role,
     pub until_ms: u64,
-    sealed: bool,
+    pending: bool,
 }
 
-/// A program that works for a firm: its number, its secret, and until when.
-pub type Badge = (u8, (u8, u64));
+/// An organisation's API key: its number, its secret and its expiry.
+pub type ApiKey = (u8, (u8, u64));
 
 #[derive(Clone, Debug)]
-pub struct Firm {
+pub struct Organisation {
     pub number: u64,
     pub name: String,
     pub language: String,
-    pub since_ms: u64,
-    pub people: Vec<(u64, Hat)>,
-    pub badges: Vec<Badge>,
-    pub wires: Vec<Wire>,
-    /// Numbers of revoked badges and of cut wires: neither is ever reused.
-    lost: Vec<u8>,
-    cut: Vec<u8>,
-    letters: Vec<Letter>,
+    pub created_ms: u64,
+    pub members: Vec<(u64, Role)>,
+    pub api_keys: Vec<ApiKey>,
+    pub webhooks: Vec<Webhook>,
+    /// Numbers of revoked API keys and removed webhooks, which are never reused.
+    revoked_api_keys: Vec<u8>,
+    removed_webhooks: Vec<u8>,
+    invitations: Vec<Invitation>,
 }
 
-/// Membership of a user in a firm, at a revision of the firm's shard.
-pub type Rumour = (u64, u64, u64);
+/// User, organisation, and the revision of the organisation's shard at which the user was a member.
+pub type Membership = (u64, u64, u64);
 
 #[derive(Clone, Debug)]
-pub enum FirmDeed {
-    Found { owner: u64, name: String },
+pub enum OrganisationAction {
+    Create { owner: u64, name: String },
     Rename { name: String },
-    Speak(String),
-    Write { number: u8, secret: u8, hat: Hat, ms: u64 },
-    Burn { number: u8 },
-    ComeIn { number: u8, secret: u8, user: u64 },
-    Dress { user: u64, hat: Hat },
-    SendOff { user: u64 },
-    Pin { number: u8, to: Option<(u8, u64)> },
-    Whisper { user: u64, at: u64, is_in: bool },
-    Lay { number: u8, lead: Option<Lead> },
-    Ring { number: u8, shard: u32, news: News, rings: Vec<Ring> },
+    SetLanguage(String),
+    Invite { number: u8, secret: u8, role: Role, ttl_ms: u64 },
+    Withdraw { number: u8 },
+    Accept { number: u8, secret: u8, user: u64 },
+    SetRole { user: u64, role: Role },
+    Remove { user: u64 },
+    SetApiKey { number: u8, grant: Option<(u8, u64)> },
+    NoteMembership { user: u64, revision: u64, is_member: bool },
+    SetWebhook { number: u8, endpoint: Option<Endpoint> },
+    ReportDeliveries { number: u8, shard: u32, progress: Progress, deliveries: Vec<Delivery> },
 }
 
 #[derive(Clone, Debug)]
-pub struct FirmAsk {
-    pub firm: u64,
+pub struct OrganisationRequest {
+    pub organisation: u64,
     /// The acting user; 0: the cluster itself.
     pub by: u64,
-    pub deed: FirmDeed,
+    pub action: OrganisationAction,
 }
 
-impl Firm {
+impl Organisation {
     /// Returns the invitations that can still be accepted.
-    pub fn good_letters(&self, now: u64) -> Vec<Letter> {
-        let good = self.letters.iter().filter(|it| it.sealed && it.until_ms > now);
-        let mut good: Vec<Letter> = good.cloned().collect();
-        good.sort_by_key(|letter| letter.number);
-        good
+    pub fn open_invitations(&self, now: u64) -> Vec<Invitation> {
+        let open = self.invitations.iter().filter(|it| it.pending && it.until_ms > now);
+        let mut open: Vec<Invitation> = open.cloned().collect();
+        open.sort_by_key(|invitation| invitation.number);
+        open
     }
 
-    fn hat_of(&self, user: u64) -> Option<Hat> {
-        self.people.iter().find(|(person, _)| *person == user).map(|(_, hat)| *hat)
+    fn role_of(&self, user: u64) -> Option<Role> {
+        self.members.iter().find(|(member, _)| *member == user).map(|(_, role)| *role)
     }
 
-    fn is_only_boss(&self, user: u64) -> bool {
-        let others = self.people.iter().filter(|(person, _)| *person != user);
-        let mut other_hats = others.map(|(_, hat)| *hat);
-        self.hat_of(user) == Some(Hat::Boss) && !other_hats.any(|hat| hat == Hat::Boss)
+    fn is_only_owner(&self, user: u64) -> bool {
+        let others = self.members.iter().filter(|(member, _)| *member != user);
+        let mut other_roles = others.map(|(_, role)| *role);
+        self.role_of(user) == Some(Role::Owner) && !other_roles.any(|role| role == Role::Owner)
     }
 
-    fn write(&mut self, now: u64, number: u8, secret: u8, hat: Hat, ms: u64) -> Said {
-        self.letters.retain(|it| it.until_ms > now);
-        if let Some(letter) = self.letters.iter().find(|it| it.number == number) {
-            let same = letter.secret == secret;
-            return if same { Said::Done } else { no(ErrorCode::IdempotencyKeyReused) };
+    fn invite(&mut self, now: u64, number: u8, secret: u8, role: Role, ttl_ms: u64) -> Response {
+        self.invitations.retain(|it| it.until_ms > now);
+        if let Some(invitation) = self.invitations.iter().find(|it| it.number == number) {
+            let same = invitation.secret == secret;
+            return if same { Response::Done } else { refuse(ErrorCode::IdempotencyKeyReused) };
         }
-        if self.letters.iter().filter(|it| it.sealed).count() == LETTERS {
-            return Said::Refused(ErrorCode::OrganisationFull, Vec::new(), 64);
+        if self.invitations.iter().filter(|it| it.pending).count() == INVITATIONS_MAX {
+            return Response::Refused(ErrorCode::OrganisationFull, Vec::new(), 64);
         }
-        self.letters.push(Letter { number, secret, hat, until_ms: now + ms, sealed: true });
-        Said::Done
+        self.invitations.push(Invitation {
+            number,
+            secret,
+            role,
+            until_ms: now + ttl_ms,
+            pending: true,
+        });
+        Response::Done
     }
 
-    fn come_in(&mut self, now: u64, number: u8, secret: u8, user: u64) -> Said {
-        let is_in = self.hat_of(user).is_some();
-        let crowd = self.people.len();
-        let its =
-            |it: &&mut Letter| (it.number, it.secret) == (number, secret) && it.until_ms > now;
-        match self.letters.iter_mut().find(its) {
-            None => no(ErrorCode::InvitationUnknown),
-            Some(letter) if !letter.sealed && is_in => Said::Done,
-            Some(letter) if !letter.sealed => no(ErrorCode::InvitationUnknown),
-            Some(_) if !is_in && crowd == PEOPLE => {
-                Said::Refused(ErrorCode::OrganisationFull, Vec::new(), 256)
+    fn accept(&mut self, now: u64, number: u8, secret: u8, user: u64) -> Response {
+        let is_member = self.role_of(user).is_some();
+        let member_count = self.members.len();
+        let matches =
+            |it: &&mut Invitation| (it.number, it.secret) == (number, secret) && it.until_ms > now;
+        match self.invitations.iter_mut().find(matches) {
+            None => refuse(ErrorCode::InvitationUnknown),
+            Some(invitation) if !invitation.pending && is_member => Response::Done,
+            Some(invitation) if !invitation.pending => refuse(ErrorCode::InvitationUnknown),
+            Some(_) if !is_member && member_count == MEMBERS_MAX => {
+                Response::Refused(ErrorCode::OrganisationFull, Vec::new(), 256)
             }
-            Some(letter) if crowd == 0 && letter.hat != Hat::Boss => no(ErrorCode::LastOwner),
-            Some(letter) => {
-                letter.sealed = false;
-                if !is_in {
-                    self.people.push((user, letter.hat));
+            Some(invitation) if member_count == 0 && invitation.role != Role::Owner => {
+                refuse(ErrorCode::LastOwner)
+            }
+            Some(invitation) => {
+                invitation.pending = false;
+                if !is_member {
+                    self.members.push((user, invitation.role));
                 }
-                Said::Done
+                Response::Done
             }
         }
     }
 
-    fn dress(&mut self, user: u64, hat: Hat) -> Said {
-        if self.hat_of(user).is_none() {
-            return no(ErrorCode::MemberNotFound);
+    fn set_role(&mut self, user: u64, role: Role) -> Response {
+        if self.role_of(user).is_none() {
+            return refuse(ErrorCode::MemberNotFound);
         }
-        if self.is_only_boss(user) && hat != Hat::Boss {
-            return no(ErrorCode::LastOwner);
+        if self.is_only_owner(user) && role != Role::Owner {
+            return refuse(ErrorCode::LastOwner);
         }
-        self.people.retain(|(person, _)| *person != user);
-        self.people.push((user, hat));
-        Said::Done
+        self.members.retain(|(member, _)| *member != user);
+        self.members.push((user, role));
+        Response::Done
     }
 
-    fn send_off(&mut self, user: u64, by: u64) -> Said {
-        let alone = self.people.len() == 1;
-        if self.is_only_boss(user) && !(alone && by == 0) {
-            return no(ErrorCode::LastOwner);
+    fn remove_member(&mut self, user: u64, by: u64) -> Response {
+        let alone = self.members.len() == 1;
+        if self.is_only_owner(user) && !(alone && by == 0) {
+            return refuse(ErrorCode::LastOwner);
         }
-        let goes = self.hat_of(user).is_some();
-        self.people.retain(|(person, _)| *person != user);
-        if goes && self.people.is_empty() {
-            self.lost.extend(self.badges.drain(..).map(|(number, _)| number));
-            self.cut.extend(self.wires.drain(..).map(|wire| wire.number));
+        let is_member = self.role_of(user).is_some();
+        self.members.retain(|(member, _)| *member != user);
+        if is_member && self.members.is_empty() {
+            self.revoked_api_keys.extend(self.api_keys.drain(..).map(|(number, _)| number));
+            self.removed_webhooks.extend(self.webhooks.drain(..).map(|webhook| webhook.number));
         }
-        Said::Done
+        Response::Done
     }
 
-    fn pin(&mut self, number: u8, to: Option<(u8, u64)>) -> Said {
-        let known = self.badges.iter().find(|(of, _)| *of == number).map(|(_, to)| *to);
-        match (known, to) {
-            (None, Some(_)) if self.lost.contains(&number) => {
-                return no(ErrorCode::IdempotencyKeyReused);
+    fn set_api_key(&mut self, number: u8, grant: Option<(u8, u64)>) -> Response {
+        let known = self.api_keys.iter().find(|(of, _)| *of == number).map(|(_, grant)| *grant);
+        match (known, grant) {
+            (None, Some(_)) if self.revoked_api_keys.contains(&number) => {
+                return refuse(ErrorCode::IdempotencyKeyReused);
             }
-            (None, Some(_)) if self.badges.len() == BADGES => {
-                return Said::Refused(ErrorCode::ApiKeyLimitReached, Vec::new(), 16);
+            (None, Some(_)) if self.api_keys.len() == API_KEYS_MAX => {
+                return Response::Refused(ErrorCode::ApiKeyLimitReached, Vec::new(), 16);
             }
-            (None, Some(to)) => self.badges.push((number, to)),
-            (Some(known), Some(to)) if known != to => return no(ErrorCode::IdempotencyKeyReused),
+            (None, Some(grant)) => self.api_keys.push((number, grant)),
+            (Some(known), Some(grant)) if known != grant => {
+                return refuse(ErrorCode::IdempotencyKeyReused);
+            }
             (Some(_), None) => {
-                self.badges.retain(|(of, _)| *of != number);
-                self.lost.push(number);
+                self.api_keys.retain(|(of, _)| *of != number);
+                self.revoked_api_keys.push(number);
             }
             (Some(_), Some(_)) | (None, None) => {}
         }
-        Said::Done
+        Response::Done
     }
 
-    fn lay(&mut self, now: u64, number: u8, lead: Option<Lead>) -> Said {
-        if lead.is_some() && self.cut.contains(&number) {
-            return no(ErrorCode::IdempotencyKeyReused);
+    fn set_webhook(&mut self, now: u64, number: u8, endpoint: Option<Endpoint>) -> Response {
+        if endpoint.is_some() && self.removed_webhooks.contains(&number) {
+            return refuse(ErrorCode::IdempotencyKeyReused);
         }
-        if lead.is_none() && self.wires.iter().any(|wire| wire.number == number) {
-            self.cut.push(number);
+        if endpoint.is_none() && self.webhooks.iter().any(|webhook| webhook.number == number) {
+            self.removed_webhooks.push(number);
         }
-        lay(&mut self.wires, now, number, lead)
+        set_webhook(&mut self.webhooks, now, number, endpoint)
     }
 }
 
 impl Model {
-    fn found(&mut self, number: u64, by: u64, owner: u64, name: &str) -> Said {
+    fn create_organisation(&mut self, number: u64, by: u64, owner: u64, name: &str) -> Response {
         if by != owner && by != 0 {
-            return no(ErrorCode::NotAllowed);
+            return refuse(ErrorCode::NotAllowed);
         }
-        if let Some(firm) = self.firms.iter().find(|it| it.number == number) {
-            let same = firm.name == name;
-            return if same { Said::Done } else { no(ErrorCode::IdempotencyKeyReused) };
+        if let Some(organisation) = self.organisations.iter().find(|it| it.number == number) {
+            let same = organisation.name == name;
+            return if same { Response::Done } else { refuse(ErrorCode::IdempotencyKeyReused) };
         }
-        self.firms.push(Firm {
+        self.organisations.push(Organisation {
             number,
             name: name.to_owned(),
             language: String::new(),
-            since_ms: self.clock_ms,
-            people: vec![(owner, Hat::Boss)],
-            badges: Vec::new(),
-            wires: Vec::new(),
-            lost: Vec::new(),
-            cut: Vec::new(),
-            letters: Vec::new(),
+            created_ms: self.clock_ms,
+            members: vec![(owner, Role::Owner)],
+            api_keys: Vec::new(),
+            webhooks: Vec::new(),
+            revoked_api_keys: Vec::new(),
+            removed_webhooks: Vec::new(),
+            invitations: Vec::new(),
         });
-        Said::Done
+        Response::Done
     }
 
-    fn whisper(&mut self, by: u64, (user, firm, at): Rumour, is_in: bool) -> Said {
+    fn note_membership(
+        &mut self,
+        by: u64,
+        (user, organisation, revision): Membership,
+        is_member: bool,
+    ) -> Response {
         if by != 0 {
-            return no(ErrorCode::NotAllowed);
+            return refuse(ErrorCode::NotAllowed);
         }
-        if self.tenants.iter().any(|it| it.user == user && it.gone) {
-            return Said::Done;
+        if self.accounts.iter().any(|it| it.user == user && it.deleted) {
+            return Response::Done;
         }
-        let about = |it: &Rumour| (it.0, it.1) == (user, firm);
-        if self.rumours.iter().any(|it| about(it) && it.2 >= at) {
-            return Said::Done;
+        let about = |it: &Membership| (it.0, it.1) == (user, organisation);
+        if self.memberships.iter().any(|it| about(it) && it.2 >= revision) {
+            return Response::Done;
         }
-        self.rumours.retain(|it| !about(it));
-        if is_in {
-            self.rumours.push((user, firm, at));
+        self.memberships.retain(|it| !about(it));
+        if is_member {
+            self.memberships.push((user, organisation, revision));
         }
-        Said::Done
+        Response::Done
     }
 
-    pub(super) fn firm(&mut self, ask: &FirmAsk) -> Said {
-        let (now, by) = (self.clock_ms, ask.by);
-        match &ask.deed {
-            FirmDeed::Found { owner, name } => return self.found(ask.firm, by, *owner, name),
-            FirmDeed::Whisper { user, at, is_in } => {
-                return self.whisper(by, (*user, ask.firm, *at), *is_in);
+    pub(super) fn apply_organisation(&mut self, request: &OrganisationRequest) -> Response {
+        let (now, by) = (self.clock_ms, request.by);
+        match &request.action {
+            OrganisationAction::Create { owner, name } => {
+                return self.create_organisation(request.organisation, by, *owner, name);
+            }
+            OrganisationAction::NoteMembership { user, revision, is_member } => {
+                return self.note_membership(
+                    by,
+                    (*user, request.organisation, *revision),
+                    *is_member,
+                );
             }
             _ => {}
         }
-        let Some(firm) = self.firms.iter_mut().find(|it| it.number == ask.firm) else {
-            return no(ErrorCode::OrganisationNotFound);
+        let Some(organisation) =
+            self.organisations.iter_mut().find(|it| it.number == request.organisation)
+        else {
+            return refuse(ErrorCode::OrganisationNotFound);
         };
-        let own_business = match &ask.deed {
-            FirmDeed::ComeIn { user, .. } => {
+        let self_service = match &request.action {
+            OrganisationAction::Accept { user, .. } => {
                 if by != *user && by != 0 {
-                    return no(ErrorCode::NotAllowed);
+                    return refuse(ErrorCode::NotAllowed);
                 }
                 true
             }
-            FirmDeed::SendOff { user } => by == *user,
-            FirmDeed::Ring { .. } if by != 0 => return no(ErrorCode::NotAllowed),
+            OrganisationAction::Remove { user } => by == *user,
+            OrganisationAction::ReportDeliveries { .. } if by != 0 => {
+                return refuse(ErrorCode::NotAllowed);
+            }
             _ => false,
         };
-        if !own_business && by != 0 && firm.hat_of(by) != Some(Hat::Boss) {
-            return no(ErrorCode::NotAllowed);
+        if !self_service && by != 0 && organisation.role_of(by) != Some(Role::Owner) {
+            return refuse(ErrorCode::NotAllowed);
         }
-        match &ask.deed {
-            FirmDeed::Found { .. } | FirmDeed::Whisper { .. } => unreachable!("answered above"),
-            FirmDeed::Rename { name } => {
-                name.clone_into(&mut firm.name);
-                Said::Done
+        match &request.action {
+            OrganisationAction::Create { .. } | OrganisationAction::NoteMembership { .. } => {
+                unreachable!("answered above")
             }
-            FirmDeed::Speak(language) => {
-                language.clone_into(&mut firm.language);
-                Said::Done
+            OrganisationAction::Rename { name } => {
+                name.clone_into(&mut organisation.name);
+                Response::Done
             }
-            FirmDeed::Write { number, secret, hat, ms } => {
-                firm.write(now, *number, *secret, *hat, *ms)
+            OrganisationAction::SetLanguage(language) => {
+                language.clone_into(&mut organisation.language);
+                Response::Done
             }
-            FirmDeed::Burn { number } => {
-                let its = firm.letters.iter_mut().filter(|it| it.number == *number);
-                its.for_each(|letter| letter.sealed = false);
-                Said::Done
+            OrganisationAction::Invite { number, secret, role, ttl_ms } => {
+                organisation.invite(now, *number, *secret, *role, *ttl_ms)
             }
-            FirmDeed::ComeIn { number, secret, user } => firm.come_in(now, *number, *secret, *user),
-            FirmDeed::Dress { user, hat } => firm.dress(*user, *hat),
-            FirmDeed::SendOff { user } => firm.send_off(*user, by),
-            FirmDeed::Pin { number, to } => firm.pin(*number, *to),
-            FirmDeed::Lay { number, lead } => firm.lay(now, *number, *lead),
-            FirmDeed::Ring { number, shard, news, rings } => {
-                if let Some(wire) = firm.wires.iter_mut().find(|wire| wire.number == *number) {
-                    ring(wire, now, *shard, *news, rings);
+            OrganisationAction::Withdraw { number } => {
+                let matches = organisation.invitations.iter_mut().filter(|it| it.number == *number);
+                matches.for_each(|invitation| invitation.pending = false);
+                Response::Done
+            }
+            OrganisationAction::Accept { number, secret, user } => {
+                organisation.accept(now, *number, *secret, *user)
+            }
+            OrganisationAction::SetRole { user, role } => organisation.set_role(*user, *role),
+            OrganisationAction::Remove { user } => organisation.remove_member(*user, by),
+            OrganisationAction::SetApiKey { number, grant } => {
+                organisation.set_api_key(*number, *grant)
+            }
+            OrganisationAction::SetWebhook { number, endpoint } => {
+                organisation.set_webhook(now, *number, *endpoint)
+            }
+            OrganisationAction::ReportDeliveries { number, shard, progress, deliveries } => {
+                if let Some(webhook) =
+                    organisation.webhooks.iter_mut().find(|webhook| webhook.number == *number)
+                {
+                    record_deliveries(webhook, now, *shard, *progress, deliveries);
                 }
-                Said::Done
+                Response::Done
             }
         }
     }

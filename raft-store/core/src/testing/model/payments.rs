@@ -1,154 +1,196 @@
-//! Money taken for a sale, by whom, and refunds.
+//! Payments: attempts, desk sales, chargebacks, and the ledger of a booking.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::{Levied, Model, Phase, Said, Sale, Show, Standing, Swap, no};
+use super::{Booking, BookingState, Event, EventState, Exchange, Model, Response, TaxLine, refuse};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Coin {
-    Nothing,
-    Gift,
+pub enum Tender {
+    Free,
+    Complimentary,
     Cash,
     Card,
     Invoice,
 }
 
-/// All money of a sale: written down as it moves.
+/// Every payment, refund and chargeback of a booking.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Till {
-    /// Amount asked of the provider at the last attempt, and all that it took.
-    pub asked: u64,
+pub struct Ledger {
+    /// Amount of the last payment attempt, and the total that the provider has charged.
+    pub requested: u64,
     pub provider: u64,
-    /// Request by which it was sold at the desk, if it was.
+    /// Request key, if the booking was confirmed without a payment provider.
     pub direct: Option<u64>,
-    /// Payments at the desk: method, amount, and reference there.
-    pub desk: Vec<(Coin, u64, String)>,
+    /// Payments at the desk: tender, amount and reference.
+    pub desk: Vec<(Tender, u64, String)>,
     /// Numbers of the refunds that are paid at the desk.
-    pub back_at_desk: BTreeSet<u32>,
-    /// Chargebacks: the bank's reference, amount, whether no ticket is good, whether the money came back.
-    pub taken_back: Vec<(String, u64, bool, bool)>,
-    /// Part of the chargebacks that was for places that are gone.
-    pub held_against: u64,
-    /// Amount that was not refunded for places that came back.
-    pub house_keeps: u64,
+    pub desk_refunds: BTreeSet<u32>,
+    /// Chargebacks: the bank's reference, the amount, whether it voids the tickets, and whether it was reversed.
+    pub chargebacks: Vec<(String, u64, bool, bool)>,
+    /// Part of the chargebacks that was deducted from refunds.
+    pub chargeback_offset: u64,
+    /// Fees that the organiser kept for returned places.
+    pub return_fees: u64,
     /// Taxes in each refund, by its number.
-    pub levied_back: BTreeMap<u32, Vec<Levied>>,
+    pub refund_taxes: BTreeMap<u32, Vec<TaxLine>>,
 }
 
-impl Till {
-    pub(super) fn standing(&self) -> u64 {
-        self.taken_back.iter().filter(|it| !it.3).map(|it| it.1).sum()
+impl Ledger {
+    pub(super) fn open_chargebacks(&self) -> u64 {
+        self.chargebacks.iter().filter(|it| !it.3).map(|it| it.1).sum()
     }
 
-    pub(super) fn voided(&self) -> bool {
-        self.taken_back.iter().any(|it| it.2 && !it.3)
+    pub(super) fn voids_tickets(&self) -> bool {
+        self.chargebacks.iter().any(|it| it.2 && !it.3)
     }
 }
 
 #[derive(Clone, Debug)]
-pub enum MoneyAsk {
-    Direct { event: usize, number: u32, user: u64, key: u64, coin: Coin, amount: u64, name: String },
-    Commit { event: usize, number: u32, user: u64, attempt: u32, intent: String },
-    TakeBack { event: usize, number: u32, user: u64, name: String, amount: u64, void: bool },
-    ComeAgain { event: usize, number: u32, user: u64, key: u64, name: String },
-    Exchange { event: usize, number: u32, user: u64, key: u64, swap: Box<Swap> },
-    HandBack { event: usize, number: u32, user: u64, key: u64, places: Vec<u32> },
+pub enum PaymentRequest {
+    ConfirmDirect {
+        event_no: usize,
+        number: u32,
+        user: u64,
+        key: u64,
+        tender: Tender,
+        amount: u64,
+        name: String,
+    },
+    Commit {
+        event_no: usize,
+        number: u32,
+        user: u64,
+        attempt: u32,
+        intent: String,
+    },
+    Chargeback {
+        event_no: usize,
+        number: u32,
+        user: u64,
+        name: String,
+        amount: u64,
+        void: bool,
+    },
+    ReverseChargeback {
+        event_no: usize,
+        number: u32,
+        user: u64,
+        key: u64,
+        name: String,
+    },
+    Exchange {
+        event_no: usize,
+        number: u32,
+        user: u64,
+        key: u64,
+        exchange: Box<Exchange>,
+    },
+    Return {
+        event_no: usize,
+        number: u32,
+        user: u64,
+        key: u64,
+        places: Vec<u32>,
+    },
 }
 
-impl Sale {
-    pub fn is_gift(&self) -> bool {
-        self.till.direct.is_some() && self.till.desk.first().is_some_and(|it| it.0 == Coin::Gift)
+impl Booking {
+    pub fn is_complimentary(&self) -> bool {
+        self.ledger.direct.is_some()
+            && self.ledger.desk.first().is_some_and(|it| it.0 == Tender::Complimentary)
     }
 
-    /// Returns true if it was paid after its places were gone, and nothing was refunded yet.
-    pub fn owes_all(&self) -> bool {
-        self.standing == Standing::RefundDue && self.back.is_empty()
+    /// Returns true if the payment arrived after the places were lost, and its refund is not settled yet.
+    pub fn owes_full_refund(&self) -> bool {
+        self.state == BookingState::RefundDue && self.refunds.is_empty()
     }
 
-    /// Refunds `price`, less what chargebacks have taken: through the provider as far as possible, the rest at the
-    /// desk.
-    pub(super) fn give_back(&mut self, key: u64, price: u64) {
-        let free = self.till.standing() - self.till.held_against;
-        let amount = price.saturating_sub(free);
-        self.till.held_against += price - amount;
-        let from_desk = &self.till.back_at_desk;
-        let gone = (0_u32..).zip(&self.back).filter(|(number, _)| !from_desk.contains(number));
-        let gone = gone.map(|(_, back)| back.1).sum::<u64>() + self.till.standing();
-        let has = self.till.provider.saturating_sub(gone);
-        let next = u32::try_from(self.back.len()).unwrap_or(u32::MAX);
-        let direct = self.till.direct.is_some();
+    /// Refunds `price` less any chargebacks: through the provider as far as possible, and the rest at the desk.
+    pub(super) fn add_refund(&mut self, key: u64, price: u64) {
+        let unused_offset = self.ledger.open_chargebacks() - self.ledger.chargeback_offset;
+        let amount = price.saturating_sub(unused_offset);
+        self.ledger.chargeback_offset += price - amount;
+        let from_desk = &self.ledger.desk_refunds;
+        let refunded =
+            (0_u32..).zip(&self.refunds).filter(|(number, _)| !from_desk.contains(number));
+        let refunded =
+            refunded.map(|(_, refund)| refund.1).sum::<u64>() + self.ledger.open_chargebacks();
+        let refundable = self.ledger.provider.saturating_sub(refunded);
+        let next = u32::try_from(self.refunds.len()).unwrap_or(u32::MAX);
+        let direct = self.ledger.direct.is_some();
         let name = if amount == 0 && direct { "nothing to pay" } else { "" };
-        let by_provider = amount.min(has);
+        let by_provider = amount.min(refundable);
         if by_provider > 0 || (amount == 0 && !direct) {
-            self.back.push((key, by_provider, name.to_owned()));
+            self.refunds.push((key, by_provider, name.to_owned()));
         }
         if amount > by_provider || (amount == 0 && direct) {
-            let number = u32::try_from(self.back.len()).unwrap_or(next);
-            self.till.back_at_desk.insert(number);
-            self.back.push((key, amount - by_provider, name.to_owned()));
+            let number = u32::try_from(self.refunds.len()).unwrap_or(next);
+            self.ledger.desk_refunds.insert(number);
+            self.refunds.push((key, amount - by_provider, name.to_owned()));
         }
     }
 
-    /// Returns true if the money that came in equals what went back and what is owned.
-    pub fn adds_up(&self) -> bool {
-        let owned = if self.standing == Standing::Confirmed { self.total() } else { 0 };
-        let desk: u64 = self.till.desk.iter().map(|it| it.1).sum();
-        let back: u64 = self.back.iter().map(|it| it.1).sum();
-        match self.standing {
-            Standing::Confirmed | Standing::Refunded => {
-                self.till.provider + desk
-                    == owned + back + self.till.held_against + self.till.house_keeps
+    /// Returns true if the payments equal the refunds, the return fees and the price of the remaining places.
+    pub fn is_balanced(&self) -> bool {
+        let owned = if self.state == BookingState::Confirmed { self.total() } else { 0 };
+        let desk: u64 = self.ledger.desk.iter().map(|it| it.1).sum();
+        let refunded: u64 = self.refunds.iter().map(|it| it.1).sum();
+        match self.state {
+            BookingState::Confirmed | BookingState::Refunded => {
+                self.ledger.provider + desk
+                    == owned + refunded + self.ledger.chargeback_offset + self.ledger.return_fees
             }
-            Standing::RefundDue => {
-                let gone = if self.owes_all() { 0 } else { self.till.provider };
-                self.till.provider == self.total() && (desk, back) == (0, gone)
+            BookingState::RefundDue => {
+                let expected = if self.owes_full_refund() { 0 } else { self.ledger.provider };
+                self.ledger.provider == self.total() && (desk, refunded) == (0, expected)
             }
-            Standing::Held
-            | Standing::Paying
-            | Standing::Capturing
-            | Standing::Released
-            | Standing::Expired => self.till.provider + desk + back == 0,
+            BookingState::Held
+            | BookingState::Paying
+            | BookingState::Capturing
+            | BookingState::Released
+            | BookingState::Expired => self.ledger.provider + desk + refunded == 0,
         }
     }
 }
 
-impl Show {
-    /// Sums up payments by provider, cash, card and invoice, refunds, refunds still owed, and chargebacks; and counts
-    /// sales, gifts and chargebacks.
-    pub fn sums(&self) -> ([u64; 7], [u64; 3]) {
+impl Event {
+    /// Returns totals (provider, cash, card, invoice, refunded, owed, charged back) and counts (sold bookings,
+    /// complimentary bookings, chargebacks).
+    pub fn revenue(&self) -> ([u64; 7], [u64; 3]) {
         let mut sums = ([0; 7], [0; 3]);
-        for sale in &self.sales {
-            sums.0[0] += sale.till.provider;
-            sums.0[6] += sale.till.standing();
-            let standing = sale.till.taken_back.iter().filter(|it| !it.3);
-            sums.1[2] += standing.count() as u64;
-            for (coin, amount, _) in &sale.till.desk {
-                match coin {
-                    Coin::Nothing | Coin::Gift => {}
-                    Coin::Cash => sums.0[1] += amount,
-                    Coin::Card => sums.0[2] += amount,
-                    Coin::Invoice => sums.0[3] += amount,
+        for booking in &self.bookings {
+            sums.0[0] += booking.ledger.provider;
+            sums.0[6] += booking.ledger.open_chargebacks();
+            let open = booking.ledger.chargebacks.iter().filter(|it| !it.3);
+            sums.1[2] += open.count() as u64;
+            for (tender, amount, _) in &booking.ledger.desk {
+                match tender {
+                    Tender::Free | Tender::Complimentary => {}
+                    Tender::Cash => sums.0[1] += amount,
+                    Tender::Card => sums.0[2] += amount,
+                    Tender::Invoice => sums.0[3] += amount,
                 }
             }
-            match sale.standing {
-                Standing::Confirmed | Standing::Refunded => {
-                    sums.0[4] += sale.back.iter().map(|it| it.1).sum::<u64>();
-                    let owed = sale.back.iter().filter(|it| it.2.is_empty());
+            match booking.state {
+                BookingState::Confirmed | BookingState::Refunded => {
+                    sums.0[4] += booking.refunds.iter().map(|it| it.1).sum::<u64>();
+                    let owed = booking.refunds.iter().filter(|it| it.2.is_empty());
                     sums.0[5] += owed.map(|it| it.1).sum::<u64>();
                     sums.1[0] += 1;
-                    sums.1[1] += u64::from(sale.is_gift());
+                    sums.1[1] += u64::from(booking.is_complimentary());
                 }
-                Standing::RefundDue => {
-                    sums.0[4] += sale.till.provider;
-                    sums.0[5] += if sale.owes_all() { sale.till.provider } else { 0 };
+                BookingState::RefundDue => {
+                    sums.0[4] += booking.ledger.provider;
+                    sums.0[5] +=
+                        if booking.owes_full_refund() { booking.ledger.provider } else { 0 };
                 }
-                Standing::Held
-                | Standing::Paying
-                | Standing::Capturing
-                | Standing::Released
-                | Standing::Expired => {}
+                BookingState::Held
+                | BookingState::Paying
+                | BookingState::Capturing
+                | BookingState::Released
+                | BookingState::Expired => {}
             }
         }
         sums
@@ -156,171 +198,188 @@ impl Show {
 }
 
 impl Model {
-    pub(super) fn money(&mut self, ask: &MoneyAsk) -> Said {
-        match ask {
-            MoneyAsk::Direct { event, number, user, key, coin, amount, name } => {
-                self.direct(*event, *number, (*user, *key), (*coin, *amount, name))
+    pub(super) fn apply_payment(&mut self, request: &PaymentRequest) -> Response {
+        match request {
+            PaymentRequest::ConfirmDirect { event_no, number, user, key, tender, amount, name } => {
+                self.confirm_direct(*event_no, *number, (*user, *key), (*tender, *amount, name))
             }
-            MoneyAsk::Commit { event, number, user, attempt, intent } => {
-                self.commit(*event, *number, *user, (*attempt, intent))
+            PaymentRequest::Commit { event_no, number, user, attempt, intent } => {
+                self.commit_payment(*event_no, *number, *user, (*attempt, intent))
             }
-            MoneyAsk::TakeBack { event, number, user, name, amount, void } => {
-                self.take_back(*event, *number, *user, (name, *amount, *void))
+            PaymentRequest::Chargeback { event_no, number, user, name, amount, void } => {
+                self.chargeback(*event_no, *number, *user, (name, *amount, *void))
             }
-            MoneyAsk::ComeAgain { event, number, user, key, name } => {
-                self.come_again(*event, *number, *user, (*key, name))
+            PaymentRequest::ReverseChargeback { event_no, number, user, key, name } => {
+                self.reverse_chargeback(*event_no, *number, *user, (*key, name))
             }
-            MoneyAsk::Exchange { event, number, user, key, swap } => {
-                self.exchange((*event, *number), *user, *key, swap)
+            PaymentRequest::Exchange { event_no, number, user, key, exchange } => {
+                self.exchange((*event_no, *number), *user, *key, exchange)
             }
-            MoneyAsk::HandBack { event, number, user, key, places } => {
-                self.hand_back((*event, *number), *user, *key, places)
+            PaymentRequest::Return { event_no, number, user, key, places } => {
+                self.return_places((*event_no, *number), *user, *key, places)
             }
         }
     }
 
-    fn commit(
+    fn commit_payment(
         &mut self,
-        event: usize,
+        event_no: usize,
         number: u32,
         user: u64,
         (attempt, intent): (u32, &str),
-    ) -> Said {
-        let off = self.shows.get(event).is_some_and(|show| show.phase == Phase::Cancelled);
-        let Some(sale) = self.find(event, number, user) else {
-            return no(ErrorCode::BookingNotFound);
+    ) -> Response {
+        let cancelled =
+            self.events.get(event_no).is_some_and(|event| event.state == EventState::Cancelled);
+        let Some(booking) = self.find_booking(event_no, number, user) else {
+            return refuse(ErrorCode::BookingNotFound);
         };
-        if attempt == 0 || sale.attempt != attempt || intent.is_empty() || sale.intent != intent {
-            return no(ErrorCode::PaymentFenced);
+        if attempt == 0
+            || booking.attempt != attempt
+            || intent.is_empty()
+            || booking.intent != intent
+        {
+            return refuse(ErrorCode::PaymentFenced);
         }
-        match sale.standing {
-            Standing::Paying if off => return no(ErrorCode::SaleClosed),
-            Standing::Paying => sale.standing = Standing::Capturing,
-            Standing::Capturing | Standing::Confirmed | Standing::Refunded => {}
-            Standing::Held | Standing::Released | Standing::Expired | Standing::RefundDue => {
-                return no(ErrorCode::PaymentFenced);
+        match booking.state {
+            BookingState::Paying if cancelled => return refuse(ErrorCode::SaleClosed),
+            BookingState::Paying => booking.state = BookingState::Capturing,
+            BookingState::Capturing | BookingState::Confirmed | BookingState::Refunded => {}
+            BookingState::Held
+            | BookingState::Released
+            | BookingState::Expired
+            | BookingState::RefundDue => {
+                return refuse(ErrorCode::PaymentFenced);
             }
         }
-        Said::Booking(self.seen(event, number))
+        Response::Booking(self.snapshot(event_no, number))
     }
 
-    fn take_back(
+    fn chargeback(
         &mut self,
-        event: usize,
+        event_no: usize,
         number: u32,
         user: u64,
         (name, amount, void): (&str, u64, bool),
-    ) -> Said {
-        let Some(sale) = self.find(event, number, user) else {
-            return no(ErrorCode::BookingNotFound);
+    ) -> Response {
+        let Some(booking) = self.find_booking(event_no, number, user) else {
+            return refuse(ErrorCode::BookingNotFound);
         };
         if user != 0 {
-            return no(ErrorCode::NotAllowed);
+            return refuse(ErrorCode::NotAllowed);
         }
-        if let Some(known) = sale.till.taken_back.iter().find(|it| it.0 == name) {
+        if let Some(known) = booking.ledger.chargebacks.iter().find(|it| it.0 == name) {
             if (known.1, known.2) != (amount, void) {
-                return no(ErrorCode::IdempotencyKeyReused);
+                return refuse(ErrorCode::IdempotencyKeyReused);
             }
-            return Said::Booking(self.seen(event, number));
+            return Response::Booking(self.snapshot(event_no, number));
         }
-        if !matches!(sale.standing, Standing::Confirmed | Standing::Refunded) {
-            return no(ErrorCode::BookingStateConflict);
+        if !matches!(booking.state, BookingState::Confirmed | BookingState::Refunded) {
+            return refuse(ErrorCode::BookingStateConflict);
         }
-        if sale.till.taken_back.len() == 8 {
-            return Said::Refused(ErrorCode::ChargebackLimitReached, Vec::new(), 8);
+        if booking.ledger.chargebacks.len() == 8 {
+            return Response::Refused(ErrorCode::ChargebackLimitReached, Vec::new(), 8);
         }
-        let came: u64 = sale.till.provider + sale.till.desk.iter().map(|it| it.1).sum::<u64>();
-        let paid_back = sale.back.iter().filter(|it| !it.2.is_empty()).map(|it| it.1);
-        let most = came - paid_back.sum::<u64>() - sale.till.standing();
-        if amount > most {
-            return Said::Refused(ErrorCode::ChargebackTooMuch, Vec::new(), most);
+        let received: u64 =
+            booking.ledger.provider + booking.ledger.desk.iter().map(|it| it.1).sum::<u64>();
+        let paid_back = booking.refunds.iter().filter(|it| !it.2.is_empty()).map(|it| it.1);
+        let max = received - paid_back.sum::<u64>() - booking.ledger.open_chargebacks();
+        if amount > max {
+            return Response::Refused(ErrorCode::ChargebackTooMuch, Vec::new(), max);
         }
-        sale.till.taken_back.push((name.to_owned(), amount, void, false));
-        let mut free = sale.till.standing() - sale.till.held_against;
-        for (_, owed, paid) in sale.back.iter_mut().filter(|it| it.2.is_empty()) {
-            let cut = free.min(*owed);
-            free -= cut;
+        booking.ledger.chargebacks.push((name.to_owned(), amount, void, false));
+        let mut unused_offset =
+            booking.ledger.open_chargebacks() - booking.ledger.chargeback_offset;
+        for (_, owed, paid) in booking.refunds.iter_mut().filter(|it| it.2.is_empty()) {
+            let cut = unused_offset.min(*owed);
+            unused_offset -= cut;
             *owed -= cut;
-            sale.till.held_against += cut;
+            booking.ledger.chargeback_offset += cut;
             if cut > 0 && *owed == 0 {
                 "nothing to pay".clone_into(paid);
             }
         }
-        Said::Booking(self.seen(event, number))
+        Response::Booking(self.snapshot(event_no, number))
     }
 
-    fn come_again(
+    fn reverse_chargeback(
         &mut self,
-        event: usize,
+        event_no: usize,
         number: u32,
         user: u64,
         (key, name): (u64, &str),
-    ) -> Said {
-        let Some(sale) = self.find(event, number, user) else {
-            return no(ErrorCode::BookingNotFound);
+    ) -> Response {
+        let Some(booking) = self.find_booking(event_no, number, user) else {
+            return refuse(ErrorCode::BookingNotFound);
         };
         if user != 0 {
-            return no(ErrorCode::NotAllowed);
+            return refuse(ErrorCode::NotAllowed);
         }
-        let Some(known) = sale.till.taken_back.iter_mut().find(|it| it.0 == name) else {
-            return no(ErrorCode::ChargebackNotFound);
+        let Some(known) = booking.ledger.chargebacks.iter_mut().find(|it| it.0 == name) else {
+            return refuse(ErrorCode::ChargebackNotFound);
         };
         if !known.3 {
             known.3 = true;
-            let over = sale.till.held_against.saturating_sub(sale.till.standing());
-            sale.till.held_against -= over;
-            if over > 0 {
-                sale.give_back(key, over);
+            let excess =
+                booking.ledger.chargeback_offset.saturating_sub(booking.ledger.open_chargebacks());
+            booking.ledger.chargeback_offset -= excess;
+            if excess > 0 {
+                booking.add_refund(key, excess);
             }
         }
-        Said::Booking(self.seen(event, number))
+        Response::Booking(self.snapshot(event_no, number))
     }
 
-    fn direct(
+    fn confirm_direct(
         &mut self,
-        event: usize,
+        event_no: usize,
         number: u32,
         (user, key): (u64, u64),
-        (coin, amount, name): (Coin, u64, &str),
-    ) -> Said {
+        (tender, amount, name): (Tender, u64, &str),
+    ) -> Response {
         let now = self.clock_ms;
-        let over = self.shows.get(event).map(|show| show.phase);
-        let over = over.is_some_and(|it| matches!(it, Phase::Cancelled | Phase::Ended));
-        let Some(sale) = self.find(event, number, user) else {
-            return no(ErrorCode::BookingNotFound);
+        let closed = self.events.get(event_no).map(|event| event.state);
+        let closed =
+            closed.is_some_and(|it| matches!(it, EventState::Cancelled | EventState::Ended));
+        let Some(booking) = self.find_booking(event_no, number, user) else {
+            return refuse(ErrorCode::BookingNotFound);
         };
-        let taken = (coin, amount, name.to_owned());
-        if sale.till.direct == Some(key) {
-            if sale.till.desk.first() != Some(&taken) {
-                return no(ErrorCode::IdempotencyKeyReused);
+        let payment = (tender, amount, name.to_owned());
+        if booking.ledger.direct == Some(key) {
+            if booking.ledger.desk.first() != Some(&payment) {
+                return refuse(ErrorCode::IdempotencyKeyReused);
             }
-            return Said::Booking(self.seen(event, number));
+            return Response::Booking(self.snapshot(event_no, number));
         }
-        if user != 0 && coin != Coin::Nothing {
-            return no(ErrorCode::NotAllowed);
+        if user != 0 && tender != Tender::Free {
+            return refuse(ErrorCode::NotAllowed);
         }
-        match sale.standing {
-            Standing::Held if over => return no(ErrorCode::SaleClosed),
-            Standing::Held => {}
-            Standing::Paying | Standing::Capturing => return no(ErrorCode::PaymentInProgress),
-            Standing::Expired => return no(ErrorCode::BookingExpired),
-            Standing::Confirmed | Standing::Released | Standing::RefundDue | Standing::Refunded => {
-                return no(ErrorCode::BookingStateConflict);
+        match booking.state {
+            BookingState::Held if closed => return refuse(ErrorCode::SaleClosed),
+            BookingState::Held => {}
+            BookingState::Paying | BookingState::Capturing => {
+                return refuse(ErrorCode::PaymentInProgress);
+            }
+            BookingState::Expired => return refuse(ErrorCode::BookingExpired),
+            BookingState::Confirmed
+            | BookingState::Released
+            | BookingState::RefundDue
+            | BookingState::Refunded => {
+                return refuse(ErrorCode::BookingStateConflict);
             }
         }
-        let price = if coin == Coin::Gift { 0 } else { sale.total() };
+        let price = if tender == Tender::Complimentary { 0 } else { booking.total() };
         if amount != price {
-            return Said::Refused(ErrorCode::AmountMismatch, Vec::new(), price);
+            return Response::Refused(ErrorCode::AmountMismatch, Vec::new(), price);
         }
-        sale.standing = Standing::Confirmed;
-        sale.confirmed_ms = now;
-        sale.intent.clear();
-        sale.till.direct = Some(key);
-        sale.till.desk.push(taken);
-        let (buyer, desk) = (sale.user, sale.basket.desk);
-        if let Some(show) = self.shows.get_mut(event) {
-            show.has_shopped(buyer, desk);
+        booking.state = BookingState::Confirmed;
+        booking.confirmed_ms = now;
+        booking.intent.clear();
+        booking.ledger.direct = Some(key);
+        booking.ledger.desk.push(payment);
+        let (buyer, desk) = (booking.user, booking.cart.desk);
+        if let Some(event) = self.events.get_mut(event_no) {
+            event.end_pass_after_purchase(buyer, desk);
         }
-        Said::Booking(self.seen(event, number))
+        Response::Booking(self.snapshot(event_no, number))
     }
 }

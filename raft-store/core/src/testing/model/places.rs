@@ -1,34 +1,34 @@
 //! The places of a sale, by number.
 
-use super::{Sale, Standing};
+use super::{Booking, BookingState};
 
-/// A place of a sale.
+/// A seat, or one place in a general admission area.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Where {
+pub(super) enum Place {
     Seat(u32),
     Area(u16),
 }
 
-impl Sale {
-    /// Returns every place that was granted or came later, with its price.
-    pub(super) fn granted(&self) -> Vec<(Where, u64)> {
-        let mut all: Vec<(Where, u64)> = self
+impl Booking {
+    /// Returns every place that was granted or added by an exchange, with its price.
+    pub(super) fn all_places(&self) -> Vec<(Place, u64)> {
+        let mut all: Vec<(Place, u64)> = self
             .seats
             .iter()
             .zip(&self.prices)
-            .map(|(&seat, &price)| (Where::Seat(seat), price))
+            .map(|(&seat, &price)| (Place::Seat(seat), price))
             .collect();
         for &(area, count, price) in &self.areas {
-            all.extend((0..count).map(|_| (Where::Area(area), price)));
+            all.extend((0..count).map(|_| (Place::Area(area), price)));
         }
-        all.extend(&self.moves.came);
+        all.extend(&self.exchanges.added);
         all
     }
 
-    /// Returns the places that are still here, by number.
-    pub(super) fn here(&self) -> Vec<(u32, Where, u64)> {
-        let all = (0_u32..).zip(self.granted());
-        all.filter(|(number, _)| !self.gone.contains(number))
+    /// Returns the number, place and price of each place that the booking still has.
+    pub(super) fn places(&self) -> Vec<(u32, Place, u64)> {
+        let all = (0_u32..).zip(self.all_places());
+        all.filter(|(number, _)| !self.removed.contains(number))
             .map(|(number, (place, price))| (number, place, price))
             .collect()
     }
@@ -37,12 +37,16 @@ impl Sale {
         self.total_without(&[])
     }
 
-    pub(super) fn owns(&self) -> bool {
-        match self.standing {
-            Standing::Held | Standing::Paying | Standing::Capturing | Standing::Confirmed => true,
-            Standing::Released | Standing::Expired | Standing::RefundDue | Standing::Refunded => {
-                false
-            }
+    pub(super) fn is_live(&self) -> bool {
+        match self.state {
+            BookingState::Held
+            | BookingState::Paying
+            | BookingState::Capturing
+            | BookingState::Confirmed => true,
+            BookingState::Released
+            | BookingState::Expired
+            | BookingState::RefundDue
+            | BookingState::Refunded => false,
         }
     }
 }

@@ -1,101 +1,117 @@
-//! Places that customers give back, as was agreed when they bought.
+//! Refunds by the organiser, and returns by customers under the refund policy of their booking.
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::booking::Undo;
-use super::{Basket, Model, Phase, Said, Sale, Standing, Sum, Swap, no};
+use super::booking::Removal;
+use super::{Amount, Booking, BookingState, Cart, EventState, Exchange, Model, Response, refuse};
 
-/// Refund policy: how long before the show it ends, and the fee.
-pub type Agreed = (u64, Sum);
+/// The deadline for returns, in milliseconds before the event, and the return fee.
+pub type RefundPolicy = (u64, Amount);
 
-/// Returns the agreed refund policy, if it is not too late for it.
-pub(super) fn agreed_now(now: u64, date_ms: u64, sale: &Sale) -> Result<Agreed, Box<Said>> {
-    let Some(agreed) = sale.bill.agreed else { return Err(Box::new(no(ErrorCode::NotReturnable))) };
-    let until_ms = date_ms.saturating_sub(agreed.0);
+/// Returns the booking's refund policy, unless it has none or its deadline has passed.
+pub(super) fn applicable_refund_policy(
+    now: u64,
+    date_ms: u64,
+    booking: &Booking,
+) -> Result<RefundPolicy, Box<Response>> {
+    let Some(refund_policy) = booking.terms.refund_policy else {
+        return Err(Box::new(refuse(ErrorCode::NotReturnable)));
+    };
+    let until_ms = date_ms.saturating_sub(refund_policy.0);
     if now >= until_ms {
-        return Err(Box::new(Said::Refused(ErrorCode::ReturnTooLate, Vec::new(), until_ms)));
+        return Err(Box::new(Response::Refused(ErrorCode::ReturnTooLate, Vec::new(), until_ms)));
     }
-    Ok(agreed)
+    Ok(refund_policy)
 }
 
-pub(super) fn kept((_, sum): Agreed, price: u64, places: usize) -> u64 {
-    let kept = match sum {
-        Sum::Each(fee) => fee * places as u64,
-        Sum::Once(fee) => fee,
-        Sum::Share(share) => (price * share + 5_000) / 10_000,
+pub(super) fn return_fee((_, amount): RefundPolicy, price: u64, places: usize) -> u64 {
+    let fee = match amount {
+        Amount::PerPlace(fee) => fee * places as u64,
+        Amount::PerBooking(fee) => fee,
+        Amount::Share(share) => (price * share + 5_000) / 10_000,
     };
-    kept.min(price)
+    fee.min(price)
 }
 
 impl Model {
-    pub(super) fn hand_back(
+    pub(super) fn return_places(
         &mut self,
-        (event, number): (usize, u32),
+        (event_no, number): (usize, u32),
         user: u64,
         key: u64,
         places: &[u32],
-    ) -> Said {
+    ) -> Response {
         let now = self.clock_ms;
-        let show = self.shows.get(event).map(|show| (show.phase, show.date_ms));
-        let Some(sale) = self.find(event, number, user) else {
-            return no(ErrorCode::BookingNotFound);
+        let event = self.events.get(event_no).map(|event| (event.state, event.date_ms));
+        let Some(booking) = self.find_booking(event_no, number, user) else {
+            return refuse(ErrorCode::BookingNotFound);
         };
-        let undo = Undo::Refund { places: places.to_vec(), why: "", block: false };
-        if let Some(before) = sale.back.iter().position(|(request, ..)| *request == key) {
-            if sale.asked.has(key, &undo) == Some(false) {
-                return no(ErrorCode::IdempotencyKeyReused);
+        let removal = Removal::Refund { places: places.to_vec(), reason: "", block: false };
+        if let Some(before) = booking.refunds.iter().position(|(its_key, ..)| *its_key == key) {
+            if booking.past_requests.matches(key, &removal) == Some(false) {
+                return refuse(ErrorCode::IdempotencyKeyReused);
             }
-            let seen = self.seen(event, number);
-            return Said::Back(seen, u32::try_from(before).unwrap_or(u32::MAX));
+            let snapshot = self.snapshot(event_no, number);
+            return Response::Refund(snapshot, u32::try_from(before).unwrap_or(u32::MAX));
         }
-        let (phase, date_ms) = show.expect("its booking was found");
-        if sale.standing != Standing::Confirmed {
-            return no(ErrorCode::BookingStateConflict);
+        let (state, date_ms) = event.expect("its booking was found");
+        if booking.state != BookingState::Confirmed {
+            return refuse(ErrorCode::BookingStateConflict);
         }
-        if phase == Phase::Cancelled {
-            return no(ErrorCode::EventStateConflict);
+        if state == EventState::Cancelled {
+            return refuse(ErrorCode::EventStateConflict);
         }
-        if sale.till.standing() > 0 {
-            return no(ErrorCode::BookingDisputed);
+        if booking.ledger.open_chargebacks() > 0 {
+            return refuse(ErrorCode::BookingDisputed);
         }
-        let agreed = match agreed_now(now, date_ms, sale) {
-            Ok(agreed) => agreed,
-            Err(said) => return *said,
+        let refund_policy = match applicable_refund_policy(now, date_ms, booking) {
+            Ok(refund_policy) => refund_policy,
+            Err(response) => return *response,
         };
-        let (seats, areas, word) = (Vec::new(), Vec::new(), String::new());
-        let sorts = Vec::new();
-        let nothing = Basket { plain: true, seats, party: None, areas, sorts, word, desk: false };
-        let swap =
-            Swap { give: places.to_vec(), give_seats: Vec::new(), basket: nothing, paid: None };
-        let going = match sale.gives(&swap) {
-            Ok(going) => going,
-            Err(said) => return *said,
+        let (seats, areas, access_code) = (Vec::new(), Vec::new(), String::new());
+        let ticket_types = Vec::new();
+        let empty = Cart {
+            seats_only: true,
+            seats,
+            party: None,
+            areas,
+            ticket_types,
+            access_code,
+            desk: false,
         };
-        let all = going.len() == sale.here().len();
-        let mut after = sale.clone();
-        after.gone.extend(&going);
-        if let Some(said) = sale.outgrown(&after).filter(|_| !all) {
-            return said;
+        let exchange =
+            Exchange { give: places.to_vec(), give_seats: Vec::new(), cart: empty, paid: None };
+        let removed = match booking.places_to_remove(&exchange) {
+            Ok(removed) => removed,
+            Err(response) => return *response,
+        };
+        let all = removed.len() == booking.places().len();
+        let mut after = booking.clone();
+        after.removed.extend(&removed);
+        if let Some(response) = booking.check_promotion_minimum(&after).filter(|_| !all) {
+            return response;
         }
-        let (before, left) = (sale.named(&[]), after.named(&[]));
-        if let Some(said) = self.shows[event].too_many(&before, &left).filter(|_| !all) {
-            return said;
+        let (before, left) = (booking.typed_places(&[]), after.typed_places(&[]));
+        if let Some(response) =
+            self.events[event_no].check_ticket_type_limits(&before, &left).filter(|_| !all)
+        {
+            return response;
         }
-        let sale = self.find(event, number, user).expect("was found before");
-        let price = sale.total() - if all { 0 } else { sale.total_without(&going) };
-        let fee = kept(agreed, price, going.len());
-        let refund = u32::try_from(sale.back.len()).unwrap_or(u32::MAX);
-        let left = if all { Vec::new() } else { sale.levied(&going) };
-        sale.levy_back(&sale.levied(&[]), &left);
+        let booking = self.find_booking(event_no, number, user).expect("was found before");
+        let price = booking.total() - if all { 0 } else { booking.total_without(&removed) };
+        let fee = return_fee(refund_policy, price, removed.len());
+        let refund = u32::try_from(booking.refunds.len()).unwrap_or(u32::MAX);
+        let left = if all { Vec::new() } else { booking.tax_lines(&removed) };
+        booking.record_refund_taxes(&booking.tax_lines(&[]), &left);
         if all {
-            sale.standing = Standing::Refunded;
+            booking.state = BookingState::Refunded;
         } else {
-            sale.gone.extend(&going);
+            booking.removed.extend(&removed);
         }
-        sale.give_back(key, price - fee);
-        sale.asked.keep(key, undo);
-        sale.till.house_keeps += fee;
-        let seen = self.seen(event, number);
-        Said::Back(seen, refund)
+        booking.add_refund(key, price - fee);
+        booking.past_requests.record(key, removal);
+        booking.ledger.return_fees += fee;
+        let snapshot = self.snapshot(event_no, number);
+        Response::Refund(snapshot, refund)
     }
 }

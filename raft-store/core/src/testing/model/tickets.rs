@@ -1,23 +1,23 @@
-//! Doors: voided tickets, scans that come later, counts.
+//! Tickets: transfers, scans, voids, offline scans and check-in counts.
 
 use std::collections::BTreeMap;
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::{Model, Said, Sale, Show, no};
+use super::{Booking, Event, Model, Response, refuse};
 
-/// History of a sale's tickets at doors, by place.
+/// Check-in history of a booking's tickets, by place.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct AtDoors {
-    /// By place, the request that voided its ticket.
+pub struct CheckIns {
+    /// Key of the request that voided the ticket.
     pub voids: BTreeMap<u32, u64>,
-    /// By place, the late scan that was accepted last.
+    /// Key of the last offline scan that was accepted.
     pub merged: BTreeMap<u32, u64>,
-    /// By place, scans that were undone, each with the request that undid it.
+    /// Keys of each undone scan and of the request that undid it.
     pub undone: BTreeMap<u32, Vec<(u64, u64)>>,
 }
 
-impl AtDoors {
+impl CheckIns {
     pub(super) fn was_undone(&self, place: u32, scan: u64) -> bool {
         self.undone.get(&place).is_some_and(|all| all.iter().any(|(of, _)| *of == scan))
     }
@@ -27,18 +27,18 @@ impl AtDoors {
     }
 }
 
-/// Key, number of the sale, place, version, door, time as the door saw it.
-pub type Late = (u64, u32, u32, u32, String, u64);
+/// Request key, booking number, place, ticket version, door, and the time on the scanner's clock.
+pub type OfflineScan = (u64, u32, u32, u32, String, u64);
 
 #[derive(Clone, Debug)]
-pub enum DoorAsk {
-    Void { event: usize, number: u32, key: u64, place: u32 },
-    Merge { event: usize, scans: Vec<Late> },
+pub enum DoorRequest {
+    Void { event_no: usize, number: u32, key: u64, place: u32 },
+    Merge { event_no: usize, scans: Vec<OfflineScan> },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Heard {
-    Taken,
+pub enum ScanOutcome {
+    Accepted,
     Repeat,
     Conflict(String, u64),
     Replaced,
@@ -46,117 +46,132 @@ pub enum Heard {
     Unknown,
 }
 
-impl Show {
+impl Event {
     /// Returns the number of people inside, by door.
-    pub fn inside(&self) -> BTreeMap<String, u32> {
-        let mut inside = BTreeMap::new();
-        let passes = self.sales.iter().flat_map(|sale: &Sale| sale.passes.values());
-        for (door, ..) in passes.filter_map(|pass| pass.2.as_ref()) {
-            *inside.entry(door.clone()).or_default() += 1;
+    pub fn check_ins_by_door(&self) -> BTreeMap<String, u32> {
+        let mut counts = BTreeMap::new();
+        let tickets = self.bookings.iter().flat_map(|booking: &Booking| booking.tickets.values());
+        for (door, ..) in tickets.filter_map(|ticket| ticket.2.as_ref()) {
+            *counts.entry(door.clone()).or_default() += 1;
         }
-        inside
+        counts
     }
 }
 
 impl Model {
-    /// Returns the day for which a ticket is valid at `at_ms`, if it has days. Err: when it is valid next.
-    pub(super) fn day_for(
+    /// Returns the ticket's validity day that contains `at_ms`, or `None` if it is not limited to days. The error is
+    /// the start of its next validity day.
+    pub(super) fn ticket_validity_day(
         &mut self,
-        (event, number, place): (usize, u32, u32),
+        (event_no, number, place): (usize, u32, u32),
         at_ms: u64,
     ) -> Result<Option<(u64, u64)>, u64> {
-        let sale = self.find(event, number, 0).expect("its ticket was found");
-        let sort = sale.bill.sorts[place as usize].clone();
-        self.shows[event].day_of(&sort, at_ms)
+        let booking = self.find_booking(event_no, number, 0).expect("its ticket was found");
+        let ticket_type = booking.terms.ticket_types[place as usize].clone();
+        self.events[event_no].validity_day(&ticket_type, at_ms)
     }
 
-    /// Returns true if a scan at `at_ms` was on an earlier day, and the ticket has another day, now or later.
-    pub(super) fn is_over(&mut self, ticket: (usize, u32, u32), at_ms: u64) -> bool {
-        match self.day_for(ticket, self.clock_ms) {
+    /// Returns true if a scan at `at_ms` was on an earlier day, and the ticket is valid today or on a later day.
+    pub(super) fn scan_is_from_earlier_day(
+        &mut self,
+        ticket: (usize, u32, u32),
+        at_ms: u64,
+    ) -> bool {
+        match self.ticket_validity_day(ticket, self.clock_ms) {
             Ok(today) => today.is_some_and(|(from_ms, _)| at_ms < from_ms),
             Err(next_ms) => next_ms != 0,
         }
     }
 
-    /// Ends a scan, since one from another day came.
-    pub(super) fn was_yesterday(
+    /// Marks a scan as superseded by the request `by`, which belongs to another day.
+    pub(super) fn supersede_scan(
         &mut self,
-        (event, number, place): (usize, u32, u32),
+        (event_no, number, place): (usize, u32, u32),
         scan: u64,
         by: u64,
     ) {
-        let sale = self.find(event, number, 0).expect("its ticket was found");
-        sale.doors.undone.entry(place).or_default().push((scan, by));
+        let booking = self.find_booking(event_no, number, 0).expect("its ticket was found");
+        booking.check_ins.undone.entry(place).or_default().push((scan, by));
     }
 
-    pub(super) fn door(&mut self, ask: &DoorAsk) -> Said {
-        match ask {
-            DoorAsk::Void { event, number, key, place } => self.void(*event, *number, *key, *place),
-            DoorAsk::Merge { event, scans } => {
-                Said::Scans(scans.iter().map(|scan| self.merge(*event, scan)).collect())
+    pub(super) fn apply_door(&mut self, request: &DoorRequest) -> Response {
+        match request {
+            DoorRequest::Void { event_no, number, key, place } => {
+                self.void_ticket(*event_no, *number, *key, *place)
+            }
+            DoorRequest::Merge { event_no, scans } => {
+                Response::Scans(scans.iter().map(|scan| self.merge_scan(*event_no, scan)).collect())
             }
         }
     }
 
-    fn void(&mut self, event: usize, number: u32, key: u64, place: u32) -> Said {
-        let known = self.find(event, number, 0).and_then(|sale| sale.doors.voids.get(&place));
+    fn void_ticket(&mut self, event_no: usize, number: u32, key: u64, place: u32) -> Response {
+        let known = self
+            .find_booking(event_no, number, 0)
+            .and_then(|booking| booking.check_ins.voids.get(&place));
         if known == Some(&key) {
-            return Said::Booking(self.seen(event, number));
+            return Response::Booking(self.snapshot(event_no, number));
         }
-        let (holder, version, used) = match self.ticket(event, number, place) {
-            Err(code) => return no(code),
-            Ok((_, pass)) => pass,
+        let (holder, version, redeemed) = match self.ticket(event_no, number, place) {
+            Err(code) => return refuse(code),
+            Ok((_, ticket)) => ticket,
         };
-        if let Some((_, at_ms, scan)) = used {
-            let ticket = (event, number, place);
-            if !self.is_over(ticket, at_ms) {
-                return Said::Refused(ErrorCode::TicketRedeemed, Vec::new(), at_ms);
+        if let Some((_, at_ms, scan)) = redeemed {
+            let id = (event_no, number, place);
+            if !self.scan_is_from_earlier_day(id, at_ms) {
+                return Response::Refused(ErrorCode::TicketRedeemed, Vec::new(), at_ms);
             }
-            self.was_yesterday(ticket, scan, key);
-            self.write_ticket(event, number, place, (holder, version, None));
+            self.supersede_scan(id, scan, key);
+            self.store_ticket(event_no, number, place, (holder, version, None));
         }
-        let sale = self.find(event, number, 0).expect("its ticket was found");
-        sale.doors.voids.insert(place, key);
-        Said::Booking(self.seen(event, number))
+        let booking = self.find_booking(event_no, number, 0).expect("its ticket was found");
+        booking.check_ins.voids.insert(place, key);
+        Response::Booking(self.snapshot(event_no, number))
     }
 
-    fn merge(&mut self, event: usize, scan: &Late) -> Heard {
+    fn merge_scan(&mut self, event_no: usize, scan: &OfflineScan) -> ScanOutcome {
         let now = self.clock_ms;
         let &(key, number, place, version, ref door, seen_ms) = scan;
-        let Some(sale) = self.find(event, number, 0) else { return Heard::Unknown };
-        if place as usize >= sale.granted().len() {
-            return Heard::Unknown;
-        }
-        let used = sale.passes.get(&place).and_then(|pass| pass.2.clone());
-        let same = |by: &u64| *by == key;
-        if sale.doors.merged.get(&place).is_some_and(same)
-            || used.as_ref().is_some_and(|(_, _, by)| same(by))
-            || sale.doors.was_undone(place, key)
-        {
-            return Heard::Repeat;
-        }
-        let (holder, known) = match self.ticket(event, number, place) {
-            Err(_) => return Heard::Void,
-            Ok((_, (holder, known, _))) => (holder, known),
+        let Some(booking) = self.find_booking(event_no, number, 0) else {
+            return ScanOutcome::Unknown;
         };
-        let ticket = (event, number, place);
-        let Ok(today) = self.day_for(ticket, seen_ms.min(now)) else { return Heard::Void };
-        let is_other = |at_ms: u64| today.is_some_and(|(from, to)| at_ms < from || at_ms >= to);
-        match used {
-            Some((door, at_ms, _)) if !is_other(at_ms) => return Heard::Conflict(door, at_ms),
-            Some(_) | None if known != version => return Heard::Replaced,
+        if place as usize >= booking.all_places().len() {
+            return ScanOutcome::Unknown;
+        }
+        let redeemed = booking.tickets.get(&place).and_then(|ticket| ticket.2.clone());
+        let same = |by: &u64| *by == key;
+        if booking.check_ins.merged.get(&place).is_some_and(same)
+            || redeemed.as_ref().is_some_and(|(_, _, by)| same(by))
+            || booking.check_ins.was_undone(place, key)
+        {
+            return ScanOutcome::Repeat;
+        }
+        let (holder, known_version) = match self.ticket(event_no, number, place) {
+            Err(_) => return ScanOutcome::Void,
+            Ok((_, (holder, known_version, _))) => (holder, known_version),
+        };
+        let id = (event_no, number, place);
+        let Ok(today) = self.ticket_validity_day(id, seen_ms.min(now)) else {
+            return ScanOutcome::Void;
+        };
+        let is_other_day = |at_ms: u64| today.is_some_and(|(from, to)| at_ms < from || at_ms >= to);
+        match redeemed {
+            Some((door, at_ms, _)) if !is_other_day(at_ms) => {
+                return ScanOutcome::Conflict(door, at_ms);
+            }
+            Some(_) | None if known_version != version => return ScanOutcome::Replaced,
             // The ticket was used again on a later day, and that scan is known already.
             Some((_, at_ms, by)) if at_ms > seen_ms => {
-                self.was_yesterday(ticket, key, by);
-                return Heard::Taken;
+                self.supersede_scan(id, key, by);
+                return ScanOutcome::Accepted;
             }
-            Some((_, _, before)) => self.was_yesterday(ticket, before, key),
+            Some((_, _, before)) => self.supersede_scan(id, before, key),
             None => {}
         }
-        let used = Some((door.clone(), seen_ms.min(now), key));
-        self.write_ticket(event, number, place, (holder, known, used));
-        let sale = self.find(event, number, 0).expect("its ticket was found");
-        sale.doors.merged.insert(place, key);
-        Heard::Taken
+        let redeemed = Some((door.clone(), seen_ms.min(now), key));
+        self.store_ticket(event_no, number, place, (holder, known_version, redeemed));
+        let booking = self.find_booking(event_no, number, 0).expect("its ticket was found");
+        booking.check_ins.merged.insert(place, key);
+        ScanOutcome::Accepted
     }
 }

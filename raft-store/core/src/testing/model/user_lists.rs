@@ -1,102 +1,106 @@
-//! Users' lists of their bookings, wherever those are.
+//! Each user's list of bookings, collected from all shards.
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::{Model, Said, Standing, no};
+use super::{BookingState, Model, Response, refuse};
 
-/// Bookings that ended unpaid and are still listed for a user, at most.
-const ENDED: usize = 20;
+/// Most released or expired bookings that a user's list keeps.
+const FAILED_LISTINGS_MAX: usize = 20;
 
 /// Snapshot of one booking for one user.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Slip {
+pub struct Listing {
     pub user: u64,
     pub booking: u64,
-    pub seen_at: u64,
-    pub made_ms: u64,
-    pub standing: Standing,
+    pub revision: u64,
+    pub created_ms: u64,
+    pub state: BookingState,
     pub buyer: bool,
     pub total: u64,
     pub tickets: Vec<u32>,
 }
 
 #[derive(Clone, Debug)]
-pub enum ShelfAsk {
-    /// Listings from a shard; ignored if they come from a stranger.
+pub enum UserListRequest {
+    /// Listings from a shard. They are refused if `stranger` is set, since only the cluster may send them.
     Put {
         stranger: bool,
         shard: u32,
-        slips: Vec<Slip>,
+        listings: Vec<Listing>,
     },
-    Burn {
+    Forget {
         user: u64,
     },
 }
 
 /// All current listings, each with its shard.
 #[derive(Clone, Debug, Default)]
-pub struct Shelves {
-    all: Vec<(u32, Slip)>,
-    thrown: Vec<Slip>,
-    burnt: Vec<u64>,
+pub struct UserLists {
+    all: Vec<(u32, Listing)>,
+    evicted: Vec<Listing>,
+    forgotten: Vec<u64>,
 }
 
-impl Slip {
-    fn age(&self) -> (u64, u64) {
-        (self.made_ms, self.booking)
+impl Listing {
+    fn sort_key(&self) -> (u64, u64) {
+        (self.created_ms, self.booking)
     }
-    fn failed(&self) -> bool {
-        self.buyer && matches!(self.standing, Standing::Released | Standing::Expired)
+    fn has_failed(&self) -> bool {
+        self.buyer && matches!(self.state, BookingState::Released | BookingState::Expired)
     }
-    fn unpaid(&self) -> bool {
-        let open = matches!(self.standing, Standing::Held | Standing::Paying | Standing::Capturing);
-        self.failed() || self.buyer && open
+    fn is_unpaid(&self) -> bool {
+        let open = matches!(
+            self.state,
+            BookingState::Held | BookingState::Paying | BookingState::Capturing
+        );
+        self.has_failed() || self.buyer && open
     }
 }
 
-impl Shelves {
-    fn put(&mut self, shard: u32, slip: &Slip) {
-        if self.burnt.contains(&slip.user) {
+impl UserLists {
+    fn put(&mut self, shard: u32, listing: &Listing) {
+        if self.forgotten.contains(&listing.user) {
             return;
         }
-        let same = |other: &Slip| (other.user, other.booking) == (slip.user, slip.booking);
-        if let Some((of, known)) = self.all.iter_mut().find(|(_, known)| same(known)) {
-            if *of == shard && known.seen_at < slip.seen_at {
-                *known = slip.clone();
+        let same = |other: &Listing| (other.user, other.booking) == (listing.user, listing.booking);
+        if let Some((its_shard, known)) = self.all.iter_mut().find(|(_, known)| same(known)) {
+            if *its_shard == shard && known.revision < listing.revision {
+                *known = listing.clone();
             }
         } else {
-            let mut thrown = self.thrown.iter().filter(|other| other.user == slip.user);
-            if slip.unpaid() && thrown.any(|other| other.age() >= slip.age()) {
+            let mut evicted = self.evicted.iter().filter(|other| other.user == listing.user);
+            if listing.is_unpaid() && evicted.any(|other| other.sort_key() >= listing.sort_key()) {
                 return;
             }
-            self.all.push((shard, slip.clone()));
+            self.all.push((shard, listing.clone()));
         }
-        let failed = self.all.iter().filter(|(_, it)| it.user == slip.user && it.failed());
-        let mut failed: Vec<Slip> = failed.map(|(_, it)| it.clone()).collect();
-        failed.sort_by_key(Slip::age);
-        if failed.len() > ENDED {
+        let failed = self.all.iter().filter(|(_, it)| it.user == listing.user && it.has_failed());
+        let mut failed: Vec<Listing> = failed.map(|(_, it)| it.clone()).collect();
+        failed.sort_by_key(Listing::sort_key);
+        if failed.len() > FAILED_LISTINGS_MAX {
             let oldest = failed.swap_remove(0);
             self.all.retain(|(_, it)| *it != oldest);
-            self.thrown.push(oldest);
+            self.evicted.push(oldest);
         }
     }
 
     /// Returns the user's list, the newest first.
-    pub fn shown(&self, user: u64) -> Vec<Slip> {
-        let its = self.all.iter().map(|(_, slip)| slip);
-        let its = its.filter(|it| it.user == user && (it.buyer || !it.tickets.is_empty()));
-        let mut its: Vec<Slip> = its.cloned().collect();
-        its.sort_by_key(|slip| std::cmp::Reverse(slip.age()));
-        its
+    pub fn list_of(&self, user: u64) -> Vec<Listing> {
+        let own = self.all.iter().map(|(_, listing)| listing);
+        let own = own.filter(|it| it.user == user && (it.buyer || !it.tickets.is_empty()));
+        let mut own: Vec<Listing> = own.cloned().collect();
+        own.sort_by_key(|listing| std::cmp::Reverse(listing.sort_key()));
+        own
     }
 
-    pub fn is_burnt(&self, user: u64) -> bool {
-        self.burnt.contains(&user)
+    pub fn is_forgotten(&self, user: u64) -> bool {
+        self.forgotten.contains(&user)
     }
 
-    /// Returns users and bookings of a shard that were last read before `revision`.
-    pub fn not_seen_since(&self, shard: u32, revision: u64) -> Vec<(u64, u64)> {
-        let old = self.all.iter().filter(|(of, it)| *of == shard && it.seen_at < revision);
+    /// Returns user and booking of a shard's listings that are older than `revision`.
+    pub fn older_than(&self, shard: u32, revision: u64) -> Vec<(u64, u64)> {
+        let old =
+            self.all.iter().filter(|(its_shard, it)| *its_shard == shard && it.revision < revision);
         let mut old: Vec<(u64, u64)> = old.map(|(_, it)| (it.user, it.booking)).collect();
         old.sort_unstable();
         old
@@ -104,17 +108,17 @@ impl Shelves {
 }
 
 impl Model {
-    pub(super) fn shelf(&mut self, ask: &ShelfAsk) -> Said {
-        match ask {
-            ShelfAsk::Put { stranger: true, .. } => return no(ErrorCode::NotAllowed),
-            ShelfAsk::Put { stranger: false, shard, slips } => {
-                slips.iter().for_each(|slip| self.shelves.put(*shard, slip));
+    pub(super) fn apply_user_list(&mut self, request: &UserListRequest) -> Response {
+        match request {
+            UserListRequest::Put { stranger: true, .. } => return refuse(ErrorCode::NotAllowed),
+            UserListRequest::Put { stranger: false, shard, listings } => {
+                listings.iter().for_each(|listing| self.user_lists.put(*shard, listing));
             }
-            ShelfAsk::Burn { user } => {
-                self.shelves.all.retain(|(_, slip)| slip.user != *user);
-                self.shelves.burnt.push(*user);
+            UserListRequest::Forget { user } => {
+                self.user_lists.all.retain(|(_, listing)| listing.user != *user);
+                self.user_lists.forgotten.push(*user);
             }
         }
-        Said::Done
+        Response::Done
     }
 }

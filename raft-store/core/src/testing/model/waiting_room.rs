@@ -1,29 +1,29 @@
-//! The waiting room: a list of entries, the order written out, and scans.
+//! The waiting room: entries, the draw and admission.
 
 use rowlock_proto::error_code::ErrorCode;
 use sha2::{Digest as _, Sha256};
 
-use super::{Model, Phase, Said, Show, no};
+use super::{Event, EventState, Model, Response, refuse};
 
 const MINUTE_MS: u64 = 60_000;
-const SAVED_UP_MS: u64 = 5_000;
-const ENTRIES_OF_A_USER: usize = 16;
+const BURST_MS: u64 = 5_000;
+const ENTRIES_PER_USER_MAX: usize = 16;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Doors {
+pub struct Admission {
     pub per_minute: u32,
-    pub inside: u32,
+    pub admitted_max: u32,
     pub pass_ms: u64,
-    pub shut: bool,
+    pub paused: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Terms {
+pub struct Settings {
     pub from_ms: u64,
     pub opens_ms: u64,
     pub reveal_ms: u64,
-    pub sealed: [u8; 32],
-    pub doors: Doors,
+    pub commitment: [u8; 32],
+    pub admission: Admission,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,21 +35,21 @@ pub enum Stage {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum At {
+pub enum EntryState {
     Waiting,
-    Gone,
-    Inside(u64),
-    Over,
+    Left,
+    Admitted(u64),
+    Ended,
 }
 
 #[derive(Clone, Debug)]
-pub struct Line {
-    pub terms: Terms,
+pub struct WaitingRoom {
+    pub settings: Settings,
     pub stage: Stage,
-    /// User and where the entry stands, in the order of entering.
-    pub entries: Vec<(u64, At)>,
+    /// User and state of each entry, in the order of joining.
+    pub entries: Vec<(u64, EntryState)>,
     pub drawn: usize,
-    pub public: Vec<u8>,
+    pub public_value: Vec<u8>,
     pub secret: Option<[u8; 32]>,
     pub seed: Option<[u8; 32]>,
     pub admitted: u64,
@@ -58,21 +58,21 @@ pub struct Line {
 }
 
 #[derive(Clone, Debug)]
-pub enum LineAsk {
-    Open(Terms),
-    Set(Doors),
+pub enum WaitingRoomRequest {
+    Open(Settings),
+    SetAdmission(Admission),
     Join { user: u64 },
     Leave { user: u64 },
-    Fix { value: Vec<u8> },
+    FixPublicValue { value: Vec<u8> },
     Reveal { secret: [u8; 32] },
     Step,
     Close,
 }
 
-/// Event, user, entry, where it stands, position, how many are ahead, how long to wait, pass until.
-pub type Spot = (usize, u64, u32, &'static str, u32, u32, Option<u64>, u64);
+/// Event, user, entry number, status, position, users ahead, estimated wait, and expiry of the pass.
+pub type PositionView = (usize, u64, u32, &'static str, u32, u32, Option<u64>, u64);
 
-fn small(count: usize) -> u32 {
+fn to_u32(count: usize) -> u32 {
     u32::try_from(count).expect("few")
 }
 
@@ -80,48 +80,48 @@ pub fn sha(parts: &[&[u8]]) -> [u8; 32] {
     Sha256::digest(parts.concat()).into()
 }
 
-/// The entry of each place, as the rules of the draw say.
+/// Returns the entry at each position, according to the published algorithm of the draw.
 pub fn draw_order(seed: &[u8; 32], entries: usize) -> Vec<usize> {
-    let mut across = 2;
-    while across * across < entries {
-        across += 2;
+    let mut width = 2;
+    while width * width < entries {
+        width += 2;
     }
-    let mut down = 1;
-    while across * down < entries {
-        down += 1;
+    let mut height = 1;
+    while width * height < entries {
+        height += 1;
     }
-    let number = |round: u8, value: usize, most: usize| {
-        let hash = sha(&[seed, &[round], &small(value).to_be_bytes()]);
+    let number = |round: u8, value: usize, modulus: usize| {
+        let hash = sha(&[seed, &[round], &to_u32(value).to_be_bytes()]);
         let head = hash[..8].iter().fold(0_u64, |sum, &byte| (sum << 8) | u64::from(byte));
-        usize::try_from(head % most as u64).expect("below a count of entries")
+        usize::try_from(head % modulus as u64).expect("below a count of entries")
     };
     let step = |x: usize| {
-        let (mut column, mut line) = (x % across, x / across);
+        let (mut column, mut row) = (x % width, x / width);
         for pair in 0..10_u8 {
-            column = (column + number(2 * pair, line, across)) % across;
-            line = (line + number(2 * pair + 1, column, down)) % down;
+            column = (column + number(2 * pair, row, width)) % width;
+            row = (row + number(2 * pair + 1, column, height)) % height;
         }
-        line * across + column
+        row * width + column
     };
     let mut order = vec![usize::MAX; entries];
     for entry in 0..entries {
-        let mut place = step(entry);
-        while place >= entries {
-            place = step(place);
+        let mut position = step(entry);
+        while position >= entries {
+            position = step(position);
         }
-        order[place] = entry;
+        order[position] = entry;
     }
     order
 }
 
-impl Line {
-    fn new(terms: Terms) -> Self {
+impl WaitingRoom {
+    fn new(settings: Settings) -> Self {
         Self {
-            terms,
+            settings,
             stage: Stage::Entering,
             entries: Vec::new(),
             drawn: 0,
-            public: Vec::new(),
+            public_value: Vec::new(),
             secret: None,
             seed: None,
             admitted: 0,
@@ -135,263 +135,288 @@ impl Line {
         self.entries.clear();
     }
 
-    /// The entries in the order in which they are let in, as far as it is known.
-    fn order(&self) -> Vec<usize> {
+    /// Returns the entries in order of admission, as far as that order is known.
+    fn admission_order(&self) -> Vec<usize> {
         let drawn = self.seed.map(|seed| draw_order(&seed, self.drawn)).unwrap_or_default();
         drawn.into_iter().chain(self.drawn..self.entries.len()).collect()
     }
 
-    fn latest(&mut self, user: u64) -> Option<&mut (u64, At)> {
-        self.entries.iter_mut().rev().find(|(of, _)| *of == user)
+    fn latest(&mut self, user: u64) -> Option<&mut (u64, EntryState)> {
+        self.entries.iter_mut().rev().find(|(its_user, _)| *its_user == user)
     }
 
-    fn settle(&mut self, now: u64) {
-        if self.stage == Stage::Entering && now >= self.terms.opens_ms {
+    fn close_entries_if_due(&mut self, now: u64) {
+        if self.stage == Stage::Entering && now >= self.settings.opens_ms {
             self.drawn = self.entries.len();
             self.stage = Stage::Drawing;
             if self.drawn == 0 {
-                self.admit_from(now);
+                self.start_admitting(now);
             }
         }
     }
 
-    fn admit_from(&mut self, now: u64) {
+    fn start_admitting(&mut self, now: u64) {
         self.stage = Stage::Admitting;
         self.credited_ms = now;
     }
 
-    fn save_up(&mut self, now: u64) {
-        let rate = u64::from(self.terms.doors.per_minute);
-        if !self.terms.doors.shut {
-            self.credit += rate * (now - self.credited_ms).min(SAVED_UP_MS);
+    fn accrue_credit(&mut self, now: u64) {
+        let rate = u64::from(self.settings.admission.per_minute);
+        if !self.settings.admission.paused {
+            self.credit += rate * (now - self.credited_ms).min(BURST_MS);
         }
-        self.credit = self.credit.min((rate * SAVED_UP_MS).max(MINUTE_MS));
+        self.credit = self.credit.min((rate * BURST_MS).max(MINUTE_MS));
         self.credited_ms = now;
     }
 
-    pub fn inside(&self) -> usize {
-        self.entries.iter().filter(|(_, at)| matches!(at, At::Inside(_))).count()
+    pub fn admitted_now(&self) -> usize {
+        self.entries.iter().filter(|(_, state)| matches!(state, EntryState::Admitted(_))).count()
     }
 
     pub fn waiting(&self) -> usize {
-        self.entries.iter().filter(|(_, at)| *at == At::Waiting).count()
+        self.entries.iter().filter(|(_, state)| *state == EntryState::Waiting).count()
     }
 
     pub fn stage_at(&self, now: u64) -> Stage {
-        let mut line = self.clone();
-        if line.stage == Stage::Entering {
-            line.settle(now);
+        let mut room = self.clone();
+        if room.stage == Stage::Entering {
+            room.close_entries_if_due(now);
         }
-        line.stage
+        room.stage
     }
 
     fn step(&mut self, now: u64) -> u32 {
-        if self.stage == Stage::Drawing && self.seed.is_none() && now >= self.terms.reveal_ms {
-            let seed = sha(&[b"secret not revealed", &self.terms.sealed, &self.public]);
+        if self.stage == Stage::Drawing && self.seed.is_none() && now >= self.settings.reveal_ms {
+            let seed =
+                sha(&[b"secret not revealed", &self.settings.commitment, &self.public_value]);
             self.seed = Some(seed);
-            self.admit_from(now);
+            self.start_admitting(now);
         }
         if self.stage != Stage::Admitting {
             return 0;
         }
-        self.save_up(now);
-        let doors = self.terms.doors.clone();
-        let mut let_in = 0;
-        for entry in self.order() {
-            let by_rate = doors.per_minute == 0 || self.credit >= MINUTE_MS;
-            let by_room = doors.inside == 0 || self.inside() < doors.inside as usize;
-            if doors.shut || !by_rate || !by_room {
+        self.accrue_credit(now);
+        let admission = self.settings.admission.clone();
+        let mut count = 0;
+        for entry in self.admission_order() {
+            let by_rate = admission.per_minute == 0 || self.credit >= MINUTE_MS;
+            let by_room = admission.admitted_max == 0
+                || self.admitted_now() < admission.admitted_max as usize;
+            if admission.paused || !by_rate || !by_room {
                 break;
             }
-            if self.entries[entry].1 == At::Waiting {
-                self.entries[entry].1 = At::Inside(now + doors.pass_ms);
-                self.credit -= if doors.per_minute == 0 { 0 } else { MINUTE_MS };
+            if self.entries[entry].1 == EntryState::Waiting {
+                self.entries[entry].1 = EntryState::Admitted(now + admission.pass_ms);
+                self.credit -= if admission.per_minute == 0 { 0 } else { MINUTE_MS };
                 self.admitted += 1;
-                let_in += 1;
+                count += 1;
             }
         }
-        let_in
+        count
     }
 
-    /// The user's entry as it is shown.
-    pub fn spot(&self, event: usize, user: u64, now: u64) -> Option<Spot> {
-        let entry = self.entries.iter().rposition(|(of, _)| *of == user)?;
-        let mut spot = (event, user, small(entry), "in draw", 0, 0, None, 0);
+    /// Returns the user's latest entry as the user sees it.
+    pub fn position_view(&self, event_no: usize, user: u64, now: u64) -> Option<PositionView> {
+        let entry = self.entries.iter().rposition(|(its_user, _)| *its_user == user)?;
+        let mut view = (event_no, user, to_u32(entry), "in draw", 0, 0, None, 0);
         match self.entries[entry].1 {
-            At::Gone => spot.3 = "left",
-            At::Over => spot.3 = "over",
-            At::Inside(until_ms) => (spot.3, spot.7) = ("admitted", until_ms),
-            At::Waiting if self.stage_at(now) == Stage::Admitting => {
-                let before = self.order().into_iter().take_while(|&other| other != entry);
-                let ahead = before.filter(|&other| self.entries[other].1 == At::Waiting).count();
-                (spot.3, spot.4, spot.5) = ("waiting", small(ahead) + 1, small(ahead));
-                spot.6 = self.guess(ahead as u64);
+            EntryState::Left => view.3 = "left",
+            EntryState::Ended => view.3 = "over",
+            EntryState::Admitted(until_ms) => (view.3, view.7) = ("admitted", until_ms),
+            EntryState::Waiting if self.stage_at(now) == Stage::Admitting => {
+                let before = self.admission_order().into_iter().take_while(|&other| other != entry);
+                let ahead =
+                    before.filter(|&other| self.entries[other].1 == EntryState::Waiting).count();
+                (view.3, view.4, view.5) = ("waiting", to_u32(ahead) + 1, to_u32(ahead));
+                view.6 = self.estimate_wait_ms(ahead as u64);
             }
-            At::Waiting => {}
+            EntryState::Waiting => {}
         }
-        Some(spot)
+        Some(view)
     }
 
-    fn guess(&self, ahead: u64) -> Option<u64> {
-        let doors = &self.terms.doors;
-        let slow = (ahead + 1) * MINUTE_MS / u64::from(doors.per_minute.max(1));
-        let full = ahead / u64::from(doors.inside.max(1)) * doors.pass_ms;
-        match (doors.shut, doors.per_minute, doors.inside) {
+    fn estimate_wait_ms(&self, ahead: u64) -> Option<u64> {
+        let admission = &self.settings.admission;
+        let by_rate = (ahead + 1) * MINUTE_MS / u64::from(admission.per_minute.max(1));
+        let by_capacity = ahead / u64::from(admission.admitted_max.max(1)) * admission.pass_ms;
+        match (admission.paused, admission.per_minute, admission.admitted_max) {
             (true, ..) => None,
-            (false, 0, _) => Some(full),
-            (false, _, 0) => Some(slow),
-            (false, ..) => Some(slow.max(full)),
+            (false, 0, _) => Some(by_capacity),
+            (false, _, 0) => Some(by_rate),
+            (false, ..) => Some(by_rate.max(by_capacity)),
         }
     }
 }
 
-impl Show {
-    /// Returns true if the waiting room keeps `user` out.
-    pub fn is_kept_out(&self, user: u64) -> bool {
-        let Some(line) = self.line.as_ref().filter(|line| line.stage != Stage::Closed) else {
+impl Event {
+    /// Returns true if the waiting room is open and has not admitted `user`.
+    pub fn needs_queue_pass(&self, user: u64) -> bool {
+        let Some(room) = self.waiting_room.as_ref().filter(|room| room.stage != Stage::Closed)
+        else {
             return false;
         };
-        let inside = |(of, at): &(u64, At)| *of == user && matches!(at, At::Inside(_));
-        user != 0 && !line.entries.iter().any(inside)
+        let is_admitted = |(its_user, state): &(u64, EntryState)| {
+            *its_user == user && matches!(state, EntryState::Admitted(_))
+        };
+        user != 0 && !room.entries.iter().any(is_admitted)
     }
 
-    /// Ends the passes whose time is over.
+    /// Ends the passes that have expired.
     pub fn end_passes(&mut self, now: u64, grace_ms: u64) {
-        for (_, at) in self.line.iter_mut().flat_map(|line| &mut line.entries) {
-            if matches!(at, At::Inside(until_ms) if *until_ms + grace_ms <= now) {
-                *at = At::Over;
+        for (_, state) in self.waiting_room.iter_mut().flat_map(|room| &mut room.entries) {
+            if matches!(state, EntryState::Admitted(until_ms) if *until_ms + grace_ms <= now) {
+                *state = EntryState::Ended;
             }
         }
     }
 
-    pub fn has_shopped(&mut self, user: u64, desk: bool) {
+    pub fn end_pass_after_purchase(&mut self, user: u64, desk: bool) {
         if desk {
             return;
         }
-        for (of, at) in self.line.iter_mut().flat_map(|line| &mut line.entries) {
-            if *of == user && matches!(at, At::Inside(_)) {
-                *at = At::Over;
+        for (its_user, state) in self.waiting_room.iter_mut().flat_map(|room| &mut room.entries) {
+            if *its_user == user && matches!(state, EntryState::Admitted(_)) {
+                *state = EntryState::Ended;
             }
         }
     }
 
-    pub fn close_line(&mut self) {
-        self.line.iter_mut().for_each(Line::close);
+    pub fn close_waiting_room(&mut self) {
+        self.waiting_room.iter_mut().for_each(WaitingRoom::close);
     }
 }
 
 impl Model {
-    pub(super) fn line(&mut self, event: usize, ask: &LineAsk) -> Said {
+    pub(super) fn apply_waiting_room(
+        &mut self,
+        event_no: usize,
+        request: &WaitingRoomRequest,
+    ) -> Response {
         let now = self.clock_ms;
-        let Some(show) = self.shows.get_mut(event) else { return no(ErrorCode::EventNotFound) };
-        let over = show.phase == Phase::Cancelled;
-        if let LineAsk::Open(terms) = ask {
-            if let Some(line) = &show.line {
-                let doors = line.terms.doors.clone();
-                if line.terms == (Terms { doors, ..terms.clone() }) {
-                    return Said::Done;
+        let Some(event) = self.events.get_mut(event_no) else {
+            return refuse(ErrorCode::EventNotFound);
+        };
+        let cancelled = event.state == EventState::Cancelled;
+        if let WaitingRoomRequest::Open(settings) = request {
+            if let Some(room) = &event.waiting_room {
+                let admission = room.settings.admission.clone();
+                if room.settings == (Settings { admission, ..settings.clone() }) {
+                    return Response::Done;
                 }
-                if line.stage != Stage::Closed {
-                    return no(ErrorCode::QueueExists);
+                if room.stage != Stage::Closed {
+                    return refuse(ErrorCode::QueueExists);
                 }
             }
-            if over || show.keep.archived_ms != 0 {
-                return no(ErrorCode::EventStateConflict);
+            if cancelled || event.retention.archived_ms != 0 {
+                return refuse(ErrorCode::EventStateConflict);
             }
-            if terms.from_ms < terms.opens_ms && terms.from_ms <= now {
-                return Said::Refused(ErrorCode::QueueStateConflict, Vec::new(), now);
+            if settings.from_ms < settings.opens_ms && settings.from_ms <= now {
+                return Response::Refused(ErrorCode::QueueStateConflict, Vec::new(), now);
             }
-            show.line = Some(Line::new(terms.clone()));
-            return Said::Done;
+            event.waiting_room = Some(WaitingRoom::new(settings.clone()));
+            return Response::Done;
         }
-        let ended = now >= show.date_ms || matches!(show.phase, Phase::Ended | Phase::Cancelled);
-        if (over || ended) && matches!(ask, LineAsk::Join { .. }) {
-            return no(ErrorCode::SaleClosed);
+        let ended = now >= event.date_ms
+            || matches!(event.state, EventState::Ended | EventState::Cancelled);
+        if (cancelled || ended) && matches!(request, WaitingRoomRequest::Join { .. }) {
+            return refuse(ErrorCode::SaleClosed);
         }
-        let Some(line) = &mut show.line else { return no(ErrorCode::QueueNotFound) };
-        if matches!(ask, LineAsk::Close) || (ended && matches!(ask, LineAsk::Step)) {
-            line.close();
-            return Said::Done;
+        let Some(room) = &mut event.waiting_room else { return refuse(ErrorCode::QueueNotFound) };
+        if matches!(request, WaitingRoomRequest::Close)
+            || (ended && matches!(request, WaitingRoomRequest::Step))
+        {
+            room.close();
+            return Response::Done;
         }
-        if line.stage == Stage::Closed {
-            return no(ErrorCode::QueueClosed);
+        if room.stage == Stage::Closed {
+            return refuse(ErrorCode::QueueClosed);
         }
-        line.settle(now);
-        let said = line.obey(now, ask);
-        match (said, ask) {
-            (Said::Done, LineAsk::Join { user } | LineAsk::Leave { user }) => {
-                Said::Spot(line.spot(event, *user, now).expect("the user has an entry"))
-            }
-            (said, _) => said,
+        room.close_entries_if_due(now);
+        let response = room.apply(now, request);
+        match (response, request) {
+            (
+                Response::Done,
+                WaitingRoomRequest::Join { user } | WaitingRoomRequest::Leave { user },
+            ) => Response::QueuePosition(
+                room.position_view(event_no, *user, now).expect("the user has an entry"),
+            ),
+            (response, _) => response,
         }
     }
 }
 
-impl Line {
-    fn obey(&mut self, now: u64, ask: &LineAsk) -> Said {
-        match ask {
-            LineAsk::Open(_) | LineAsk::Close => Said::Done,
-            LineAsk::Set(doors) => {
-                if self.stage == Stage::Admitting && self.terms.doors != *doors {
-                    self.save_up(now);
+impl WaitingRoom {
+    fn apply(&mut self, now: u64, request: &WaitingRoomRequest) -> Response {
+        match request {
+            WaitingRoomRequest::Open(_) | WaitingRoomRequest::Close => Response::Done,
+            WaitingRoomRequest::SetAdmission(admission) => {
+                if self.stage == Stage::Admitting && self.settings.admission != *admission {
+                    self.accrue_credit(now);
                 }
-                self.terms.doors = doors.clone();
-                Said::Done
+                self.settings.admission = admission.clone();
+                Response::Done
             }
-            LineAsk::Join { user } => self.join(now, *user),
-            LineAsk::Leave { user } => match self.latest(*user) {
-                None => no(ErrorCode::QueueNotJoined),
-                Some((_, at)) => {
-                    *at = match *at {
-                        At::Waiting | At::Gone => At::Gone,
-                        At::Inside(_) | At::Over => At::Over,
+            WaitingRoomRequest::Join { user } => self.join(now, *user),
+            WaitingRoomRequest::Leave { user } => match self.latest(*user) {
+                None => refuse(ErrorCode::QueueNotJoined),
+                Some((_, state)) => {
+                    *state = match *state {
+                        EntryState::Waiting | EntryState::Left => EntryState::Left,
+                        EntryState::Admitted(_) | EntryState::Ended => EntryState::Ended,
                     };
-                    Said::Done
+                    Response::Done
                 }
             },
-            LineAsk::Fix { value } if self.public == *value => Said::Done,
-            LineAsk::Fix { value } => {
-                let fixed = !self.public.is_empty() || self.seed.is_some();
-                if self.stage != Stage::Drawing || fixed {
-                    return no(ErrorCode::QueueStateConflict);
-                }
-                self.public.clone_from(value);
-                Said::Done
+            WaitingRoomRequest::FixPublicValue { value } if self.public_value == *value => {
+                Response::Done
             }
-            LineAsk::Reveal { secret } if self.secret == Some(*secret) => Said::Done,
-            LineAsk::Reveal { secret } => {
-                if self.stage != Stage::Drawing || self.public.is_empty() || self.seed.is_some() {
-                    return no(ErrorCode::QueueStateConflict);
+            WaitingRoomRequest::FixPublicValue { value } => {
+                let fixed = !self.public_value.is_empty() || self.seed.is_some();
+                if self.stage != Stage::Drawing || fixed {
+                    return refuse(ErrorCode::QueueStateConflict);
                 }
-                if sha(&[secret]) != self.terms.sealed {
-                    return no(ErrorCode::QueueSecretWrong);
+                self.public_value.clone_from(value);
+                Response::Done
+            }
+            WaitingRoomRequest::Reveal { secret } if self.secret == Some(*secret) => Response::Done,
+            WaitingRoomRequest::Reveal { secret } => {
+                if self.stage != Stage::Drawing
+                    || self.public_value.is_empty()
+                    || self.seed.is_some()
+                {
+                    return refuse(ErrorCode::QueueStateConflict);
+                }
+                if sha(&[secret]) != self.settings.commitment {
+                    return refuse(ErrorCode::QueueSecretWrong);
                 }
                 self.secret = Some(*secret);
-                self.seed = Some(sha(&[secret, &self.public]));
-                self.admit_from(now);
-                Said::Done
+                self.seed = Some(sha(&[secret, &self.public_value]));
+                self.start_admitting(now);
+                Response::Done
             }
-            LineAsk::Step => Said::Stepped(self.step(now)),
+            WaitingRoomRequest::Step => Response::Admitted(self.step(now)),
         }
     }
 
-    fn join(&mut self, now: u64, user: u64) -> Said {
-        if now < self.terms.from_ms {
-            return Said::Refused(ErrorCode::QueueNotOpen, Vec::new(), self.terms.from_ms);
+    fn join(&mut self, now: u64, user: u64) -> Response {
+        if now < self.settings.from_ms {
+            return Response::Refused(ErrorCode::QueueNotOpen, Vec::new(), self.settings.from_ms);
         }
         let entering = self.stage == Stage::Entering;
         match self.latest(user) {
-            Some((_, At::Waiting | At::Inside(_))) => return Said::Done,
-            Some((_, at)) if entering && *at == At::Gone => {
-                *at = At::Waiting;
-                return Said::Done;
+            Some((_, EntryState::Waiting | EntryState::Admitted(_))) => return Response::Done,
+            Some((_, state)) if entering && *state == EntryState::Left => {
+                *state = EntryState::Waiting;
+                return Response::Done;
             }
             Some(_) | None => {}
         }
-        if self.entries.iter().filter(|(of, _)| *of == user).count() >= ENTRIES_OF_A_USER {
-            return Said::Refused(ErrorCode::LimitExceeded, Vec::new(), 16);
+        if self.entries.iter().filter(|(its_user, _)| *its_user == user).count()
+            >= ENTRIES_PER_USER_MAX
+        {
+            return Response::Refused(ErrorCode::LimitExceeded, Vec::new(), 16);
         }
-        self.entries.push((user, At::Waiting));
-        Said::Done
+        self.entries.push((user, EntryState::Waiting));
+        Response::Done
     }
 }

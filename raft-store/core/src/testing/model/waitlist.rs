@@ -1,369 +1,404 @@
-//! The waitlist: gone through from its first entry, whenever anything happened.
+//! The waitlist. The model scans it from the first entry after every request and every tick of the clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::terms::Whereto;
+use super::terms::Purpose;
 use super::{
-    Asked, AtDoors, Basket, Bill, Model, Moves, Near, Party, Phase, Said, Sale, Show, Standing,
-    Till, Where, no,
+    Adjacency, Booking, BookingState, BookingTerms, Cart, CheckIns, Event, EventState, Exchanges,
+    Ledger, Model, Party, PastRequests, Place, Response, refuse,
 };
 
-const TOGETHER_MAX: u32 = 32;
-const TURNS_OF_A_USER: usize = 32;
+const PARTY_SIZE_MAX: u32 = 32;
+const ENTRIES_PER_USER_MAX: usize = 32;
 
-/// A number of places together, of some categories or of any.
+/// What a user waits for: a number of places, in the given categories or in any.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Want {
+pub struct Criteria {
     pub size: u32,
     pub categories: Vec<usize>,
-    pub side_by_side: bool,
+    pub adjacent: bool,
     pub accessible: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Outcome {
-    Waits,
-    /// Index of the sale that it was offered.
+    Waiting,
+    /// Index of the booking that was offered.
     Offered(usize),
     Left,
-    Passed,
+    Skipped,
 }
 
 #[derive(Clone, Debug)]
-pub struct Turn {
+pub struct Entry {
     user: u64,
     key: u64,
-    want: Want,
+    criteria: Criteria,
     joined_ms: u64,
     outcome: Outcome,
 }
 
 #[derive(Clone, Debug)]
-pub struct List {
+pub struct Waitlist {
     pub offer_ms: u64,
-    pub shut: bool,
-    pub turns: Vec<Turn>,
+    pub closed: bool,
+    pub entries: Vec<Entry>,
 }
 
-impl Default for List {
+impl Default for Waitlist {
     fn default() -> Self {
-        Self { offer_ms: 1_800_000, shut: false, turns: Vec::new() }
+        Self { offer_ms: 1_800_000, closed: false, entries: Vec::new() }
     }
 }
 
 #[derive(Clone, Debug)]
-pub enum WaitAsk {
-    Set { offer_ms: u64, shut: bool },
-    Join { user: u64, key: u64, want: Want },
-    Leave { user: u64, entry: u32 },
-    Take { user: u64, entry: u32 },
+pub enum WaitlistRequest {
+    Set { offer_ms: u64, closed: bool },
+    Join { user: u64, key: u64, criteria: Criteria },
+    Leave { user: u64, entry_no: u32 },
+    Accept { user: u64, entry_no: u32 },
 }
 
-/// Event, user, entry, want, when it joined, where it stands, position, number of the booking, until.
-pub type Seat = (usize, u64, u32, Want, u64, &'static str, u32, Option<u32>, u64);
+/// Event, user, entry number, criteria, time of joining, status, position, and the offer's booking number and expiry.
+pub type EntryView = (usize, u64, u32, Criteria, u64, &'static str, u32, Option<u32>, u64);
 
-/// Area, count and price of one place.
-type Lines = Vec<(u16, u32, u64)>;
+/// Area, count and unit price.
+type AreaLines = Vec<(u16, u32, u64)>;
 
-impl Show {
-    fn sells(&self, now_ms: u64) -> bool {
-        self.phase == Phase::OnSale && (self.opens_ms..self.date_ms).contains(&now_ms)
+impl Event {
+    fn is_selling(&self, now_ms: u64) -> bool {
+        self.state == EventState::OnSale && (self.opens_ms..self.date_ms).contains(&now_ms)
     }
 
-    fn is_past(&self, now_ms: u64) -> bool {
-        matches!(self.phase, Phase::Cancelled | Phase::Ended) || self.date_ms <= now_ms
+    fn sale_has_closed(&self, now_ms: u64) -> bool {
+        matches!(self.state, EventState::Cancelled | EventState::Ended) || self.date_ms <= now_ms
     }
 
-    /// Returns free places for a want, with their ticket type: seats, or else places in one area.
-    fn places_for(&self, want: &Want) -> Option<(Vec<u32>, Lines, String)> {
-        let near = if want.side_by_side { Near::SideBySide } else { Near::Somehow };
-        let sorts = self.sorts_for(want.size);
-        let first = sorts.first()?;
-        let (categories, accessible) = (want.categories.clone(), want.accessible);
+    /// Returns free places that meet the criteria, with their ticket type: seats, or else places in one area.
+    fn places_for(&self, criteria: &Criteria) -> Option<(Vec<u32>, AreaLines, String)> {
+        let adjacency = if criteria.adjacent { Adjacency::Adjacent } else { Adjacency::Preferred };
+        let ticket_types = self.waitlist_ticket_types(criteria.size);
+        let first = ticket_types.first()?;
+        let (categories, accessible) = (criteria.categories.clone(), criteria.accessible);
         let party = Party {
-            size: want.size,
+            size: criteria.size,
             categories,
             sections: Vec::new(),
             price_max: None,
-            near,
+            adjacency,
             accessible,
         };
-        if let Ok(seats) = self.best_for(&party, (&[], &[]), "") {
+        if let Ok(seats) = self.best_seats(&party, (&[], &[]), "") {
             return Some((seats, Vec::new(), first.clone()));
         }
-        let will_do = |&(area, (category, _)): &(u16, &(usize, u32))| {
+        let fits = |&(area, (category, _)): &(u16, &(usize, u32))| {
             !accessible
-                && (want.categories.is_empty() || want.categories.contains(category))
-                && self.is_free(Where::Area(area), want.size)
-                && self.over_quota(&[], &[(area, want.size)], "").is_none()
+                && (criteria.categories.is_empty() || criteria.categories.contains(category))
+                && self.is_free(Place::Area(area), criteria.size)
+                && self.check_quotas(&[], &[(area, criteria.size)], "").is_none()
         };
-        let mut areas = (0_u16..).zip(&self.areas).filter(will_do);
+        let mut areas = (0_u16..).zip(&self.areas).filter(fits);
         areas.find_map(|(area, (category, _))| {
-            let all = |sort: &String| vec![(Where::Area(area), sort.clone()); want.size as usize];
-            let sort = sorts.iter().find(|sort| self.no_tickets(&all(sort)).is_none())?;
-            let line = (area, want.size, self.prices[*category]);
-            Some((Vec::new(), vec![line], sort.clone()))
+            let all = |ticket_type: &String| {
+                vec![(Place::Area(area), ticket_type.clone()); criteria.size as usize]
+            };
+            let ticket_type = ticket_types
+                .iter()
+                .find(|ticket_type| self.check_capacities(&all(ticket_type)).is_none())?;
+            let line = (area, criteria.size, self.prices[*category]);
+            Some((Vec::new(), vec![line], ticket_type.clone()))
         })
     }
 
-    pub(super) fn was_offered(&self, sale: usize) -> bool {
-        self.wait.turns.iter().any(|turn| turn.outcome == Outcome::Offered(sale))
+    pub(super) fn was_offered(&self, booking: usize) -> bool {
+        self.waitlist.entries.iter().any(|entry| entry.outcome == Outcome::Offered(booking))
     }
 
-    fn would_pass_limit(&self, user: u64, more: u32) -> bool {
-        self.limit != 0 && self.owned_by(user) + more as usize > self.limit as usize
+    fn would_exceed_limit(&self, user: u64, more: u32) -> bool {
+        self.limit != 0 && self.places_owned_by(user) + more as usize > self.limit as usize
     }
 
-    /// Returns true if a user would get so many places more but for those that they have not paid for.
-    fn is_barred(&self, user: u64, more: u32) -> bool {
-        let passes = |show: &Self| {
-            show.would_pass_limit(user, more)
-                || show.past_limits(user, more, Whereto::New).is_some()
+    /// Returns true if `more` places exceed the user's limits only because of unpaid holds.
+    fn is_blocked_by_unpaid_holds(&self, user: u64, more: u32) -> bool {
+        let exceeds = |event: &Self| {
+            event.would_exceed_limit(user, more)
+                || event.check_limits(user, more, Purpose::NewHold).is_some()
         };
-        let unpaid = [Standing::Held, Standing::Paying, Standing::Capturing];
+        let unpaid = [BookingState::Held, BookingState::Paying, BookingState::Capturing];
         let without = || {
-            let mut show = self.clone();
-            show.sales.retain(|sale| sale.user != user || !unpaid.contains(&sale.standing));
-            show
+            let mut event = self.clone();
+            event
+                .bookings
+                .retain(|booking| booking.user != user || !unpaid.contains(&booking.state));
+            event
         };
-        passes(self) && !passes(&without())
+        exceeds(self) && !exceeds(&without())
     }
 
-    fn standing_of(&self, turn: &Turn, now_ms: u64) -> &'static str {
-        match turn.outcome {
-            Outcome::Waits if self.is_past(now_ms) => "closed",
-            Outcome::Waits => "waits",
+    fn status_of(&self, entry: &Entry, now_ms: u64) -> &'static str {
+        match entry.outcome {
+            Outcome::Waiting if self.sale_has_closed(now_ms) => "closed",
+            Outcome::Waiting => "waits",
             Outcome::Left => "left",
-            Outcome::Passed => "passed",
-            Outcome::Offered(at) => match self.sales[at].standing {
-                Standing::Held | Standing::Paying | Standing::Capturing => "offered",
-                Standing::Confirmed | Standing::Refunded => "bought",
-                Standing::Released => "declined",
-                Standing::Expired | Standing::RefundDue => "ran out",
+            Outcome::Skipped => "passed",
+            Outcome::Offered(at) => match self.bookings[at].state {
+                BookingState::Held | BookingState::Paying | BookingState::Capturing => "offered",
+                BookingState::Confirmed | BookingState::Refunded => "bought",
+                BookingState::Released => "declined",
+                BookingState::Expired | BookingState::RefundDue => "ran out",
             },
         }
     }
 
-    pub fn seat_of(&self, event: usize, entry: usize, now_ms: u64) -> Seat {
-        let turn = &self.wait.turns[entry];
-        let standing = self.standing_of(turn, now_ms);
-        let before = &self.wait.turns[..entry];
-        let ahead = before.iter().filter(|turn| turn.outcome == Outcome::Waits).count();
-        let (number, until_ms) = match turn.outcome {
-            Outcome::Offered(at) => (u32::try_from(at + 1).ok(), self.sales[at].expires_ms),
-            Outcome::Waits | Outcome::Left | Outcome::Passed => (None, 0),
+    pub fn entry_view(&self, event_no: usize, entry_no: usize, now_ms: u64) -> EntryView {
+        let entry = &self.waitlist.entries[entry_no];
+        let status = self.status_of(entry, now_ms);
+        let before = &self.waitlist.entries[..entry_no];
+        let ahead = before.iter().filter(|entry| entry.outcome == Outcome::Waiting).count();
+        let (number, until_ms) = match entry.outcome {
+            Outcome::Offered(at) => (u32::try_from(at + 1).ok(), self.bookings[at].expires_ms),
+            Outcome::Waiting | Outcome::Left | Outcome::Skipped => (None, 0),
         };
-        let position = if standing == "waits" { u32::try_from(ahead + 1).unwrap_or(0) } else { 0 };
-        let (user, want, joined_ms) = (turn.user, turn.want.clone(), turn.joined_ms);
-        let entry = u32::try_from(entry).unwrap_or(u32::MAX);
-        (event, user, entry, want, joined_ms, standing, position, number, until_ms)
+        let position = if status == "waits" { u32::try_from(ahead + 1).unwrap_or(0) } else { 0 };
+        let (user, criteria, joined_ms) = (entry.user, entry.criteria.clone(), entry.joined_ms);
+        let entry_no = u32::try_from(entry_no).unwrap_or(u32::MAX);
+        (event_no, user, entry_no, criteria, joined_ms, status, position, number, until_ms)
     }
 
-    pub fn latest_turn(&self, user: u64) -> Option<usize> {
-        self.wait.turns.iter().rposition(|turn| turn.user == user)
+    pub fn latest_entry(&self, user: u64) -> Option<usize> {
+        self.waitlist.entries.iter().rposition(|entry| entry.user == user)
     }
 
-    /// Serves the next user who can get an offer or is passed over. Returns false if there is none.
+    /// Makes the next offer, or skips a user who is over a limit. Returns false if there is nothing to do.
     fn serve_next(&mut self, now_ms: u64) -> bool {
-        let waits = |turn: &&Turn| turn.outcome == Outcome::Waits;
-        if !self.sells(now_ms) || !self.wait.turns.iter().any(|turn| waits(&turn)) {
+        let is_waiting = |entry: &&Entry| entry.outcome == Outcome::Waiting;
+        if !self.is_selling(now_ms) || !self.waitlist.entries.iter().any(|entry| is_waiting(&entry))
+        {
             return false;
         }
-        let turns = self.wait.turns.iter().enumerate().filter(|(_, turn)| waits(turn));
-        let turns = turns.filter(|(_, turn)| !self.is_barred(turn.user, turn.want.size));
-        let found =
-            turns.into_iter().find_map(|(at, turn)| Some((at, self.places_for(&turn.want)?)));
-        let Some((at, (seats, areas, sort))) = found else { return false };
-        let turn = self.wait.turns[at].clone();
-        let passes = self.would_pass_limit(turn.user, turn.want.size)
-            || self.past_limits(turn.user, turn.want.size, Whereto::New).is_some();
-        if passes {
-            self.wait.turns[at].outcome = Outcome::Passed;
+        let entries =
+            self.waitlist.entries.iter().enumerate().filter(|(_, entry)| is_waiting(entry));
+        let entries = entries
+            .filter(|(_, entry)| !self.is_blocked_by_unpaid_holds(entry.user, entry.criteria.size));
+        let found = entries
+            .into_iter()
+            .find_map(|(at, entry)| Some((at, self.places_for(&entry.criteria)?)));
+        let Some((at, (seats, areas, ticket_type))) = found else { return false };
+        let entry = self.waitlist.entries[at].clone();
+        let exceeds = self.would_exceed_limit(entry.user, entry.criteria.size)
+            || self.check_limits(entry.user, entry.criteria.size, Purpose::NewHold).is_some();
+        if exceeds {
+            self.waitlist.entries[at].outcome = Outcome::Skipped;
             return true;
         }
-        self.wait.turns[at].outcome = Outcome::Offered(self.sales.len());
+        self.waitlist.entries[at].outcome = Outcome::Offered(self.bookings.len());
         let open = areas.iter().flat_map(|&(area, count, _)| {
             std::iter::repeat_n(self.areas[usize::from(area)].0, count as usize)
         });
-        let kinds = seats.iter().map(|&seat| self.seats[seat as usize]).chain(open).collect();
-        let (fees, agreed) = (self.rules.fees.clone(), self.rules.agreed);
-        let sorts = vec![sort.clone(); turn.want.size as usize];
-        let levies = self.rules.levies.clone();
-        let bill = Bill { kinds, sorts, fees, levies, agreed, ..Bill::default() };
-        let price = |place: Where| self.price_as(place, &sort);
-        let prices = seats.iter().map(|&seat| price(Where::Seat(seat))).collect();
-        let areas = areas.iter().map(|&(area, count, _)| (area, count, price(Where::Area(area))));
+        let categories = seats.iter().map(|&seat| self.seats[seat as usize]).chain(open).collect();
+        let (fees, refund_policy) = (self.terms.fees.clone(), self.terms.refund_policy);
+        let ticket_types = vec![ticket_type.clone(); entry.criteria.size as usize];
+        let taxes = self.terms.taxes.clone();
+        let terms = BookingTerms {
+            categories,
+            ticket_types,
+            fees,
+            taxes,
+            refund_policy,
+            ..BookingTerms::default()
+        };
+        let price = |place: Place| self.price_of(place, &ticket_type);
+        let prices = seats.iter().map(|&seat| price(Place::Seat(seat))).collect();
+        let areas = areas.iter().map(|&(area, count, _)| (area, count, price(Place::Area(area))));
         let areas = areas.collect();
-        self.sales.push(Sale {
-            bill,
-            user: turn.user,
+        self.bookings.push(Booking {
+            terms,
+            user: entry.user,
             // No request of a user has this key.
             key: u64::MAX - at as u64,
-            standing: Standing::Held,
+            state: BookingState::Held,
             prices,
             seats,
             created_ms: now_ms,
-            // An offer ends with the sale: nobody pays for a show that is over.
+            // An offer expires no later than the sale ends.
             expires_ms: [self.date_ms, self.ends_ms]
                 .into_iter()
                 .filter(|&end| end != 0)
-                .fold(now_ms + self.wait.offer_ms, u64::min),
+                .fold(now_ms + self.waitlist.offer_ms, u64::min),
             payment_until_ms: 0,
             attempt: 0,
             intent: String::new(),
             confirmed_ms: 0,
-            declined: String::new(),
+            decline_reason: String::new(),
             areas,
-            gone: BTreeSet::new(),
+            removed: BTreeSet::new(),
             extended_from_ms: 0,
-            back: Vec::new(),
-            passes: BTreeMap::new(),
-            doors: AtDoors::default(),
-            till: Till::default(),
-            moves: Moves::default(),
-            gone_for_good: false,
-            basket: Basket {
-                plain: true,
+            refunds: Vec::new(),
+            tickets: BTreeMap::new(),
+            check_ins: CheckIns::default(),
+            ledger: Ledger::default(),
+            exchanges: Exchanges::default(),
+            collected: false,
+            cart: Cart {
+                seats_only: true,
                 seats: Vec::new(),
                 party: None,
                 areas: Vec::new(),
-                sorts: Vec::new(),
-                word: String::new(),
+                ticket_types: Vec::new(),
+                access_code: String::new(),
                 desk: false,
             },
-            asked: Asked::default(),
+            past_requests: PastRequests::default(),
         });
         true
     }
 }
 
 impl Model {
-    /// Serves everybody who can be served, with what was kept for others up to now too.
-    pub(super) fn serve(&mut self) {
+    /// Frees the places of closed channels, then makes every possible offer.
+    pub(super) fn serve_waitlists(&mut self) {
         let now_ms = self.clock_ms;
-        for show in &mut self.shows {
-            show.close_ways(now_ms);
-            while show.serve_next(now_ms) {}
+        for event in &mut self.events {
+            event.release_closed_channels(now_ms);
+            while event.serve_next(now_ms) {}
         }
     }
 
-    pub(super) fn wait(&mut self, event: usize, ask: &WaitAsk) -> Said {
+    pub(super) fn apply_waitlist(
+        &mut self,
+        event_no: usize,
+        request: &WaitlistRequest,
+    ) -> Response {
         let now_ms = self.clock_ms;
-        let Some(show) = self.shows.get_mut(event) else { return no(ErrorCode::EventNotFound) };
-        match ask {
-            WaitAsk::Set { offer_ms, shut } => {
-                (show.wait.offer_ms, show.wait.shut) = (*offer_ms, *shut);
-                Said::Done
-            }
-            WaitAsk::Join { user, key, want } => self.join(event, *user, *key, want),
-            WaitAsk::Leave { user, entry } => {
-                let Some(turn) = own(show, *user, *entry) else {
-                    return no(ErrorCode::WaitlistNotJoined);
-                };
-                match turn.outcome {
-                    Outcome::Waits => turn.outcome = Outcome::Left,
-                    Outcome::Offered(at) => {
-                        let sale = &mut show.sales[at];
-                        if matches!(sale.standing, Standing::Paying | Standing::Capturing) {
-                            return no(ErrorCode::BookingStateConflict);
-                        }
-                        if sale.standing == Standing::Held {
-                            sale.standing = Standing::Released;
-                        }
-                    }
-                    Outcome::Left | Outcome::Passed => {}
-                }
-                Said::Turn(show.seat_of(event, *entry as usize, now_ms))
-            }
-            WaitAsk::Take { user, entry } => {
-                let Some(turn) = own(show, *user, *entry) else {
-                    return no(ErrorCode::WaitlistNotJoined);
-                };
-                let Outcome::Offered(at) = turn.outcome else { return no(ErrorCode::NoOffer) };
-                let number = u32::try_from(at + 1).unwrap_or(0);
-                match show.sales[at].standing {
-                    Standing::Held if show.sales[at].extended_from_ms == 0 => {
-                        self.extend(event, number, 0, 0)
-                    }
-                    Standing::Held
-                    | Standing::Paying
-                    | Standing::Capturing
-                    | Standing::Confirmed => Said::Booking(self.seen(event, number)),
-                    Standing::Released
-                    | Standing::Expired
-                    | Standing::RefundDue
-                    | Standing::Refunded => no(ErrorCode::NoOffer),
-                }
-            }
-        }
-    }
-
-    fn join(&mut self, event: usize, user: u64, key: u64, want: &Want) -> Said {
-        let now_ms = self.clock_ms;
-        let show = &mut self.shows[event];
-        if want.size == 0 || want.size > TOGETHER_MAX {
-            return no(ErrorCode::Invalid);
-        }
-        let categories: BTreeSet<usize> = want.categories.iter().copied().collect();
-        if categories.iter().any(|&category| category >= show.prices.len()) {
-            return no(ErrorCode::Invalid);
-        }
-        let any = categories.len() == show.prices.len();
-        let categories = if any { Vec::new() } else { categories.into_iter().collect() };
-        let want = Want { categories, ..want.clone() };
-        let same = |entry: usize, other: ErrorCode| {
-            let same = show.wait.turns[entry].want == want;
-            if same { Said::Turn(show.seat_of(event, entry, now_ms)) } else { no(other) }
+        let Some(event) = self.events.get_mut(event_no) else {
+            return refuse(ErrorCode::EventNotFound);
         };
-        let repeats = |turn: &Turn| turn.user == user && turn.key == key;
-        if let Some(entry) = show.wait.turns.iter().position(repeats) {
-            return same(entry, ErrorCode::IdempotencyKeyReused);
-        }
-        if let Some(entry) = show.latest_turn(user) {
-            let standing = show.standing_of(&show.wait.turns[entry], now_ms);
-            if matches!(standing, "waits" | "offered") {
-                return same(entry, ErrorCode::WaitlistJoined);
+        match request {
+            WaitlistRequest::Set { offer_ms, closed } => {
+                (event.waitlist.offer_ms, event.waitlist.closed) = (*offer_ms, *closed);
+                Response::Done
+            }
+            WaitlistRequest::Join { user, key, criteria } => {
+                self.join(event_no, *user, *key, criteria)
+            }
+            WaitlistRequest::Leave { user, entry_no } => {
+                let Some(entry) = own_entry(event, *user, *entry_no) else {
+                    return refuse(ErrorCode::WaitlistNotJoined);
+                };
+                match entry.outcome {
+                    Outcome::Waiting => entry.outcome = Outcome::Left,
+                    Outcome::Offered(at) => {
+                        let booking = &mut event.bookings[at];
+                        if matches!(booking.state, BookingState::Paying | BookingState::Capturing) {
+                            return refuse(ErrorCode::BookingStateConflict);
+                        }
+                        if booking.state == BookingState::Held {
+                            booking.state = BookingState::Released;
+                        }
+                    }
+                    Outcome::Left | Outcome::Skipped => {}
+                }
+                Response::WaitlistEntry(event.entry_view(event_no, *entry_no as usize, now_ms))
+            }
+            WaitlistRequest::Accept { user, entry_no } => {
+                let Some(entry) = own_entry(event, *user, *entry_no) else {
+                    return refuse(ErrorCode::WaitlistNotJoined);
+                };
+                let Outcome::Offered(at) = entry.outcome else { return refuse(ErrorCode::NoOffer) };
+                let number = u32::try_from(at + 1).unwrap_or(0);
+                match event.bookings[at].state {
+                    BookingState::Held if event.bookings[at].extended_from_ms == 0 => {
+                        self.extend(event_no, number, 0, 0)
+                    }
+                    BookingState::Held
+                    | BookingState::Paying
+                    | BookingState::Capturing
+                    | BookingState::Confirmed => Response::Booking(self.snapshot(event_no, number)),
+                    BookingState::Released
+                    | BookingState::Expired
+                    | BookingState::RefundDue
+                    | BookingState::Refunded => refuse(ErrorCode::NoOffer),
+                }
             }
         }
-        if show.is_kept_out(user) {
-            return no(ErrorCode::QueuePassNeeded);
+    }
+
+    fn join(&mut self, event_no: usize, user: u64, key: u64, criteria: &Criteria) -> Response {
+        let now_ms = self.clock_ms;
+        let event = &mut self.events[event_no];
+        if criteria.size == 0 || criteria.size > PARTY_SIZE_MAX {
+            return refuse(ErrorCode::Invalid);
         }
-        let closed = Said::Refused(ErrorCode::SaleClosed, Vec::new(), show.date_ms);
-        match show.phase {
-            Phase::Draft => return no(ErrorCode::EventStateConflict),
-            Phase::Cancelled | Phase::Ended => return no(ErrorCode::SaleClosed),
-            Phase::OnSale | Phase::Paused if now_ms < show.opens_ms => {
-                return Said::Refused(ErrorCode::SaleNotOpen, Vec::new(), show.opens_ms);
+        let categories: BTreeSet<usize> = criteria.categories.iter().copied().collect();
+        if categories.iter().any(|&category| category >= event.prices.len()) {
+            return refuse(ErrorCode::Invalid);
+        }
+        let any = categories.len() == event.prices.len();
+        let categories = if any { Vec::new() } else { categories.into_iter().collect() };
+        let criteria = Criteria { categories, ..criteria.clone() };
+        let same = |entry_no: usize, other: ErrorCode| {
+            let same = event.waitlist.entries[entry_no].criteria == criteria;
+            if same {
+                Response::WaitlistEntry(event.entry_view(event_no, entry_no, now_ms))
+            } else {
+                refuse(other)
             }
-            Phase::OnSale | Phase::Paused if show.date_ms <= now_ms => return closed,
-            Phase::OnSale | Phase::Paused => {}
+        };
+        let repeats = |entry: &Entry| entry.user == user && entry.key == key;
+        if let Some(entry_no) = event.waitlist.entries.iter().position(repeats) {
+            return same(entry_no, ErrorCode::IdempotencyKeyReused);
         }
-        if show.wait.shut {
-            return no(ErrorCode::WaitlistClosed);
+        if let Some(entry_no) = event.latest_entry(user) {
+            let status = event.status_of(&event.waitlist.entries[entry_no], now_ms);
+            if matches!(status, "waits" | "offered") {
+                return same(entry_no, ErrorCode::WaitlistJoined);
+            }
         }
-        let bound = |bound: u64| Said::Refused(ErrorCode::LimitExceeded, Vec::new(), bound);
-        if show.wait.turns.iter().filter(|turn| turn.user == user).count() >= TURNS_OF_A_USER {
-            return bound(TURNS_OF_A_USER as u64);
+        if event.needs_queue_pass(user) {
+            return refuse(ErrorCode::QueuePassNeeded);
         }
-        if show.would_pass_limit(user, want.size) {
-            return bound(show.limit.into());
+        let closed = Response::Refused(ErrorCode::SaleClosed, Vec::new(), event.date_ms);
+        match event.state {
+            EventState::Draft => return refuse(ErrorCode::EventStateConflict),
+            EventState::Cancelled | EventState::Ended => return refuse(ErrorCode::SaleClosed),
+            EventState::OnSale | EventState::Paused if now_ms < event.opens_ms => {
+                return Response::Refused(ErrorCode::SaleNotOpen, Vec::new(), event.opens_ms);
+            }
+            EventState::OnSale | EventState::Paused if event.date_ms <= now_ms => return closed,
+            EventState::OnSale | EventState::Paused => {}
         }
-        if let Some(refused) = show.past_limits(user, want.size, Whereto::Waits) {
+        if event.waitlist.closed {
+            return refuse(ErrorCode::WaitlistClosed);
+        }
+        let bound = |bound: u64| Response::Refused(ErrorCode::LimitExceeded, Vec::new(), bound);
+        if event.waitlist.entries.iter().filter(|entry| entry.user == user).count()
+            >= ENTRIES_PER_USER_MAX
+        {
+            return bound(ENTRIES_PER_USER_MAX as u64);
+        }
+        if event.would_exceed_limit(user, criteria.size) {
+            return bound(event.limit.into());
+        }
+        if let Some(refused) = event.check_limits(user, criteria.size, Purpose::Waitlist) {
             return refused;
         }
-        if show.places_for(&want).is_some() {
-            return no(ErrorCode::WaitlistNotNeeded);
+        if event.places_for(&criteria).is_some() {
+            return refuse(ErrorCode::WaitlistNotNeeded);
         }
-        let turn = Turn { user, key, want, joined_ms: now_ms, outcome: Outcome::Waits };
-        show.wait.turns.push(turn);
-        Said::Turn(show.seat_of(event, show.wait.turns.len() - 1, now_ms))
+        let entry = Entry { user, key, criteria, joined_ms: now_ms, outcome: Outcome::Waiting };
+        event.waitlist.entries.push(entry);
+        Response::WaitlistEntry(event.entry_view(
+            event_no,
+            event.waitlist.entries.len() - 1,
+            now_ms,
+        ))
     }
 }
 
-/// Returns a turn, if it is the user's or the cluster asks.
-fn own(show: &mut Show, user: u64, entry: u32) -> Option<&mut Turn> {
-    let turn = show.wait.turns.get_mut(entry as usize)?;
-    (turn.user == user || user == 0).then_some(turn)
+/// Returns an entry if it belongs to the user, or if the cluster asks.
+fn own_entry(event: &mut Event, user: u64, entry_no: u32) -> Option<&mut Entry> {
+    let entry = event.waitlist.entries.get_mut(entry_no as usize)?;
+    (entry.user == user || user == 0).then_some(entry)
 }

@@ -1,115 +1,137 @@
-//! Webhooks of organisations, called wires of firms: calls about news, and the news that was not delivered.
+//! Webhooks of organisations: their deliveries, and the backlog of undelivered changes.
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::{Said, no};
+use super::{Response, refuse};
 
-const WIRES: usize = 8;
-const CALLS: usize = 32;
-const PATIENCE_MS: u64 = 432_000_000;
+const WEBHOOKS_MAX: usize = 8;
+const DELIVERIES_MAX: usize = 32;
+const BACKLOG_TTL_MS: u64 = 432_000_000;
 
-/// Target of a wire: how often it was laid, where it goes, and whether it is plugged in.
-pub type Lead = (u32, u8, bool);
-/// A webhook call about the changes of a shard, and its response.
-pub type Ring = (u32, u64, u32);
+/// A webhook's endpoint: its version, a number that stands for its URL, and whether it is enabled.
+pub type Endpoint = (u32, u8, bool);
+/// One delivery: shard, revision and HTTP status.
+pub type Delivery = (u32, u64, u32);
 
 #[derive(Clone, Debug)]
-pub struct Wire {
+pub struct Webhook {
     pub number: u8,
-    pub lead: Lead,
-    pub heard_ms: u64,
-    pub rings: Vec<Ring>,
-    pub debts: Vec<Debt>,
+    pub endpoint: Endpoint,
+    pub delivered_ms: u64,
+    pub deliveries: Vec<Delivery>,
+    pub backlogs: Vec<Backlog>,
 }
 
 /// Changes of one shard that the webhook has not accepted yet.
 #[derive(Clone, Debug)]
-pub struct Debt {
+pub struct Backlog {
     pub shard: u32,
     pub from: u64,
     pub to: u64,
     pub since_ms: u64,
-    pub last_ms: u64,
-    pub vain: u32,
+    pub attempted_ms: u64,
+    pub failures: u32,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub enum News {
-    Heard,
-    Unheard { from: u64, to: u64 },
-    MadeUp { to: u64 },
+pub enum Progress {
+    Delivered,
+    Missed { from: u64, to: u64 },
+    CaughtUp { to: u64 },
 }
 
 /// Sets a webhook, or removes it.
-pub(super) fn lay(wires: &mut Vec<Wire>, now: u64, number: u8, lead: Option<Lead>) -> Said {
-    let Some(lead) = lead else {
-        wires.retain(|wire| wire.number != number);
-        return Said::Done;
+pub(super) fn set_webhook(
+    webhooks: &mut Vec<Webhook>,
+    now: u64,
+    number: u8,
+    endpoint: Option<Endpoint>,
+) -> Response {
+    let Some(endpoint) = endpoint else {
+        webhooks.retain(|webhook| webhook.number != number);
+        return Response::Done;
     };
-    let count = wires.len();
-    match wires.iter_mut().find(|wire| wire.number == number) {
-        None if count == WIRES => Said::Refused(ErrorCode::OrganisationFull, Vec::new(), 8),
-        None => {
-            let (rings, debts) = (Vec::new(), Vec::new());
-            wires.push(Wire { number, lead, heard_ms: 0, rings, debts });
-            Said::Done
+    let count = webhooks.len();
+    match webhooks.iter_mut().find(|webhook| webhook.number == number) {
+        None if count == WEBHOOKS_MAX => {
+            Response::Refused(ErrorCode::OrganisationFull, Vec::new(), 8)
         }
-        Some(wire) if wire.lead == lead => Said::Done,
-        Some(wire) if wire.lead.0 + 1 != lead.0 => no(ErrorCode::IdempotencyKeyReused),
-        Some(wire) => {
-            wire.lead = lead;
-            wire.debts.retain(|_| lead.2);
-            for debt in &mut wire.debts {
-                debt.since_ms = now;
-                debt.last_ms = 0;
-                debt.vain = 0;
+        None => {
+            let (deliveries, backlogs) = (Vec::new(), Vec::new());
+            webhooks.push(Webhook { number, endpoint, delivered_ms: 0, deliveries, backlogs });
+            Response::Done
+        }
+        Some(webhook) if webhook.endpoint == endpoint => Response::Done,
+        Some(webhook) if webhook.endpoint.0 + 1 != endpoint.0 => {
+            refuse(ErrorCode::IdempotencyKeyReused)
+        }
+        Some(webhook) => {
+            webhook.endpoint = endpoint;
+            webhook.backlogs.retain(|_| endpoint.2);
+            for backlog in &mut webhook.backlogs {
+                backlog.since_ms = now;
+                backlog.attempted_ms = 0;
+                backlog.failures = 0;
             }
-            Said::Done
+            Response::Done
         }
     }
 }
 
-/// Records calls to a webhook.
-pub(super) fn ring(wire: &mut Wire, now: u64, shard: u32, news: News, rings: &[Ring]) {
-    if !wire.lead.2 {
+/// Records deliveries, and updates the webhook's backlog.
+pub(super) fn record_deliveries(
+    webhook: &mut Webhook,
+    now: u64,
+    shard: u32,
+    progress: Progress,
+    deliveries: &[Delivery],
+) {
+    if !webhook.endpoint.2 {
         return;
     }
-    let listened = rings.iter().any(|(.., said)| said / 100 == 2);
-    for ring in rings {
-        if wire.rings.len() == CALLS {
-            wire.rings.remove(0);
+    let succeeded = deliveries.iter().any(|(.., status)| status / 100 == 2);
+    for delivery in deliveries {
+        if webhook.deliveries.len() == DELIVERIES_MAX {
+            webhook.deliveries.remove(0);
         }
-        wire.rings.push(*ring);
+        webhook.deliveries.push(*delivery);
     }
-    if listened {
-        wire.heard_ms = now;
+    if succeeded {
+        webhook.delivered_ms = now;
     }
-    let debt = wire.debts.iter().position(|debt| debt.shard == shard);
-    match (news, debt) {
-        (News::Heard, _) | (News::MadeUp { .. }, None) => {}
-        (News::Unheard { from, to }, None) => {
-            wire.debts.push(Debt { shard, from, to, since_ms: now, last_ms: now, vain: 0 });
+    let backlog = webhook.backlogs.iter().position(|backlog| backlog.shard == shard);
+    match (progress, backlog) {
+        (Progress::Delivered, _) | (Progress::CaughtUp { .. }, None) => {}
+        (Progress::Missed { from, to }, None) => {
+            webhook.backlogs.push(Backlog {
+                shard,
+                from,
+                to,
+                since_ms: now,
+                attempted_ms: now,
+                failures: 0,
+            });
         }
-        (News::Unheard { to, .. }, Some(at)) => {
-            wire.debts[at].to = wire.debts[at].to.max(to);
+        (Progress::Missed { to, .. }, Some(at)) => {
+            webhook.backlogs[at].to = webhook.backlogs[at].to.max(to);
         }
-        (News::MadeUp { to }, Some(at)) => {
-            let debt = &mut wire.debts[at];
-            debt.from = debt.from.max(to);
-            debt.last_ms = now;
-            debt.vain += 1;
-            if listened {
-                debt.vain = 0;
-                debt.since_ms = now;
+        (Progress::CaughtUp { to }, Some(at)) => {
+            let backlog = &mut webhook.backlogs[at];
+            backlog.from = backlog.from.max(to);
+            backlog.attempted_ms = now;
+            backlog.failures += 1;
+            if succeeded {
+                backlog.failures = 0;
+                backlog.since_ms = now;
             }
         }
     }
-    wire.debts.retain(|debt| debt.from < debt.to);
-    let (old, young): (Vec<_>, Vec<_>) =
-        wire.debts.drain(..).partition(|debt| now >= debt.since_ms + PATIENCE_MS);
-    if old.iter().all(|debt| wire.heard_ms > debt.since_ms) {
-        wire.debts = young;
+    webhook.backlogs.retain(|backlog| backlog.from < backlog.to);
+    let (expired, pending): (Vec<_>, Vec<_>) =
+        webhook.backlogs.drain(..).partition(|backlog| now >= backlog.since_ms + BACKLOG_TTL_MS);
+    if expired.iter().all(|backlog| webhook.delivered_ms > backlog.since_ms) {
+        webhook.backlogs = pending;
     } else {
-        wire.lead = (wire.lead.0 + 1, wire.lead.1, false);
+        webhook.endpoint = (webhook.endpoint.0 + 1, webhook.endpoint.1, false);
     }
 }

@@ -1,9 +1,19 @@
-//! Accounts, in scripts. `account anna registers a@b.c pw` is somebody new; `starts s1 x 60 0` a session
-//! of 60 seconds with the secret `x`, for password number 0; `turns s1 x y 60` exchanges the secret, and
-//! `turns s1 x y 60 keyed` does so under a key; `ends s1`, `ends all`; `sets pw2 by 0` a password that is
-//! known to be number 0, `sets pw2 with z` one by the letter `z`; `link reset z 60` and `link verify z 60`
-//! send letters, and `verifies z` reads one; `lends 1 till` gives a key to a program and `revokes 1` takes
-//! it back; `texts on` and `texts off`; `leaves`; `account? anna` looks.
+//! Script commands for accounts. Each but the last follows `account anna`.
+//!
+//! ```text
+//! registers a@b.c pw        creates the account
+//! starts s1 x 60 0          starts a session of 60 seconds with secret x, for password version 0
+//! turns s1 x y 60 [keyed]   rotates the session's secret, optionally with an idempotency key
+//! ends s1, ends all         ends sessions
+//! sets pw2 by 0             changes the password, whose version must be 0
+//! sets pw2 with z           resets the password with the link z
+//! link reset z 60           issues a link; also `link verify z 60`
+//! verifies z                verifies the email address with the link z
+//! lends 1 till, revokes 1   creates and revokes an API key
+//! texts on, texts off       turns SMS on and off
+//! leaves                    deletes the account
+//! account? anna             prints the account
+//! ```
 
 use rowlock_proto::shard::hash64;
 use rowlock_types::AccountCommand;
@@ -113,13 +123,13 @@ impl Script {
         if view.texts {
             text.push_str(", wants texts");
         }
-        self.say(text);
+        self.print(text);
         for SessionView { session, started_ms, used_ms, until_ms } in view.sessions {
             let [started, used, until] = [started_ms, used_ms, until_ms].map(time);
-            self.say(format!("s{session} from {started}, used at {used}, until {until}"));
+            self.print(format!("s{session} from {started}, used at {used}, until {until}"));
         }
         for (id, key) in view.api_keys {
-            self.say(format!("key {id} {}: {} {}", key.name, key.role, key.scopes.join(" ")));
+            self.print(format!("key {id} {}: {} {}", key.name, key.role, key.scopes.join(" ")));
         }
     }
 }

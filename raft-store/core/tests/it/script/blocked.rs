@@ -33,7 +33,7 @@ impl Script {
         let places = blocked.places.iter();
         let places = places.map(|((area, why), count)| format!("area {area} x{count}: {why}"));
         let lines: Vec<String> = seats.chain(places).collect();
-        lines.iter().for_each(|line| self.say(line));
+        lines.iter().for_each(|line| self.print(line));
     }
 }
 

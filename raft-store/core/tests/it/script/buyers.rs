@@ -1,4 +1,4 @@
-//! Buyers, in scripts: `anna names b1 Bea bea@example.org` (who bought it, where it is anna's), `anna forgets b1`.
+//! Script commands for buyer details: `anna names b1 Bea bea@example.org` sets them, and `anna forgets b1` clears them.
 
 use rowlock_proto::ids::BookingId;
 use rowlock_types::{BookingView, Buyer, CommandKind};
@@ -15,7 +15,7 @@ pub(super) fn command(booking: BookingId, rest: &[&str]) -> CommandKind {
     CommandKind::SetBuyer { booking, buyer }
 }
 
-pub(super) fn of(view: &BookingView) -> String {
-    let of = |buyer: &Buyer| format!(", bought by {} <{}>", buyer.name, buyer.email);
-    view.buyer.as_deref().map(of).unwrap_or_default()
+pub(super) fn format_buyer(view: &BookingView) -> String {
+    let format = |buyer: &Buyer| format!(", bought by {} <{}>", buyer.name, buyer.email);
+    view.buyer.as_deref().map(format).unwrap_or_default()
 }

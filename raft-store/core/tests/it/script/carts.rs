@@ -4,8 +4,8 @@ use rowlock_types::{Cart, Together};
 
 use super::{number, small};
 
-/// `4` wants the best four; `adjacent`, `row`, `accessible`, `cat=1`, `sec=0`, `max=5000` say how;
-/// `seat=7` and `area=0x3` come on top, and `as=adult,child` says what each of them is sold as.
+/// Parses a cart. `4` asks for the best four seats, constrained by `adjacent`, `row`, `accessible`, `cat=1`, `sec=0` or
+/// `max=5000`. `seat=7` and `area=0x3` add places, and `as=adult,child` sets their ticket types.
 pub(super) fn cart(wishes: &[&str]) -> Cart {
     let mut cart = Cart::default();
     for wish in wishes {

@@ -11,7 +11,7 @@ impl Script {
         let own = |word: &str| word.to_owned();
         let command = match words {
             ["all"] => {
-                return self.world.state.consumers().iter().for_each(|it| self.say(view(it)));
+                return self.world.state.consumers().iter().for_each(|it| self.print(view(it)));
             }
             [name, "from", "now"] => ConsumerCommand::Register { name: own(name), after: None },
             [name, "after", revision] => {

@@ -1,6 +1,5 @@
-//! The life of an event, in scripts: `pause rain`, `resume`, `end`, `end at 60`, `lasts 30 90` (doors open 30 s
-//! before it, and it lasts 90 s), `tend 10`, `collect 10`; `life` and
-//! `refunds` show what there is to see of it.
+//! Script commands for an event's lifecycle: `pause rain`, `resume`, `end`, `end at 60`, `lasts 30 90` (doors open 30 s
+//! before the event, which lasts 90 s), `tend 10` and `collect 10`. `life` and `refunds` print the current state.
 
 use std::fmt::Write as _;
 
@@ -9,7 +8,7 @@ use rowlock_types::{CommandKind, LifeCommand, SYSTEM};
 use super::{Script, name, number, seconds, small, time};
 
 impl Script {
-    pub(super) fn life(&mut self, verb: &str, rest: &[&str], key: Option<&str>) {
+    pub(super) fn lifecycle(&mut self, verb: &str, rest: &[&str], key: Option<&str>) {
         let event = self.event;
         let command = match (verb, rest) {
             ("pause", reason) => LifeCommand::Pause { event, reason: reason.join(" ") },
@@ -22,7 +21,7 @@ impl Script {
             }
             ("tend", [max]) => LifeCommand::Tend { max: small(max) },
             ("collect", [max]) => LifeCommand::Collect { event, max: small(max) },
-            ("life", []) => return self.show_life(),
+            ("life", []) => return self.show_lifecycle(),
             ("refunds", [after, limit]) => {
                 return self.show_refunds(small(after), usize::try_from(number(limit)).unwrap());
             }
@@ -31,7 +30,7 @@ impl Script {
         self.apply(SYSTEM, key, CommandKind::Life(command));
     }
 
-    fn show_life(&mut self) {
+    fn show_lifecycle(&mut self) {
         let view = self.world.state.event(self.event).unwrap();
         let mut text = format!("{:?}", view.state);
         if !view.life.pause_reason.is_empty() {
@@ -52,7 +51,7 @@ impl Script {
         if view.life.archived_ms > 0 {
             write!(text, ", in the archive since {}", time(view.life.archived_ms)).unwrap();
         }
-        self.say(text);
+        self.print(text);
     }
 
     fn show_refunds(&mut self, after: u32, limit: usize) {
@@ -60,8 +59,11 @@ impl Script {
         let (lines, next) = found.unwrap();
         for line in lines {
             let of = name(line.booking);
-            self.say(format!("{of}: {} of {} is owed, {}", line.amount, line.intent, line.reason));
+            self.print(format!(
+                "{of}: {} of {} is owed, {}",
+                line.amount, line.intent, line.reason
+            ));
         }
-        self.say(if next == 0 { "no more".to_owned() } else { format!("more after {next}") });
+        self.print(if next == 0 { "no more".to_owned() } else { format!("more after {next}") });
     }
 }

@@ -54,8 +54,8 @@ struct Script {
     /// Every request has its own key unless it names one.
     keys: u128,
     users: BTreeMap<UserId, String>,
-    /// Bookings that were seen, to be brought to their users.
-    seen: BTreeMap<String, Vec<Listing>>,
+    /// Listings that `see` recorded, by label, for `list` to apply.
+    listings: BTreeMap<String, Vec<Listing>>,
     out: String,
 }
 
@@ -114,7 +114,7 @@ fn booking(view: &BookingView) -> String {
     if !view.decline_reason.is_empty() {
         write!(text, ", declined: {}", view.decline_reason).unwrap();
     }
-    text.push_str(&buyers::of(view));
+    text.push_str(&buyers::format_buyer(view));
     text.push_str(if view.extended { ", extended" } else { "" });
     if !view.gone.is_empty() {
         write!(text, ", places {} gone", list(&view.gone)).unwrap();
@@ -186,11 +186,11 @@ fn answer(answer: &Answer) -> String {
 impl Script {
     fn new() -> Self {
         let (world, event, keys) = (World::new(), EventId(0), 1 << 100);
-        let (users, seen) = Default::default();
-        Self { world, event, keys, users, seen, out: String::new() }
+        let (users, listings) = Default::default();
+        Self { world, event, keys, users, listings, out: String::new() }
     }
 
-    fn say(&mut self, line: impl AsRef<str>) {
+    fn print(&mut self, line: impl AsRef<str>) {
         writeln!(self.out, "  {}", line.as_ref()).unwrap();
     }
 
@@ -263,14 +263,14 @@ impl Script {
         self.keys += 1;
         let key = key.map_or(self.keys, |key| hash64(key.as_bytes()).into());
         if let Err(refused) = kind.check() {
-            self.say(format!("not taken: {}", refusal(&refused)));
+            self.print(format!("not taken: {}", refusal(&refused)));
         }
         let applied = self.world.apply(by, key, kind);
         let repeats = match applied.first_index {
             0 => "",
             _ => ", as before",
         };
-        self.say(format!("{}{repeats}", answer(&applied.answer)));
+        self.print(format!("{}{repeats}", answer(&applied.answer)));
         self.changes();
     }
 
@@ -341,12 +341,12 @@ impl Script {
                 ChangeKind::Consumer(change) => consumers::change(change),
                 ChangeKind::Waitlist(change) => self.waitlist_change(change),
                 ChangeKind::Terms { change, .. } => terms::change(change),
-                ChangeKind::Organisation(change) => self.firm_change(change),
+                ChangeKind::Organisation(change) => self.organisation_change(change),
                 ChangeKind::TicketUnredeemed { booking, place } => {
                     format!("ticket {place} of {} not used after all", name(*booking))
                 }
             };
-            self.say(format!("- {}: {text}", change.revision));
+            self.print(format!("- {}: {text}", change.revision));
         }
     }
 
@@ -358,10 +358,10 @@ impl Script {
         let event = self.event;
         match words.as_slice() {
             ["at", at] => self.world.now_ms = seconds(at),
-            // The clock moves with the log: something must be applied for it to be seen.
+            // The replicated clock only advances when a command is applied.
             ["tick"] => self.apply(SYSTEM, None, CommandKind::Checksum { nonce: 0 }),
             ["event", rest @ ..] => self.create(rest),
-            words if self.is_of_waitlist(words, key) => {}
+            words if self.try_waitlist(words, key) => {}
             ["publish"] => self.apply(SYSTEM, None, CommandKind::PublishEvent { event }),
             ["cancel"] => self.apply(SYSTEM, None, CommandKind::CancelEvent { event }),
             ["reprice", prices] => {
@@ -397,36 +397,40 @@ impl Script {
                 if let Some(kept) = self.world.state.event(event).unwrap().kept {
                     write!(text, "; {} of the free ones kept", kept.total).unwrap();
                 }
-                self.say(text);
+                self.print(text);
             }
             [
                 verb @ ("pause" | "resume" | "end" | "lasts" | "tend" | "collect" | "life"
                 | "refunds"),
                 rest @ ..,
             ] => {
-                self.life(verb, rest, key);
+                self.lifecycle(verb, rest, key);
             }
             ["account", words @ ..] => self.account(words),
             ["account?", name] => self.show_account(name),
-            ["firm", words @ ..] => self.firm(words),
-            ["firm?", name] => self.show_firm(name),
-            ["firms?", user] => self.show_firms(user),
-            ["firms", user, firm, revision, how] => self.note_firm([user, firm, revision, how]),
+            ["firm", words @ ..] => self.organisation(words),
+            ["firm?", name] => self.show_organisation(name),
+            ["firms?", user] => self.show_memberships(user),
+            ["firms", user, organisation_name, revision, how] => {
+                self.note_membership([user, organisation_name, revision, how])
+            }
             ["consumer", words @ ..] => self.consumer(words),
-            ["see", id, "as", label] => self.see(id, label, &[]),
-            ["see", id, "as", label, "with", givers @ ..] => self.see(id, label, givers),
-            ["list", labels @ ..] => self.list(labels),
+            ["see", id, "as", label] => self.record_listings(id, label, &[]),
+            ["see", id, "as", label, "with", givers @ ..] => {
+                self.record_listings(id, label, givers)
+            }
+            ["list", labels @ ..] => self.apply_listings(labels),
             ["list?", user, limit @ ..] => self.show_list(user, limit.first()),
             ["forget", user] => self.forget(user),
             ["merge", scans @ ..] => {
                 let scans = scans.iter().map(|scan| self.scan(scan)).collect();
                 self.apply(SYSTEM, None, CommandKind::Door(DoorCommand::Merge { event, scans }));
             }
-            ["takings"] => self.show_takings(),
+            ["takings"] => self.show_revenue(),
             ["doors"] => {
                 let counts = self.world.state.doors(event).unwrap();
                 let doors = counts.doors.iter().map(|(door, count)| format!(", {door} {count}"));
-                self.say(format!("{} in{}", counts.total, doors.collect::<String>()));
+                self.print(format!("{} in{}", counts.total, doors.collect::<String>()));
             }
             [verb @ ("block" | "unblock" | "blocked?"), words @ ..] => {
                 self.block(verb, words, key);
@@ -438,22 +442,22 @@ impl Script {
             }
             ["queue?"] => {
                 let view = self.world.state.queue(event);
-                self.say(view.map_or("no queue".to_owned(), |view| waiting_room::view(&view)));
+                self.print(view.map_or("no queue".to_owned(), |view| waiting_room::view(&view)));
             }
             ["queue?", user] => {
                 let user = self.user(user);
                 let view = self.world.state.queue_place(event, user);
-                self.say(view.map_or("no place".to_owned(), |view| waiting_room::place(&view)));
+                self.print(view.map_or("no place".to_owned(), |view| waiting_room::place(&view)));
             }
             [user, verb @ ("queues" | "unqueues")] => {
-                let (user, command) = (self.user(user), waiting_room::own(event, verb));
+                let (user, command) = (self.user(user), waiting_room::user_command(event, verb));
                 self.apply(user, key, CommandKind::Queue(command));
             }
             [user, "with", code, "wants", wishes @ ..] => {
                 let user = self.user(user);
                 self.apply(user, key, terms::hold(event, code, cart(wishes)));
             }
-            [by, "serves", seller, wishes @ ..] => self.serve(by, seller, wishes, key),
+            [by, "serves", seller, wishes @ ..] => self.hold_at_desk(by, seller, wishes, key),
             [user, "wants", wishes @ ..] => {
                 let (user, cart) = (self.user(user), Box::new(cart(wishes)));
                 self.apply(user, key, CommandKind::HoldCart { event, cart });
@@ -466,7 +470,7 @@ impl Script {
             }
             ["show", id] => {
                 let view = self.world.state.booking(self.booking(id));
-                self.say(view.map_or("no such booking".to_owned(), |view| booking(&view)));
+                self.print(view.map_or("no such booking".to_owned(), |view| booking(&view)));
             }
             [user, "holds", seats @ ..] => {
                 let seats = numbers(seats);
@@ -475,7 +479,7 @@ impl Script {
             }
             [user, verb, id, rest @ ..] => {
                 let (user, booking) = (self.user(user), self.booking(id));
-                self.apply(user, key, of_booking(verb, booking, rest));
+                self.apply(user, key, booking_command(verb, booking, rest));
             }
             _ => panic!("{line} is not understood"),
         }
@@ -494,19 +498,20 @@ fn numbers(texts: &[&str]) -> Vec<u32> {
     texts.iter().map(|text| small(text)).collect()
 }
 
-fn of_booking(verb: &str, booking: BookingId, rest: &[&str]) -> CommandKind {
+fn booking_command(verb: &str, booking: BookingId, rest: &[&str]) -> CommandKind {
     let attempt = small;
     match (verb, rest) {
         ("releases", []) => CommandKind::ReleaseHold { booking },
         ("releases", places) => CommandKind::ReleasePlaces { booking, places: numbers(places) },
         ("extends", []) => CommandKind::ExtendHold { booking },
         ("refunds", [places @ .., "and", "blocks"]) => {
-            let ((places, seats), reason) = (money::named(places), "refunded".to_owned());
+            let ((places, seats), reason) =
+                (money::places_and_seats(places), "refunded".to_owned());
             let refund = Box::new(RefundOrder { places, seats, reason, block: true });
             CommandKind::RefundPlaces { booking, refund }
         }
         ("refunds", places) => {
-            let (places, seats) = money::named(places);
+            let (places, seats) = money::places_and_seats(places);
             let refund = RefundOrder { places, seats, ..RefundOrder::default() };
             CommandKind::RefundPlaces { booking, refund: Box::new(refund) }
         }
@@ -546,14 +551,14 @@ fn of_booking(verb: &str, booking: BookingId, rest: &[&str]) -> CommandKind {
 }
 
 /// Returns the world after a script was run.
-pub(crate) fn played(name: &str) -> World {
+pub(crate) fn world_after(name: &str) -> World {
     let text = std::fs::read_to_string(Path::new(DIR).join(name)).unwrap();
     let mut script = Script::new();
     text.lines().filter_map(|line| line.strip_prefix("> ")).for_each(|line| script.step(line));
     script.world
 }
 
-/// Returns the script with its current answers.
+/// Runs a script, and returns its text with the current responses.
 fn run(text: &str) -> String {
     let mut script = Script::new();
     for line in text.lines() {
@@ -579,19 +584,19 @@ fn check(path: &Path) {
     } else if now != text {
         let lines = text.lines().zip(now.lines());
         let at = lines.take_while(|(old, new)| old == new).count();
-        let told = |text: &str| text.lines().nth(at).unwrap_or("(the end)").to_owned();
+        let line_at = |text: &str| text.lines().nth(at).unwrap_or("(the end)").to_owned();
         panic!(
             "{}:{}\n  script: {}\n  now:    {}",
             path.display(),
             at + 1,
-            told(&text),
-            told(&now)
+            line_at(&text),
+            line_at(&now)
         );
     }
 }
 
 #[test]
-fn scripts_read_as_they_are_written() {
+fn scripts_match_their_transcripts() {
     let mut paths: Vec<_> =
         std::fs::read_dir(DIR).unwrap().map(|entry| entry.unwrap().path()).collect();
     paths.sort();

@@ -1,9 +1,16 @@
-//! Money, in scripts: `cluster sells b1 cash 13000 R1`, `cluster gives b1 press`, `anna takes b1` (what
-//! costs nothing), `anna commits b1 1 pi_1` (authorised, to be captured), `cluster disputes b1 dp_1 8000
-//! void` and `wins b1 dp_1` (a chargeback and its end); `anna exchanges b1 0 s5 for 2 adjacent` (a cart
-//! for place 0 and seat 5; nothing: for all) and `cluster exchanges b1 for seat=3 paid cash 5000 R2`;
-//! `anna returns b1 0 s5` (by the refund policy; `refunds` names places likewise);
-//! `takings` shows the sums of the event.
+//! Script commands for payments.
+//!
+//! ```text
+//! cluster sells b1 cash 13000 R1             sells at the desk
+//! cluster gives b1 press                     issues complimentary tickets
+//! anna takes b1                              confirms a free booking
+//! anna commits b1 1 pi_1                     commits an authorised payment for capture
+//! cluster disputes b1 dp_1 8000 void         records a chargeback; `wins b1 dp_1` reverses it
+//! anna exchanges b1 0 s5 for 2 adjacent      exchanges place 0 and seat 5 (all, if none is named) for a cart
+//! cluster exchanges b1 for seat=3 paid cash 5000 R2
+//! anna returns b1 0 s5                       returns places under the refund policy; `refunds` names them alike
+//! takings                                    prints the event's revenue
+//! ```
 
 use std::fmt::Write as _;
 
@@ -41,7 +48,7 @@ pub(super) fn command(verb: &str, booking: BookingId, rest: &[&str]) -> CommandK
             MoneyCommand::Exchange { booking, order }
         }
         ("returns", places) => {
-            let (places, seats) = named(places);
+            let (places, seats) = places_and_seats(places);
             let order = ReturnOrder { places, seats, reason: String::new() };
             MoneyCommand::ReturnPlaces { booking, order: Box::new(order) }
         }
@@ -66,12 +73,12 @@ fn exchange(words: &[&str]) -> ExchangeOrder {
         })),
         _ => panic!("{paid:?} is not understood"),
     };
-    let (give, give_seats) = named(give);
+    let (give, give_seats) = places_and_seats(give);
     ExchangeOrder { give, give_seats, take: cart(&take[1..]), paid }
 }
 
 /// `0 s5`: place 0, and seat 5.
-pub(super) fn named(words: &[&str]) -> (Vec<u32>, Vec<u32>) {
+pub(super) fn places_and_seats(words: &[&str]) -> (Vec<u32>, Vec<u32>) {
     let (seats, places): (Vec<&str>, Vec<&str>) = words.iter().partition(|it| it.starts_with('s'));
     (numbers(&places), seats.into_iter().map(|seat| small(&seat[1..])).collect())
 }
@@ -151,7 +158,7 @@ pub(super) fn change(change: &MoneyChange) -> String {
 }
 
 impl Script {
-    pub(super) fn show_takings(&mut self) {
+    pub(super) fn show_revenue(&mut self) {
         let sums = self.world.state.takings(self.event).unwrap();
         let parts = [
             ("by provider", sums.provider),
@@ -166,6 +173,6 @@ impl Script {
         for (what, amount) in parts.into_iter().filter(|&(_, amount)| amount > 0) {
             write!(text, ", {amount} {what}").unwrap();
         }
-        self.say(text);
+        self.print(text);
     }
 }

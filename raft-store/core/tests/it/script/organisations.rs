@@ -1,9 +1,16 @@
-//! Organisations, in scripts. `firm acme anna founds Acme` makes one; `anna renames Apex`; `anna invites i1
-//! bert@example.org seller x 60` sends a letter with the secret `x` that is good for 60 seconds, `anna withdraws
-//! i1` makes it useless, and `bert accepts i1 x` comes in by it; `anna makes bert owner`; `anna removes bert`, or
-//! `bert removes bert`, who leaves; `anna lends 1 till` gives a key to a program and `anna revokes 1` takes it back;
-//! `firm? acme` looks. `firms bert acme 5 in` and `firms bert acme 6 out` tell bert's shard where he was at a
-//! revision, and `firms? bert` asks it.
+//! Script commands for organisations. Those in the first group follow `firm acme`.
+//!
+//! ```text
+//! anna founds Acme, anna renames Apex
+//! anna invites i1 bert@example.org seller x 60   invites with the secret x, valid for 60 seconds
+//! anna withdraws i1, bert accepts i1 x
+//! anna makes bert owner, anna removes bert       members may also remove themselves
+//! anna lends 1 till, anna revokes 1              creates and revokes an API key
+//!
+//! firm? acme                                     prints the organisation
+//! firms bert acme 5 in, firms bert acme 6 out    records bert's membership as of a revision
+//! firms? bert                                    prints bert's memberships
+//! ```
 
 use rowlock_proto::ids::{OrganisationId, UserId};
 use rowlock_proto::shard::hash64;
@@ -33,9 +40,11 @@ fn invitation(name: &str) -> u128 {
 }
 
 impl Script {
-    pub(super) fn firm(&mut self, words: &[&str]) {
-        let [firm, by, words @ ..] = words else { panic!("whose organisation, and who asks?") };
-        let (organisation, by) = (id(firm), self.user(by));
+    pub(super) fn organisation(&mut self, words: &[&str]) {
+        let [organisation_name, by, words @ ..] = words else {
+            panic!("whose organisation, and who asks?")
+        };
+        let (organisation, by) = (id(organisation_name), self.user(by));
         let command = match words {
             ["founds", name] => {
                 OrganisationCommand::Create { organisation, owner: by, name: (*name).to_owned() }
@@ -76,28 +85,28 @@ impl Script {
         self.apply(by, None, CommandKind::Organisation(command));
     }
 
-    pub(super) fn show_firm(&mut self, name: &str) {
+    pub(super) fn show_organisation(&mut self, name: &str) {
         let Some(view) = self.world.state.organisation(id(name)) else {
-            return self.say("no such organisation");
+            return self.print("no such organisation");
         };
-        self.say(format!("{} since {}", view.name, time(view.created_ms)));
+        self.print(format!("{} since {}", view.name, time(view.created_ms)));
         for (user, role) in view.members {
             let text = format!("{} {role:?}", self.name_of(user));
-            self.say(text);
+            self.print(text);
         }
         for (id, it) in view.invitations {
             let until = time(it.until_ms);
-            self.say(format!("i{id} for {} as {:?} until {until}", it.email, it.role));
+            self.print(format!("i{id} for {} as {:?} until {until}", it.email, it.role));
         }
         for (id, key) in view.api_keys {
-            self.say(format!("key {id} {}: {} {}", key.name, key.role, key.scopes.join(" ")));
+            self.print(format!("key {id} {}: {} {}", key.name, key.role, key.scopes.join(" ")));
         }
     }
 
-    pub(super) fn note_firm(&mut self, [user, firm, revision, how]: [&str; 4]) {
+    pub(super) fn note_membership(&mut self, [user, organisation_name, revision, how]: [&str; 4]) {
         let note = Membership {
             user: self.user(user),
-            organisation: id(firm),
+            organisation: id(organisation_name),
             revision: number(revision),
             member: how == "in",
         };
@@ -105,19 +114,19 @@ impl Script {
         self.apply(SYSTEM, None, CommandKind::Organisation(command));
     }
 
-    pub(super) fn show_firms(&mut self, user: &str) {
+    pub(super) fn show_memberships(&mut self, user: &str) {
         let user = self.user(user);
         let all = self.world.state.memberships(user);
         let names = all.iter().filter_map(|id| self.world.state.organisation(*id));
         let names: Vec<String> = names.map(|view| view.name).collect();
-        self.say(if names.is_empty() { "nowhere".to_owned() } else { names.join(", ") });
+        self.print(if names.is_empty() { "nowhere".to_owned() } else { names.join(", ") });
     }
 
     fn name_of(&self, user: UserId) -> String {
         self.users.get(&user).map_or("?", String::as_str).to_owned()
     }
 
-    pub(super) fn firm_change(&self, change: &OrganisationChange) -> String {
+    pub(super) fn organisation_change(&self, change: &OrganisationChange) -> String {
         match *change {
             OrganisationChange::Changed { .. } => "the organisation is another".to_owned(),
             OrganisationChange::MemberSet { user, role: Some(role), .. } => {

@@ -40,8 +40,14 @@ pub(super) fn apply_promotion(booking: BookingId, code: &[&str]) -> CommandKind 
 }
 
 impl Script {
-    /// `cluster serves tina 2 seat=4`: a customer at tina's desk wants these places; `code=alpha` lets into a channel.
-    pub(super) fn serve(&mut self, by: &str, seller: &str, wishes: &[&str], key: Option<&str>) {
+    /// `cluster serves tina 2 seat=4` holds places for a customer at tina's desk. `code=alpha` adds an access code.
+    pub(super) fn hold_at_desk(
+        &mut self,
+        by: &str,
+        seller: &str,
+        wishes: &[&str],
+        key: Option<&str>,
+    ) {
         let (codes, wishes): (Vec<&str>, Vec<&str>) =
             wishes.iter().partition(|wish| wish.starts_with("code="));
         let code = codes.first().map_or("", |code| pair(code).1).to_owned();
@@ -107,19 +113,19 @@ impl Script {
         let view = self.world.state.terms_of(self.event, 0, 100).unwrap();
         for (it, tickets) in view.capacities {
             let types = it.types.join(" ");
-            self.say(format!("{}: {tickets} of {} for {types}", it.name, it.places));
+            self.print(format!("{}: {tickets} of {} for {types}", it.name, it.places));
         }
         for it in view.channels {
             let kept = list(&it.kept);
-            self.say(format!("{}: {} places, keeps {kept}", it.channel.name, it.places));
+            self.print(format!("{}: {} places, keeps {kept}", it.channel.name, it.places));
         }
         for it in view.codes {
             let revoked = if it.code.revoked { ", revoked" } else { "" };
-            self.say(format!("{} of {}: {} uses{revoked}", it.code.code, it.channel, it.uses));
+            self.print(format!("{} of {}: {} uses{revoked}", it.code.code, it.channel, it.uses));
         }
         for it in view.promotions {
             let closed = if it.promotion.closed { ", closed" } else { "" };
-            self.say(format!("{}: {} uses{closed}", it.promotion.code, it.uses));
+            self.print(format!("{}: {} uses{closed}", it.promotion.code, it.uses));
         }
     }
 }
@@ -150,9 +156,9 @@ fn ticket_type(word: &str) -> TicketType {
         price if price.contains(',') => TypePrice::Fixed(price.split(',').map(number).collect()),
         share => TypePrice::Share(small(share)),
     };
-    let most = parts.next().filter(|most| !most.is_empty()).map_or(0, small);
+    let max = parts.next().filter(|max| !max.is_empty()).map_or(0, small);
     let (name, condition, companion) = (name.to_owned(), String::new(), parts.next().is_some());
-    TicketType { name, condition, price, per_booking_max: most, companion }
+    TicketType { name, condition, price, per_booking_max: max, companion }
 }
 
 fn capacity(word: &str) -> Capacity<String> {

@@ -1,7 +1,12 @@
-//! Lists of users, in scripts: `see b1 as x` looks at a booking as a consumer of the feed would, for its
-//! buyer and those who have tickets of it (`see b1 as x with bert`: and one who gave his away), and keeps
-//! what was seen; `list x y` brings it to the users; `list? anna` looks at a list, `list? anna 2` at
-//! its first page of two; `forget anna`.
+//! Script commands for user lists.
+//!
+//! ```text
+//! see b1 as x             records the listings of b1 for its buyer and ticket holders, under the label x
+//! see b1 as x with bert   also includes a former ticket holder
+//! list x y                applies recorded listings
+//! list? anna [2]          prints the list, or its first page of two
+//! forget anna             deletes the list
+//! ```
 
 use rowlock_proto::BookingState;
 use rowlock_proto::ids::UserId;
@@ -13,7 +18,7 @@ use super::{Script, list, name, number, state};
 const SOURCE: u32 = 3;
 
 impl Script {
-    pub(super) fn see(&mut self, id: &str, label: &str, with: &[&str]) {
+    pub(super) fn record_listings(&mut self, id: &str, label: &str, with: &[&str]) {
         let view = self.world.state.booking(self.booking(id)).expect("a booking");
         let places = u32::try_from(view.seats.len()).unwrap()
             + view.areas.iter().map(|line| line.count).sum::<u32>();
@@ -45,11 +50,11 @@ impl Script {
             currency: view.currency,
             tickets: tickets.iter().filter(|(_, of)| *of == user).map(|(it, _)| *it).collect(),
         };
-        self.seen.insert(label.to_owned(), users.into_iter().map(listing).collect());
+        self.listings.insert(label.to_owned(), users.into_iter().map(listing).collect());
     }
 
-    pub(super) fn list(&mut self, labels: &[&str]) {
-        let listings = labels.iter().flat_map(|label| self.seen[*label].clone()).collect();
+    pub(super) fn apply_listings(&mut self, labels: &[&str]) {
+        let listings = labels.iter().flat_map(|label| self.listings[*label].clone()).collect();
         let command = UserListCommand::Apply { source: SOURCE, listings };
         self.apply(SYSTEM, None, CommandKind::UserList(command));
     }
@@ -63,14 +68,18 @@ impl Script {
         let user = self.user(user);
         let limit = limit.map_or(100, |limit| usize::try_from(number(limit)).unwrap());
         let page = self.world.state.user_list(user, None, 0, limit);
-        self.say(format!("{} listed{}", page.total, if page.more { ", more follow" } else { "" }));
+        self.print(format!(
+            "{} listed{}",
+            page.total,
+            if page.more { ", more follow" } else { "" }
+        ));
         for listing in &page.listings {
-            self.say(shown(listing));
+            self.print(format_listing(listing));
         }
     }
 }
 
-fn shown(listing: &Listing) -> String {
+fn format_listing(listing: &Listing) -> String {
     let Listing { booking, state: is, places, total, tickets, revision, .. } = listing;
     let role = if listing.buyer { format!("bought, {places} for {total}") } else { "given".into() };
     let tickets = if tickets.is_empty() { "none".to_owned() } else { list(tickets) };

@@ -24,7 +24,7 @@ fn admission(words: &[&str]) -> Admission {
         match word.split_once('=') {
             None if *word == "paused" => admission.paused = true,
             Some(("rate", rate)) => admission.rate_per_minute = small(rate),
-            Some(("shopping", most)) => admission.shopping_max = small(most),
+            Some(("shopping", max)) => admission.shopping_max = small(max),
             Some(("pass", pass)) => admission.pass_ms = seconds(pass),
             _ => panic!("an admission has no {word}"),
         }
@@ -33,7 +33,7 @@ fn admission(words: &[&str]) -> Admission {
 }
 
 /// Returns a user's command to join or leave the queue.
-pub(super) fn own(event: EventId, verb: &str) -> QueueCommand {
+pub(super) fn user_command(event: EventId, verb: &str) -> QueueCommand {
     match verb {
         "queues" => QueueCommand::Join { event },
         _ => QueueCommand::Leave { event },
@@ -52,7 +52,7 @@ pub(super) fn command(event: EventId, words: &[&str]) -> QueueCommand {
                 token_ms: 3_600_000,
                 admission: Admission::default(),
             };
-            let mut of_admission = Vec::new();
+            let mut admission_words = Vec::new();
             for word in rest {
                 match word.split_once('=') {
                     Some(("draw", at)) => rules.draw_opens_ms = seconds(at),
@@ -61,10 +61,10 @@ pub(super) fn command(event: EventId, words: &[&str]) -> QueueCommand {
                     Some(("secret", of)) => {
                         rules.commitment = Sha256::digest(secret(of)).into();
                     }
-                    _ => of_admission.push(*word),
+                    _ => admission_words.push(*word),
                 }
             }
-            rules.admission = admission(&of_admission);
+            rules.admission = admission(&admission_words);
             QueueCommand::Open { event, rules: Box::new(rules) }
         }
         ["admit", rest @ ..] => QueueCommand::SetAdmission { event, admission: admission(rest) },
@@ -125,8 +125,8 @@ pub(super) fn change(change: &QueueChange, name: impl Fn(UserId) -> String) -> S
         }
         QueueChange::AdmissionSet { admission } => {
             let paused = if admission.paused { ", paused" } else { "" };
-            let (rate, most) = (admission.rate_per_minute, admission.shopping_max);
-            format!("{rate} a minute, {most} at once{paused}")
+            let (rate, max) = (admission.rate_per_minute, admission.shopping_max);
+            format!("{rate} a minute, {max} at once{paused}")
         }
         QueueChange::Joined { user, entry } => format!("{} has entry {entry}", name(*user)),
         QueueChange::Left { user, entry } => format!("{} gave up entry {entry}", name(*user)),

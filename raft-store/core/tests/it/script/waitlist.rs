@@ -28,7 +28,7 @@ fn wish(words: &[&str]) -> Wish {
     wish
 }
 
-fn told(wish: &Wish) -> String {
+fn format_wish(wish: &Wish) -> String {
     let mut text = wish.quantity.to_string();
     for (is, what) in [(wish.adjacent, " adjacent"), (wish.accessible, " accessible")] {
         text.push_str(if is { what } else { "" });
@@ -40,7 +40,7 @@ fn told(wish: &Wish) -> String {
 }
 
 pub(super) fn waiter(view: &WaiterView) -> String {
-    let mut text = format!("w{} for {}: ", view.entry, told(&view.wish));
+    let mut text = format!("w{} for {}: ", view.entry, format_wish(&view.wish));
     text.push_str(match view.standing {
         WaitStanding::Waiting => "waits",
         WaitStanding::Offered => "is offered",
@@ -66,7 +66,7 @@ fn entry(text: &str) -> u32 {
 
 impl Script {
     /// Runs a command about the waitlist. Returns false if the words are about something else.
-    pub(super) fn is_of_waitlist(&mut self, words: &[&str], key: Option<&str>) -> bool {
+    pub(super) fn try_waitlist(&mut self, words: &[&str], key: Option<&str>) -> bool {
         let event = self.event;
         let (user, command) = match words {
             ["waitlist?"] => {
@@ -80,7 +80,7 @@ impl Script {
             [user, "waits?"] => {
                 let user = self.user(user);
                 let view = self.world.state.waiter_of(event, user);
-                self.say(view.map_or("no entry".to_owned(), |view| waiter(&view)));
+                self.print(view.map_or("no entry".to_owned(), |view| waiter(&view)));
                 return true;
             }
             [user, "waits", wishes @ ..] => {
@@ -115,17 +115,17 @@ impl Script {
 
     fn show_waitlist(&mut self) {
         let view = self.world.state.waitlist(self.event).unwrap();
-        self.say(format!(
+        self.print(format!(
             "{} entries, {} wait, {} are offered",
             view.entries, view.waiting, view.offered
         ));
         for view in self.world.state.waiters_of(self.event, 0, 100, true).unwrap().0 {
-            let user = self.named(view.user);
-            self.say(format!("{user} {}", waiter(&view)));
+            let user = self.user_name(view.user);
+            self.print(format!("{user} {}", waiter(&view)));
         }
     }
 
-    fn named(&self, user: UserId) -> String {
+    fn user_name(&self, user: UserId) -> String {
         self.users.get(&user).map_or("?", String::as_str).to_owned()
     }
 
@@ -136,17 +136,17 @@ impl Script {
                 format!("offers last {} s{closed}", time(rules.offer_ms))
             }
             WaitlistChange::Joined { user, entry, wish, .. } => {
-                format!("{} waits for {}, w{entry}", self.named(*user), told(wish))
+                format!("{} waits for {}, w{entry}", self.user_name(*user), format_wish(wish))
             }
             WaitlistChange::Left { user, entry, .. } => {
-                format!("{} left, w{entry}", self.named(*user))
+                format!("{} left, w{entry}", self.user_name(*user))
             }
             WaitlistChange::Offered { user, entry, booking, until_ms, .. } => {
-                let (user, until) = (self.named(*user), time(*until_ms));
+                let (user, until) = (self.user_name(*user), time(*until_ms));
                 format!("{} is offered to {user}, w{entry}, until {until}", name(*booking))
             }
             WaitlistChange::PassedOver { user, entry, .. } => {
-                format!("{} is passed over, w{entry}", self.named(*user))
+                format!("{} is passed over, w{entry}", self.user_name(*user))
             }
         }
     }

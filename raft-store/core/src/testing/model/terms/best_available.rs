@@ -1,65 +1,69 @@
-//! The best seats for a party where some are kept for others.
+//! Finds the best available seats when some places are allocated to channels.
 
 use rowlock_proto::error_code::ErrorCode;
 
-use crate::testing::model::{Near, Party, Said, Show, brute_force};
+use crate::testing::model::{Adjacency, Event, Party, Response, brute_force};
 
-/// Seats by name, and places in areas, in the same basket.
-type Besides<'a> = (&'a [u32], &'a [(u16, u32)]);
+/// The named seats and the area places in the same cart.
+type RestOfCart<'a> = (&'a [u32], &'a [(u16, u32)]);
 
-impl Show {
-    /// The seats for a party, or why there are none.
-    pub(in crate::testing::model) fn best_for(
+impl Event {
+    /// Returns the best seats for a party, or the refusal.
+    pub(in crate::testing::model) fn best_seats(
         &self,
         party: &Party,
-        besides: Besides<'_>,
-        way: &str,
-    ) -> Result<Vec<u32>, Box<Said>> {
-        let (seats, areas) = besides;
-        let over = |best: &[u32]| self.over_quota(&[seats, best].concat(), areas, way);
-        let first = match brute_force::best(self, party, seats, way) {
-            Err((code, most)) => Said::Refused(code, Vec::new(), most),
-            Ok(best) => match over(&best) {
+        rest: RestOfCart<'_>,
+        channel: &str,
+    ) -> Result<Vec<u32>, Box<Response>> {
+        let (seats, areas) = rest;
+        let over_quota = |best: &[u32]| self.check_quotas(&[seats, best].concat(), areas, channel);
+        let first = match brute_force::best(self, party, seats, channel) {
+            Err((code, max)) => Response::Refused(code, Vec::new(), max),
+            Ok(best) => match over_quota(&best) {
                 None => return Ok(best),
-                Some(said) => said,
+                Some(response) => response,
             },
         };
-        if matches!(first, Said::Refused(ErrorCode::QuotaKept, ..)) {
-            // Seats that are kept for this way by name are promised to nobody else.
-            let full =
-                |kind: &usize| self.left_for(*kind, way).is_some_and(|left| left < party.size);
+        if matches!(first, Response::Refused(ErrorCode::QuotaKept, ..)) {
+            // Seats that are allocated to this channel don't count against the quotas of others.
+            let full = |category: &usize| {
+                self.left_for_channel(*category, channel).is_some_and(|left| left < party.size)
+            };
             let full: Vec<usize> = (0..self.prices.len()).filter(full).collect();
-            let kept = brute_force::best_but_for(self, party, seats, way, &full);
-            if let Some(kept) = kept.ok().filter(|kept| over(kept).is_none()) {
-                return Ok(kept);
+            let allocated = brute_force::best_excluding(self, party, seats, channel, &full);
+            if let Some(allocated) =
+                allocated.ok().filter(|allocated| over_quota(allocated).is_none())
+            {
+                return Ok(allocated);
             }
         }
-        self.best_apart(party, besides, way).ok_or_else(|| Box::new(first))
+        self.best_across_categories(party, rest, channel).ok_or_else(|| Box::new(first))
     }
 
-    /// Searches category by category, the nearest first, taking as many of each as this way may have.
-    fn best_apart(
+    /// Searches category by category, the nearest first, and takes as many seats of each as this channel may have.
+    fn best_across_categories(
         &self,
         party: &Party,
-        (seats, areas): Besides<'_>,
-        way: &str,
+        (seats, areas): RestOfCart<'_>,
+        channel: &str,
     ) -> Option<Vec<u32>> {
-        let promised = self.rules.ways.iter().any(|way| !way.quotas.is_empty());
-        if !promised || party.accessible || party.near != Near::Somehow {
+        let promised = self.terms.channels.iter().any(|channel| !channel.quotas.is_empty());
+        if !promised || party.accessible || party.adjacency != Adjacency::Preferred {
             return None;
         }
         let mut found: Vec<u32> = Vec::new();
-        for kind in brute_force::kinds_by_distance(self, party) {
+        for category in brute_force::categories_by_distance(self, party) {
             let taken = [seats, &found].concat();
             let missing = party.size - u32::try_from(found.len()).unwrap_or(u32::MAX);
-            let own = self.against_quotas(kind, &taken, areas);
-            let left = self.left_for(kind, way).map(|left| left.saturating_sub(own));
+            let own = self.count_against_quotas(category, &taken, areas);
+            let left =
+                self.left_for_channel(category, channel).map(|left| left.saturating_sub(own));
             let some = |size| {
-                let part = Party { size, categories: vec![kind], ..party.clone() };
-                brute_force::best(self, &part, &taken, way).ok()
+                let part = Party { size, categories: vec![category], ..party.clone() };
+                brute_force::best(self, &part, &taken, channel).ok()
             };
-            let most = left.unwrap_or(missing).min(missing);
-            found.extend((1..=most).rev().find_map(some).unwrap_or_default());
+            let max = left.unwrap_or(missing).min(missing);
+            found.extend((1..=max).rev().find_map(some).unwrap_or_default());
         }
         found.sort_unstable();
         (found.len() == party.size as usize).then_some(found)

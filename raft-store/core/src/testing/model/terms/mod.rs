@@ -1,4 +1,6 @@
-//! Terms of sale of a show. A sale has copies of its terms, not their numbers.
+//! An event's terms of sale: limits, channels, access codes and promotions.
+//!
+//! A booking stores a copy of the terms that it was made under.
 
 mod best_available;
 mod capacities;
@@ -8,362 +10,402 @@ mod ticket_types;
 
 use rowlock_proto::error_code::ErrorCode;
 
-pub use self::capacities::Cap;
-use self::ticket_types::Named;
-pub use self::ticket_types::{Levied, Levy, On, Sort};
-use super::{Agreed, Basket, Model, Phase, Said, Sale, Show, Standing, Where, no};
+pub use self::capacities::Capacity;
+use self::ticket_types::TypedPlace;
+pub use self::ticket_types::{Tax, TaxLine, TaxScope, TicketType};
+use super::{
+    Booking, BookingState, Cart, Event, EventState, Model, Place, RefundPolicy, Response, refuse,
+};
 
-/// Terms of a show.
+/// The current terms of an event.
 #[derive(Clone, Debug, Default)]
-pub struct Rules {
-    /// Places of an order, places on hold, holds that end unpaid; 0: any number.
+pub struct Terms {
+    /// Limits on places per order, places on hold, and holds that ended unpaid; 0 means no limit.
     pub order_max: u32,
     pub held_max: u32,
     pub lapsed_max: u32,
-    pub no_singles: bool,
-    pub fees: Vec<Extra>,
-    pub levies: Vec<Levy>,
-    /// All ticket types there ever were, and the names of those on sale.
-    pub sorts: Vec<Sort>,
-    pub offered: Vec<String>,
-    pub caps: Vec<Cap>,
-    /// Refund policy; `None`: nothing may be given back.
-    pub agreed: Option<Agreed>,
-    pub deals: Vec<Deal>,
-    pub ways: Vec<Way>,
-    pub words: Vec<Word>,
-    /// Seats that are kept, and the way that each is kept for.
-    pub kept: Vec<(u32, String)>,
+    pub no_orphans: bool,
+    pub fees: Vec<Fee>,
+    pub taxes: Vec<Tax>,
+    /// Every ticket type that was ever defined, and the names of those on sale.
+    pub ticket_types: Vec<TicketType>,
+    pub types_on_sale: Vec<String>,
+    pub capacities: Vec<Capacity>,
+    /// `None` if customers may not return places.
+    pub refund_policy: Option<RefundPolicy>,
+    pub promotions: Vec<Promotion>,
+    pub channels: Vec<Channel>,
+    pub access_codes: Vec<AccessCode>,
+    /// Allocated seats, each with its channel.
+    pub allocated: Vec<(u32, String)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sum {
-    Each(u64),
-    Once(u64),
+pub enum Amount {
+    PerPlace(u64),
+    PerBooking(u64),
     /// Hundredths of a percent.
     Share(u64),
 }
 
-/// A fee; of one category, or of all.
-pub type Extra = (Sum, Option<usize>);
+/// A fee, and the category that it is limited to, if any.
+pub type Fee = (Amount, Option<usize>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Deal {
+pub struct Promotion {
     pub code: String,
-    pub off: Sum,
+    pub discount: Amount,
     pub category: Option<usize>,
     pub uses: u32,
-    pub uses_each: u32,
-    pub least: u32,
+    pub uses_per_user: u32,
+    pub places_min: u32,
     pub until_ms: u64,
     pub closed: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Way {
+pub struct Channel {
     pub name: String,
     pub opens_ms: u64,
-    /// 0: at the date of the show. Otherwise the places kept for it are free from then on.
+    /// The channel closes and its allocated places are freed at this time. If 0, it closes at the event's date.
     pub closes_ms: u64,
-    pub most: u32,
+    pub max: u32,
     pub quotas: Vec<(usize, u32)>,
-    pub over: bool,
+    pub released: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Word {
-    pub word: String,
-    pub way: String,
+pub struct AccessCode {
+    pub access_code: String,
+    pub channel: String,
     pub uses: u32,
     pub void: bool,
 }
 
-/// Terms that a sale was made under.
+/// The terms that a booking was made under.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Bill {
+pub struct BookingTerms {
     /// Category of each place that was granted.
-    pub kinds: Vec<usize>,
-    /// Ticket type of each place. An empty name: it has none.
-    pub sorts: Vec<String>,
-    pub fees: Vec<Extra>,
-    pub levies: Vec<Levy>,
-    pub agreed: Option<Agreed>,
-    pub deal: Option<Deal>,
-    pub way: String,
-    pub word: String,
-    /// Discount, fees and deal for display; only in sales that are compared.
-    pub shown: (u64, u64, String),
-    pub levied: Vec<Levied>,
+    pub categories: Vec<usize>,
+    /// Ticket type of each place. The name is empty if the place has no type.
+    pub ticket_types: Vec<String>,
+    pub fees: Vec<Fee>,
+    pub taxes: Vec<Tax>,
+    pub refund_policy: Option<RefundPolicy>,
+    pub promotion: Option<Promotion>,
+    pub channel: String,
+    pub access_code: String,
+    /// Discount, fees and promotion code. Only set in bookings that are normalised for comparison.
+    pub displayed: (u64, u64, String),
+    pub tax_lines: Vec<TaxLine>,
 }
 
 #[derive(Clone, Debug)]
-pub enum TermsAsk {
-    Limits { order: u32, held: u32, lapsed: u32, no_singles: bool },
-    Fees(Vec<Extra>),
-    Levies(Vec<Levy>),
-    Sorts(Vec<Sort>),
-    Caps(Vec<Cap>),
-    Agree(Option<Agreed>),
+pub enum TermsRequest {
+    Limits { order: u32, held: u32, lapsed: u32, no_orphans: bool },
+    Fees(Vec<Fee>),
+    Taxes(Vec<Tax>),
+    TicketTypes(Vec<TicketType>),
+    Capacities(Vec<Capacity>),
+    RefundPolicy(Option<RefundPolicy>),
     Prices(Vec<u64>),
-    Way(Way),
-    Keep { way: String, seats: Vec<u32> },
-    Free { seats: Vec<u32> },
-    Release { way: String },
-    Words { way: String, uses: u32, words: Vec<String> },
-    Revoke { word: String },
-    Deal(Deal),
-    CloseDeal { code: String },
-    Apply { number: u32, user: u64, code: String },
+    Channel(Channel),
+    AllocateSeats { channel: String, seats: Vec<u32> },
+    DeallocateSeats { seats: Vec<u32> },
+    ReleaseChannel { channel: String },
+    AddCodes { channel: String, uses: u32, access_codes: Vec<String> },
+    RevokeCode { access_code: String },
+    AddPromotion(Promotion),
+    ClosePromotion { code: String },
+    ApplyPromotion { number: u32, user: u64, code: String },
 }
 
 fn count_of(count: usize) -> u32 {
     u32::try_from(count).unwrap_or(u32::MAX)
 }
 
-/// Purpose that places are asked for.
+/// Why places are requested. This decides which limits apply.
 #[derive(Clone, Copy)]
-pub(super) enum Whereto {
-    New,
-    /// An existing sale that keeps some of its places, and is paid or not.
-    More {
+pub(super) enum Purpose {
+    NewHold,
+    /// A change to an existing booking, which keeps `keeps` of its places.
+    Change {
         keeps: u32,
         paid: bool,
-        /// True if it then has more places than before.
+        /// True if the booking ends up with more places than before.
         grows: bool,
     },
-    /// The waitlist: the user's current holds may be over by the time of an offer.
-    Waits,
+    /// Joining the waitlist. Current holds don't count, since they may end before an offer is made.
+    Waitlist,
 }
 
-impl Show {
-    fn live(&self) -> impl Iterator<Item = &Sale> {
-        self.sales.iter().filter(|sale| sale.owns())
+impl Event {
+    fn live(&self) -> impl Iterator<Item = &Booking> {
+        self.bookings.iter().filter(|booking| booking.is_live())
     }
 
-    /// Returns true if a seat is kept for another way.
-    pub(super) fn is_kept(&self, seat: u32, way: &str) -> bool {
-        self.rules.kept.iter().any(|(of, by)| *of == seat && by != way)
+    /// Returns true if the seat is allocated to another channel.
+    pub(super) fn is_allocated_to_other(&self, seat: u32, channel: &str) -> bool {
+        self.terms.allocated.iter().any(|(of, its_channel)| *of == seat && its_channel != channel)
     }
 
-    pub(super) fn kind_of(&self, place: Where) -> usize {
+    pub(super) fn category_of(&self, place: Place) -> usize {
         match place {
-            Where::Seat(seat) => self.seats[seat as usize],
-            Where::Area(area) => self.areas[usize::from(area)].0,
+            Place::Seat(seat) => self.seats[seat as usize],
+            Place::Area(area) => self.areas[usize::from(area)].0,
         }
     }
 
-    pub(super) fn is_named(&self, place: Where) -> bool {
-        matches!(place, Where::Seat(seat) if self.rules.kept.iter().any(|(of, _)| *of == seat))
+    pub(super) fn is_allocated(&self, place: Place) -> bool {
+        matches!(place, Place::Seat(seat) if self.terms.allocated.iter().any(|(of, _)| *of == seat))
     }
 
-    /// Returns the places of a category that are left for this way; `None`: none are promised to others.
-    fn left_for(&self, kind: usize, way: &str) -> Option<u32> {
+    /// Returns how many places of a category this channel may take, or `None` if no other channel has an unused quota.
+    fn left_for_channel(&self, category: usize, channel: &str) -> Option<u32> {
         let mut promised = 0;
-        for other in self.rules.ways.iter().filter(|other| other.name != way) {
+        for other in self.terms.channels.iter().filter(|other| other.name != channel) {
             let quota: u32 =
-                other.quotas.iter().filter(|(of, _)| *of == kind).map(|(_, count)| count).sum();
-            let through = self.live().filter(|sale| sale.bill.way == other.name);
-            let used = through
-                .flat_map(Sale::here)
-                .filter(|&(_, place, _)| self.kind_of(place) == kind && !self.is_named(place));
+                other.quotas.iter().filter(|(of, _)| *of == category).map(|(_, count)| count).sum();
+            let in_channel = self.live().filter(|booking| booking.terms.channel == other.name);
+            let used = in_channel.flat_map(Booking::places).filter(|&(_, place, _)| {
+                self.category_of(place) == category && !self.is_allocated(place)
+            });
             promised += quota.saturating_sub(count_of(used.count()));
         }
-        (promised > 0).then(|| self.unnamed(kind).saturating_sub(promised))
+        (promised > 0).then(|| self.free_unallocated(category).saturating_sub(promised))
     }
 
-    /// Free places of a category that are not kept by name.
-    fn unnamed(&self, kind: usize) -> u32 {
-        let seats = (0..count_of(self.seats.len())).map(Where::Seat);
+    /// Counts the free places of a category, without allocated seats.
+    fn free_unallocated(&self, category: usize) -> u32 {
+        let seats = (0..count_of(self.seats.len())).map(Place::Seat);
         let free = seats.filter(|&seat| {
-            self.kind_of(seat) == kind && self.is_free(seat, 1) && !self.is_named(seat)
+            self.category_of(seat) == category && self.is_free(seat, 1) && !self.is_allocated(seat)
         });
         let mut free = count_of(free.count());
         for (area, &(of, room)) in (0_u16..).zip(&self.areas) {
-            free += if of == kind { room - self.taken(area) } else { 0 };
+            free += if of == category { room - self.taken(area) } else { 0 };
         }
         free
     }
 
-    /// Returns the categories that a party of this size may not search.
-    pub(super) fn closed_kinds(&self, way: &str, size: u32) -> Vec<usize> {
-        let closed = |kind: &usize| {
-            let mut own = self.rules.kept.iter().filter(|(seat, by)| {
-                let seat = Where::Seat(*seat);
-                by == way && self.kind_of(seat) == *kind && self.is_free(seat, 1)
+    /// Returns the categories in which other channels' quotas leave too few places for a party of this size.
+    pub(super) fn unavailable_categories(&self, channel: &str, size: u32) -> Vec<usize> {
+        let closed = |category: &usize| {
+            let mut own = self.terms.allocated.iter().filter(|(seat, its_channel)| {
+                let seat = Place::Seat(*seat);
+                its_channel == channel
+                    && self.category_of(seat) == *category
+                    && self.is_free(seat, 1)
             });
-            self.left_for(*kind, way).is_some_and(|left| left < size) && own.next().is_none()
+            self.left_for_channel(*category, channel).is_some_and(|left| left < size)
+                && own.next().is_none()
         };
         (0..self.prices.len()).filter(closed).collect()
     }
 
-    /// Refuses more places than this way may have.
-    pub(super) fn over_quota(
+    /// Refuses places that the quotas of other channels reserve.
+    pub(super) fn check_quotas(
         &self,
         seats: &[u32],
         areas: &[(u16, u32)],
-        way: &str,
-    ) -> Option<Said> {
-        for kind in 0..self.prices.len() {
-            let wanted = self.against_quotas(kind, seats, areas);
-            if let Some(left) = self.left_for(kind, way).filter(|left| wanted > *left) {
-                return Some(Said::Refused(ErrorCode::QuotaKept, Vec::new(), left.into()));
+        channel: &str,
+    ) -> Option<Response> {
+        for category in 0..self.prices.len() {
+            let wanted = self.count_against_quotas(category, seats, areas);
+            if let Some(left) =
+                self.left_for_channel(category, channel).filter(|left| wanted > *left)
+            {
+                return Some(Response::Refused(ErrorCode::QuotaKept, Vec::new(), left.into()));
             }
         }
         None
     }
 
     /// Counts the places of a category that count against quotas.
-    fn against_quotas(&self, kind: usize, seats: &[u32], areas: &[(u16, u32)]) -> u32 {
-        let of = |place: Where| self.kind_of(place) == kind && !self.is_named(place);
-        let named = seats.iter().filter(|&&seat| of(Where::Seat(seat))).count();
-        let open = areas.iter().filter(|(area, _)| of(Where::Area(*area)));
-        count_of(named) + open.map(|(_, it)| it).sum::<u32>()
+    fn count_against_quotas(&self, category: usize, seats: &[u32], areas: &[(u16, u32)]) -> u32 {
+        let of = |place: Place| self.category_of(place) == category && !self.is_allocated(place);
+        let seat_count = seats.iter().filter(|&&seat| of(Place::Seat(seat))).count();
+        let open = areas.iter().filter(|(area, _)| of(Place::Area(*area)));
+        count_of(seat_count) + open.map(|(_, it)| it).sum::<u32>()
     }
 
-    /// Returns the way that an access code opens.
-    pub(super) fn way_of(&self, word: &str) -> Option<String> {
-        if word.is_empty() {
+    /// Returns the channel that an access code unlocks. The empty name stands for the general sale.
+    pub(super) fn channel_for_code(&self, access_code: &str) -> Option<String> {
+        if access_code.is_empty() {
             return Some(String::new());
         }
-        let known = self.rules.words.iter().find(|known| known.word == word && !known.void);
-        known.map(|known| known.way.clone())
+        let known = self
+            .terms
+            .access_codes
+            .iter()
+            .find(|known| known.access_code == access_code && !known.void);
+        known.map(|known| known.channel.clone())
     }
 
-    pub(super) fn opening(&self, way: &str) -> u64 {
-        let known = self.rules.ways.iter().find(|known| known.name == way);
+    pub(super) fn opens_ms_for(&self, channel: &str) -> u64 {
+        let known = self.terms.channels.iter().find(|known| known.name == channel);
         known.map(|known| known.opens_ms).filter(|&at| at != 0).unwrap_or(self.opens_ms)
     }
 
-    /// Refuses a way or an access code that is used up.
-    fn used_up(&self, way: &str, word: &str, wants: u32) -> Option<Said> {
-        let over = |code, most: u32| Some(Said::Refused(code, Vec::new(), most.into()));
-        if let Some(known) = self.rules.words.iter().find(|known| known.word == word) {
-            let uses = self.live().filter(|sale| sale.bill.word == word).count();
+    /// Refuses a hold if its channel is full or its access code is used up.
+    fn check_channel_limits(
+        &self,
+        channel: &str,
+        access_code: &str,
+        quantity: u32,
+    ) -> Option<Response> {
+        let refusal = |code, max: u32| Some(Response::Refused(code, Vec::new(), max.into()));
+        if let Some(known) =
+            self.terms.access_codes.iter().find(|known| known.access_code == access_code)
+        {
+            let uses =
+                self.live().filter(|booking| booking.terms.access_code == access_code).count();
             if known.uses != 0 && uses >= known.uses as usize {
-                return over(ErrorCode::AccessCodeUsedUp, known.uses);
+                return refusal(ErrorCode::AccessCodeUsedUp, known.uses);
             }
         }
-        if let Some(known) = self.rules.ways.iter().find(|known| known.name == way) {
-            let through = self.live().filter(|sale| sale.bill.way == way);
-            let places: usize = through.map(|sale| sale.here().len()).sum();
-            if known.most != 0 && places + wants as usize > known.most as usize {
-                return over(ErrorCode::ChannelFull, known.most);
+        if let Some(known) = self.terms.channels.iter().find(|known| known.name == channel) {
+            let in_channel = self.live().filter(|booking| booking.terms.channel == channel);
+            let places: usize = in_channel.map(|booking| booking.places().len()).sum();
+            if known.max != 0 && places + quantity as usize > known.max as usize {
+                return refusal(ErrorCode::ChannelFull, known.max);
             }
         }
         None
     }
 
-    fn deal_used_up(&self, deal: &Deal, of: &Sale) -> Option<u32> {
-        let with = self
-            .live()
-            .filter(|sale| sale.bill.deal.as_ref().is_some_and(|its| its.code == deal.code));
-        let with: Vec<&Sale> = with.collect();
-        let own = with.iter().filter(|sale| sale.user == of.user && !sale.basket.desk).count();
-        if deal.uses != 0 && with.len() >= deal.uses as usize {
-            return Some(deal.uses);
+    fn exhausted_promotion_limit(&self, promotion: &Promotion, of: &Booking) -> Option<u32> {
+        let using = self.live().filter(|booking| {
+            booking.terms.promotion.as_ref().is_some_and(|its| its.code == promotion.code)
+        });
+        let using: Vec<&Booking> = using.collect();
+        let own =
+            using.iter().filter(|booking| booking.user == of.user && !booking.cart.desk).count();
+        if promotion.uses != 0 && using.len() >= promotion.uses as usize {
+            return Some(promotion.uses);
         }
-        let each = if of.basket.desk { 0 } else { deal.uses_each };
+        let each = if of.cart.desk { 0 } else { promotion.uses_per_user };
         (each != 0 && own >= each as usize).then_some(each)
     }
 
-    /// Refuses a hold that the terms forbid, or a change of the sale `old`: its way, the places that it keeps, whether
-    /// it is paid, and whether it grows.
-    pub(super) fn forbidden(
+    /// Refuses a hold or a change that the terms forbid. For a change, `old` gives the booking's channel, how many
+    /// places it keeps, whether it is paid, and whether it grows.
+    pub(super) fn check_terms(
         &self,
         user: u64,
-        basket: &Basket,
-        wants: u32,
+        cart: &Cart,
+        quantity: u32,
         old: Option<(&str, u32, bool, bool)>,
-    ) -> Option<Said> {
-        let rules = &self.rules;
-        let (way, keeps, paid, grows) = match old {
-            Some((way, keeps, paid, grows)) => (way.to_owned(), keeps, paid, grows),
-            None => (self.way_of(&basket.word)?, 0, false, true),
+    ) -> Option<Response> {
+        let terms = &self.terms;
+        let (channel, keeps, paid, grows) = match old {
+            Some((channel, keeps, paid, grows)) => (channel.to_owned(), keeps, paid, grows),
+            None => (self.channel_for_code(&cart.access_code)?, 0, false, true),
         };
-        let seats = &basket.seats;
-        let kept: Vec<u32> =
-            seats.iter().copied().filter(|&seat| self.is_kept(seat, &way)).collect();
-        if !kept.is_empty() {
-            return Some(Said::Refused(ErrorCode::SeatKept, kept, 0));
+        let seats = &cart.seats;
+        let allocated: Vec<u32> = seats
+            .iter()
+            .copied()
+            .filter(|&seat| self.is_allocated_to_other(seat, &channel))
+            .collect();
+        if !allocated.is_empty() {
+            return Some(Response::Refused(ErrorCode::SeatKept, allocated, 0));
         }
-        // At the desk, as for a paid sale, the limit of an order is the only one that applies.
-        let paid = paid || basket.desk;
-        let new = old.is_none() && !basket.desk;
-        self.past_limits(
+        // Only the limit per order applies to desk sales and paid bookings.
+        let paid = paid || cart.desk;
+        let new = old.is_none() && !cart.desk;
+        self.check_limits(
             user,
-            wants,
-            if new { Whereto::New } else { Whereto::More { keeps, paid, grows } },
+            quantity,
+            if new { Purpose::NewHold } else { Purpose::Change { keeps, paid, grows } },
         )
-        .or_else(|| self.used_up(&way, &basket.word, wants))
-        .or_else(|| self.over_quota(seats, &basket.areas, &way))
+        .or_else(|| self.check_channel_limits(&channel, &cart.access_code, quantity))
+        .or_else(|| self.check_quotas(seats, &cart.areas, &channel))
         .or_else(|| {
-            let singles =
-                if rules.no_singles { self.singles(seats, &way, &[]) } else { Vec::new() };
-            let refused = Said::Refused(ErrorCode::SingleSeatLeft, singles.clone(), 0);
-            (!singles.is_empty()).then_some(refused)
+            let orphans =
+                if terms.no_orphans { self.orphans(seats, &channel, &[]) } else { Vec::new() };
+            let refused = Response::Refused(ErrorCode::SingleSeatLeft, orphans.clone(), 0);
+            (!orphans.is_empty()).then_some(refused)
         })
     }
 
-    /// Refuses a user so many places more if that passes a limit of an order, of places on hold, or of holds let go.
-    pub(super) fn past_limits(&self, user: u64, wants: u32, of: Whereto) -> Option<Said> {
-        let rules = &self.rules;
-        let keeps = match of {
-            // The sale was within the limits, or they were set later.
-            Whereto::More { grows: false, .. } => return None,
-            Whereto::More { keeps, .. } => keeps,
-            Whereto::New | Whereto::Waits => 0,
+    /// Refuses `quantity` more places if they exceed the limit per order, on held places, or on lapsed holds.
+    pub(super) fn check_limits(
+        &self,
+        user: u64,
+        quantity: u32,
+        purpose: Purpose,
+    ) -> Option<Response> {
+        let terms = &self.terms;
+        let keeps = match purpose {
+            // A booking that does not grow is accepted, even if the limits were lowered since it was made.
+            Purpose::Change { grows: false, .. } => return None,
+            Purpose::Change { keeps, .. } => keeps,
+            Purpose::NewHold | Purpose::Waitlist => 0,
         };
-        let over = |code, most: u32, count: u32| {
-            (most != 0 && count > most).then(|| Said::Refused(code, Vec::new(), most.into()))
+        let refusal = |code, max: u32, count: u32| {
+            (max != 0 && count > max).then(|| Response::Refused(code, Vec::new(), max.into()))
         };
-        let own = || self.sales.iter().filter(|sale| sale.user == user && !sale.basket.desk);
-        let held = own().filter(|sale| {
-            matches!(sale.standing, Standing::Held | Standing::Paying | Standing::Capturing)
+        let own =
+            || self.bookings.iter().filter(|booking| booking.user == user && !booking.cart.desk);
+        let held = own().filter(|booking| {
+            matches!(
+                booking.state,
+                BookingState::Held | BookingState::Paying | BookingState::Capturing
+            )
         });
-        let held: usize = held.map(|sale| sale.here().len()).sum();
+        let held: usize = held.map(|booking| booking.places().len()).sum();
         let lapsed = own()
-            .filter(|sale| matches!(sale.standing, Standing::Released | Standing::Expired))
-            .filter(|sale| !sale.gone_for_good)
+            .filter(|booking| {
+                matches!(booking.state, BookingState::Released | BookingState::Expired)
+            })
+            .filter(|booking| !booking.collected)
             .count();
-        over(ErrorCode::OrderLimitExceeded, rules.order_max, keeps + wants)
+        refusal(ErrorCode::OrderLimitExceeded, terms.order_max, keeps + quantity)
             .or_else(|| {
-                let held = match of {
-                    Whereto::More { paid: true, .. } => 0,
-                    Whereto::More { .. } | Whereto::New => count_of(held) + wants,
-                    Whereto::Waits => wants,
+                let held = match purpose {
+                    Purpose::Change { paid: true, .. } => 0,
+                    Purpose::Change { .. } | Purpose::NewHold => count_of(held) + quantity,
+                    Purpose::Waitlist => quantity,
                 };
-                over(ErrorCode::HeldLimitExceeded, rules.held_max, held)
+                refusal(ErrorCode::HeldLimitExceeded, terms.held_max, held)
             })
             .or_else(|| {
-                let more = matches!(of, Whereto::More { .. });
+                let more = matches!(purpose, Purpose::Change { .. });
                 let lapsed = if more { 0 } else { count_of(lapsed) + 1 };
-                over(ErrorCode::TooManyLapsedHolds, rules.lapsed_max, lapsed)
+                refusal(ErrorCode::TooManyLapsedHolds, terms.lapsed_max, lapsed)
             })
     }
 
-    /// Refuses a sale that would keep only some of its seats, if that needlessly leaves single ones.
-    pub(super) fn torn(&self, had: &[u32], stay: &[u32], way: &str) -> Option<Said> {
-        let mut singles =
-            if self.rules.no_singles { self.singles(stay, way, had) } else { Vec::new() };
-        singles.retain(|seat| had.contains(seat));
-        let refused = Said::Refused(ErrorCode::SingleSeatLeft, singles.clone(), 0);
-        (!singles.is_empty()).then_some(refused)
+    /// Refuses a partial release that leaves avoidable orphan seats.
+    pub(super) fn check_partial_release(
+        &self,
+        had: &[u32],
+        remaining: &[u32],
+        channel: &str,
+    ) -> Option<Response> {
+        let mut orphans =
+            if self.terms.no_orphans { self.orphans(remaining, channel, had) } else { Vec::new() };
+        orphans.retain(|seat| had.contains(seat));
+        let refused = Response::Refused(ErrorCode::SingleSeatLeft, orphans.clone(), 0);
+        (!orphans.is_empty()).then_some(refused)
     }
 
-    /// Returns the single seats that a choice would needlessly leave over. The buyer has `own` already.
-    fn singles(&self, seats: &[u32], way: &str, own: &[u32]) -> Vec<u32> {
+    /// Returns the avoidable orphan seats that taking `seats` would leave. The buyer's `own` seats count as free.
+    fn orphans(&self, seats: &[u32], channel: &str, own: &[u32]) -> Vec<u32> {
         let all = 0..count_of(self.seats.len());
         let is_free = |seat: u32| {
-            let free = self.is_free(Where::Seat(seat), 1) && !self.is_kept(seat, way);
+            let free =
+                self.is_free(Place::Seat(seat), 1) && !self.is_allocated_to_other(seat, channel);
             free || own.contains(&seat)
         };
         let side = |seat: u32, other: Option<u32>| {
             other.filter(|&other| {
-                let same = |at: u32| self.spots.get(at as usize).map(|spot| spot.stretch);
+                let same = |at: u32| self.seat_info.get(at as usize).map(|info| info.stretch);
                 same(other).is_some() && same(other) == same(seat) && is_free(other)
             })
         };
-        // All free neighbours of a seat, and their neighbours.
+        // Collects the run of adjacent free seats around a seat.
         let run = |seat: u32| {
             let mut run = vec![seat];
             while let Some(more) = run
@@ -376,7 +418,7 @@ impl Show {
             }
             run
         };
-        let alone = all.filter(|&seat| {
+        let isolated = all.filter(|&seat| {
             let run = run(seat);
             let left = run.iter().filter(|at| !seats.contains(at)).count();
             let next = [side(seat, seat.checked_sub(1)), side(seat, Some(seat + 1))];
@@ -386,206 +428,233 @@ impl Show {
                 && left > 1
                 && next.into_iter().flatten().all(|other| seats.contains(&other))
         });
-        alone.collect()
+        isolated.collect()
     }
 
-    /// Returns true if a sale that was gone may come back.
-    pub(super) fn may_come_back(&self, sale: &Sale) -> bool {
-        let Bill { way, word, deal, .. } = &sale.bill;
+    /// Returns true if the terms allow a late payment to confirm a released or expired booking.
+    pub(super) fn can_reinstate(&self, booking: &Booking) -> bool {
+        let BookingTerms { channel, access_code, promotion, .. } = &booking.terms;
         let (mut seats, mut areas) = (Vec::new(), Vec::new());
-        for (_, place, _) in sale.here() {
+        for (_, place, _) in booking.places() {
             match place {
-                Where::Seat(seat) => seats.push(seat),
-                Where::Area(area) => areas.push((area, 1)),
+                Place::Seat(seat) => seats.push(seat),
+                Place::Area(area) => areas.push((area, 1)),
             }
         }
-        let wants = count_of(sale.here().len());
-        !seats.iter().any(|&seat| self.is_kept(seat, way))
-            && self.used_up(way, word, wants).is_none()
-            && self.over_quota(&seats, &areas, way).is_none()
-            && self.no_tickets(&sale.named(&[])).is_none()
-            && deal.as_ref().is_none_or(|deal| self.deal_used_up(deal, sale).is_none())
+        let quantity = count_of(booking.places().len());
+        !seats.iter().any(|&seat| self.is_allocated_to_other(seat, channel))
+            && self.check_channel_limits(channel, access_code, quantity).is_none()
+            && self.check_quotas(&seats, &areas, channel).is_none()
+            && self.check_capacities(&booking.typed_places(&[])).is_none()
+            && promotion.as_ref().is_none_or(|promotion| {
+                self.exhausted_promotion_limit(promotion, booking).is_none()
+            })
     }
 }
 
 impl Model {
-    pub(super) fn terms(&mut self, event: usize, ask: &TermsAsk) -> Said {
-        if let TermsAsk::Apply { number, user, code } = ask {
-            return self.apply_deal(event, *number, *user, code);
+    pub(super) fn apply_terms(&mut self, event_no: usize, request: &TermsRequest) -> Response {
+        if let TermsRequest::ApplyPromotion { number, user, code } = request {
+            return self.apply_promotion(event_no, *number, *user, code);
         }
         let now_ms = self.clock_ms;
-        let Some(show) = self.shows.get_mut(event) else { return no(ErrorCode::EventNotFound) };
-        if matches!(show.phase, Phase::Cancelled | Phase::Ended) {
-            return no(ErrorCode::EventStateConflict);
+        let Some(event) = self.events.get_mut(event_no) else {
+            return refuse(ErrorCode::EventNotFound);
+        };
+        if matches!(event.state, EventState::Cancelled | EventState::Ended) {
+            return refuse(ErrorCode::EventStateConflict);
         }
-        match show.set_terms(ask, now_ms) {
-            Ok(()) => Said::Done,
-            Err(said) => *said,
+        match event.set_terms(request, now_ms) {
+            Ok(()) => Response::Done,
+            Err(response) => *response,
         }
     }
 
-    fn apply_deal(&mut self, event: usize, number: u32, user: u64, code: &str) -> Said {
+    fn apply_promotion(&mut self, event_no: usize, number: u32, user: u64, code: &str) -> Response {
         let now_ms = self.clock_ms;
-        let Some(sale) = self.find(event, number, user).map(|sale| sale.clone()) else {
-            return no(ErrorCode::BookingNotFound);
+        let Some(booking) =
+            self.find_booking(event_no, number, user).map(|booking| booking.clone())
+        else {
+            return refuse(ErrorCode::BookingNotFound);
         };
-        match sale.standing {
-            Standing::Held => {}
-            Standing::Expired => return no(ErrorCode::BookingExpired),
-            _ => return no(ErrorCode::BookingStateConflict),
+        match booking.state {
+            BookingState::Held => {}
+            BookingState::Expired => return refuse(ErrorCode::BookingExpired),
+            _ => return refuse(ErrorCode::BookingStateConflict),
         }
-        let show = &self.shows[event];
-        let deal = show.rules.deals.iter().find(|deal| deal.code == code).cloned();
-        let same = sale.bill.deal.as_ref().is_some_and(|its| its.code == code);
-        match &deal {
+        let event = &self.events[event_no];
+        let promotion =
+            event.terms.promotions.iter().find(|promotion| promotion.code == code).cloned();
+        let same = booking.terms.promotion.as_ref().is_some_and(|its| its.code == code);
+        match &promotion {
             None if code.is_empty() => {}
-            None => return no(ErrorCode::PromotionUnknown),
+            None => return refuse(ErrorCode::PromotionUnknown),
             Some(_) if same => {}
-            Some(deal) => {
-                if deal.closed || (deal.until_ms != 0 && deal.until_ms <= now_ms) {
-                    return no(ErrorCode::PromotionNotNow);
+            Some(promotion) => {
+                if promotion.closed || (promotion.until_ms != 0 && promotion.until_ms <= now_ms) {
+                    return refuse(ErrorCode::PromotionNotNow);
                 }
-                if sale.fitting(deal) < deal.least.max(1) {
-                    let least = deal.least.max(1).into();
-                    return Said::Refused(ErrorCode::PromotionDoesNotFit, Vec::new(), least);
+                if booking.eligible_places(promotion) < promotion.places_min.max(1) {
+                    let least = promotion.places_min.max(1).into();
+                    return Response::Refused(ErrorCode::PromotionDoesNotFit, Vec::new(), least);
                 }
-                if let Some(most) = show.deal_used_up(deal, &sale) {
-                    return Said::Refused(ErrorCode::PromotionUsedUp, Vec::new(), most.into());
+                if let Some(max) = event.exhausted_promotion_limit(promotion, &booking) {
+                    return Response::Refused(ErrorCode::PromotionUsedUp, Vec::new(), max.into());
                 }
             }
         }
-        let sale = self.find(event, number, user).expect("was found before");
-        if !(same || code.is_empty() && sale.bill.deal.is_none()) {
-            sale.intent.clear();
+        let booking = self.find_booking(event_no, number, user).expect("was found before");
+        if !(same || code.is_empty() && booking.terms.promotion.is_none()) {
+            booking.intent.clear();
         }
-        sale.bill.deal = deal;
-        Said::Booking(self.seen(event, number))
+        booking.terms.promotion = promotion;
+        Response::Booking(self.snapshot(event_no, number))
     }
 }
 
-impl Show {
-    fn set_terms(&mut self, ask: &TermsAsk, now_ms: u64) -> Result<(), Box<Said>> {
-        let rules = &mut self.rules;
-        let open = |rules: &Rules, name: &str| match rules.ways.iter().find(|it| it.name == name) {
-            None => Err(Box::new(no(ErrorCode::ChannelNotFound))),
-            Some(way) if way.over => Err(Box::new(no(ErrorCode::ChannelClosed))),
-            Some(_) => Ok(()),
-        };
-        match ask.clone() {
-            TermsAsk::Limits { order, held, lapsed, no_singles } => {
-                (rules.order_max, rules.held_max) = (order, held);
-                (rules.lapsed_max, rules.no_singles) = (lapsed, no_singles);
+impl Event {
+    fn set_terms(&mut self, request: &TermsRequest, now_ms: u64) -> Result<(), Box<Response>> {
+        let terms = &mut self.terms;
+        let open =
+            |terms: &Terms, name: &str| match terms.channels.iter().find(|it| it.name == name) {
+                None => Err(Box::new(refuse(ErrorCode::ChannelNotFound))),
+                Some(channel) if channel.released => {
+                    Err(Box::new(refuse(ErrorCode::ChannelClosed)))
+                }
+                Some(_) => Ok(()),
+            };
+        match request.clone() {
+            TermsRequest::Limits { order, held, lapsed, no_orphans } => {
+                (terms.order_max, terms.held_max) = (order, held);
+                (terms.lapsed_max, terms.no_orphans) = (lapsed, no_orphans);
             }
-            TermsAsk::Fees(fees) => rules.fees = fees,
-            TermsAsk::Levies(levies) => rules.levies = levies,
-            TermsAsk::Sorts(sorts) => {
-                rules.offered = sorts.iter().map(|sort| sort.name.clone()).collect();
-                for sort in sorts {
-                    match rules.sorts.iter_mut().find(|known| known.name == sort.name) {
-                        Some(known) => *known = sort,
-                        None => rules.sorts.push(sort),
+            TermsRequest::Fees(fees) => terms.fees = fees,
+            TermsRequest::Taxes(taxes) => terms.taxes = taxes,
+            TermsRequest::TicketTypes(ticket_types) => {
+                terms.types_on_sale =
+                    ticket_types.iter().map(|ticket_type| ticket_type.name.clone()).collect();
+                for ticket_type in ticket_types {
+                    match terms.ticket_types.iter_mut().find(|known| known.name == ticket_type.name)
+                    {
+                        Some(known) => *known = ticket_type,
+                        None => terms.ticket_types.push(ticket_type),
                     }
                 }
             }
-            TermsAsk::Caps(caps) => return self.set_caps(caps),
-            TermsAsk::Agree(agreed) => rules.agreed = agreed,
-            TermsAsk::Prices(prices) => self.prices = prices,
-            TermsAsk::Way(way) => match rules.ways.iter_mut().find(|it| it.name == way.name) {
-                None => rules.ways.push(way),
-                // Its quotas are gone: nobody knows any more how large they were to be.
-                Some(known) if known.over && known.has_closed(now_ms) => {
-                    let quotas = known.quotas.clone();
-                    if (Way { over: true, quotas, ..way }) != *known {
-                        return Err(Box::new(no(ErrorCode::ChannelExists)));
+            TermsRequest::Capacities(capacities) => return self.set_capacities(capacities),
+            TermsRequest::RefundPolicy(refund_policy) => terms.refund_policy = refund_policy,
+            TermsRequest::Prices(prices) => self.prices = prices,
+            TermsRequest::Channel(channel) => {
+                match terms.channels.iter_mut().find(|it| it.name == channel.name) {
+                    None => terms.channels.push(channel),
+                    // The quotas of a released channel were cleared, so they can't be compared.
+                    Some(known) if known.released && known.has_closed(now_ms) => {
+                        let quotas = known.quotas.clone();
+                        if (Channel { released: true, quotas, ..channel }) != *known {
+                            return Err(Box::new(refuse(ErrorCode::ChannelExists)));
+                        }
+                    }
+                    Some(known) => {
+                        let (opens_ms, closes_ms) = (channel.opens_ms, channel.closes_ms);
+                        let moved = Channel { opens_ms, closes_ms, ..known.clone() };
+                        if moved != channel {
+                            return Err(Box::new(refuse(ErrorCode::ChannelExists)));
+                        }
+                        *known = moved;
                     }
                 }
-                Some(known) => {
-                    let (opens_ms, closes_ms) = (way.opens_ms, way.closes_ms);
-                    let moved = Way { opens_ms, closes_ms, ..known.clone() };
-                    if moved != way {
-                        return Err(Box::new(no(ErrorCode::ChannelExists)));
-                    }
-                    *known = moved;
-                }
-            },
-            TermsAsk::Keep { way, seats } => {
-                open(rules, &way)?;
-                if rules.ways.iter().any(|known| known.name == way && known.has_closed(now_ms)) {
-                    return Err(Box::new(no(ErrorCode::ChannelClosed)));
+            }
+            TermsRequest::AllocateSeats { channel, seats } => {
+                open(terms, &channel)?;
+                if terms
+                    .channels
+                    .iter()
+                    .any(|known| known.name == channel && known.has_closed(now_ms))
+                {
+                    return Err(Box::new(refuse(ErrorCode::ChannelClosed)));
                 }
                 let rest = |pick: &dyn Fn(u32) -> bool| -> Vec<u32> {
                     seats.iter().copied().filter(|&seat| pick(seat)).collect()
                 };
                 let unknown = rest(&|seat| self.seats.len() <= seat as usize);
-                let others = rest(&|seat| self.is_kept(seat, &way));
-                let taken =
-                    rest(&|seat| !self.is_named(Where::Seat(seat)) && self.owner(seat).is_some());
+                let others = rest(&|seat| self.is_allocated_to_other(seat, &channel));
+                let taken = rest(&|seat| {
+                    !self.is_allocated(Place::Seat(seat)) && self.owner(seat).is_some()
+                });
                 for (code, seats) in [
                     (ErrorCode::SeatUnknown, unknown),
                     (ErrorCode::SeatKept, others),
                     (ErrorCode::SeatTaken, taken),
                 ] {
                     if !seats.is_empty() {
-                        return Err(Box::new(Said::Refused(code, seats, 0)));
+                        return Err(Box::new(Response::Refused(code, seats, 0)));
                     }
                 }
                 for seat in seats {
-                    if !self.rules.kept.contains(&(seat, way.clone())) {
-                        self.rules.kept.push((seat, way.clone()));
+                    if !self.terms.allocated.contains(&(seat, channel.clone())) {
+                        self.terms.allocated.push((seat, channel.clone()));
                     }
                 }
             }
-            TermsAsk::Free { seats } => {
-                let there = self.seats.len();
-                let unknown = seats.iter().copied().filter(|&seat| seat as usize >= there);
+            TermsRequest::DeallocateSeats { seats } => {
+                let seat_count = self.seats.len();
+                let unknown = seats.iter().copied().filter(|&seat| seat as usize >= seat_count);
                 let unknown: Vec<u32> = unknown.collect();
                 if !unknown.is_empty() {
-                    return Err(Box::new(Said::Refused(ErrorCode::SeatUnknown, unknown, 0)));
+                    return Err(Box::new(Response::Refused(ErrorCode::SeatUnknown, unknown, 0)));
                 }
-                rules.kept.retain(|(seat, _)| !seats.contains(seat));
+                terms.allocated.retain(|(seat, _)| !seats.contains(seat));
             }
-            TermsAsk::Release { way: name } => {
-                let Some(way) = rules.ways.iter_mut().find(|way| way.name == name) else {
-                    return Err(Box::new(no(ErrorCode::ChannelNotFound)));
+            TermsRequest::ReleaseChannel { channel: name } => {
+                let Some(channel) = terms.channels.iter_mut().find(|channel| channel.name == name)
+                else {
+                    return Err(Box::new(refuse(ErrorCode::ChannelNotFound)));
                 };
-                way.over = true;
-                way.quotas.clear();
-                rules.kept.retain(|(_, by)| *by != name);
+                channel.released = true;
+                channel.quotas.clear();
+                terms.allocated.retain(|(_, its_channel)| *its_channel != name);
             }
-            TermsAsk::Words { way, uses, words } => {
-                open(rules, &way)?;
-                for word in &words {
-                    let known = rules.words.iter().find(|known| known.word == *word);
-                    if known.is_some_and(|it| it.way != way || it.uses != uses) {
-                        return Err(Box::new(no(ErrorCode::CodeExists)));
+            TermsRequest::AddCodes { channel, uses, access_codes } => {
+                open(terms, &channel)?;
+                for access_code in &access_codes {
+                    let known =
+                        terms.access_codes.iter().find(|known| known.access_code == *access_code);
+                    if known.is_some_and(|it| it.channel != channel || it.uses != uses) {
+                        return Err(Box::new(refuse(ErrorCode::CodeExists)));
                     }
                 }
-                for word in words {
-                    if !rules.words.iter().any(|known| known.word == word) {
-                        rules.words.push(Word { word, way: way.clone(), uses, void: false });
+                for access_code in access_codes {
+                    if !terms.access_codes.iter().any(|known| known.access_code == access_code) {
+                        terms.access_codes.push(AccessCode {
+                            access_code,
+                            channel: channel.clone(),
+                            uses,
+                            void: false,
+                        });
                     }
                 }
             }
-            TermsAsk::Revoke { word } => {
-                match rules.words.iter_mut().find(|known| known.word == word) {
-                    None => return Err(Box::new(no(ErrorCode::AccessCodeUnknown))),
+            TermsRequest::RevokeCode { access_code } => {
+                match terms.access_codes.iter_mut().find(|known| known.access_code == access_code) {
+                    None => return Err(Box::new(refuse(ErrorCode::AccessCodeUnknown))),
                     Some(known) => known.void = true,
                 }
             }
-            TermsAsk::Deal(deal) => {
-                match rules.deals.iter().find(|known| known.code == deal.code) {
-                    None => rules.deals.push(deal),
-                    Some(known) if Deal { closed: known.closed, ..deal.clone() } == *known => {}
-                    Some(_) => return Err(Box::new(no(ErrorCode::CodeExists))),
+            TermsRequest::AddPromotion(promotion) => {
+                match terms.promotions.iter().find(|known| known.code == promotion.code) {
+                    None => terms.promotions.push(promotion),
+                    Some(known)
+                        if Promotion { closed: known.closed, ..promotion.clone() } == *known => {}
+                    Some(_) => return Err(Box::new(refuse(ErrorCode::CodeExists))),
                 }
             }
-            TermsAsk::CloseDeal { code } => {
-                match rules.deals.iter_mut().find(|known| known.code == code) {
-                    None => return Err(Box::new(no(ErrorCode::PromotionUnknown))),
+            TermsRequest::ClosePromotion { code } => {
+                match terms.promotions.iter_mut().find(|known| known.code == code) {
+                    None => return Err(Box::new(refuse(ErrorCode::PromotionUnknown))),
                     Some(known) => known.closed = true,
                 }
             }
-            TermsAsk::Apply { .. } => {}
+            TermsRequest::ApplyPromotion { .. } => {}
         }
         Ok(())
     }

@@ -1,88 +1,92 @@
-//! Ticket types, and taxes in payments.
+//! Ticket types: their prices and limits.
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::{Sum, count_of};
-use crate::testing::model::{Basket, Said, Sale, Show, Where, no};
+use super::{Amount, count_of};
+use crate::testing::model::{Booking, Cart, Event, Place, Response, refuse};
 
-/// Adult, child, carer.
+/// A ticket type, such as adult, child or carer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sort {
+pub struct TicketType {
     pub name: String,
-    /// Price by category; empty: a share of the category's price.
+    /// Price by category. If empty, the price is `share` of the category's price.
     pub fixed: Vec<u64>,
     pub share: u64,
-    pub most: u32,
+    pub max: u32,
     /// For companions of wheelchair users.
-    pub along: bool,
+    pub companion: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum On {
+pub enum TaxScope {
     All,
     Category(usize),
     Fees,
 }
 
-/// Rate in thousandths of a percent, whether it comes on top, and what it applies to.
-pub type Levy = (u64, bool, On);
-/// Rate, whether it comes on top, the amount paid, and the tax in it.
-pub type Levied = (u64, bool, i64, i64);
+/// A tax: its rate in thousandths of a percent, whether it is added to the price, and what it applies to.
+pub type Tax = (u64, bool, TaxScope);
+/// Tax rate, whether the tax is added to the price, the gross amount, and the tax in it.
+pub type TaxLine = (u64, bool, i64, i64);
 
 /// A place and its ticket type.
-pub(super) type Named = (Where, String);
+pub(super) type TypedPlace = (Place, String);
 
-impl Show {
-    /// Ticket type of each place of a basket.
-    pub(in crate::testing::model) fn sorts_of(
+impl Event {
+    /// Returns the ticket type of each place in a cart.
+    pub(in crate::testing::model) fn ticket_types_of(
         &self,
-        basket: &Basket,
-    ) -> Result<Vec<String>, Box<Said>> {
-        let offered = &self.rules.offered;
-        let mut names = basket.sorts.clone();
-        names.resize(basket.wants(), String::new());
-        if names.iter().any(|name| !name.is_empty() && !offered.contains(name)) {
-            return Err(Box::new(no(ErrorCode::TicketTypeUnknown)));
+        cart: &Cart,
+    ) -> Result<Vec<String>, Box<Response>> {
+        let on_sale = &self.terms.types_on_sale;
+        let mut names = cart.ticket_types.clone();
+        names.resize(cart.quantity(), String::new());
+        if names.iter().any(|name| !name.is_empty() && !on_sale.contains(name)) {
+            return Err(Box::new(refuse(ErrorCode::TicketTypeUnknown)));
         }
-        if let Some(first) = offered.first() {
+        if let Some(first) = on_sale.first() {
             names.iter_mut().filter(|it| it.is_empty()).for_each(|it| it.clone_from(first));
         }
         Ok(names)
     }
 
-    pub(in crate::testing::model) fn price_as(&self, place: Where, sort: &str) -> u64 {
-        let kind = self.kind_of(place);
-        match self.rules.sorts.iter().find(|known| known.name == sort) {
-            None => self.prices[kind],
+    pub(in crate::testing::model) fn price_of(&self, place: Place, ticket_type: &str) -> u64 {
+        let category = self.category_of(place);
+        match self.terms.ticket_types.iter().find(|known| known.name == ticket_type) {
+            None => self.prices[category],
             Some(known) if known.fixed.is_empty() => {
-                (self.prices[kind] * known.share + 5_000) / 10_000
+                (self.prices[category] * known.share + 5_000) / 10_000
             }
-            Some(known) => known.fixed[kind],
+            Some(known) => known.fixed[category],
         }
     }
 
-    /// Refuses `after` for a customer who had `before`.
-    pub(in crate::testing::model) fn too_many(
+    /// Refuses a change from `before` to `after` that newly breaks a limit of a ticket type.
+    pub(in crate::testing::model) fn check_ticket_type_limits(
         &self,
-        before: &[Named],
-        after: &[Named],
-    ) -> Option<Said> {
-        let wheels = |place: Where| match place {
-            Where::Seat(seat) => self.spots[seat as usize].wheelchair,
-            Where::Area(_) => false,
+        before: &[TypedPlace],
+        after: &[TypedPlace],
+    ) -> Option<Response> {
+        let is_wheelchair = |place: Place| match place {
+            Place::Seat(seat) => self.seat_info[seat as usize].wheelchair,
+            Place::Area(_) => false,
         };
         let refused =
-            |most: u32| Some(Said::Refused(ErrorCode::TicketTypeLimit, Vec::new(), most.into()));
-        for sort in &self.rules.sorts {
-            let of = |all: &[Named]| count_of(all.iter().filter(|it| it.1 == sort.name).count());
-            let others = |all: &[Named]| {
-                count_of(all.iter().filter(|it| it.1 != sort.name && wheels(it.0)).count())
+            |max: u32| Some(Response::Refused(ErrorCode::TicketTypeLimit, Vec::new(), max.into()));
+        for ticket_type in &self.terms.ticket_types {
+            let of = |all: &[TypedPlace]| {
+                count_of(all.iter().filter(|it| it.1 == ticket_type.name).count())
             };
-            if sort.most != 0 && of(after) > sort.most && of(after) > of(before) {
-                return refused(sort.most);
+            let others = |all: &[TypedPlace]| {
+                count_of(
+                    all.iter().filter(|it| it.1 != ticket_type.name && is_wheelchair(it.0)).count(),
+                )
+            };
+            if ticket_type.max != 0 && of(after) > ticket_type.max && of(after) > of(before) {
+                return refused(ticket_type.max);
             }
-            let alone = |all: &[Named]| of(all).saturating_sub(others(all));
-            if sort.along && alone(after) > alone(before) {
+            let unaccompanied = |all: &[TypedPlace]| of(all).saturating_sub(others(all));
+            if ticket_type.companion && unaccompanied(after) > unaccompanied(before) {
                 return refused(others(after));
             }
         }
@@ -90,73 +94,81 @@ impl Show {
     }
 }
 
-impl Sale {
-    /// Returns the sale's places and their ticket types, without some places.
-    pub(in crate::testing::model) fn named(&self, without: &[u32]) -> Vec<Named> {
-        let here = self.here().into_iter().filter(|(number, ..)| !without.contains(number));
-        here.map(|(number, place, _)| (place, self.bill.sorts[number as usize].clone())).collect()
+impl Booking {
+    /// Returns the booking's places with their ticket types, leaving out the places `without`.
+    pub(in crate::testing::model) fn typed_places(&self, without: &[u32]) -> Vec<TypedPlace> {
+        let current = self.places().into_iter().filter(|(number, ..)| !without.contains(number));
+        current
+            .map(|(number, place, _)| (place, self.terms.ticket_types[number as usize].clone()))
+            .collect()
     }
 
     /// Returns the discount on those of `places` that `pick` selects.
-    pub(super) fn off_on(&self, places: &[(usize, u64)], pick: &dyn Fn(usize) -> bool) -> u64 {
-        let Some(deal) = &self.bill.deal else { return 0 };
-        let fits = |kind: usize| deal.category.is_none_or(|wanted| wanted == kind);
+    pub(super) fn discount_on(&self, places: &[(usize, u64)], pick: &dyn Fn(usize) -> bool) -> u64 {
+        let Some(promotion) = &self.terms.promotion else { return 0 };
+        let fits = |category: usize| promotion.category.is_none_or(|wanted| wanted == category);
         let prices = |pick: &dyn Fn(usize) -> bool| -> Vec<u64> {
-            let all = places.iter().filter(|(kind, _)| fits(*kind) && pick(*kind));
+            let all = places.iter().filter(|(category, _)| fits(*category) && pick(*category));
             all.map(|(_, price)| *price).collect()
         };
         let (own, all) = (prices(pick), prices(&|_| true).iter().sum::<u64>());
         let sum = own.iter().sum::<u64>();
-        match deal.off {
-            Sum::Each(most) => own.iter().map(|&price| price.min(most)).sum(),
-            Sum::Once(_) if all == 0 => 0,
-            Sum::Once(most) => all.min(most) * sum / all,
-            Sum::Share(share) => sum * share / 10_000,
+        match promotion.discount {
+            Amount::PerPlace(max) => own.iter().map(|&price| price.min(max)).sum(),
+            Amount::PerBooking(_) if all == 0 => 0,
+            Amount::PerBooking(max) => all.min(max) * sum / all,
+            Amount::Share(share) => sum * share / 10_000,
         }
     }
 
-    /// The rate of the places of a category.
-    fn rate_of(&self, kind: usize) -> Option<(u64, bool)> {
-        let fits = |levy: &&Levy| levy.2 == On::All || levy.2 == On::Category(kind);
-        self.bill.levies.iter().find(fits).map(|levy| (levy.0, levy.1))
+    /// Returns the tax rate of a category, and whether the tax is added to the price.
+    fn rate_of(&self, category: usize) -> Option<(u64, bool)> {
+        let fits = |tax: &&Tax| tax.2 == TaxScope::All || tax.2 == TaxScope::Category(category);
+        self.terms.taxes.iter().find(fits).map(|tax| (tax.0, tax.1))
     }
 
-    /// Returns the whole discount: with taxes, it is rounded for each rate.
-    pub(super) fn off_all(&self, places: &[(usize, u64)]) -> u64 {
-        let shared = self.bill.deal.as_ref().is_some_and(|it| matches!(it.off, Sum::Share(_)));
-        if !shared || self.bill.levies.is_empty() {
-            return self.off_on(places, &|_| true);
+    /// Returns the total discount. A percentage is rounded separately for each tax rate.
+    pub(super) fn total_discount(&self, places: &[(usize, u64)]) -> u64 {
+        let shared =
+            self.terms.promotion.as_ref().is_some_and(|it| matches!(it.discount, Amount::Share(_)));
+        if !shared || self.terms.taxes.is_empty() {
+            return self.discount_on(places, &|_| true);
         }
         let mut rates: Vec<Option<(u64, bool)>> = Vec::new();
-        for (kind, _) in places {
-            if !rates.contains(&self.rate_of(*kind)) {
-                rates.push(self.rate_of(*kind));
+        for (category, _) in places {
+            if !rates.contains(&self.rate_of(*category)) {
+                rates.push(self.rate_of(*category));
             }
         }
-        rates.iter().map(|rate| self.off_on(places, &|kind| self.rate_of(kind) == *rate)).sum()
+        rates
+            .iter()
+            .map(|rate| self.discount_on(places, &|category| self.rate_of(category) == *rate))
+            .sum()
     }
 
-    /// Returns the taxes on the sale's places and fees, without some places.
-    pub(in crate::testing::model) fn levied(&self, without: &[u32]) -> Vec<Levied> {
-        if self.is_gift() {
+    /// Returns the taxes on the booking's places and fees, leaving out the places `without`.
+    pub(in crate::testing::model) fn tax_lines(&self, without: &[u32]) -> Vec<TaxLine> {
+        if self.is_complimentary() {
             return Vec::new();
         }
-        let (places, fees) = (self.priced(without), self.on_top_of(without).1);
-        let on_fees = |levy: &&Levy| matches!(levy.2, On::All | On::Fees);
-        let of_fees = self.bill.levies.iter().find(on_fees).map(|levy| (levy.0, levy.1));
-        let (mut lines, mut off): (Vec<Levied>, u64) = (Vec::new(), 0);
+        let (places, fees) =
+            (self.priced_places(without), self.discount_and_fees_without(without).1);
+        let on_fees = |tax: &&Tax| matches!(tax.2, TaxScope::All | TaxScope::Fees);
+        let of_fees = self.terms.taxes.iter().find(on_fees).map(|tax| (tax.0, tax.1));
+        let (mut lines, mut discount): (Vec<TaxLine>, u64) = (Vec::new(), 0);
         let mut rates: Vec<(u64, bool)> = Vec::new();
-        for &(rate, on_top, _) in &self.bill.levies {
+        for &(rate, on_top, _) in &self.terms.taxes {
             if !rates.contains(&(rate, on_top)) {
                 rates.push((rate, on_top));
             }
         }
-        off += self.off_on(&places, &|kind| self.rate_of(kind).is_none());
+        discount += self.discount_on(&places, &|category| self.rate_of(category).is_none());
         for at in rates {
-            let its = |kind: usize| self.rate_of(kind) == Some(at);
-            let own = self.off_on(&places, &its);
-            off += own;
-            let sum: u64 = places.iter().filter(|(kind, _)| its(*kind)).map(|it| it.1).sum();
+            let its = |category: usize| self.rate_of(category) == Some(at);
+            let own = self.discount_on(&places, &its);
+            discount += own;
+            let sum: u64 =
+                places.iter().filter(|(category, _)| its(*category)).map(|it| it.1).sum();
             let paid = sum - own + if of_fees == Some(at) { fees } else { 0 };
             let (rate, on_top) = at;
             let whole = 100_000 + if on_top { 0 } else { rate };
@@ -166,8 +178,13 @@ impl Sale {
                 lines.push((rate, on_top, gross.cast_signed(), tax.cast_signed()));
             }
         }
-        if self.bill.deal.as_ref().is_some_and(|deal| matches!(deal.off, Sum::Once(_))) {
-            let rest = self.off_all(&places) - off;
+        if self
+            .terms
+            .promotion
+            .as_ref()
+            .is_some_and(|promotion| matches!(promotion.discount, Amount::PerBooking(_)))
+        {
+            let rest = self.total_discount(&places) - discount;
             let greatest = lines.iter().map(|line| line.2).max();
             if let Some(line) = lines.iter_mut().rfind(|line| Some(line.2) == greatest) {
                 line.2 -= rest.cast_signed();
@@ -176,8 +193,12 @@ impl Sale {
         lines
     }
 
-    /// Records the tax in the next refund, if `left` remains.
-    pub(in crate::testing::model) fn levy_back(&mut self, before: &[Levied], left: &[Levied]) {
+    /// Records the difference between `before` and `left` as the taxes of the next refund.
+    pub(in crate::testing::model) fn record_refund_taxes(
+        &mut self,
+        before: &[TaxLine],
+        left: &[TaxLine],
+    ) {
         let mut lines = before.to_vec();
         for &(rate, on_top, gross, tax) in left {
             match lines.iter_mut().find(|line| (line.0, line.1) == (rate, on_top)) {
@@ -187,7 +208,7 @@ impl Sale {
         }
         lines.retain(|line| (line.2, line.3) != (0, 0));
         if !lines.is_empty() {
-            self.till.levied_back.insert(count_of(self.back.len()), lines);
+            self.ledger.refund_taxes.insert(count_of(self.refunds.len()), lines);
         }
     }
 }

@@ -1,55 +1,70 @@
 //! Requests about accounts, sent to both the inventory and the model.
 
-use rowlock_types::accounts::{ApiKey, Proof, Purpose, SecretHash, SessionView};
+use rowlock_types::accounts::{
+    ApiKey as RealApiKey, Proof as RealProof, Purpose as LinkPurpose, SecretHash, SessionView,
+};
 use rowlock_types::{AccountCommand, AccountView, User};
 
-use super::ops::{timed, wish};
+use super::ops::{op, with_time_steps};
 use super::*;
-use crate::testing::model::accounts::{Deed, Key, KeyAsk, Tenant, Why};
+use crate::testing::model::accounts::{Account, AccountAction, AccountRequest, Login, Proof};
 
-/// Few of each, so that they meet.
+/// The ranges are small, so that requests often collide.
 const USERS: u64 = 4;
 
-fn deed() -> impl Strategy<Value = Deed> {
-    let lock = || prop_oneof![Just("oak".to_owned()), Just("ash".to_owned())];
+fn action() -> impl Strategy<Value = AccountAction> {
+    let password = || prop_oneof![Just("oak".to_owned()), Just("ash".to_owned())];
     let secret = || 0_u8..4;
     let number = || prop_oneof![3 => 0_u8..3, 1 => 0_u8..24];
-    let ms = || prop_oneof![Just(60_000_u64), Just(400_000)];
-    let locks = || prop_oneof![3 => Just(0_u32), 2 => Just(1), 1 => 2_u32..4];
-    let why = prop_oneof![2 => locks().prop_map(Why::Lock), 2 => secret().prop_map(Why::Letter)];
+    let ttl_ms = || prop_oneof![Just(60_000_u64), Just(400_000)];
+    let password_version = || prop_oneof![3 => Just(0_u32), 2 => Just(1), 1 => 2_u32..4];
+    let proof = prop_oneof![
+        2 => password_version().prop_map(Proof::PasswordVersion),
+        2 => secret().prop_map(Proof::Link),
+    ];
     prop_oneof![
-        4 => (0_u8..3, lock()).prop_map(|(address, lock)| Deed::MoveIn { address, lock }),
-        8 => (number(), secret(), ms(), locks())
-            .prop_map(|(number, secret, ms, locks)| Deed::Cut { number, secret, ms, locks }),
-        16 => (0_u8..3, secret(), 1_u8..4, ms(), any::<bool>()).prop_map(
-            |(number, from, by, ms, named)| {
-                Deed::Turn { number, from, to: (from + by) % 4, ms, named }
+        4 => (0_u8..3, password())
+            .prop_map(|(email, password)| AccountAction::Register { email, password }),
+        8 => (number(), secret(), ttl_ms(), password_version())
+            .prop_map(|(number, secret, ttl_ms, password_version)| {
+                AccountAction::LogIn { number, secret, ttl_ms, password_version }
+            }),
+        16 => (0_u8..3, secret(), 1_u8..4, ttl_ms(), any::<bool>()).prop_map(
+            |(number, from, by, ttl_ms, idempotent)| {
+                AccountAction::Rotate { number, from, to: (from + by) % 4, ttl_ms, idempotent }
             }
         ),
         2 => prop_oneof![number().prop_map(Some), Just(None)]
-            .prop_map(|number| Deed::TakeBack { number }),
-        4 => (lock(), why).prop_map(|(lock, why)| Deed::Relock { lock, why }),
-        4 => (any::<bool>(), secret(), ms())
-            .prop_map(|(to_reset, secret, ms)| Deed::Write { to_reset, secret, ms }),
-        3 => secret().prop_map(|secret| Deed::Read { secret }),
-        1 => Just(Deed::MoveOut),
-        2 => any::<bool>().prop_map(Deed::Bell),
+            .prop_map(|number| AccountAction::LogOut { number }),
+        4 => (password(), proof)
+            .prop_map(|(password, proof)| AccountAction::SetPassword { password, proof }),
+        4 => (any::<bool>(), secret(), ttl_ms())
+            .prop_map(|(is_reset, secret, ttl_ms)| {
+                AccountAction::IssueLink { is_reset, secret, ttl_ms }
+            }),
+        3 => secret().prop_map(|secret| AccountAction::VerifyEmail { secret }),
+        1 => Just(AccountAction::Delete),
+        2 => any::<bool>().prop_map(AccountAction::SetSms),
         4 => (0_u8..24, prop_oneof![3 => (0_u8..4, 0_u64..2).prop_map(Some), 1 => Just(None)])
-            .prop_map(|(number, to)| Deed::Lend { number, to }),
+            .prop_map(|(number, grant)| AccountAction::SetApiKey { number, grant }),
     ]
 }
 
-pub(super) fn ask() -> impl Strategy<Value = KeyAsk> {
+pub(super) fn request() -> impl Strategy<Value = AccountRequest> {
     let user = prop_oneof![3 => Just(1_u64), 1 => 2..USERS];
     let by = prop_oneof![6 => Just(None), 6 => Just(Some(0_u64)), 1 => Just(Some(77))];
-    (user, by, deed()).prop_map(|(user, by, deed)| KeyAsk { user, by: by.unwrap_or(user), deed })
+    (user, by, action()).prop_map(|(user, by, action)| AccountRequest {
+        user,
+        by: by.unwrap_or(user),
+        action,
+    })
 }
 
-/// Histories of accounts beside a little traffic.
-pub(super) fn key_steps() -> BoxedStrategy<Vec<(i64, Wish)>> {
-    timed(prop_oneof![
-        8 => ask().prop_map(|ask| Wish::Ask(Ask::Keys(ask))),
-        1 => wish(),
+/// Histories of accounts, mixed with other operations.
+pub(super) fn account_history() -> BoxedStrategy<Vec<(i64, Op)>> {
+    with_time_steps(prop_oneof![
+        8 => request().prop_map(|request| Op::Request(Request::Account(request))),
+        1 => op(),
     ])
 }
 
@@ -57,14 +72,14 @@ pub(super) fn hash(secret: u8) -> SecretHash {
     [secret; 32]
 }
 
-pub(super) fn command(ask: KeyAsk) -> (UserId, u64, CommandKind) {
-    let KeyAsk { user, by, deed } = ask;
+pub(super) fn command(request: AccountRequest) -> (UserId, u64, CommandKind) {
+    let AccountRequest { user, by, action } = request;
     let (user, by) = (UserId(user.into()), UserId(by.into()));
-    let command = match deed {
-        Deed::MoveIn { address, lock } => {
+    let command = match action {
+        AccountAction::Register { email, password } => {
             let doc = User {
-                email: format!("{address}@example.org"),
-                password_hash: lock,
+                email: format!("{email}@example.org"),
+                password_hash: password,
                 first_name: String::new(),
                 last_name: String::new(),
                 phone: "+49".to_owned(),
@@ -72,33 +87,35 @@ pub(super) fn command(ask: KeyAsk) -> (UserId, u64, CommandKind) {
             };
             return (by, 0, CommandKind::RegisterUser { user, doc: Box::new(doc) });
         }
-        Deed::Cut { number, secret, ms: ttl_ms, locks: passwords } => {
+        AccountAction::LogIn { number, secret, ttl_ms, password_version: passwords } => {
             let (session, secret) = (number.into(), hash(secret));
             AccountCommand::StartSession { user, session, secret, ttl_ms, passwords }
         }
-        Deed::Turn { number, from, to, ms: ttl_ms, named: keyed } => {
+        AccountAction::Rotate { number, from, to, ttl_ms, idempotent: keyed } => {
             let (session, from, to) = (number.into(), hash(from), hash(to));
             AccountCommand::RotateSession { user, session, from, to, ttl_ms, keyed }
         }
-        Deed::TakeBack { number } => {
+        AccountAction::LogOut { number } => {
             AccountCommand::EndSessions { user, session: number.map(u128::from) }
         }
-        Deed::Relock { lock: password_hash, why } => {
-            let proof = match why {
-                Why::Lock(number) => Proof::Passwords(number),
-                Why::Letter(secret) => Proof::Link(hash(secret)),
+        AccountAction::SetPassword { password: password_hash, proof } => {
+            let proof = match proof {
+                Proof::PasswordVersion(number) => RealProof::Passwords(number),
+                Proof::Link(secret) => RealProof::Link(hash(secret)),
             };
             AccountCommand::SetPassword { user, password_hash, proof }
         }
-        Deed::Write { to_reset, secret, ms: ttl_ms } => {
-            let purpose = if to_reset { Purpose::Reset } else { Purpose::Verify };
+        AccountAction::IssueLink { is_reset, secret, ttl_ms } => {
+            let purpose = if is_reset { LinkPurpose::Reset } else { LinkPurpose::Verify };
             AccountCommand::IssueLink { user, purpose, secret: hash(secret), ttl_ms }
         }
-        Deed::Read { secret } => AccountCommand::VerifyEmail { user, secret: hash(secret) },
-        Deed::MoveOut => AccountCommand::DeleteUser { user },
-        Deed::Bell(wanted) => AccountCommand::SetTexts { user, wanted },
-        Deed::Lend { number, to } => {
-            let grant = to.map(|to| Box::new(api_key(to)));
+        AccountAction::VerifyEmail { secret } => {
+            AccountCommand::VerifyEmail { user, secret: hash(secret) }
+        }
+        AccountAction::Delete => AccountCommand::DeleteUser { user },
+        AccountAction::SetSms(wanted) => AccountCommand::SetTexts { user, wanted },
+        AccountAction::SetApiKey { number, grant } => {
+            let grant = grant.map(|grant| Box::new(real_api_key(grant)));
             AccountCommand::SetApiKey { user, key: number.into(), grant }
         }
     };
@@ -107,8 +124,8 @@ pub(super) fn command(ask: KeyAsk) -> (UserId, u64, CommandKind) {
     (by, 0, kind)
 }
 
-pub(super) fn api_key((secret, until_ms): (u8, u64)) -> ApiKey {
-    ApiKey {
+pub(super) fn real_api_key((secret, until_ms): (u8, u64)) -> RealApiKey {
+    RealApiKey {
         secret: hash(secret),
         name: "till".to_owned(),
         role: "door".to_owned(),
@@ -117,40 +134,43 @@ pub(super) fn api_key((secret, until_ms): (u8, u64)) -> ApiKey {
     }
 }
 
-fn session(key: Key) -> SessionView {
+fn session(login: Login) -> SessionView {
     SessionView {
-        session: key.number.into(),
-        started_ms: key.cut_ms,
-        used_ms: key.turned_ms,
-        until_ms: key.until_ms,
+        session: login.number.into(),
+        started_ms: login.started_ms,
+        used_ms: login.rotated_ms,
+        until_ms: login.until_ms,
     }
 }
 
 pub(super) fn compare(model: &Model, state: &State) {
     for number in 1..USERS {
         let user = UserId(number.into());
-        let nobody = Tenant::default();
-        let tenant = model.tenants.iter().find(|it| it.user == number);
-        let (here, it) = (tenant.is_some_and(|it| !it.gone), tenant.unwrap_or(&nobody));
-        let keys = it.good_keys(model.clock_ms).into_iter();
-        let loans = model.loans.iter().filter(|loan| loan.0 == number);
-        let mut loans: Vec<_> = loans.copied().collect();
-        loans.sort_unstable();
+        let nobody = Account::default();
+        let account = model.accounts.iter().find(|it| it.user == number);
+        let (exists, it) = (account.is_some_and(|it| !it.deleted), account.unwrap_or(&nobody));
+        let logins = it.active_logins(model.clock_ms).into_iter();
+        let api_keys = model.api_keys.iter().filter(|api_key| api_key.0 == number);
+        let mut api_keys: Vec<_> = api_keys.copied().collect();
+        api_keys.sort_unstable();
         let expected = AccountView {
-            passwords: it.locks,
-            verified_ms: it.known_since_ms,
-            deleted: it.gone,
-            sessions: keys.map(session).collect(),
-            texts: it.bell,
-            api_keys: loans.into_iter().map(|(_, id, to)| (id.into(), api_key(to))).collect(),
+            passwords: it.password_version,
+            verified_ms: it.verified_ms,
+            deleted: it.deleted,
+            sessions: logins.map(session).collect(),
+            texts: it.sms_enabled,
+            api_keys: api_keys
+                .into_iter()
+                .map(|(_, id, to)| (id.into(), real_api_key(to)))
+                .collect(),
         };
         assert_eq!(state.account(user), expected);
         let doc = state.user(user);
         let doc = doc.map(|doc| (doc.password_hash.clone(), !doc.phone.is_empty()));
-        assert_eq!(doc, here.then(|| (it.lock.clone(), it.phone)));
-        if here {
-            let address = format!("{}@example.org", it.address);
-            assert_eq!(state.user_by_email(&address).map(|(id, _)| id), Some(user));
+        assert_eq!(doc, exists.then(|| (it.password.clone(), it.has_phone)));
+        if exists {
+            let email = format!("{}@example.org", it.email);
+            assert_eq!(state.user_by_email(&email).map(|(id, _)| id), Some(user));
         }
     }
 }

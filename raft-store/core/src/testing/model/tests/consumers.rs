@@ -3,13 +3,13 @@
 use rowlock_types::consumers::Lease;
 use rowlock_types::{ConsumerCommand, ConsumerView};
 
-use super::ops::{timed, wish};
+use super::ops::{op, with_time_steps};
 use super::*;
-use crate::testing::model::consumers::{Reader, ReaderAsk};
+use crate::testing::model::consumers::{Consumer, ConsumerRequest};
 
-/// Request of a consumer, before it is known how far the feed is and which lease is the latest.
+/// A consumer operation whose revision and lease are relative to the current state.
 #[derive(Clone, Debug)]
-pub(super) enum ReaderWish {
+pub(super) enum ConsumerOp {
     /// Distance back from the newest revision; `None`: from now on.
     Register {
         name: u8,
@@ -17,19 +17,19 @@ pub(super) enum ReaderWish {
     },
     Lease {
         name: u8,
-        by: u8,
+        worker: u8,
         ttl_ms: u64,
     },
-    /// With the latest lease or sometimes another one; by its holder or somebody else.
-    Done {
+    /// Usually names the latest lease and its holder, and sometimes a wrong one.
+    Acknowledge {
         name: u8,
-        by: Option<u8>,
+        worker: Option<u8>,
         off_by: u64,
         back: i64,
     },
     Yield {
         name: u8,
-        by: Option<u8>,
+        worker: Option<u8>,
         off_by: u64,
     },
     Unregister {
@@ -37,95 +37,106 @@ pub(super) enum ReaderWish {
     },
 }
 
-pub(super) fn reader_wish() -> impl Strategy<Value = ReaderWish> {
+pub(super) fn consumer_op() -> impl Strategy<Value = ConsumerOp> {
     let name = || 0_u8..3;
-    let by = || prop_oneof![4 => Just(None), 1 => (0_u8..2).prop_map(Some)];
+    let worker = || prop_oneof![4 => Just(None), 1 => (0_u8..2).prop_map(Some)];
     let off_by = || prop_oneof![4 => Just(0_u64), 1 => Just(1)];
     prop_oneof![
         4 => (name(), prop_oneof![2 => Just(None), 1 => (-1_i64..5).prop_map(Some)])
-            .prop_map(|(name, back)| ReaderWish::Register { name, back }),
+            .prop_map(|(name, back)| ConsumerOp::Register { name, back }),
         8 => (name(), 0_u8..2, prop_oneof![Just(1_000_u64), Just(3_000)])
-            .prop_map(|(name, by, ttl_ms)| ReaderWish::Lease { name, by, ttl_ms }),
-        8 => (name(), by(), off_by(), -1_i64..5)
-            .prop_map(|(name, by, off_by, back)| ReaderWish::Done { name, by, off_by, back }),
-        2 => (name(), by(), off_by())
-            .prop_map(|(name, by, off_by)| ReaderWish::Yield { name, by, off_by }),
-        1 => name().prop_map(|name| ReaderWish::Unregister { name }),
+            .prop_map(|(name, worker, ttl_ms)| ConsumerOp::Lease { name, worker, ttl_ms }),
+        8 => (name(), worker(), off_by(), -1_i64..5)
+            .prop_map(|(name, worker, off_by, back)| {
+                ConsumerOp::Acknowledge { name, worker, off_by, back }
+            }),
+        2 => (name(), worker(), off_by())
+            .prop_map(|(name, worker, off_by)| ConsumerOp::Yield { name, worker, off_by }),
+        1 => name().prop_map(|name| ConsumerOp::Unregister { name }),
     ]
 }
 
-/// Histories of few consumers beside a little traffic.
-pub(super) fn reader_steps() -> BoxedStrategy<Vec<(i64, Wish)>> {
-    timed(prop_oneof![4 => reader_wish().prop_map(Wish::Reader), 1 => wish()])
+/// Histories of a few consumers, mixed with other operations.
+pub(super) fn consumer_history() -> BoxedStrategy<Vec<(i64, Op)>> {
+    with_time_steps(prop_oneof![4 => consumer_op().prop_map(Op::Consumer), 1 => op()])
 }
 
-impl Pair {
-    pub(super) fn reader_ask(&self, wish: ReaderWish) -> Ask {
+impl Harness {
+    pub(super) fn resolve_consumer(&self, op: ConsumerOp) -> Request {
         let newest = self.revision;
-        let turn_of = |name: u8, by: Option<u8>, off_by: u64| {
-            let reader = self.model.readers.all.iter().find(|reader| reader.name == name);
-            let (holder, number, _) = reader.and_then(|it| it.turn).unwrap_or((0, 1, 0));
-            (by.unwrap_or(holder), number.saturating_sub(off_by))
+        let lease_of = |name: u8, worker: Option<u8>, off_by: u64| {
+            let consumer = self.model.consumers.all.iter().find(|consumer| consumer.name == name);
+            let (holder, number, _) = consumer.and_then(|it| it.lease).unwrap_or((0, 1, 0));
+            (worker.unwrap_or(holder), number.saturating_sub(off_by))
         };
-        Ask::Reader(match wish {
-            ReaderWish::Register { name, back } => {
+        Request::Consumer(match op {
+            ConsumerOp::Register { name, back } => {
                 let after = back.map(|back| newest.saturating_add_signed(-back));
-                ReaderAsk::Register { name, after, newest }
+                ConsumerRequest::Register { name, after, newest }
             }
-            ReaderWish::Lease { name, by, ttl_ms } => ReaderAsk::Lease { name, by, ttl_ms },
-            ReaderWish::Done { name, by, off_by, back } => {
-                let (by, turn) = turn_of(name, by, off_by);
+            ConsumerOp::Lease { name, worker, ttl_ms } => {
+                ConsumerRequest::Lease { name, worker, ttl_ms }
+            }
+            ConsumerOp::Acknowledge { name, worker, off_by, back } => {
+                let (worker, lease) = lease_of(name, worker, off_by);
                 let revision = newest.saturating_add_signed(-back);
-                ReaderAsk::Done { name, by, turn, revision, newest }
+                ConsumerRequest::Acknowledge { name, worker, lease, revision, newest }
             }
-            ReaderWish::Yield { name, by, off_by } => {
-                let (by, turn) = turn_of(name, by, off_by);
-                ReaderAsk::Yield { name, by, turn }
+            ConsumerOp::Yield { name, worker, off_by } => {
+                let (worker, lease) = lease_of(name, worker, off_by);
+                ConsumerRequest::Yield { name, worker, lease }
             }
-            ReaderWish::Unregister { name } => ReaderAsk::Unregister { name },
+            ConsumerOp::Unregister { name } => ConsumerRequest::Unregister { name },
         })
     }
 
-    pub(super) fn compare_readers(&self) {
-        let mut all = self.model.readers.all.clone();
-        all.sort_by_key(|reader| reader.name);
-        let seen: Vec<Reader> = self.state.consumers().iter().map(reader).collect();
-        assert_eq!(seen, all);
+    pub(super) fn compare_consumers(&self) {
+        let mut all = self.model.consumers.all.clone();
+        all.sort_by_key(|consumer| consumer.name);
+        let actual: Vec<Consumer> = self.state.consumers().iter().map(consumer).collect();
+        assert_eq!(actual, all);
     }
 }
 
-fn named(name: u8) -> String {
+fn consumer_name(name: u8) -> String {
     format!("consumer-{name}")
 }
 
-fn holder(by: u8) -> String {
-    format!("api-{by}")
+fn holder(worker: u8) -> String {
+    format!("api-{worker}")
 }
 
-fn digit(name: &str) -> u8 {
+fn suffix_of(name: &str) -> u8 {
     name.rsplit('-').next().unwrap().parse().unwrap()
 }
 
-pub(super) fn reader(view: &ConsumerView) -> Reader {
-    let turn = |lease: &Lease| (digit(&lease.holder), lease.number, lease.until_ms);
-    let (done, turn) = (view.position, view.lease.as_ref().map(turn));
-    Reader { name: digit(&view.name), done, turn }
+pub(super) fn consumer(view: &ConsumerView) -> Consumer {
+    let lease = |lease: &Lease| (suffix_of(&lease.holder), lease.number, lease.until_ms);
+    let (position, lease) = (view.position, view.lease.as_ref().map(lease));
+    Consumer { name: suffix_of(&view.name), position, lease }
 }
 
-pub(super) fn reader_command(ask: ReaderAsk) -> CommandKind {
-    CommandKind::Consumer(match ask {
-        ReaderAsk::Register { name, after, .. } => {
-            ConsumerCommand::Register { name: named(name), after }
+pub(super) fn command(request: ConsumerRequest) -> CommandKind {
+    CommandKind::Consumer(match request {
+        ConsumerRequest::Register { name, after, .. } => {
+            ConsumerCommand::Register { name: consumer_name(name), after }
         }
-        ReaderAsk::Lease { name, by, ttl_ms } => {
-            ConsumerCommand::Lease { name: named(name), holder: holder(by), ttl_ms }
+        ConsumerRequest::Lease { name, worker, ttl_ms } => {
+            ConsumerCommand::Lease { name: consumer_name(name), holder: holder(worker), ttl_ms }
         }
-        ReaderAsk::Done { name, by, turn: lease, revision, .. } => {
-            ConsumerCommand::Acknowledge { name: named(name), holder: holder(by), lease, revision }
+        ConsumerRequest::Acknowledge { name, worker, lease, revision, .. } => {
+            ConsumerCommand::Acknowledge {
+                name: consumer_name(name),
+                holder: holder(worker),
+                lease,
+                revision,
+            }
         }
-        ReaderAsk::Yield { name, by, turn: lease } => {
-            ConsumerCommand::Yield { name: named(name), holder: holder(by), lease }
+        ConsumerRequest::Yield { name, worker, lease } => {
+            ConsumerCommand::Yield { name: consumer_name(name), holder: holder(worker), lease }
         }
-        ReaderAsk::Unregister { name } => ConsumerCommand::Unregister { name: named(name) },
+        ConsumerRequest::Unregister { name } => {
+            ConsumerCommand::Unregister { name: consumer_name(name) }
+        }
     })
 }

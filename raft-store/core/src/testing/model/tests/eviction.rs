@@ -1,5 +1,6 @@
-//! A second state beside the first, which leaves its events on disk whenever it may, and loses power now and then.
-//! None of this may be visible.
+//! A second replica that evicts its events to disk whenever it can, and sometimes crashes.
+//!
+//! It must behave exactly like the replica that keeps everything in memory.
 
 use rowlock_types::Applied;
 
@@ -7,13 +8,13 @@ use super::*;
 use crate::codec::record_key::event_prefixes;
 
 #[derive(Default)]
-pub(super) struct Sleeper {
+pub(super) struct EvictingReplica {
     state: State,
     disk: BTreeMap<Vec<u8>, Vec<u8>>,
     /// Commands applied since the last flush, as the log keeps them.
     log: Vec<(u64, u64, Command)>,
     pub(super) evicted: u64,
-    pub(super) woken: u64,
+    pub(super) reloaded: u64,
 }
 
 fn rows_of(disk: &BTreeMap<Vec<u8>, Vec<u8>>, no: (u16, u32)) -> Vec<(RecordKey, Vec<u8>)> {
@@ -24,13 +25,13 @@ fn rows_of(disk: &BTreeMap<Vec<u8>, Vec<u8>>, no: (u16, u32)) -> Vec<(RecordKey,
     rows.map(|(row, bytes)| (RecordKey::from_bytes(row).unwrap(), bytes.clone())).collect()
 }
 
-impl Sleeper {
+impl EvictingReplica {
     pub(super) fn new() -> Self {
         Self { state: State::new(Config { clock_bound_ms: BOUND_MS }), ..Self::default() }
     }
 
-    fn wake(&mut self, no: (u16, u32)) {
-        self.woken += 1;
+    fn reload(&mut self, no: (u16, u32)) {
+        self.reloaded += 1;
         let rows = rows_of(&self.disk, no);
         let cold = self.state.apart(no).unwrap().read(&rows).unwrap();
         assert_eq!(self.state.audit_cold(cold), Vec::<String>::new(), "audit of a cold event");
@@ -40,22 +41,26 @@ impl Sleeper {
 
     fn apply(&mut self, stamp_ms: u64, index: u64, command: &Command) -> (Applied, Vec<Change>) {
         if let Some(no) = self.state.cold_for(command) {
-            self.wake(no);
+            self.reload(no);
         }
         let applied = self.state.apply(stamp_ms, index, command);
         (applied, self.state.take_changes())
     }
 
     /// Applies the same command, and expects the same answer and changes.
-    pub(super) fn follow(
+    pub(super) fn apply_and_compare(
         &mut self,
         (stamp_ms, index, command): (u64, u64, &Command),
         (applied, changes): (&Applied, &Vec<Change>),
     ) {
-        let (its, its_changes) = self.apply(stamp_ms, index, command);
-        assert_eq!((&its, &its_changes), (applied, changes), "a cold event answers otherwise");
+        let (own_applied, own_changes) = self.apply(stamp_ms, index, command);
+        assert_eq!(
+            (&own_applied, &own_changes),
+            (applied, changes),
+            "a cold event answers differently"
+        );
         self.log.push((stamp_ms, index, command.clone()));
-        // Not at the moment of a flush: dirty events must then stay in memory.
+        // Evicts more often than it flushes, to check that dirty events stay in memory.
         if index.is_multiple_of(3) {
             self.evicted += self.state.evict_over(0).len() as u64;
         }
@@ -76,13 +81,13 @@ impl Sleeper {
     }
 
     /// Loads the state on disk, event by event, and replays the rest of the log.
-    pub(super) fn lose_power(&mut self, expected: &State) {
+    pub(super) fn crash_and_recover(&mut self, expected: &State) {
         let mut state = State::new(Config { clock_bound_ms: BOUND_MS });
         let is_of_event = |key: RecordKey| key.event().is_some();
         for (row, bytes) in &self.disk {
             let key = RecordKey::from_bytes(row).unwrap();
-            let says_what_it_is = matches!(key, RecordKey::Event(_) | RecordKey::Retention(_));
-            if !is_of_event(key) || says_what_it_is {
+            let is_event_header = matches!(key, RecordKey::Event(_) | RecordKey::Retention(_));
+            if !is_of_event(key) || is_event_header {
                 state.load_record(key, bytes).unwrap();
             }
         }
@@ -100,7 +105,7 @@ impl Sleeper {
         self.compare(expected);
     }
 
-    /// Checks that everything is the same once it is read back, and on disk as well.
+    /// Checks that the reloaded state and the records on disk match `expected`.
     pub(super) fn compare(&mut self, expected: &State) {
         for event in expected.events_after(None, 10).0 {
             assert_eq!(self.state.event(event.event).as_ref(), Some(&event));
@@ -108,7 +113,7 @@ impl Sleeper {
         assert_eq!(self.state.stats(), expected.stats());
         self.flush();
         for no in self.state.cold_events() {
-            self.wake(no);
+            self.reload(no);
         }
         assert_eq!(self.state.digest(), expected.digest());
         let rows = expected.record_keys().into_iter();
@@ -119,29 +124,30 @@ impl Sleeper {
 }
 
 #[test]
-fn what_is_left_on_disk_and_read_back_is_what_it_was() {
-    sleeps(150, &steps());
+fn evicted_event_is_unchanged_after_reload() {
+    check_eviction(150, &history());
 }
 
 #[test]
-fn a_waitlist_that_is_left_on_disk_and_read_back_is_what_it_was() {
-    sleeps(150, &waitlists::wait_steps());
+fn evicted_waitlist_is_unchanged_after_reload() {
+    check_eviction(150, &waitlists::waitlist_history());
 }
 
 #[test]
-fn an_archive_that_is_left_on_disk_and_read_back_is_what_it_was() {
-    sleeps(150, &retention::keep_steps());
+fn evicted_archived_event_is_unchanged_after_reload() {
+    check_eviction(150, &retention::retention_history());
 }
 
-fn sleeps(cases: u32, steps: &BoxedStrategy<Vec<(i64, Wish)>>) {
+fn check_eviction(cases: u32, history: &BoxedStrategy<Vec<(i64, Op)>>) {
     let counted = Cell::new((0, 0));
-    let outcome = runner(cases, 0x0051_ee9f).run(steps, |steps| {
-        let (sleeper, (evicted, woken)) = (run(steps, Some(Sleeper::new())).1, counted.get());
-        let sleeper = sleeper.expect("it was given one");
-        counted.set((evicted + sleeper.evicted, woken + sleeper.woken));
+    let outcome = runner(cases, 0x0051_ee9f).run(history, |history| {
+        let (evicting, (evicted, reloaded)) =
+            (run(history, Some(EvictingReplica::new())).1, counted.get());
+        let evicting = evicting.expect("it was given one");
+        counted.set((evicted + evicting.evicted, reloaded + evicting.reloaded));
         Ok(())
     });
     outcome.unwrap();
-    let (evicted, woken) = counted.get();
-    assert!(evicted > 1_000 && woken > 1_000, "{evicted} were evicted, {woken} woken");
+    let (evicted, reloaded) = counted.get();
+    assert!(evicted > 1_000 && reloaded > 1_000, "{evicted} were evicted, {reloaded} reloaded");
 }

@@ -1,8 +1,8 @@
-//! The hall that both events are in.
+//! The seat map that both test events use.
 
 use rowlock_proto::seat_map::{Area, Category, Row, Seat, SeatMap, Section, Shape, flag};
 
-use super::Kind;
+use super::SeatKind;
 
 /// The hall: two sections, an aisle, a pillar, wheelchair places.
 ///
@@ -14,23 +14,23 @@ use super::Kind;
 ///
 /// Section, row, stretch, category, kind, wheelchair, x and y of each seat.
 pub(super) const HALL: [HallSeat; 15] = [
-    (0, 0, 0, 0, Kind::Plain, false, 0, 0),
-    (0, 0, 0, 0, Kind::Plain, false, 500, 0),
-    (0, 0, 0, 0, Kind::Plain, false, 1_000, 0),
-    (0, 0, 0, 0, Kind::Plain, false, 1_500, 0),
-    (0, 0, 1, 0, Kind::Plain, false, 3_000, 0),
-    (0, 0, 1, 0, Kind::Plain, false, 3_500, 0),
-    (0, 1, 2, 0, Kind::Plain, false, 0, 900),
-    (0, 1, 2, 0, Kind::Plain, false, 500, 900),
-    (0, 1, 2, 0, Kind::Plain, false, 1_000, 900),
-    (0, 1, 3, 1, Kind::Plain, false, 1_500, 900),
-    (1, 2, 4, 1, Kind::Pillar, false, 0, 2_000),
-    (1, 2, 4, 1, Kind::Pillar, false, 500, 2_000),
-    (1, 2, 5, 1, Kind::Accessible, true, 1_000, 2_000),
-    (1, 2, 5, 1, Kind::Accessible, true, 1_500, 2_000),
-    (1, 2, 5, 1, Kind::Accessible, false, 2_000, 2_000),
+    (0, 0, 0, 0, SeatKind::Standard, false, 0, 0),
+    (0, 0, 0, 0, SeatKind::Standard, false, 500, 0),
+    (0, 0, 0, 0, SeatKind::Standard, false, 1_000, 0),
+    (0, 0, 0, 0, SeatKind::Standard, false, 1_500, 0),
+    (0, 0, 1, 0, SeatKind::Standard, false, 3_000, 0),
+    (0, 0, 1, 0, SeatKind::Standard, false, 3_500, 0),
+    (0, 1, 2, 0, SeatKind::Standard, false, 0, 900),
+    (0, 1, 2, 0, SeatKind::Standard, false, 500, 900),
+    (0, 1, 2, 0, SeatKind::Standard, false, 1_000, 900),
+    (0, 1, 3, 1, SeatKind::Standard, false, 1_500, 900),
+    (1, 2, 4, 1, SeatKind::RestrictedView, false, 0, 2_000),
+    (1, 2, 4, 1, SeatKind::RestrictedView, false, 500, 2_000),
+    (1, 2, 5, 1, SeatKind::Accessible, true, 1_000, 2_000),
+    (1, 2, 5, 1, SeatKind::Accessible, true, 1_500, 2_000),
+    (1, 2, 5, 1, SeatKind::Accessible, false, 2_000, 2_000),
 ];
-pub(super) type HallSeat = (u16, u32, u32, usize, Kind, bool, i32, i32);
+pub(super) type HallSeat = (u16, u32, u32, usize, SeatKind, bool, i32, i32);
 
 pub(super) const FOCUS_MM: (i32, i32) = (1_000, -300);
 pub(super) const LAWN: u32 = 4;
@@ -42,10 +42,10 @@ pub(super) fn map() -> Vec<u8> {
         y_mm,
         category: u8::try_from(category).unwrap(),
         flags: match (kind, wheelchair) {
-            (Kind::Plain, _) => 0,
-            (Kind::Pillar, _) => flag::RESTRICTED_VIEW,
-            (Kind::Accessible, true) => flag::WHEELCHAIR,
-            (Kind::Accessible, false) => flag::COMPANION,
+            (SeatKind::Standard, _) => 0,
+            (SeatKind::RestrictedView, _) => flag::RESTRICTED_VIEW,
+            (SeatKind::Accessible, true) => flag::WHEELCHAIR,
+            (SeatKind::Accessible, false) => flag::COMPANION,
         },
     };
     let row = |label: &str, seats: &[HallSeat]| Row {

@@ -1,12 +1,12 @@
-//! Bookings and answers of both sides in one form, so that they can be compared.
+//! Converts bookings and responses of the inventory and the model to one form, so that they can be compared.
 
-use rowlock_types::terms::TaxLine;
+use rowlock_types::terms::TaxLine as RealTaxLine;
 use rowlock_types::{ChangeKind, QueueChange, TermsChange, WaitlistChange};
 
 use super::*;
 
-/// Returns true if a shard may do it by itself, in the course of anybody's command.
-pub(super) fn is_own_doing(change: &ChangeKind) -> bool {
+/// Returns true if the shard may make this change by itself while it applies any command.
+pub(super) fn is_side_effect(change: &ChangeKind) -> bool {
     let offers = |change: &WaitlistChange| {
         matches!(change, WaitlistChange::Offered { .. } | WaitlistChange::PassedOver { .. })
     };
@@ -22,121 +22,139 @@ pub(super) fn is_own_doing(change: &ChangeKind) -> bool {
     }
 }
 
-/// A sale as it is shown: what is left of it, and not what the keys were.
-pub(super) fn plain(sale: &Sale) -> Sale {
-    let mut shown = Sale {
+/// Returns a booking as queries expose it: with only its current places, and without request keys.
+pub(super) fn normalise(booking: &Booking) -> Booking {
+    let mut normal = Booking {
         key: 0,
-        asked: Asked::default(),
-        basket: plain_basket(Vec::new()),
+        past_requests: PastRequests::default(),
+        cart: seats_only_cart(Vec::new()),
         seats: Vec::new(),
         prices: Vec::new(),
         areas: Vec::new(),
-        moves: Moves::default(),
-        extended_from_ms: u64::from(sale.extended_from_ms != 0),
-        till: payments::plain(&sale.till),
-        back: sale.back.iter().map(|(_, amount, name)| (0, *amount, name.clone())).collect(),
-        ..sale.clone()
+        exchanges: Exchanges::default(),
+        extended_from_ms: u64::from(booking.extended_from_ms != 0),
+        ledger: payments::normalise(&booking.ledger),
+        refunds: booking
+            .refunds
+            .iter()
+            .map(|(_, amount, name)| (0, *amount, name.clone()))
+            .collect(),
+        ..booking.clone()
     };
-    let (discount, fees) = sale.on_top();
-    let code = sale.bill.deal.as_ref().map(|deal| deal.code.clone()).unwrap_or_default();
-    let (way, agreed) = (sale.bill.way.clone(), sale.bill.agreed);
-    let (shown_as, levied) = ((discount, fees, code), sale.levied(&[]));
-    shown.bill = Bill { way, agreed, shown: shown_as, levied, ..Bill::default() };
-    shown.doors.merged.clear();
-    shown.doors.undone.clear();
-    shown.doors.voids.values_mut().for_each(|key| *key = 0);
-    for pass in shown.passes.values_mut() {
-        if let Some((_, _, key)) = &mut pass.2 {
+    let (discount, fees) = booking.discount_and_fees();
+    let code = booking
+        .terms
+        .promotion
+        .as_ref()
+        .map(|promotion| promotion.code.clone())
+        .unwrap_or_default();
+    let (channel, refund_policy) = (booking.terms.channel.clone(), booking.terms.refund_policy);
+    let (displayed, tax_lines) = ((discount, fees, code), booking.tax_lines(&[]));
+    normal.terms =
+        BookingTerms { channel, refund_policy, displayed, tax_lines, ..BookingTerms::default() };
+    normal.check_ins.merged.clear();
+    normal.check_ins.undone.clear();
+    normal.check_ins.voids.values_mut().for_each(|key| *key = 0);
+    for ticket in normal.tickets.values_mut() {
+        if let Some((_, _, key)) = &mut ticket.2 {
             *key = 0;
         }
     }
     let mut lawn = Vec::new();
     let mut numbers = Vec::new();
-    for (number, place, price) in sale.here() {
+    for (number, place, price) in booking.places() {
         match place {
-            Where::Seat(seat) => {
-                shown.seats.push(seat);
-                shown.prices.push(price);
+            Place::Seat(seat) => {
+                normal.seats.push(seat);
+                normal.prices.push(price);
                 numbers.push(number);
             }
-            Where::Area(area) => lawn.push((area, price, number)),
+            Place::Area(area) => lawn.push((area, price, number)),
         }
     }
     lawn.sort_unstable();
     for (area, price, number) in lawn {
         numbers.push(number);
-        match shown.areas.last_mut().filter(|last| (last.0, last.2) == (area, price)) {
+        match normal.areas.last_mut().filter(|last| (last.0, last.2) == (area, price)) {
             Some((_, count, _)) => *count += 1,
-            None => shown.areas.push((area, 1, price)),
+            None => normal.areas.push((area, 1, price)),
         }
     }
-    let sorts = &sale.bill.sorts;
-    let sorted = sale.granted().iter().zip(sorts).any(|(_, sort)| !sort.is_empty());
-    if sorted {
-        shown.bill.sorts = numbers.iter().map(|&it| sorts[it as usize].clone()).collect();
+    let ticket_types = &booking.terms.ticket_types;
+    let has_types = booking
+        .all_places()
+        .iter()
+        .zip(ticket_types)
+        .any(|(_, ticket_type)| !ticket_type.is_empty());
+    if has_types {
+        normal.terms.ticket_types =
+            numbers.iter().map(|&it| ticket_types[it as usize].clone()).collect();
     }
-    if sorted || sale.moves.any() {
-        shown.moves.shown = numbers;
+    if has_types || booking.exchanges.any() {
+        normal.exchanges.display_order = numbers;
     }
-    shown
+    normal
 }
 
-pub(super) fn told(said: Said) -> Said {
-    let plain = |(event, number, sale): Seen| (event, number, plain(&sale));
-    match said {
-        Said::Booking(seen) => Said::Booking(plain(seen)),
-        Said::Begun(seen, attempt) => Said::Begun(plain(seen), attempt),
-        Said::RefundDue(seen) => Said::RefundDue(plain(seen)),
-        Said::Back(seen, refund) => Said::Back(plain(seen), refund),
-        Said::Done
-        | Said::Reader(_)
-        | Said::Scans(_)
-        | Said::Turn(_)
-        | Said::Alive(_)
-        | Said::Tended(..)
-        | Said::Refused(..)
-        | Said::Spot(_)
-        | Said::Stepped(_) => said,
+pub(super) fn normalise_response(response: Response) -> Response {
+    let normalise =
+        |(event_no, number, booking): BookingSnapshot| (event_no, number, normalise(&booking));
+    match response {
+        Response::Booking(snapshot) => Response::Booking(normalise(snapshot)),
+        Response::PaymentBegun(snapshot, attempt) => {
+            Response::PaymentBegun(normalise(snapshot), attempt)
+        }
+        Response::RefundDue(snapshot) => Response::RefundDue(normalise(snapshot)),
+        Response::Refund(snapshot, refund) => Response::Refund(normalise(snapshot), refund),
+        Response::Done
+        | Response::Consumer(_)
+        | Response::Scans(_)
+        | Response::WaitlistEntry(_)
+        | Response::LoginAlive(_)
+        | Response::Processed(..)
+        | Response::Refused(..)
+        | Response::QueuePosition(_)
+        | Response::Admitted(_) => response,
     }
 }
 
-pub(super) fn seen(view: BookingView) -> Seen {
-    let standing = match view.state {
-        BookingState::Held => Standing::Held,
-        BookingState::Paying => Standing::Paying,
-        BookingState::Confirmed => Standing::Confirmed,
-        BookingState::Released => Standing::Released,
-        BookingState::Expired => Standing::Expired,
-        BookingState::RefundDue => Standing::RefundDue,
-        BookingState::Refunded => Standing::Refunded,
-        BookingState::Capturing => Standing::Capturing,
+pub(super) fn from_view(view: BookingView) -> BookingSnapshot {
+    let state = match view.state {
+        RealBookingState::Held => BookingState::Held,
+        RealBookingState::Paying => BookingState::Paying,
+        RealBookingState::Confirmed => BookingState::Confirmed,
+        RealBookingState::Released => BookingState::Released,
+        RealBookingState::Expired => BookingState::Expired,
+        RealBookingState::RefundDue => BookingState::RefundDue,
+        RealBookingState::Refunded => BookingState::Refunded,
+        RealBookingState::Capturing => BookingState::Capturing,
     };
     let areas: u64 = view.areas.iter().map(|line| line.price * u64::from(line.count)).sum();
-    let gift = view
+    let complimentary = view
         .money
         .as_ref()
-        .is_some_and(|money| money.direct && money.receipts[0].tender == Tender::Complimentary);
+        .is_some_and(|money| money.direct && money.receipts[0].tender == RealTender::Complimentary);
     let listed = view.prices.iter().sum::<u64>() + areas;
     let on_top: i64 = view.taxes.iter().filter(|it| !it.included).map(|it| it.tax).sum();
     let total = listed - view.discount + view.fees + on_top.cast_unsigned();
-    assert_eq!(view.total, if gift { 0 } else { total });
-    let levied = |lines: &[TaxLine]| -> Vec<Levied> {
-        let line = |it: &TaxLine| (it.rate.into(), !it.included, it.gross, it.tax);
+    assert_eq!(view.total, if complimentary { 0 } else { total });
+    let tax_lines = |lines: &[RealTaxLine]| -> Vec<TaxLine> {
+        let line = |it: &RealTaxLine| (it.rate.into(), !it.included, it.gross, it.tax);
         lines.iter().map(line).collect()
     };
-    let back = (0..).zip(&view.refunds).filter(|(_, refund)| !refund.taxes.is_empty());
-    let levied_back = back.map(|(number, refund)| (number, levied(&refund.taxes))).collect();
-    let shown = (view.discount, view.fees, view.promotion);
-    let pass = |(place, ticket): (u32, Ticket)| {
-        let used = ticket.redeemed.map(|it| (it.door, it.at_ms, 0));
+    let refunds = (0..).zip(&view.refunds).filter(|(_, refund)| !refund.taxes.is_empty());
+    let refund_taxes = refunds.map(|(number, refund)| (number, tax_lines(&refund.taxes))).collect();
+    let displayed = (view.discount, view.fees, view.promotion);
+    let from_ticket = |(place, ticket): (u32, RealTicket)| {
+        let scan = ticket.redeemed.map(|it| (it.door, it.at_ms, 0));
         let holder = ticket.holder.map(|holder| u64::try_from(holder.0).unwrap());
-        (place, (holder, ticket.version, used))
+        (place, (holder, ticket.version, scan))
     };
-    let event = usize::try_from(view.event.0 - event_id(0).0).unwrap();
-    let sale = Sale {
+    let event_no = usize::try_from(view.event.0 - event_id(0).0).unwrap();
+    let booking = Booking {
         user: u64::try_from(view.user.0).unwrap(),
         key: 0,
-        standing,
+        state,
         seats: view.seats,
         prices: view.prices,
         created_ms: view.created_ms,
@@ -145,47 +163,49 @@ pub(super) fn seen(view: BookingView) -> Seen {
         attempt: view.attempt,
         intent: view.intent,
         confirmed_ms: view.confirmed_ms,
-        declined: view.decline_reason,
+        decline_reason: view.decline_reason,
         areas: view.areas.iter().map(|line| (line.area, line.count, line.price)).collect(),
-        gone: view.gone.into_iter().collect(),
+        removed: view.gone.into_iter().collect(),
         extended_from_ms: view.extended.into(),
-        back: view.refunds.into_iter().map(|it| (0, it.amount, it.reference)).collect(),
-        passes: view.tickets.into_iter().map(pass).collect(),
-        doors: AtDoors {
+        refunds: view.refunds.into_iter().map(|it| (0, it.amount, it.reference)).collect(),
+        tickets: view.tickets.into_iter().map(from_ticket).collect(),
+        check_ins: CheckIns {
             voids: view.voids.into_iter().map(|(place, _)| (place, 0)).collect(),
-            ..AtDoors::default()
+            ..CheckIns::default()
         },
-        till: Till { levied_back, ..payments::seen(view.money, view.charged) },
-        moves: Moves { shown: view.numbers, ..Moves::default() },
-        bill: Bill {
-            way: view.channel,
-            agreed: view.refund_policy.map(terms::agreed),
-            shown,
-            sorts: view.types,
-            levied: levied(&view.taxes),
-            ..Bill::default()
+        ledger: Ledger { refund_taxes, ..payments::from_view(view.money, view.charged) },
+        exchanges: Exchanges { display_order: view.numbers, ..Exchanges::default() },
+        terms: BookingTerms {
+            channel: view.channel,
+            refund_policy: view.refund_policy.map(terms::refund_policy),
+            displayed,
+            ticket_types: view.types,
+            tax_lines: tax_lines(&view.taxes),
+            ..BookingTerms::default()
         },
-        gone_for_good: false,
-        basket: plain_basket(Vec::new()),
-        asked: Asked::default(),
+        collected: false,
+        cart: seats_only_cart(Vec::new()),
+        past_requests: PastRequests::default(),
     };
-    (event, view.booking.locator().seq(), sale)
+    (event_no, view.booking.locator().seq(), booking)
 }
 
-pub(super) fn heard(answer: Answer) -> Said {
+pub(super) fn from_answer(answer: Answer) -> Response {
     match answer {
-        Ok(Reply::Done) => Said::Done,
-        Ok(Reply::Booking(view)) => Said::Booking(seen(*view)),
-        Ok(Reply::PaymentBegun { booking, attempt }) => Said::Begun(seen(*booking), attempt),
-        Ok(Reply::RefundDue(view)) => Said::RefundDue(seen(*view)),
-        Ok(Reply::Refund { booking, refund }) => Said::Back(seen(*booking), refund),
-        Ok(Reply::Queue(reply)) => waiting_rooms::line_heard(reply),
-        Ok(Reply::Tended { steps, more }) => Said::Tended(steps, more),
-        Ok(Reply::Consumer(view)) => Said::Reader(consumers::reader(&view)),
-        Ok(Reply::Scans(outcomes)) => doors::heard(outcomes),
-        Ok(Reply::Session { alive }) => Said::Alive(alive),
-        Ok(Reply::Waiter(view)) => Said::Turn(waitlists::seat(*view)),
-        Ok(Reply::Expired { .. }) => panic!("only a sweep is answered so"),
-        Err(refusal) => Said::Refused(refusal.code, refusal.seats, refusal.limit),
+        Ok(Reply::Done) => Response::Done,
+        Ok(Reply::Booking(view)) => Response::Booking(from_view(*view)),
+        Ok(Reply::PaymentBegun { booking, attempt }) => {
+            Response::PaymentBegun(from_view(*booking), attempt)
+        }
+        Ok(Reply::RefundDue(view)) => Response::RefundDue(from_view(*view)),
+        Ok(Reply::Refund { booking, refund }) => Response::Refund(from_view(*booking), refund),
+        Ok(Reply::Queue(reply)) => waiting_rooms::from_reply(reply),
+        Ok(Reply::Tended { steps, more }) => Response::Processed(steps, more),
+        Ok(Reply::Consumer(view)) => Response::Consumer(consumers::consumer(&view)),
+        Ok(Reply::Scans(outcomes)) => doors::from_outcomes(outcomes),
+        Ok(Reply::Session { alive }) => Response::LoginAlive(alive),
+        Ok(Reply::Waiter(view)) => Response::WaitlistEntry(waitlists::entry_view(*view)),
+        Ok(Reply::Expired { .. }) => panic!("only a sweep gets this reply"),
+        Err(refusal) => Response::Refused(refusal.code, refusal.seats, refusal.limit),
     }
 }

@@ -1,67 +1,80 @@
 //! Requests about organisations, sent to both the inventory and the model.
 
 use rowlock_proto::ids::OrganisationId;
-use rowlock_types::organisations::{Invitation, Invite, Legal, MemberRole, Membership};
+use rowlock_types::organisations::{
+    Invitation as RealInvitation, Invite, Legal, MemberRole, Membership as RealMembership,
+};
 use rowlock_types::{OrganisationCommand, OrganisationView};
 
-use super::ops::{timed, wish};
+use super::ops::{op, with_time_steps};
 use super::webhooks;
 use super::*;
-use crate::testing::model::organisations::{Badge, Firm, FirmAsk, FirmDeed, Hat, Letter};
+use crate::testing::model::organisations::{
+    ApiKey, Invitation, Organisation, OrganisationAction, OrganisationRequest, Role,
+};
 
-/// Few of each, so that they meet.
+/// The ranges are small, so that requests often collide.
 const USERS: u64 = 4;
-const FIRMS: u64 = 3;
+const ORGANISATIONS: u64 = 3;
 
-fn hat() -> impl Strategy<Value = Hat> {
-    prop_oneof![3 => Just(Hat::Boss), 1 => Just(Hat::Manager), 1 => Just(Hat::Seller),
-        1 => Just(Hat::Door)]
+fn role() -> impl Strategy<Value = Role> {
+    prop_oneof![3 => Just(Role::Owner), 1 => Just(Role::Manager), 1 => Just(Role::Seller),
+        1 => Just(Role::Door)]
 }
 
-fn deed() -> impl Strategy<Value = FirmDeed> {
+fn action() -> impl Strategy<Value = OrganisationAction> {
     let name = || prop_oneof![3 => Just("Anvil".to_owned()), 1 => Just("Forge".to_owned())];
     let user = || 1..USERS;
     let (number, secret) = (|| 0_u8..3, || prop_oneof![3 => Just(0_u8), 1 => Just(1)]);
-    let ms = prop_oneof![Just(60_000_u64), Just(400_000)];
+    let ttl_ms = prop_oneof![Just(60_000_u64), Just(400_000)];
     prop_oneof![
-        8 => (user(), name()).prop_map(|(owner, name)| FirmDeed::Found { owner, name }),
-        1 => name().prop_map(|name| FirmDeed::Rename { name }),
-        1 => prop_oneof![Just("de".to_owned()), Just(String::new())].prop_map(FirmDeed::Speak),
-        8 => (number(), secret(), hat(), ms)
-            .prop_map(|(number, secret, hat, ms)| FirmDeed::Write { number, secret, hat, ms }),
-        1 => number().prop_map(|number| FirmDeed::Burn { number }),
+        8 => (user(), name()).prop_map(|(owner, name)| OrganisationAction::Create { owner, name }),
+        1 => name().prop_map(|name| OrganisationAction::Rename { name }),
+        1 => prop_oneof![Just("de".to_owned()), Just(String::new())]
+            .prop_map(OrganisationAction::SetLanguage),
+        8 => (number(), secret(), role(), ttl_ms)
+            .prop_map(|(number, secret, role, ttl_ms)| {
+                OrganisationAction::Invite { number, secret, role, ttl_ms }
+            }),
+        1 => number().prop_map(|number| OrganisationAction::Withdraw { number }),
         10 => (number(), secret(), user())
-            .prop_map(|(number, secret, user)| FirmDeed::ComeIn { number, secret, user }),
-        4 => (user(), hat()).prop_map(|(user, hat)| FirmDeed::Dress { user, hat }),
-        4 => user().prop_map(|user| FirmDeed::SendOff { user }),
+            .prop_map(|(number, secret, user)| OrganisationAction::Accept { number, secret, user }),
+        4 => (user(), role()).prop_map(|(user, role)| OrganisationAction::SetRole { user, role }),
+        4 => user().prop_map(|user| OrganisationAction::Remove { user }),
         4 => (0_u8..20, prop_oneof![3 => (0_u8..2, 0_u64..2).prop_map(Some), 1 => Just(None)])
-            .prop_map(|(number, to)| FirmDeed::Pin { number, to }),
+            .prop_map(|(number, grant)| OrganisationAction::SetApiKey { number, grant }),
         8 => (user(), 1_u64..9, prop_oneof![2 => Just(true), 1 => Just(false)])
-            .prop_map(|(user, at, is_in)| FirmDeed::Whisper { user, at, is_in }),
-        4 => webhooks::deed(),
+            .prop_map(|(user, revision, is_member)| {
+                OrganisationAction::NoteMembership { user, revision, is_member }
+            }),
+        4 => webhooks::action(),
     ]
 }
 
-fn ask() -> impl Strategy<Value = FirmAsk> {
+fn request() -> impl Strategy<Value = OrganisationRequest> {
     let by = prop_oneof![4 => 1..USERS, 6 => Just(0_u64), 1 => Just(77)];
-    (1..FIRMS, by, deed()).prop_map(|(firm, by, deed)| FirmAsk { firm, by, deed })
+    (1..ORGANISATIONS, by, action()).prop_map(|(organisation, by, action)| OrganisationRequest {
+        organisation,
+        by,
+        action,
+    })
 }
 
-/// Histories of organisations beside a few accounts and a little traffic.
-pub(super) fn firm_steps() -> BoxedStrategy<Vec<(i64, Wish)>> {
-    timed(prop_oneof![
-        10 => ask().prop_map(|ask| Wish::Ask(Ask::Firm(ask))),
-        1 => accounts::ask().prop_map(|ask| Wish::Ask(Ask::Keys(ask))),
-        1 => wish(),
+/// Histories of organisations, mixed with a few account requests and other operations.
+pub(super) fn organisation_history() -> BoxedStrategy<Vec<(i64, Op)>> {
+    with_time_steps(prop_oneof![
+        10 => request().prop_map(|request| Op::Request(Request::Organisation(request))),
+        1 => accounts::request().prop_map(|request| Op::Request(Request::Account(request))),
+        1 => op(),
     ])
 }
 
-const fn role(hat: Hat) -> MemberRole {
-    match hat {
-        Hat::Boss => MemberRole::Owner,
-        Hat::Manager => MemberRole::Manager,
-        Hat::Seller => MemberRole::Seller,
-        Hat::Door => MemberRole::Door,
+const fn real_role(role: Role) -> MemberRole {
+    match role {
+        Role::Owner => MemberRole::Owner,
+        Role::Manager => MemberRole::Manager,
+        Role::Seller => MemberRole::Seller,
+        Role::Door => MemberRole::Door,
     }
 }
 
@@ -69,93 +82,105 @@ fn email(number: u8) -> String {
     format!("{number}@example.org")
 }
 
-fn id(firm: u64) -> OrganisationId {
-    OrganisationId(firm.into())
+fn id(organisation: u64) -> OrganisationId {
+    OrganisationId(organisation.into())
 }
 
-pub(super) fn command(ask: FirmAsk) -> (UserId, u64, CommandKind) {
-    let (organisation, user) = (id(ask.firm), |user: u64| UserId(user.into()));
-    let command = match ask.deed {
-        FirmDeed::Found { owner, name } => {
+pub(super) fn command(request: OrganisationRequest) -> (UserId, u64, CommandKind) {
+    let (organisation, user) = (id(request.organisation), |user: u64| UserId(user.into()));
+    let command = match request.action {
+        OrganisationAction::Create { owner, name } => {
             OrganisationCommand::Create { organisation, owner: user(owner), name }
         }
-        FirmDeed::Rename { name } => OrganisationCommand::Rename { organisation, name },
-        FirmDeed::Speak(language) => OrganisationCommand::SetLanguage { organisation, language },
-        FirmDeed::Write { number, secret, hat, ms: ttl_ms } => {
-            let (email, role, secret) = (email(number), role(hat), accounts::hash(secret));
+        OrganisationAction::Rename { name } => OrganisationCommand::Rename { organisation, name },
+        OrganisationAction::SetLanguage(language) => {
+            OrganisationCommand::SetLanguage { organisation, language }
+        }
+        OrganisationAction::Invite { number, secret, role, ttl_ms } => {
+            let (email, role, secret) = (email(number), real_role(role), accounts::hash(secret));
             let invite = Box::new(Invite { email, role, secret, ttl_ms });
             OrganisationCommand::Invite { organisation, invitation: number.into(), invite }
         }
-        FirmDeed::Burn { number } => {
+        OrganisationAction::Withdraw { number } => {
             OrganisationCommand::Withdraw { organisation, invitation: number.into() }
         }
-        FirmDeed::ComeIn { number, secret, user: who } => OrganisationCommand::Accept {
+        OrganisationAction::Accept { number, secret, user: who } => OrganisationCommand::Accept {
             organisation,
             invitation: number.into(),
             secret: accounts::hash(secret),
             user: user(who),
         },
-        FirmDeed::Dress { user: who, hat } => {
-            OrganisationCommand::SetRole { organisation, user: user(who), role: role(hat) }
+        OrganisationAction::SetRole { user: who, role } => {
+            OrganisationCommand::SetRole { organisation, user: user(who), role: real_role(role) }
         }
-        FirmDeed::SendOff { user: who } => {
+        OrganisationAction::Remove { user: who } => {
             OrganisationCommand::Remove { organisation, user: user(who) }
         }
-        FirmDeed::Pin { number, to } => {
-            let grant = to.map(|to| Box::new(accounts::api_key(to)));
+        OrganisationAction::SetApiKey { number, grant } => {
+            let grant = grant.map(|grant| Box::new(accounts::real_api_key(grant)));
             OrganisationCommand::SetApiKey { organisation, key: number.into(), grant }
         }
-        FirmDeed::Whisper { user: who, at: revision, is_in: member } => {
+        OrganisationAction::NoteMembership { user: who, revision, is_member: member } => {
             let user = user(who);
-            OrganisationCommand::Note(Membership { user, organisation, revision, member })
+            OrganisationCommand::Note(RealMembership { user, organisation, revision, member })
         }
-        FirmDeed::Lay { number, lead } => {
-            let endpoint = lead.map(|lead| Box::new(webhooks::endpoint(lead)));
+        OrganisationAction::SetWebhook { number, endpoint } => {
+            let endpoint = endpoint.map(|endpoint| Box::new(webhooks::real_endpoint(endpoint)));
             OrganisationCommand::SetWebhook { organisation, webhook: number.into(), endpoint }
         }
-        FirmDeed::Ring { number, shard, news, rings } => {
-            let report = Box::new(webhooks::report(shard, news, &rings));
+        OrganisationAction::ReportDeliveries { number, shard, progress, deliveries } => {
+            let report = Box::new(webhooks::real_report(shard, progress, &deliveries));
             OrganisationCommand::ReportWebhook { organisation, webhook: number.into(), report }
         }
     };
     let kind = CommandKind::Organisation(command);
     assert_eq!(kind.check(), Ok(()));
-    (user(ask.by), 0, kind)
+    (user(request.by), 0, kind)
 }
 
-fn view(firm: &Firm, now: u64) -> OrganisationView {
-    let mut members: Vec<_> =
-        firm.people.iter().map(|&(user, hat)| (UserId(user.into()), role(hat))).collect();
+fn real_view(organisation: &Organisation, now: u64) -> OrganisationView {
+    let mut members: Vec<_> = organisation
+        .members
+        .iter()
+        .map(|&(user, role)| (UserId(user.into()), real_role(role)))
+        .collect();
     members.sort_unstable();
-    let invitation = |it: Letter| {
-        let (role, secret) = (role(it.hat), accounts::hash(it.secret));
+    let invitation = |it: Invitation| {
+        let (role, secret) = (real_role(it.role), accounts::hash(it.secret));
         let invitation =
-            Invitation { email: email(it.number), role, secret, until_ms: it.until_ms };
+            RealInvitation { email: email(it.number), role, secret, until_ms: it.until_ms };
         (it.number.into(), invitation)
     };
-    let mut badges: Vec<Badge> = firm.badges.clone();
-    badges.sort_unstable();
+    let mut api_keys: Vec<ApiKey> = organisation.api_keys.clone();
+    api_keys.sort_unstable();
     OrganisationView {
-        organisation: id(firm.number),
-        name: firm.name.clone(),
-        created_ms: firm.since_ms,
+        organisation: id(organisation.number),
+        name: organisation.name.clone(),
+        created_ms: organisation.created_ms,
         members,
-        invitations: firm.good_letters(now).into_iter().map(invitation).collect(),
-        api_keys: badges.into_iter().map(|(id, to)| (id.into(), accounts::api_key(to))).collect(),
-        webhooks: webhooks::view(&firm.wires),
+        invitations: organisation.open_invitations(now).into_iter().map(invitation).collect(),
+        api_keys: api_keys
+            .into_iter()
+            .map(|(id, grant)| (id.into(), accounts::real_api_key(grant)))
+            .collect(),
+        webhooks: webhooks::real_view(&organisation.webhooks),
         legal: Legal::default(),
-        language: firm.language.clone(),
+        language: organisation.language.clone(),
     }
 }
 
 pub(super) fn compare(model: &Model, state: &State) {
-    let mut all: Vec<_> = model.firms.iter().map(|firm| view(firm, model.clock_ms)).collect();
+    let mut all: Vec<_> = model
+        .organisations
+        .iter()
+        .map(|organisation| real_view(organisation, model.clock_ms))
+        .collect();
     all.sort_by_key(|view| view.organisation);
     assert_eq!(state.organisations_after(None, 10), (all, false));
     for number in 1..USERS {
-        let its = model.rumours.iter().filter(|(user, ..)| *user == number);
-        let mut its: Vec<_> = its.map(|(_, firm, _)| id(*firm)).collect();
-        its.sort_unstable();
-        assert_eq!(state.memberships(UserId(number.into())), its);
+        let own = model.memberships.iter().filter(|(user, ..)| *user == number);
+        let mut own: Vec<_> = own.map(|(_, organisation, _)| id(*organisation)).collect();
+        own.sort_unstable();
+        assert_eq!(state.memberships(UserId(number.into())), own);
     }
 }

@@ -1,99 +1,104 @@
-//! Lists of users, sent to both the inventory and the model: late, repeated and in any order.
+//! Listings for user lists, sent to both the inventory and the model: late, repeated and in any order.
 
-use rowlock_types::{BookingView, Listing, UserListCommand, UserListView};
+use rowlock_types::{BookingView, Listing as RealListing, UserListCommand, UserListView};
 
-use super::ops::{timed, wish};
+use super::ops::{op, with_time_steps};
 use super::*;
-use crate::testing::model::user_lists::{ShelfAsk, Slip};
+use crate::testing::model::user_lists::{Listing, UserListRequest};
 
-/// Few users and bookings, so that they meet; many that end unpaid.
+/// The ranges are small, so that listings often collide. Many bookings end unpaid.
 const USERS: u64 = 4;
 const BOOKINGS: u64 = 60;
 
-fn slip() -> impl Strategy<Value = Slip> {
-    let standing = prop_oneof![
-        8 => Just(Standing::Released),
-        4 => Just(Standing::Expired),
-        3 => Just(Standing::Held),
-        1 => Just(Standing::Paying),
-        1 => Just(Standing::Capturing),
-        4 => Just(Standing::Confirmed),
-        1 => Just(Standing::Refunded),
-        1 => Just(Standing::RefundDue),
+fn listing() -> impl Strategy<Value = Listing> {
+    let state = prop_oneof![
+        8 => Just(BookingState::Released),
+        4 => Just(BookingState::Expired),
+        3 => Just(BookingState::Held),
+        1 => Just(BookingState::Paying),
+        1 => Just(BookingState::Capturing),
+        4 => Just(BookingState::Confirmed),
+        1 => Just(BookingState::Refunded),
+        1 => Just(BookingState::RefundDue),
     ];
     let user = prop_oneof![3 => Just(1), 1 => 2..USERS];
     let tickets = prop::collection::btree_set(0_u32..3, 0..3);
-    // Creation times don't identify bookings: some are equal, and a changed one is believed.
-    let made_ms = prop_oneof![6 => Just(None), 1 => (0_u64..50).prop_map(Some)];
+    // Some bookings share a creation time, and some listings change it.
+    let created_ms = prop_oneof![6 => Just(None), 1 => (0_u64..50).prop_map(Some)];
     let buyer = prop_oneof![3 => Just(true), 1 => Just(false)];
-    (user, 0..BOOKINGS, 1_u64..9, made_ms, standing, buyer, tickets).prop_map(
-        |(user, booking, seen_at, made_ms, standing, buyer, tickets)| Slip {
+    (user, 0..BOOKINGS, 1_u64..9, created_ms, state, buyer, tickets).prop_map(
+        |(user, booking, revision, created_ms, state, buyer, tickets)| Listing {
             user,
             booking,
-            seen_at,
-            made_ms: made_ms.unwrap_or(booking * 7 % 50),
-            standing,
+            revision,
+            created_ms: created_ms.unwrap_or(booking * 7 % 50),
+            state,
             buyer,
-            total: seen_at * 100,
+            total: revision * 100,
             tickets: tickets.into_iter().collect(),
         },
     )
 }
 
-fn ask() -> impl Strategy<Value = ShelfAsk> {
-    let slips = || prop::collection::vec(slip(), 1..12);
+fn request() -> impl Strategy<Value = UserListRequest> {
+    let listings = || prop::collection::vec(listing(), 1..12);
     prop_oneof![
-        30 => (slips(), prop_oneof![8 => Just(0_u32), 1 => Just(1)])
-            .prop_map(|(slips, shard)| ShelfAsk::Put { stranger: false, shard, slips }),
-        1 => slips().prop_map(|slips| ShelfAsk::Put { stranger: true, shard: 0, slips }),
-        1 => (2..USERS).prop_map(|user| ShelfAsk::Burn { user }),
+        30 => (listings(), prop_oneof![8 => Just(0_u32), 1 => Just(1)])
+            .prop_map(|(listings, shard)| {
+                UserListRequest::Put { stranger: false, shard, listings }
+            }),
+        1 => listings()
+            .prop_map(|listings| UserListRequest::Put { stranger: true, shard: 0, listings }),
+        1 => (2..USERS).prop_map(|user| UserListRequest::Forget { user }),
     ]
 }
 
-/// Histories of lists beside a little traffic.
-pub(super) fn shelf_steps() -> BoxedStrategy<Vec<(i64, Wish)>> {
-    timed(prop_oneof![
-        6 => ask().prop_map(|ask| Wish::Ask(Ask::Shelf(ask))),
-        1 => wish(),
+/// Histories of user lists, mixed with other operations.
+pub(super) fn user_list_history() -> BoxedStrategy<Vec<(i64, Op)>> {
+    with_time_steps(prop_oneof![
+        6 => request().prop_map(|request| Op::Request(Request::UserList(request))),
+        1 => op(),
     ])
 }
 
-fn state(standing: Standing) -> BookingState {
-    match standing {
-        Standing::Held => BookingState::Held,
-        Standing::Paying => BookingState::Paying,
-        Standing::Confirmed => BookingState::Confirmed,
-        Standing::Released => BookingState::Released,
-        Standing::Expired => BookingState::Expired,
-        Standing::RefundDue => BookingState::RefundDue,
-        Standing::Refunded => BookingState::Refunded,
-        Standing::Capturing => BookingState::Capturing,
+fn real_state(state: BookingState) -> RealBookingState {
+    match state {
+        BookingState::Held => RealBookingState::Held,
+        BookingState::Paying => RealBookingState::Paying,
+        BookingState::Confirmed => RealBookingState::Confirmed,
+        BookingState::Released => RealBookingState::Released,
+        BookingState::Expired => RealBookingState::Expired,
+        BookingState::RefundDue => RealBookingState::RefundDue,
+        BookingState::Refunded => RealBookingState::Refunded,
+        BookingState::Capturing => RealBookingState::Capturing,
     }
 }
 
-fn listing(slip: &Slip) -> Listing {
-    Listing {
-        user: UserId(slip.user.into()),
-        booking: BookingId(slip.booking.into()),
+fn real_listing(listing: &Listing) -> RealListing {
+    RealListing {
+        user: UserId(listing.user.into()),
+        booking: BookingId(listing.booking.into()),
         event: event_id(0),
-        revision: slip.seen_at,
-        created_ms: slip.made_ms,
-        state: state(slip.standing),
-        buyer: slip.buyer,
+        revision: listing.revision,
+        created_ms: listing.created_ms,
+        state: real_state(listing.state),
+        buyer: listing.buyer,
         places: 3,
-        total: slip.total,
+        total: listing.total,
         currency: *b"EUR",
-        tickets: slip.tickets.clone(),
+        tickets: listing.tickets.clone(),
     }
 }
 
-pub(super) fn command(ask: ShelfAsk) -> (UserId, u64, CommandKind) {
-    let (by, command) = match ask {
-        ShelfAsk::Put { stranger, shard: source, slips } => {
-            let listings = slips.iter().map(listing).collect();
+pub(super) fn command(request: UserListRequest) -> (UserId, u64, CommandKind) {
+    let (by, command) = match request {
+        UserListRequest::Put { stranger, shard: source, listings } => {
+            let listings = listings.iter().map(real_listing).collect();
             (UserId(u128::from(stranger) * 77), UserListCommand::Apply { source, listings })
         }
-        ShelfAsk::Burn { user } => (SYSTEM, UserListCommand::Forget { user: UserId(user.into()) }),
+        UserListRequest::Forget { user } => {
+            (SYSTEM, UserListCommand::Forget { user: UserId(user.into()) })
+        }
     };
     let kind = CommandKind::UserList(command);
     assert_eq!(kind.check(), Ok(()));
@@ -104,12 +109,13 @@ pub(super) fn compare(model: &Model, state: &State) {
     compare_bookings(state);
     for number in 1..USERS {
         let user = UserId(number.into());
-        let all: Vec<Listing> = model.shelves.shown(number).iter().map(listing).collect();
-        let (total, forgotten) = (all.len() as u64, model.shelves.is_burnt(number));
-        let seen = state.user_list(user, None, 0, 1_000);
-        assert_eq!(seen, UserListView { listings: all.clone(), total, more: false, forgotten });
+        let all: Vec<RealListing> =
+            model.user_lists.list_of(number).iter().map(real_listing).collect();
+        let (total, forgotten) = (all.len() as u64, model.user_lists.is_forgotten(number));
+        let actual = state.user_list(user, None, 0, 1_000);
+        assert_eq!(actual, UserListView { listings: all.clone(), total, more: false, forgotten });
         compare_paid(state, user, &all);
-        // By pages, with a cursor and without.
+        // Paging by cursor and by offset must give the same pages.
         let (mut after, mut paged) = (None, Vec::new());
         loop {
             let page = state.user_list(user, after, 0, 7);
@@ -123,7 +129,7 @@ pub(super) fn compare(model: &Model, state: &State) {
         }
         assert_eq!(paged, all);
     }
-    let expected = model.shelves.not_seen_since(0, 4);
+    let expected = model.user_lists.older_than(0, 4);
     let (mut after, mut old) = (None, Vec::new());
     loop {
         let (found, next) = state.old_listings(0, 4, after, 5);
@@ -138,7 +144,7 @@ pub(super) fn compare(model: &Model, state: &State) {
     assert_eq!(old, expected);
 }
 
-/// Checks that a user's bookings are those that the events have.
+/// Checks that the index of bookings by user agrees with the events' bookings.
 fn compare_bookings(state: &State) {
     let events = state.event_ids_after(None, 1_000).0;
     let bookings = |event| state.bookings_of(event, 0, 1_000).unwrap().0;
@@ -151,13 +157,13 @@ fn compare_bookings(state: &State) {
     }
 }
 
-/// Checks that paid bookings are shown apart, without those that the reader knows already.
-fn compare_paid(state: &State, user: UserId, all: &[Listing]) {
-    use BookingState::{Confirmed, RefundDue, Refunded};
-    let paid = |it: &&Listing| matches!(it.state, Confirmed | RefundDue | Refunded);
+/// Checks the list of paid bookings, which leaves out those that the caller already knows.
+fn compare_paid(state: &State, user: UserId, all: &[RealListing]) {
+    use RealBookingState::{Confirmed, RefundDue, Refunded};
+    let paid = |it: &&RealListing| matches!(it.state, Confirmed | RefundDue | Refunded);
     let paid = all.iter().filter(|it| paid(it) || !it.tickets.is_empty());
     let known: BTreeSet<BookingId> = paid.clone().step_by(3).map(|it| it.booking).collect();
-    let paid: Vec<Listing> = paid.filter(|it| !known.contains(&it.booking)).cloned().collect();
+    let paid: Vec<RealListing> = paid.filter(|it| !known.contains(&it.booking)).cloned().collect();
     let after = paid.get(1).map(|it| (it.created_ms, it.booking));
     for (after, from) in [(None, 0), (after, 2.min(paid.len()))] {
         let page = state.paid_list(user, after, 1, 3, &known);
@@ -169,47 +175,52 @@ fn compare_paid(state: &State, user: UserId, all: &[Listing]) {
 
 /// The list must not depend on the order in which its listings arrive, nor on how often.
 #[test]
-fn a_list_is_the_same_in_whatever_order_its_listings_arrive() {
-    let paid = prop_oneof![Just(Standing::Confirmed), Just(Standing::Refunded)];
-    let open = prop_oneof![Just(Standing::Held), Just(Standing::Paying), Just(Standing::Expired)];
-    let standing = (prop::collection::vec(open, 1..3), prop::collection::vec(paid, 0..3));
-    // Fewer bookings of a user than a list keeps: see `Shelves` for what is dropped beyond them.
-    let histories = prop::collection::vec((standing, any::<[bool; 4]>()), 1..20);
+fn user_list_is_the_same_when_listings_are_reordered_or_repeated() {
+    let paid = prop_oneof![Just(BookingState::Confirmed), Just(BookingState::Refunded)];
+    let open = prop_oneof![
+        Just(BookingState::Held),
+        Just(BookingState::Paying),
+        Just(BookingState::Expired)
+    ];
+    let state = (prop::collection::vec(open, 1..3), prop::collection::vec(paid, 0..3));
+    // There are fewer bookings than `FAILED_LISTINGS_MAX`, so none is evicted.
+    let histories = prop::collection::vec((state, any::<[bool; 4]>()), 1..20);
     let versions = histories.prop_map(|histories| {
-        let mut slips = Vec::new();
+        let mut listings = Vec::new();
         for (booking, ((open, paid), has)) in (0_u64..).zip(histories) {
-            for (at, standing) in (0_u64..).zip(open.into_iter().chain(paid)) {
+            for (at, state) in (0_u64..).zip(open.into_iter().chain(paid)) {
                 let has = has.get(usize::try_from(at).unwrap()).copied().unwrap_or(true);
-                let (made_ms, total) = (booking % 5, 100 + at);
-                let slip = |user, buyer, tickets| Slip {
+                let (created_ms, total) = (booking % 5, 100 + at);
+                let listing = |user, buyer, tickets| Listing {
                     user,
                     booking,
-                    seen_at: 10 + at,
-                    made_ms,
-                    standing,
+                    revision: 10 + at,
+                    created_ms,
+                    state,
                     buyer,
                     total,
                     tickets,
                 };
-                slips.push(slip(1, true, if has { vec![0, 1] } else { vec![0] }));
-                slips.push(slip(2, false, if has { Vec::new() } else { vec![1] }));
+                listings.push(listing(1, true, if has { vec![0, 1] } else { vec![0] }));
+                listings.push(listing(2, false, if has { Vec::new() } else { vec![1] }));
             }
         }
-        slips
+        listings
     });
-    let strategy = versions.prop_flat_map(|slips| {
-        let again = prop::sample::subsequence(slips.clone(), 0..=slips.len());
+    let strategy = versions.prop_flat_map(|listings| {
+        let again = prop::sample::subsequence(listings.clone(), 0..=listings.len());
         let mixed = again.prop_flat_map({
-            let slips = slips.clone();
-            move |again| Just([slips.clone(), again].concat()).prop_shuffle()
+            let listings = listings.clone();
+            move |again| Just([listings.clone(), again].concat()).prop_shuffle()
         });
-        (Just(slips), mixed, 1_usize..9)
+        (Just(listings), mixed, 1_usize..9)
     });
-    let outcome = runner(300, 0x11_57).run(&strategy, |(slips, mixed, batch)| {
-        let lists = |slips: &[Slip], batch: usize| {
+    let outcome = runner(300, 0x11_57).run(&strategy, |(listings, mixed, batch)| {
+        let lists = |listings: &[Listing], batch: usize| {
             let mut state = State::new(Config::default());
-            for slips in slips.chunks(batch) {
-                let put = ShelfAsk::Put { stranger: false, shard: 0, slips: slips.to_vec() };
+            for listings in listings.chunks(batch) {
+                let put =
+                    UserListRequest::Put { stranger: false, shard: 0, listings: listings.to_vec() };
                 let (principal, key, kind) = command(put);
                 let command = Command { principal, by: None, key: RequestKey(key.into()), kind };
                 assert_eq!(state.apply(0, 1, &command).answer, Ok(Reply::Done));
@@ -217,7 +228,7 @@ fn a_list_is_the_same_in_whatever_order_its_listings_arrive() {
             assert_eq!(state.audit(), Vec::<String>::new());
             (state.digest(), state.user_list(UserId(1), None, 0, 100))
         };
-        assert_eq!(lists(&mixed, batch), lists(&slips, 1));
+        assert_eq!(lists(&mixed, batch), lists(&listings, 1));
         Ok(())
     });
     outcome.unwrap();
