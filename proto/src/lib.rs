@@ -22,6 +22,7 @@ pub mod log;
 mod rounded_share;
 pub mod seat_map;
 pub mod shard;
+mod stored;
 #[cfg(feature = "grpc")]
 pub mod wire;
 

@@ -1,5 +1,6 @@
 //! Accounts: sessions, emailed links and API keys.
 
+use bincode::{Decode, Encode};
 use rowlock_proto::ids::UserId;
 
 use crate::command::invalid;
@@ -77,7 +78,7 @@ pub enum AccountCommand {
 }
 
 /// Permission for a program to act for a user or an organisation. The servers decide what roles and scopes mean.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ApiKey {
     pub secret: SecretHash,
     pub name: String,
@@ -103,14 +104,16 @@ impl ApiKey {
 }
 
 /// Purpose of an email to the user.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+// The order of the variants is the stored format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub enum Purpose {
     Verify,
     Reset,
 }
 
 /// Proof that a password may be changed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// The order of the variants and of their fields is the stored format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum Proof {
     /// The old password was shown: the one with this number.
     Passwords(u32),

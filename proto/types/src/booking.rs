@@ -1,5 +1,6 @@
 //! Parts of a booking that commands and replies carry.
 
+use bincode::{Decode, Encode};
 use rowlock_proto::ids::{RequestKey, UserId};
 
 use crate::command::{NAME_BYTES_MAX, TEXT_BYTES_MAX, text};
@@ -20,7 +21,7 @@ pub struct BookingTerms {
 }
 
 /// Places in one area without seats.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct AreaLine {
     pub area: u16,
     pub count: u32,
@@ -43,7 +44,7 @@ pub struct Refund {
 }
 
 /// A ticket that was passed on, or used at the door.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode)]
 pub struct Ticket {
     /// Holder of the ticket, if that is not the buyer any more.
     pub holder: Option<UserId>,
@@ -53,7 +54,7 @@ pub struct Ticket {
 }
 
 /// P7: written once; only an administrator takes it back.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Redeemed {
     pub door: String,
     pub at_ms: u64,
@@ -62,7 +63,7 @@ pub struct Redeemed {
 }
 
 /// Each part may be empty.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode)]
 pub struct Buyer {
     pub name: String,
     pub email: String,

@@ -1,5 +1,6 @@
 //! The change feed. Changes carry user ids, never personal data.
 
+use bincode::{Decode, Encode};
 use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, EventId, RequestKey, SeatMapHash, UserId, VenueId};
 
@@ -26,7 +27,8 @@ pub struct Change {
     pub kind: ChangeKind,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+// The order of the variants and of their fields is the stored format.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum ChangeKind {
     EventChanged {
         event: EventId,
@@ -102,13 +104,6 @@ pub enum ChangeKind {
         event: EventId,
         seats: Vec<u32>,
     },
-    /// Number of an area's places that are now blocked for this reason; 0: none any more.
-    PlacesBlocked {
-        event: EventId,
-        area: u16,
-        count: u32,
-        reason: String,
-    },
     /// Sold places were taken back; the money is owed under `refund`.
     PlacesRefunded {
         booking: BookingId,
@@ -149,24 +144,24 @@ pub enum ChangeKind {
         change: TermsChange,
     },
     Organisation(OrganisationChange),
+    /// Number of an area's places that are now blocked for this reason; 0: none any more.
+    PlacesBlocked {
+        event: EventId,
+        area: u16,
+        count: u32,
+        reason: String,
+    },
 }
 
 /// Changes to the terms of an event.
-#[derive(Clone, Debug, PartialEq, Eq)]
+// The order of the variants and of their fields is the stored format.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum TermsChange {
     LimitsSet {
         limits: Limits,
     },
     FeesSet {
         version: u16,
-    },
-    /// The date of a published event moved.
-    DateMoved {
-        from_ms: u64,
-        to_ms: u64,
-    },
-    RefundPolicySet {
-        policy: Option<RefundPolicy>,
     },
     ChannelPut {
         channel: String,
@@ -199,17 +194,27 @@ pub enum TermsChange {
         booking: BookingId,
         code: String,
     },
+    RefundPolicySet {
+        policy: Option<RefundPolicy>,
+    },
+    /// The date of a published event moved.
+    DateMoved {
+        from_ms: u64,
+        to_ms: u64,
+    },
 }
 
 /// Changes to the consumers that the feed is kept for.
-#[derive(Clone, Debug, PartialEq, Eq)]
+// The order of the variants and of their fields is the stored format.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum ConsumerChange {
     Registered { name: String, position: u64 },
     Unregistered { name: String },
 }
 
 /// Changes at doors.
-#[derive(Clone, Debug, PartialEq, Eq)]
+// The order of the variants and of their fields is the stored format.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum DoorChange {
     TicketVoided {
         booking: BookingId,
@@ -230,7 +235,7 @@ pub enum DoorChange {
 }
 
 /// Seats that came back.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Returned {
     pub event: EventId,
     pub booking: BookingId,

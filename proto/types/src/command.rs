@@ -3,6 +3,7 @@
 //! Commands are verbs. [`CommandKind::check`] checks input once, where it enters. `apply` still handles every command,
 //! since an entry in a log stays there.
 
+use bincode::{Decode, Encode};
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{
     BookingId, BookingLocator, EventId, RequestKey, SeatMapHash, UserId, VenueId,
@@ -601,7 +602,8 @@ pub fn check_cart(cart: &Cart) -> Result<(), Refusal> {
 }
 
 /// Required closeness of a party's seats.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+// The order of the variants is the stored format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode)]
 pub enum Together {
     /// As near to one another as possible.
     #[default]
@@ -613,7 +615,7 @@ pub enum Together {
 }
 
 /// Seats that a party asks for.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode)]
 pub struct Wanted {
     pub quantity: u32,
     /// Indexes into the map's categories; none: any.

@@ -1,5 +1,7 @@
 //! Named consumers of the change feed.
 
+use bincode::{Decode, Encode};
+
 use crate::command::{invalid, required};
 use crate::reply::Refusal;
 
@@ -72,7 +74,7 @@ impl ConsumerCommand {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Lease {
     pub holder: String,
     pub number: u64,

@@ -1,5 +1,6 @@
 //! Descriptions of venues, events and users: data that the core keeps and mostly does not read.
 
+use bincode::{Decode, Encode};
 use rowlock_proto::ids::{OrganisationId, SeatMapHash, VenueId};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,7 +71,7 @@ pub struct EventPlace {
     pub time_zone: String,
 }
 
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Encode, Decode)]
 pub struct User {
     pub email: String,
     pub password_hash: String,
@@ -88,7 +89,7 @@ impl std::fmt::Debug for User {
     }
 }
 
-#[derive(Clone, PartialEq, Eq, Default)]
+#[derive(Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub struct UserPatch {
     pub first_name: Option<String>,
     pub last_name: Option<String>,

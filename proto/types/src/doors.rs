@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use bincode::{Decode, Encode};
 use rowlock_proto::ids::{BookingId, EventId, RequestKey};
 
 use crate::command::{NAME_BYTES_MAX, invalid, required, text};
@@ -19,7 +20,7 @@ pub enum DoorCommand {
 }
 
 /// One scan, as the door saw it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Scan {
     /// Names the scan, however often it is sent.
     pub key: RequestKey,
@@ -55,7 +56,7 @@ impl DoorCommand {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Void {
     /// The request that it came from, for its repeats (P4).
     pub key: RequestKey,

@@ -2,6 +2,10 @@
 //!
 //! Owns: the data that crosses a process boundary or enters the log, its limits, and the checks that need no state.
 //! Must not: know the state of a shard, or do I/O.
+//!
+//! A type that derives `Encode` and `Decode` is stored in logs, feeds and backups by the positions of its fields and
+//! variants. Renaming them is safe, and so is a new last variant. Any other change needs a frozen copy of the old
+//! layout in the core's `codec/legacy` first.
 
 #![deny(clippy::float_arithmetic, clippy::indexing_slicing, clippy::wildcard_enum_match_arm)]
 

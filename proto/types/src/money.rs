@@ -1,5 +1,6 @@
 //! Money outside the payment fence: desk sales, captures, chargebacks, exchanges, returns and receipts.
 
+use bincode::{Decode, Encode};
 use rowlock_proto::ids::{BookingId, RequestKey};
 
 use crate::command::{
@@ -32,7 +33,7 @@ pub enum MoneyCommand {
 }
 
 /// Money that a bank took back.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ChargebackOrder {
     /// The provider's ID for it.
     pub reference: String,
@@ -65,7 +66,7 @@ pub struct ReturnOrder {
 }
 
 /// Sale of a hold without a payment provider.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct DirectSale {
     pub tender: Tender,
     /// Amount taken: the price, or nothing.
@@ -152,7 +153,8 @@ impl DirectSale {
 }
 
 /// Payment method of a booking that was paid for without a payment provider.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+// The order of the variants is the stored format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub enum Tender {
     /// It costs nothing.
     Free,
@@ -164,7 +166,7 @@ pub enum Tender {
 }
 
 /// Money that was taken without a payment provider.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Receipt {
     /// The request that it came from, for its repeats (P4).
     pub key: RequestKey,
@@ -177,7 +179,7 @@ pub struct Receipt {
 }
 
 /// Money that a bank took back from the seller.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Chargeback {
     /// The provider's ID for it; no two of a booking have the same.
     pub reference: String,
@@ -190,7 +192,8 @@ pub struct Chargeback {
     pub reversed_ms: Option<u64>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+// The order of the variants and of their fields is the stored format.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum MoneyChange {
     /// A hold was sold without a payment provider.
     SoldDirect {
@@ -223,6 +226,12 @@ pub enum MoneyChange {
         booking: BookingId,
         reference: String,
     },
+    /// A refund that was still owed was reduced by a chargeback: only this amount is left of it.
+    RefundCut {
+        booking: BookingId,
+        refund: u32,
+        amount: u64,
+    },
     /// Places of a booking were exchanged for others, all by their numbers in it. Changes about the seats come before
     /// this one; the change about money owed, if any, comes after it.
     PlacesExchanged {
@@ -232,15 +241,9 @@ pub enum MoneyChange {
         /// Amount paid on top, at the desk.
         amount: u64,
     },
-    /// A refund that was still owed was reduced by a chargeback: only this amount is left of it.
-    RefundCut {
-        booking: BookingId,
-        refund: u32,
-        amount: u64,
-    },
 }
 
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Paper {
     /// Its place among the papers of its booking, chosen by the servers.
     pub place: u32,

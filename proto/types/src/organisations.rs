@@ -1,5 +1,6 @@
 //! Organisations, their members and invitations.
 
+use bincode::{Decode, Encode};
 use rowlock_proto::ids::{BookingId, OrganisationId, RequestKey, UserId};
 
 use crate::accounts::{ApiKey, SecretHash};
@@ -113,7 +114,7 @@ pub enum OrganisationCommand {
 }
 
 /// Legal details of a seller. Each part may be empty.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode)]
 pub struct Legal {
     pub name: String,
     /// As it stands on an envelope, in lines.
@@ -134,7 +135,7 @@ impl Legal {
 }
 
 /// Recipient of an invitation, and the role that it gives.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Invite {
     pub email: String,
     pub role: MemberRole,
@@ -191,7 +192,8 @@ impl OrganisationCommand {
 }
 
 /// Roles of members, from most rights to least. The servers decide what a role means for events.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+// The order of the variants is the stored format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub enum MemberRole {
     /// May do everything, including managing members.
     Owner,
@@ -200,7 +202,7 @@ pub enum MemberRole {
     Door,
 }
 
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Invitation {
     /// Empty once it was used or withdrawn.
     pub email: String,
@@ -240,7 +242,8 @@ pub struct OrganisationView {
 }
 
 /// Changes to an organisation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// The order of the variants and of their fields is the stored format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum OrganisationChange {
     /// Its name, its legal details, its language, its invitations, its keys or its webhooks.
     Changed { organisation: OrganisationId },

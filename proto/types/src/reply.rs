@@ -1,8 +1,10 @@
 //! Replies of the inventory: past facts, and refusals named after their reason.
 
+use bincode::{Decode, Encode};
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, EventId, UserId};
+use rowlock_proto::stored_as_number;
 
 use crate::booking::{AreaLine, Buyer, Refund, Ticket};
 use crate::consumers::ConsumerView;
@@ -93,7 +95,7 @@ pub struct DoorCounts {
 
 /// Reason why a command changed nothing. Due holds that it met are retired even so, and a refused hold is remembered
 /// for retries.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Refusal {
     pub code: ErrorCode,
     /// Seats that caused the refusal, if any.
@@ -198,6 +200,8 @@ pub enum EventState {
     /// No more holds, for good.
     Ended,
 }
+
+stored_as_number!(EventState { Draft = 1, Published = 2, Cancelled = 3, Paused = 4, Ended = 5 });
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct SeatCounts {

@@ -1,5 +1,6 @@
 //! Fraud review of orders.
 
+use bincode::{Decode, Encode};
 use rowlock_proto::ids::{BookingId, EventId};
 
 use crate::command::{Subject, invalid, required};
@@ -29,20 +30,20 @@ pub enum RiskCommand {
 }
 
 /// Points from which an order is reviewed, or refused; 0: never.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode)]
 pub struct RiskLimits {
     pub look_from: u32,
     pub refuse_from: u32,
 }
 
 /// A rule that speaks against an order.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Reason {
     pub rule: String,
     pub points: u32,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode)]
 pub struct RiskNote {
     pub reasons: Vec<Reason>,
     pub look: bool,

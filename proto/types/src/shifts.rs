@@ -1,5 +1,6 @@
 //! Tills and shifts at the desk.
 
+use bincode::{Decode, Encode};
 use rowlock_proto::ids::UserId;
 
 use crate::command::invalid;
@@ -7,7 +8,7 @@ use crate::money::Tender;
 use crate::reply::Refusal;
 
 /// Sums of what a clerk took at the desk, in minor units.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode)]
 pub struct Till {
     /// Sales and exchanges that were paid at the desk.
     pub sales: u64,
@@ -50,7 +51,7 @@ impl Till {
 }
 
 /// Data that a shift is opened with.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Opening {
     pub clerk: UserId,
     pub currency: [u8; 3],

@@ -1,7 +1,9 @@
 //! The waiting room of an event. Its changes suffice to compute the order of its draw from the feed alone.
 
+use bincode::{Decode, Encode};
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{EventId, UserId};
+use rowlock_proto::stored_as_number;
 
 use crate::reply::Refusal;
 
@@ -24,7 +26,7 @@ pub const PASS_MS_MIN: u64 = 10_000;
 pub const PASS_MS_MAX: u64 = 24 * 60 * 60 * 1_000;
 
 /// Rules of a queue, fixed when it is opened, since entries count on them. Only `admission` may change.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct QueueRules {
     /// Time from which users may enter.
     pub draw_opens_ms: u64,
@@ -44,7 +46,7 @@ pub struct QueueRules {
 }
 
 /// Rules for letting users in. May change at any time, for those who are not let in yet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Admission {
     /// 0: as many as there is room for.
     pub rate_per_minute: u32,
@@ -173,7 +175,8 @@ impl QueueCommand {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+// The order of the variants and of their fields is the stored format.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum QueueChange {
     Opened {
         rules: Box<QueueRules>,
@@ -225,6 +228,8 @@ pub enum PassEnd {
     Bought,
 }
 
+stored_as_number!(PassEnd { Over = 1, Left = 2, Bought = 3 });
+
 /// Phase of a queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Phase {
@@ -236,8 +241,10 @@ pub enum Phase {
     Closed,
 }
 
+stored_as_number!(Phase { Entering = 1, Drawing = 2, Admitting = 3, Closed = 4 });
+
 /// Data of a draw, as far as it is known.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode)]
 pub struct Drawn {
     /// Number of entries in the draw.
     pub entries: u32,

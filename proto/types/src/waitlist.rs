@@ -1,5 +1,6 @@
 //! The waitlist of an event. The outcome of an offer is the outcome of its booking.
 
+use bincode::{Decode, Encode};
 use rowlock_proto::ids::{BookingId, EventId, UserId};
 
 use crate::command::invalid;
@@ -21,7 +22,7 @@ pub const OFFER_MS_MAX: u64 = 7 * 24 * 60 * 60 * 1_000;
 const OFFER_MS: u64 = 30 * 60 * 1_000;
 
 /// The organiser's settings of a waitlist. Every event has one, with the defaults unless others were set.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct WaitlistRules {
     /// Duration of an offer.
     pub offer_ms: u64,
@@ -73,7 +74,8 @@ impl WaitlistCommand {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+// The order of the variants and of their fields is the stored format.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum WaitlistChange {
     RulesSet {
         event: EventId,
@@ -166,7 +168,7 @@ pub struct WaitlistView {
 }
 
 /// A number of places together, of any or of some categories. Entries with equal wishes form one line.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct Wish {
     pub quantity: u32,
     /// Indexes into the map's categories, in order; none: any.

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use bincode::{Decode, Encode};
+
 use crate::command::invalid;
 use crate::reply::Refusal;
 
@@ -49,7 +51,7 @@ pub struct Webhook {
 }
 
 /// Changes of one feed that an endpoint has not taken: those after `after`, up to `until`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Late {
     pub after: u64,
     pub until: u64,
@@ -61,7 +63,7 @@ pub struct Late {
 }
 
 /// One message to an endpoint, and its result. Shard and revision name the message.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Delivery {
     pub shard: u32,
     pub revision: u64,
@@ -78,14 +80,15 @@ impl Delivery {
 }
 
 /// Report of a server on an endpoint and the feed of one shard.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Report {
     pub shard: u32,
     pub progress: Progress,
     pub deliveries: Vec<Delivery>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// The order of the variants and of their fields is the stored format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum Progress {
     /// The endpoint took all that there was.
     Taken,

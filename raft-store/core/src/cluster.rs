@@ -13,7 +13,7 @@ use crate::State;
 use crate::codec::record_key::RecordKey;
 
 /// The record, and how often it was replaced. Epoch 0: there is none.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct ClusterRecord {
     pub epoch: u64,
     pub bytes: Vec<u8>,

@@ -8,12 +8,13 @@ pub use self::view::*;
 
 use std::sync::Arc;
 
+use bincode::{Decode, Encode};
 use rowlock_proto::currency::{Steps, steps};
 
 /// 100 %, in thousandths of a percent.
 pub const WHOLE_RATE: u32 = 100_000;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Capacity<Type> {
     pub name: String,
     /// Tickets that may be held or sold at one time.
@@ -25,7 +26,7 @@ pub struct Capacity<Type> {
 }
 
 /// Start and end of the time in which a ticket admits once.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Day {
     pub from_ms: u64,
     pub until_ms: u64,
@@ -39,7 +40,7 @@ impl Channel {
 }
 
 /// 0 means no limit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode)]
 pub struct Limits {
     /// Places of one hold.
     pub places_per_order_max: u32,
@@ -52,7 +53,7 @@ pub struct Limits {
 }
 
 /// A charge on top of the prices of places.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Fee {
     pub name: String,
     pub kind: FeeKind,
@@ -60,7 +61,8 @@ pub struct Fee {
     pub categories: Vec<u8>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// The order of the variants and of their fields is the stored format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum FeeKind {
     /// Minor units for each place.
     PerPlace(u64),
@@ -73,7 +75,7 @@ pub enum FeeKind {
 }
 
 /// A discount code. Never changes: bookings refer to it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Promotion {
     pub code: String,
     pub discount: Discount,
@@ -98,20 +100,21 @@ impl Promotion {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// The order of the variants and of their fields is the stored format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum Discount {
     /// Hundredths of a percent of the places that it is for, rounded down.
     Share(u32),
-    /// The same, rounded so that what is left of their price can be charged in the currency.
-    RoundedShare(u32),
     /// Minor units off each place, down to nothing.
     PerPlace(u64),
     /// Minor units off all of them together, down to nothing.
     PerBooking(u64),
+    /// Like `Share`, but rounded so that what is left of their price can be charged in the currency.
+    RoundedShare(u32),
 }
 
 /// A way to buy: a presale, a sponsor, the box office.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode)]
 pub struct Channel {
     pub name: String,
     /// Start of sale through this channel; 0: that of the event.
@@ -127,7 +130,7 @@ pub struct Channel {
 }
 
 /// Code that lets a buyer into a channel.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode)]
 pub struct AccessCode {
     pub code: String,
     /// Counted from 1.
@@ -149,7 +152,7 @@ pub fn part(amount: u64, hundredths: u32, step: u64) -> u64 {
     to_step(u128::from(amount) * u128::from(hundredths), WHOLE.into(), step)
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct RefundPolicy {
     /// Time before the event's date at which refunds end.
     pub notice_ms: u64,
@@ -171,7 +174,7 @@ impl RefundPolicy {
 }
 
 /// A tax rate, and what it applies to. If several fit, the first one counts.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Tax {
     pub name: Arc<str>,
     /// Thousandths of a percent.
@@ -184,7 +187,7 @@ pub struct Tax {
 }
 
 /// Amount that is paid or refunded at one rate.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct TaxLine {
     pub name: Arc<str>,
     /// Thousandths of a percent.
@@ -231,7 +234,7 @@ impl Tax {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct TicketType {
     pub name: String,
     /// Condition for buyers to read.
@@ -243,7 +246,8 @@ pub struct TicketType {
     pub companion: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+// The order of the variants and of their fields is the stored format.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum TypePrice {
     /// Minor units, for each category of the map.
     Fixed(Vec<u64>),

@@ -158,7 +158,7 @@ pub struct UserCounts {
 }
 
 /// A refusal that is kept for the repeats of its request (P4).
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Remembered {
     pub user: UserId,
     pub key: RequestKey,

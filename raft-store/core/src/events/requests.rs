@@ -44,7 +44,7 @@ use crate::{State, codec, refuse};
 pub const REQUESTS_MAX: usize = 1_000;
 
 /// A request, and how it was answered.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Answered {
     pub user: UserId,
     pub key: RequestKey,

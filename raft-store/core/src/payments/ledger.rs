@@ -14,7 +14,7 @@ use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::{Booking, Place};
 
 /// An exchange that was done, for the repeats of its request (P4).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Exchanged {
     pub key: RequestKey,
     pub fingerprint: u64,

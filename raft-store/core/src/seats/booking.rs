@@ -81,7 +81,7 @@ pub struct Extras {
 }
 
 /// A request that was done, for its repeats (P4).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Request {
     /// The attempt to pay that it began; 0: it extended the hold.
     pub attempt: u32,
@@ -95,7 +95,7 @@ impl Request {
 }
 
 /// Fingerprint of a request: it tells its repeats from another request under its key (P4).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct RequestPrint {
     pub key: RequestKey,
     pub fingerprint: u64,
@@ -130,7 +130,8 @@ impl Extras {
 }
 
 /// A seat, or a place in an area.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// The order of the variants and of their fields is the stored format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub enum Place {
     Seat(u32),
     Area(u16),
@@ -182,7 +183,7 @@ impl Places {
 }
 
 /// The fence: what the log knows of a booking's payment.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Payment {
     /// Number of the last attempt, from 1.
     pub attempt: u32,

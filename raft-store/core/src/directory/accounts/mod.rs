@@ -72,7 +72,7 @@ pub struct Account {
     pub ended: Vec<u128>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Session {
     pub secret: SecretHash,
     /// The previous secret. A request that shows it is a repeat, or comes from a thief.
@@ -83,7 +83,7 @@ pub struct Session {
 }
 
 /// A secret that was sent to the user's address.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Link {
     pub secret: SecretHash,
     pub until_ms: u64,

@@ -22,7 +22,7 @@ use crate::{State, refuse};
 /// A paper that has a number, by its booking and its place there.
 pub type Numbered = (BookingId, u32);
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, bincode::Encode, bincode::Decode)]
 pub struct RunningNumber {
     pub year: u16,
     pub number: u32,

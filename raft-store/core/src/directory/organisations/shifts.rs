@@ -46,7 +46,7 @@ pub struct Shift {
     pub end: Option<ShiftEnd>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct ShiftEnd {
     /// The request that closed it.
     pub key: RequestKey,

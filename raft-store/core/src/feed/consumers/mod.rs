@@ -47,7 +47,7 @@ pub struct Consumers {
     pub leases: u64,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Consumer {
     /// All changes up to this revision are acknowledged.
     pub position: u64,

@@ -14,7 +14,7 @@ use crate::seats::booking::Booking;
 use crate::{State, refuse};
 
 /// A policy, or none, that applies from a log entry on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct PolicySet {
     /// Index of the log entry. Places that later entries grant are under this policy.
     pub index: u64,

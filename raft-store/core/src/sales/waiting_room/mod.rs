@@ -51,7 +51,7 @@ pub const LEFT_PER_BLOCK: u32 = 8_192;
 pub const PASSES_PER_BLOCK: u32 = 256;
 
 /// A user who may shop.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Pass {
     pub entry: u32,
     /// End of the pass as told to the user; it ends twice the clock bound later.
@@ -59,7 +59,7 @@ pub struct Pass {
 }
 
 /// Counters of a queue, written apart from entries and passes.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Counters {
     /// Number of entries of the draw that were looked at: of those that left before it, the places are known.
     pub placed: u32,

@@ -55,7 +55,8 @@ use super::waiting_room::holes::Holes;
 pub const WAITERS_PER_BLOCK: u32 = 128;
 
 /// Stored status of an entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// The order of the variants and of their fields is the stored format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub enum Kept {
     Waiting,
     /// Places were offered: number of the booking, which has the details.
@@ -67,7 +68,7 @@ pub enum Kept {
 }
 
 /// One user's turn.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Waiter {
     pub user: UserId,
     /// Key of the request that made the entry, to recognise repeats (P4).

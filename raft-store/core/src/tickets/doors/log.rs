@@ -27,7 +27,7 @@ pub struct Note {
     pub undone: Vec<Undone>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Merged {
     pub key: RequestKey,
     /// By the door's own clock.
@@ -35,7 +35,7 @@ pub struct Merged {
 }
 
 /// A redemption that was undone: neither its scan nor the request that undid it does anything more.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Undone {
     pub scan: RequestKey,
     pub by: RequestKey,
