@@ -2,10 +2,9 @@
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::hold::check_duplicate_seats;
-use super::places::Place;
+use super::booking::Place;
+use super::hold::{check_availability, check_duplicate_seats, check_user_limit};
 use super::refunds::{applicable_refund_policy, return_fee};
-use super::refusal::{check_availability, check_user_limit};
 use super::terms::Channel;
 use super::{
     Booking, BookingState, Cart, Event, EventState, Model, Response, SEATS_PER_HOLD_MAX, Tender,

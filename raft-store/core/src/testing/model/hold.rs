@@ -1,8 +1,14 @@
 //! Holding seats: the cart, the checks in the order in which they apply, and the grant.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use rowlock_proto::error_code::ErrorCode;
 
-use super::{Party, Response, SEATS_PER_HOLD_MAX, refuse};
+use super::{
+    Booking, BookingState, BookingTerms, CheckIns, Event, EventState, Exchanges, Ledger, Model,
+    Party, PastRequests, Place, REFUSAL_TTL_MS, REFUSALS_PER_USER_MAX, Response,
+    SEATS_PER_HOLD_MAX, refuse,
+};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cart {
@@ -49,4 +55,249 @@ pub(super) fn check_duplicate_seats(seats: &[u32]) -> Option<Response> {
         }
     }
     (!duplicates.is_empty()).then_some(Response::Refused(ErrorCode::SeatRepeated, duplicates, 0))
+}
+
+impl Model {
+    pub(super) fn hold(&mut self, event_no: usize, user: u64, key: u64, cart: &Cart) -> Response {
+        let now = self.clock_ms;
+        let Some(event) = self.events.get_mut(event_no) else {
+            return refuse(ErrorCode::EventNotFound);
+        };
+        // A retry gets the original response.
+        let granted =
+            (1_u32..).zip(&event.bookings).find(|(_, booking)| booking.has_key(user, key));
+        if let Some((number, booking)) = granted {
+            if booking.cart != *cart {
+                return refuse(ErrorCode::IdempotencyKeyReused);
+            }
+            return Response::Booking((event_no, number, as_granted(booking)));
+        }
+        let refused = event.refusals.iter().rev().find(|(its_user, its_key, _, at, _)| {
+            *its_user == user && *its_key == key && at + REFUSAL_TTL_MS >= now
+        });
+        if let Some((_, _, earlier, _, response)) = refused {
+            return if earlier == cart {
+                response.clone()
+            } else {
+                refuse(ErrorCode::IdempotencyKeyReused)
+            };
+        }
+        // Refusals of malformed requests are not cached.
+        let (seats, quantity) = (&cart.seats, cart.quantity());
+        if let Some(response) = cart.check_shape() {
+            return response;
+        }
+        if !cart.desk && event.needs_queue_pass(user) {
+            return refuse(ErrorCode::QueuePassNeeded);
+        }
+        let channel = event.channel_for_code(&cart.access_code).unwrap_or_default();
+        let found = match check_hold(event, now, user, cart, quantity) {
+            Some(response) => Err(Box::new(response)),
+            None => match &cart.party {
+                Some(party) => event.best_seats(party, (&cart.seats, &cart.areas), &channel),
+                None => Ok(Vec::new()),
+            },
+        };
+        let places = |seats: &[u32]| -> Vec<Place> {
+            let open = cart
+                .areas
+                .iter()
+                .flat_map(|&(area, count)| std::iter::repeat_n(Place::Area(area), count as usize));
+            seats.iter().copied().map(Place::Seat).chain(open).collect()
+        };
+        let found = found.and_then(|best| {
+            let seats: Vec<u32> = seats.iter().copied().chain(best).collect();
+            let ticket_types = event.ticket_types_of(cart)?;
+            let typed = places(&seats).into_iter().zip(ticket_types.iter().cloned());
+            let typed: Vec<_> = typed.collect();
+            match event
+                .check_ticket_type_limits(&[], &typed)
+                .or_else(|| event.check_capacities(&typed))
+            {
+                Some(response) => Err(Box::new(response)),
+                None => Ok((seats, ticket_types)),
+            }
+        });
+        let (seats, ticket_types): (Vec<u32>, Vec<String>) = match found {
+            Ok(found) => found,
+            Err(response) => {
+                event.refusals.retain(|(_, _, _, at, _)| at + REFUSAL_TTL_MS >= now);
+                let count =
+                    event.refusals.iter().filter(|(its_user, ..)| *its_user == user).count();
+                if count < REFUSALS_PER_USER_MAX {
+                    event.refusals.push((user, key, cart.clone(), now, (*response).clone()));
+                }
+                return *response;
+            }
+        };
+        let places = places(&seats);
+        let categories = places.iter().map(|&place| event.category_of(place)).collect();
+        let prices = places
+            .iter()
+            .zip(&ticket_types)
+            .map(|(&place, ticket_type)| event.price_of(place, ticket_type));
+        let prices: Vec<u64> = prices.collect();
+        let (fees, access_code) = (event.terms.fees.clone(), cart.access_code.clone());
+        let (refund_policy, taxes) = (event.terms.refund_policy, event.terms.taxes.clone());
+        let terms = BookingTerms {
+            categories,
+            ticket_types,
+            fees,
+            taxes,
+            refund_policy,
+            channel,
+            access_code,
+            ..BookingTerms::default()
+        };
+        // Places are listed singly, because two in one area may have different prices.
+        let open = places.iter().zip(&prices).filter_map(|(place, &price)| match place {
+            Place::Area(area) => Some((*area, 1, price)),
+            Place::Seat(_) => None,
+        });
+        let areas = open.collect();
+        let booking = Booking {
+            terms,
+            user,
+            key,
+            state: BookingState::Held,
+            prices: prices[..seats.len()].to_vec(),
+            seats,
+            created_ms: now,
+            expires_ms: now + event.ttl_ms,
+            payment_until_ms: 0,
+            attempt: 0,
+            intent: String::new(),
+            confirmed_ms: 0,
+            decline_reason: String::new(),
+            areas,
+            removed: BTreeSet::new(),
+            extended_from_ms: 0,
+            refunds: Vec::new(),
+            tickets: BTreeMap::new(),
+            check_ins: CheckIns::default(),
+            ledger: Ledger::default(),
+            exchanges: Exchanges::default(),
+            collected: false,
+            cart: cart.clone(),
+            past_requests: PastRequests::default(),
+        };
+        event.bookings.push(booking.clone());
+        let number = u32::try_from(event.bookings.len()).unwrap_or(u32::MAX);
+        Response::Booking((event_no, number, booking))
+    }
+}
+
+/// Returns a booking as it was when it was granted, which is the response to a retry.
+fn as_granted(booking: &Booking) -> Booking {
+    Booking {
+        state: BookingState::Held,
+        payment_until_ms: 0,
+        attempt: 0,
+        intent: String::new(),
+        confirmed_ms: 0,
+        decline_reason: String::new(),
+        past_requests: PastRequests::default(),
+        removed: BTreeSet::new(),
+        expires_ms: if booking.extended_from_ms == 0 {
+            booking.expires_ms
+        } else {
+            booking.extended_from_ms
+        },
+        extended_from_ms: 0,
+        refunds: Vec::new(),
+        tickets: BTreeMap::new(),
+        check_ins: CheckIns::default(),
+        ledger: Ledger::default(),
+        exchanges: Exchanges::default(),
+        terms: BookingTerms { promotion: None, ..booking.terms.clone() },
+        ..booking.clone()
+    }
+}
+
+fn check_hold(
+    event: &Event,
+    now: u64,
+    user: u64,
+    cart: &Cart,
+    quantity: usize,
+) -> Option<Response> {
+    match event.state {
+        EventState::OnSale => {}
+        EventState::Paused if cart.desk => {}
+        EventState::Draft => return Some(refuse(ErrorCode::EventStateConflict)),
+        EventState::Cancelled | EventState::Ended => return Some(refuse(ErrorCode::SaleClosed)),
+        EventState::Paused => return Some(refuse(ErrorCode::SalePaused)),
+    }
+    let Some(channel) = event.channel_for_code(&cart.access_code) else {
+        return Some(refuse(ErrorCode::AccessCodeUnknown));
+    };
+    if event
+        .terms
+        .channels
+        .iter()
+        .any(|it| it.name == channel && it.released && !it.has_closed(now))
+    {
+        return Some(refuse(ErrorCode::ChannelClosed));
+    }
+    let opens_ms = event.opens_ms_for(&channel);
+    if now < opens_ms && !cart.desk {
+        return Some(Response::Refused(ErrorCode::SaleNotOpen, Vec::new(), opens_ms));
+    }
+    let closes_ms = event.closes_ms_for(&channel);
+    if now >= closes_ms {
+        return Some(Response::Refused(ErrorCode::SaleClosed, Vec::new(), closes_ms));
+    }
+    check_availability(event, cart)
+        .or_else(|| check_user_limit(event, user, cart, quantity))
+        .or_else(|| {
+            let quantity = u32::try_from(quantity).unwrap_or(u32::MAX);
+            event.check_terms(user, cart, quantity, None)
+        })
+}
+
+/// Refuses places that don't exist or are not free.
+pub(super) fn check_availability(event: &Event, cart: &Cart) -> Option<Response> {
+    if let Some(response) = check_seats_free(event, &cart.seats) {
+        return Some(response);
+    }
+    for &(area, count) in &cart.areas {
+        let Some(&(_, capacity)) = event.areas.get(usize::from(area)) else {
+            return Some(Response::Refused(ErrorCode::AreaUnknown, Vec::new(), area.into()));
+        };
+        let room = capacity - event.taken(area);
+        if room < count {
+            return Some(Response::Refused(ErrorCode::NotEnoughSeats, Vec::new(), room.into()));
+        }
+    }
+    None
+}
+
+/// Refuses a hold that exceeds the event's limit per user.
+pub(super) fn check_user_limit(
+    event: &Event,
+    user: u64,
+    cart: &Cart,
+    quantity: usize,
+) -> Option<Response> {
+    let limit = if cart.desk { 0 } else { event.limit };
+    let owned = event.places_owned_by(user) + quantity;
+    if limit != 0 && u32::try_from(owned).unwrap_or(u32::MAX) > limit {
+        return Some(Response::Refused(ErrorCode::LimitExceeded, Vec::new(), limit.into()));
+    }
+    None
+}
+
+/// Refuses seats that don't exist or are not free.
+pub(super) fn check_seats_free(event: &Event, seats: &[u32]) -> Option<Response> {
+    let exists = |seat: u32| usize::try_from(seat).is_ok_and(|seat| seat < event.seats.len());
+    let unknown: Vec<u32> = seats.iter().copied().filter(|&seat| !exists(seat)).collect();
+    if !unknown.is_empty() {
+        return Some(Response::Refused(ErrorCode::SeatUnknown, unknown, 0));
+    }
+    let taken: Vec<u32> =
+        seats.iter().copied().filter(|&seat| !event.is_free(Place::Seat(seat), 1)).collect();
+    if !taken.is_empty() {
+        return Some(Response::Refused(ErrorCode::SeatTaken, taken, 0));
+    }
+    None
 }

@@ -7,19 +7,17 @@
 //! Many types share a name with their real counterpart, which the tests import with the prefix `Real`.
 
 pub mod accounts;
+mod blocking;
 mod booking;
 mod brute_force;
 pub mod consumers;
 mod exchange;
-mod granted;
 mod hold;
 mod idempotency;
 mod lifecycle;
 pub mod organisations;
 mod payments;
-mod places;
 mod refunds;
-mod refusal;
 pub mod retention;
 mod terms;
 mod tickets;
@@ -33,19 +31,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use rowlock_proto::error_code::ErrorCode;
 
 use self::accounts::{Account, AccountRequest, UserApiKey};
-use self::booking::PastRequests;
+use self::booking::{PastRequests, Place};
 pub use self::brute_force::{Adjacency, Party, SeatInfo, SeatKind};
 use self::consumers::{Consumer, ConsumerRequest, Consumers};
 pub use self::exchange::{Exchange, Exchanges};
-use self::granted::as_granted;
 pub use self::hold::Cart;
 use self::idempotency::IdempotencyRecord;
 pub use self::lifecycle::{EventUpdate, LifecycleAction};
 use self::organisations::{Membership, Organisation, OrganisationRequest};
 pub use self::payments::{Ledger, PaymentRequest, Tender};
-use self::places::Place;
 pub use self::refunds::RefundPolicy;
-use self::refusal::{check_hold, check_seats_free, refuse};
 use self::retention::Retention;
 pub use self::terms::{
     Amount, BookingTerms, Capacity, Channel, Fee, Promotion, Tax, TaxLine, TaxScope, Terms,
@@ -232,6 +227,10 @@ pub struct Model {
     pub revoked_api_keys: Vec<(u64, u8)>,
     pub organisations: Vec<Organisation>,
     pub memberships: Vec<Membership>,
+}
+
+fn refuse(code: ErrorCode) -> Response {
+    Response::Refused(code, Vec::new(), 0)
 }
 
 impl Event {
@@ -445,194 +444,6 @@ impl Model {
     fn snapshot(&mut self, event_no: usize, number: u32) -> BookingSnapshot {
         let booking = self.find_booking(event_no, number, 0).expect("was found before").clone();
         (event_no, number, booking)
-    }
-
-    fn hold(&mut self, event_no: usize, user: u64, key: u64, cart: &Cart) -> Response {
-        let now = self.clock_ms;
-        let Some(event) = self.events.get_mut(event_no) else {
-            return refuse(ErrorCode::EventNotFound);
-        };
-        // A retry gets the original response.
-        let granted =
-            (1_u32..).zip(&event.bookings).find(|(_, booking)| booking.has_key(user, key));
-        if let Some((number, booking)) = granted {
-            if booking.cart != *cart {
-                return refuse(ErrorCode::IdempotencyKeyReused);
-            }
-            return Response::Booking((event_no, number, as_granted(booking)));
-        }
-        let refused = event.refusals.iter().rev().find(|(its_user, its_key, _, at, _)| {
-            *its_user == user && *its_key == key && at + REFUSAL_TTL_MS >= now
-        });
-        if let Some((_, _, earlier, _, response)) = refused {
-            return if earlier == cart {
-                response.clone()
-            } else {
-                refuse(ErrorCode::IdempotencyKeyReused)
-            };
-        }
-        // Refusals of malformed requests are not cached.
-        let (seats, quantity) = (&cart.seats, cart.quantity());
-        if let Some(response) = cart.check_shape() {
-            return response;
-        }
-        if !cart.desk && event.needs_queue_pass(user) {
-            return refuse(ErrorCode::QueuePassNeeded);
-        }
-        let channel = event.channel_for_code(&cart.access_code).unwrap_or_default();
-        let found = match check_hold(event, now, user, cart, quantity) {
-            Some(response) => Err(Box::new(response)),
-            None => match &cart.party {
-                Some(party) => event.best_seats(party, (&cart.seats, &cart.areas), &channel),
-                None => Ok(Vec::new()),
-            },
-        };
-        let places = |seats: &[u32]| -> Vec<Place> {
-            let open = cart
-                .areas
-                .iter()
-                .flat_map(|&(area, count)| std::iter::repeat_n(Place::Area(area), count as usize));
-            seats.iter().copied().map(Place::Seat).chain(open).collect()
-        };
-        let found = found.and_then(|best| {
-            let seats: Vec<u32> = seats.iter().copied().chain(best).collect();
-            let ticket_types = event.ticket_types_of(cart)?;
-            let typed = places(&seats).into_iter().zip(ticket_types.iter().cloned());
-            let typed: Vec<_> = typed.collect();
-            match event
-                .check_ticket_type_limits(&[], &typed)
-                .or_else(|| event.check_capacities(&typed))
-            {
-                Some(response) => Err(Box::new(response)),
-                None => Ok((seats, ticket_types)),
-            }
-        });
-        let (seats, ticket_types): (Vec<u32>, Vec<String>) = match found {
-            Ok(found) => found,
-            Err(response) => {
-                event.refusals.retain(|(_, _, _, at, _)| at + REFUSAL_TTL_MS >= now);
-                let count =
-                    event.refusals.iter().filter(|(its_user, ..)| *its_user == user).count();
-                if count < REFUSALS_PER_USER_MAX {
-                    event.refusals.push((user, key, cart.clone(), now, (*response).clone()));
-                }
-                return *response;
-            }
-        };
-        let places = places(&seats);
-        let categories = places.iter().map(|&place| event.category_of(place)).collect();
-        let prices = places
-            .iter()
-            .zip(&ticket_types)
-            .map(|(&place, ticket_type)| event.price_of(place, ticket_type));
-        let prices: Vec<u64> = prices.collect();
-        let (fees, access_code) = (event.terms.fees.clone(), cart.access_code.clone());
-        let (refund_policy, taxes) = (event.terms.refund_policy, event.terms.taxes.clone());
-        let terms = BookingTerms {
-            categories,
-            ticket_types,
-            fees,
-            taxes,
-            refund_policy,
-            channel,
-            access_code,
-            ..BookingTerms::default()
-        };
-        // Places are listed singly, because two in one area may have different prices.
-        let open = places.iter().zip(&prices).filter_map(|(place, &price)| match place {
-            Place::Area(area) => Some((*area, 1, price)),
-            Place::Seat(_) => None,
-        });
-        let areas = open.collect();
-        let booking = Booking {
-            terms,
-            user,
-            key,
-            state: BookingState::Held,
-            prices: prices[..seats.len()].to_vec(),
-            seats,
-            created_ms: now,
-            expires_ms: now + event.ttl_ms,
-            payment_until_ms: 0,
-            attempt: 0,
-            intent: String::new(),
-            confirmed_ms: 0,
-            decline_reason: String::new(),
-            areas,
-            removed: BTreeSet::new(),
-            extended_from_ms: 0,
-            refunds: Vec::new(),
-            tickets: BTreeMap::new(),
-            check_ins: CheckIns::default(),
-            ledger: Ledger::default(),
-            exchanges: Exchanges::default(),
-            collected: false,
-            cart: cart.clone(),
-            past_requests: PastRequests::default(),
-        };
-        event.bookings.push(booking.clone());
-        let number = u32::try_from(event.bookings.len()).unwrap_or(u32::MAX);
-        Response::Booking((event_no, number, booking))
-    }
-
-    fn confirm_payment(
-        &mut self,
-        event_no: usize,
-        number: u32,
-        user: u64,
-        attempt: u32,
-        intent: &str,
-    ) -> Response {
-        let now = self.clock_ms;
-        let Some(booking) =
-            self.find_booking(event_no, number, user).map(|booking| booking.clone())
-        else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
-        if attempt == 0
-            || booking.attempt != attempt
-            || intent.is_empty()
-            || booking.intent != intent
-        {
-            return refuse(ErrorCode::PaymentFenced);
-        }
-        let event = self.events.get(event_no).expect("its booking was found");
-        let places = booking.places();
-        let count_of = |of: Place| {
-            let same = places.iter().filter(|(_, place, _)| *place == of).count();
-            u32::try_from(same).unwrap_or(u32::MAX)
-        };
-        let free = event.state != EventState::Cancelled
-            && event.can_reinstate(&booking)
-            && places.iter().all(|&(_, place, _)| event.is_free(place, count_of(place)));
-        let state = match booking.state {
-            BookingState::Confirmed => BookingState::Confirmed,
-            BookingState::Refunded => BookingState::Refunded,
-            BookingState::Held | BookingState::Paying | BookingState::Capturing => {
-                BookingState::Confirmed
-            }
-            BookingState::Released | BookingState::Expired if free => BookingState::Confirmed,
-            BookingState::Released | BookingState::Expired | BookingState::RefundDue => {
-                BookingState::RefundDue
-            }
-        };
-        let changed = booking.state != state;
-        let booking = self.find_booking(event_no, number, user).expect("was found");
-        booking.state = state;
-        if changed {
-            booking.ledger.provider += booking.ledger.requested;
-        }
-        if changed && state == BookingState::Confirmed {
-            booking.confirmed_ms = now;
-            let (buyer, desk) = (booking.user, booking.cart.desk);
-            self.events[event_no].end_pass_after_purchase(buyer, desk);
-        }
-        let snapshot = self.snapshot(event_no, number);
-        if state == BookingState::RefundDue {
-            Response::RefundDue(snapshot)
-        } else {
-            Response::Booking(snapshot)
-        }
     }
 }
 

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::{Booking, BookingState, Event, EventState, Exchange, Model, Response, TaxLine, refuse};
+use super::{
+    Booking, BookingState, Event, EventState, Exchange, Model, PAYMENT_EXTRA_MS, Place, Response,
+    TaxLine, refuse,
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tender {
@@ -198,6 +201,148 @@ impl Event {
 }
 
 impl Model {
+    pub(super) fn begin_payment(
+        &mut self,
+        event_no: usize,
+        number: u32,
+        user: u64,
+        key: u64,
+        amount: u64,
+    ) -> Response {
+        let closed = self.events.get(event_no).map(|event| event.state);
+        let closed =
+            closed.is_some_and(|it| matches!(it, EventState::Cancelled | EventState::Ended));
+        let Some(booking) = self.find_booking(event_no, number, user) else {
+            return refuse(ErrorCode::BookingNotFound);
+        };
+        let total = booking.total();
+        let before = (1_u32..).zip(&booking.past_requests.payment_keys).find(|(_, of)| **of == key);
+        let before = before.map(|(attempt, _)| attempt);
+        let begun = match booking.state {
+            BookingState::Confirmed => None,
+            BookingState::Held if before.is_some() => before,
+            BookingState::Paying | BookingState::Capturing if before == Some(booking.attempt) => {
+                before
+            }
+            BookingState::Paying | BookingState::Capturing => {
+                return refuse(ErrorCode::PaymentInProgress);
+            }
+            BookingState::Expired => return refuse(ErrorCode::BookingExpired),
+            BookingState::Released | BookingState::RefundDue | BookingState::Refunded => {
+                return refuse(ErrorCode::BookingStateConflict);
+            }
+            BookingState::Held if closed => return refuse(ErrorCode::SaleClosed),
+            BookingState::Held if amount != total => {
+                return Response::Refused(ErrorCode::AmountMismatch, Vec::new(), total);
+            }
+            BookingState::Held => {
+                booking.state = BookingState::Paying;
+                booking.attempt += 1;
+                booking.past_requests.payment_keys.push(key);
+                booking.payment_until_ms = booking.expires_ms + PAYMENT_EXTRA_MS;
+                booking.intent.clear();
+                booking.ledger.requested = total;
+                booking.decline_reason.clear();
+                Some(booking.attempt)
+            }
+        };
+        let snapshot = self.snapshot(event_no, number);
+        begun.map_or(Response::Booking(snapshot.clone()), |attempt| {
+            Response::PaymentBegun(snapshot, attempt)
+        })
+    }
+
+    pub(super) fn confirm_payment(
+        &mut self,
+        event_no: usize,
+        number: u32,
+        user: u64,
+        attempt: u32,
+        intent: &str,
+    ) -> Response {
+        let now = self.clock_ms;
+        let Some(booking) =
+            self.find_booking(event_no, number, user).map(|booking| booking.clone())
+        else {
+            return refuse(ErrorCode::BookingNotFound);
+        };
+        if attempt == 0
+            || booking.attempt != attempt
+            || intent.is_empty()
+            || booking.intent != intent
+        {
+            return refuse(ErrorCode::PaymentFenced);
+        }
+        let event = self.events.get(event_no).expect("its booking was found");
+        let places = booking.places();
+        let count_of = |of: Place| {
+            let same = places.iter().filter(|(_, place, _)| *place == of).count();
+            u32::try_from(same).unwrap_or(u32::MAX)
+        };
+        let free = event.state != EventState::Cancelled
+            && event.can_reinstate(&booking)
+            && places.iter().all(|&(_, place, _)| event.is_free(place, count_of(place)));
+        let state = match booking.state {
+            BookingState::Confirmed => BookingState::Confirmed,
+            BookingState::Refunded => BookingState::Refunded,
+            BookingState::Held | BookingState::Paying | BookingState::Capturing => {
+                BookingState::Confirmed
+            }
+            BookingState::Released | BookingState::Expired if free => BookingState::Confirmed,
+            BookingState::Released | BookingState::Expired | BookingState::RefundDue => {
+                BookingState::RefundDue
+            }
+        };
+        let changed = booking.state != state;
+        let booking = self.find_booking(event_no, number, user).expect("was found");
+        booking.state = state;
+        if changed {
+            booking.ledger.provider += booking.ledger.requested;
+        }
+        if changed && state == BookingState::Confirmed {
+            booking.confirmed_ms = now;
+            let (buyer, desk) = (booking.user, booking.cart.desk);
+            self.events[event_no].end_pass_after_purchase(buyer, desk);
+        }
+        let snapshot = self.snapshot(event_no, number);
+        if state == BookingState::RefundDue {
+            Response::RefundDue(snapshot)
+        } else {
+            Response::Booking(snapshot)
+        }
+    }
+
+    pub(super) fn fail_payment(
+        &mut self,
+        event_no: usize,
+        number: u32,
+        user: u64,
+        attempt: u32,
+        reason: &str,
+    ) -> Response {
+        let (now, bound) = (self.clock_ms, self.bound_ms);
+        let cancelled =
+            self.events.get(event_no).is_some_and(|event| event.state == EventState::Cancelled);
+        let Some(booking) = self.find_booking(event_no, number, user) else {
+            return refuse(ErrorCode::BookingNotFound);
+        };
+        let paid = matches!(booking.state, BookingState::Confirmed | BookingState::Refunded);
+        if attempt == 0 || booking.attempt != attempt || paid {
+            return refuse(ErrorCode::PaymentFenced);
+        }
+        if matches!(booking.state, BookingState::Paying | BookingState::Capturing) {
+            reason.clone_into(&mut booking.decline_reason);
+            booking.state = if booking.expires_ms + 2 * bound <= now {
+                BookingState::Expired
+            } else if cancelled {
+                BookingState::Released
+            } else {
+                BookingState::Held
+            };
+        }
+        Response::Booking(self.snapshot(event_no, number))
+    }
+
     pub(super) fn apply_payment(&mut self, request: &PaymentRequest) -> Response {
         match request {
             PaymentRequest::ConfirmDirect { event_no, number, user, key, tender, amount, name } => {

@@ -2,7 +2,8 @@
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::booking::Removal;
+use super::blocking::HOUSE_REASON;
+use super::booking::{Place, Removal};
 use super::{Amount, Booking, BookingState, Cart, EventState, Exchange, Model, Response, refuse};
 
 /// The deadline for returns, in milliseconds before the event, and the return fee.
@@ -34,6 +35,86 @@ pub(super) fn return_fee((_, amount): RefundPolicy, price: u64, places: usize) -
 }
 
 impl Model {
+    pub(super) fn refund(
+        &mut self,
+        event_no: usize,
+        number: u32,
+        user: u64,
+        key: u64,
+        places: &[u32],
+        block: bool,
+    ) -> Response {
+        let Some(booking) = self.find_booking(event_no, number, user) else {
+            return refuse(ErrorCode::BookingNotFound);
+        };
+        let removal = Removal::Refund { places: places.to_vec(), reason: HOUSE_REASON, block };
+        if let Some(before) = booking.refunds.iter().position(|(its_key, ..)| *its_key == key) {
+            if booking.past_requests.matches(key, &removal) == Some(false) {
+                return refuse(ErrorCode::IdempotencyKeyReused);
+            }
+            let snapshot = self.snapshot(event_no, number);
+            return Response::Refund(snapshot, u32::try_from(before).unwrap_or(u32::MAX));
+        }
+        if booking.state != BookingState::Confirmed {
+            return refuse(ErrorCode::BookingStateConflict);
+        }
+        let current = booking.places();
+        let all: Vec<u32> = current.iter().map(|(place, ..)| *place).collect();
+        let wanted = if places.is_empty() { all.clone() } else { places.to_vec() };
+        if let Some(&invalid) = wanted.iter().find(|place| !all.contains(place)) {
+            return Response::Refused(ErrorCode::PlaceUnknown, Vec::new(), invalid.into());
+        }
+        let scanned =
+            |place: &&u32| booking.tickets.get(place).is_some_and(|ticket| ticket.2.is_some());
+        if let Some(&invalid) = wanted.iter().find(scanned) {
+            return Response::Refused(ErrorCode::TicketRedeemed, Vec::new(), invalid.into());
+        }
+        let removed = current.iter().filter(|(place, ..)| wanted.contains(place));
+        let refund = u32::try_from(booking.refunds.len()).unwrap_or(u32::MAX);
+        let left = if wanted.len() == current.len() { 0 } else { booking.total_without(&wanted) };
+        let amount = booking.total() - left;
+        let removed: Vec<Place> = removed.map(|(_, place, _)| *place).collect();
+        let left =
+            if wanted.len() == current.len() { Vec::new() } else { booking.tax_lines(&wanted) };
+        booking.record_refund_taxes(&booking.tax_lines(&[]), &left);
+        if wanted.len() == current.len() {
+            booking.state = BookingState::Refunded;
+        } else {
+            booking.removed.extend(&wanted);
+        }
+        booking.add_refund(key, amount);
+        booking.past_requests.record(key, removal);
+        if block {
+            self.events[event_no].block_refunded(&removed);
+        }
+        let snapshot = self.snapshot(event_no, number);
+        Response::Refund(snapshot, refund)
+    }
+
+    pub(super) fn settle_refund(
+        &mut self,
+        event_no: usize,
+        number: u32,
+        user: u64,
+        refund: u32,
+        name: &str,
+    ) -> Response {
+        let Some(booking) = self.find_booking(event_no, number, user) else {
+            return refuse(ErrorCode::BookingNotFound);
+        };
+        if booking.owes_full_refund() && refund == 0 {
+            booking.refunds.push((0, booking.total(), String::new()));
+        }
+        let Some((_, _, known)) = booking.refunds.get_mut(refund as usize) else {
+            return refuse(ErrorCode::RefundNotFound);
+        };
+        if !known.is_empty() && known != name {
+            return refuse(ErrorCode::BookingStateConflict);
+        }
+        name.clone_into(known);
+        Response::Booking(self.snapshot(event_no, number))
+    }
+
     pub(super) fn return_places(
         &mut self,
         (event_no, number): (usize, u32),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::{Booking, Event, Model, Response, refuse};
+use super::{Booking, BookingState, Event, EventState, Model, Response, Ticket, refuse};
 
 /// Check-in history of a booking's tickets, by place.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
@@ -59,9 +59,138 @@ impl Event {
 }
 
 impl Model {
+    /// Returns the holder and the ticket of a place. A ticket that was never changed has default values.
+    fn ticket(
+        &mut self,
+        event_no: usize,
+        number: u32,
+        place: u32,
+    ) -> Result<(u64, Ticket), ErrorCode> {
+        let cancelled =
+            self.events.get(event_no).is_some_and(|event| event.state == EventState::Cancelled);
+        let Some(booking) = self.find_booking(event_no, number, 0) else {
+            return Err(ErrorCode::BookingNotFound);
+        };
+        if place as usize >= booking.all_places().len() {
+            return Err(ErrorCode::TicketNotFound);
+        }
+        if !cancelled
+            && booking.state == BookingState::Capturing
+            && !booking.removed.contains(&place)
+        {
+            return Err(ErrorCode::PaymentNotCaptured);
+        }
+        if cancelled || booking.state != BookingState::Confirmed || booking.removed.contains(&place)
+        {
+            return Err(ErrorCode::TicketVoid);
+        }
+        if booking.check_ins.voids.contains_key(&place) || booking.ledger.voids_tickets() {
+            return Err(ErrorCode::TicketVoid);
+        }
+        let ticket = booking.tickets.get(&place).cloned().unwrap_or_default();
+        Ok((ticket.0.unwrap_or(booking.user), ticket))
+    }
+
+    fn store_ticket(
+        &mut self,
+        event_no: usize,
+        number: u32,
+        place: u32,
+        ticket: Ticket,
+    ) -> Response {
+        let booking = self.find_booking(event_no, number, 0).expect("its ticket was found");
+        booking.tickets.insert(place, ticket);
+        Response::Booking(self.snapshot(event_no, number))
+    }
+
+    pub(super) fn transfer(
+        &mut self,
+        event_no: usize,
+        number: u32,
+        user: u64,
+        place: u32,
+        version: u32,
+        to: u64,
+    ) -> Response {
+        let (holder, ticket) = match self.ticket(event_no, number, place) {
+            Ok(found) => found,
+            Err(code) => return refuse(code),
+        };
+        if holder == to && ticket.1 == version + 1 {
+            return Response::Booking(self.snapshot(event_no, number));
+        }
+        if user != holder && user != 0 {
+            return refuse(ErrorCode::TicketNotFound);
+        }
+        if ticket.1 != version {
+            return refuse(ErrorCode::TicketReplaced);
+        }
+        if let Some((_, at_ms, _)) = ticket.2
+            && !self.scan_is_from_earlier_day((event_no, number, place), at_ms)
+        {
+            return Response::Refused(ErrorCode::TicketRedeemed, Vec::new(), at_ms);
+        }
+        self.store_ticket(event_no, number, place, (Some(to), version + 1, ticket.2))
+    }
+
+    pub(super) fn scan(
+        &mut self,
+        event_no: usize,
+        number: u32,
+        key: u64,
+        place: u32,
+        version: u32,
+        door: &str,
+    ) -> Response {
+        let (holder, known, scan) = match self.ticket(event_no, number, place) {
+            Ok((_, ticket)) => ticket,
+            Err(code) => return refuse(code),
+        };
+        let booking = self.find_booking(event_no, number, 0).expect("its ticket was found");
+        if booking.check_ins.was_undone(place, key) || scan.as_ref().is_some_and(|it| it.2 == key) {
+            return Response::Booking(self.snapshot(event_no, number));
+        }
+        let today = match self.ticket_validity_day((event_no, number, place), self.clock_ms) {
+            Ok(today) => today,
+            Err(next) => return Response::Refused(ErrorCode::TicketNotToday, Vec::new(), next),
+        };
+        match scan {
+            Some((_, at_ms, _)) if today.is_none_or(|(from_ms, _)| at_ms >= from_ms) => {
+                return Response::Refused(ErrorCode::TicketRedeemed, Vec::new(), at_ms);
+            }
+            Some(_) | None if known != version => return refuse(ErrorCode::TicketReplaced),
+            Some((_, _, before)) => self.supersede_scan((event_no, number, place), before, key),
+            None => {}
+        }
+        let scan = Some((door.to_owned(), self.clock_ms, key));
+        self.store_ticket(event_no, number, place, (holder, known, scan))
+    }
+
+    pub(super) fn unscan(
+        &mut self,
+        event_no: usize,
+        number: u32,
+        key: u64,
+        place: u32,
+    ) -> Response {
+        let booking = self.find_booking(event_no, number, 0);
+        if booking.is_some_and(|booking| booking.check_ins.was_undone_by(place, key)) {
+            return Response::Booking(self.snapshot(event_no, number));
+        }
+        match self.ticket(event_no, number, place) {
+            Err(code) => refuse(code),
+            Ok((_, (_, _, None))) => refuse(ErrorCode::TicketNotRedeemed),
+            Ok((_, (holder, version, Some((_, _, scan))))) => {
+                let booking = self.find_booking(event_no, number, 0).expect("its ticket was found");
+                booking.check_ins.undone.entry(place).or_default().push((scan, key));
+                self.store_ticket(event_no, number, place, (holder, version, None))
+            }
+        }
+    }
+
     /// Returns the ticket's validity day that contains `at_ms`, or `None` if it is not limited to days. The error is
     /// the start of its next validity day.
-    pub(super) fn ticket_validity_day(
+    fn ticket_validity_day(
         &mut self,
         (event_no, number, place): (usize, u32, u32),
         at_ms: u64,
@@ -72,11 +201,7 @@ impl Model {
     }
 
     /// Returns true if a scan at `at_ms` was on an earlier day, and the ticket is valid today or on a later day.
-    pub(super) fn scan_is_from_earlier_day(
-        &mut self,
-        ticket: (usize, u32, u32),
-        at_ms: u64,
-    ) -> bool {
+    fn scan_is_from_earlier_day(&mut self, ticket: (usize, u32, u32), at_ms: u64) -> bool {
         match self.ticket_validity_day(ticket, self.clock_ms) {
             Ok(today) => today.is_some_and(|(from_ms, _)| at_ms < from_ms),
             Err(next_ms) => next_ms != 0,
@@ -84,12 +209,7 @@ impl Model {
     }
 
     /// Marks a scan as superseded by the request `by`, which belongs to another day.
-    pub(super) fn supersede_scan(
-        &mut self,
-        (event_no, number, place): (usize, u32, u32),
-        scan: u64,
-        by: u64,
-    ) {
+    fn supersede_scan(&mut self, (event_no, number, place): (usize, u32, u32), scan: u64, by: u64) {
         let booking = self.find_booking(event_no, number, 0).expect("its ticket was found");
         booking.check_ins.undone.entry(place).or_default().push((scan, by));
     }

@@ -41,7 +41,7 @@ use self::hall::{FOCUS_MM, HALL, LAWN, SEATS, map};
 use self::histories::runner;
 use self::normalise::{from_answer, from_view, is_side_effect, normalise, normalise_response};
 use self::ops::{Actor, BookingAction, Op, history, next_action, seats_only_cart};
-use super::booking::HOUSE_REASON;
+use super::blocking::HOUSE_REASON;
 use super::*;
 use crate::events::requests::REQUESTS_MAX;
 use crate::{Config, RecordKey, State, codec, fault_injection, seat_state};
