@@ -141,7 +141,7 @@ impl Allocator for BestAvailable {
 fn simulate_sale(allocator: &mut impl Allocator) -> (usize, usize) {
     let size = |n: u32| [2, 3, 2, 4, 1, 2, 5, 2, 3, 2][(n * 7 % 10) as usize];
     for n in 0..330 {
-        assert!(allocator.hold(size(n)), "the house is large enough");
+        assert!(allocator.hold(size(n)), "the hall is large enough");
     }
     for nth in (0..330).step_by(3) {
         allocator.release(nth);

@@ -19,7 +19,7 @@ fn seat_map_exists_once_all_parts_match_its_hash() {
     assert_eq!(put(&mut world, 1, second), Ok(Reply::Done));
     assert!(!world.state.has_seat_map(map));
     assert_eq!(put(&mut world, 0, second).unwrap_err().code, ErrorCode::SeatMapInvalid);
-    // All parts were dropped with the wrong one.
+    // A hash mismatch discards all parts.
     assert_eq!(put(&mut world, 0, first), Ok(Reply::Done));
     assert!(!world.state.has_seat_map(map));
     // A restart loses no part.

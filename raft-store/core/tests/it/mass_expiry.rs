@@ -18,7 +18,7 @@ use super::fixture::{World, booking, spec};
 
 const EVENT: EventId = EventId(9);
 const SEATS_PER_ROW: u32 = 50;
-/// Users 1 to `CROWD` hold a seat each, in the order of the seats.
+/// Users 1 to `HOLDERS` hold a seat each, in the order of the seats.
 const HOLDERS: u32 = RETIRED_PER_ENTRY_MAX + EXPIRE_MAX;
 /// The last `GUESTS` users hold their seats with an access code, and fill its channel.
 const GUESTS: u32 = EXPIRE_MAX / 2;

@@ -297,7 +297,7 @@ fn p8_user_without_a_pass_cannot_join_the_waitlist() {
     send(&mut world, 1, QueueCommand::Join { event: EVENT });
     world.now_ms = 1_000;
     send(&mut world, 0, QueueCommand::Step { event: EVENT });
-    world.hold(1, 1, EVENT, &[0, 1]).expect("they were let in");
+    world.hold(1, 1, EVENT, &[0, 1]).expect("the user was admitted");
     let wish = Wish { quantity: 1, categories: Vec::new(), adjacent: false, accessible: false };
     let join = CommandKind::Waitlist(WaitlistCommand::Join { event: EVENT, wish });
     let refusal = world.answer(UserId(2), 1, join).unwrap_err();

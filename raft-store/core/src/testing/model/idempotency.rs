@@ -25,7 +25,7 @@ const fn event_of(request: &Request) -> Option<usize> {
 impl Model {
     pub(super) fn apply_idempotent(&mut self, key: u64, request: &Request) -> Response {
         let (now, fingerprint) = (self.clock_ms, format!("{request:?}"));
-        let event_no = event_of(request).expect("organisers ask this of an event");
+        let event_no = event_of(request).expect("an idempotent request names an event");
         let records = self.events.get(event_no).map_or(&[][..], |event| &event.idempotency_records);
         let known =
             records.iter().rfind(|(its_key, _, _, until_ms)| *its_key == key && now <= *until_ms);

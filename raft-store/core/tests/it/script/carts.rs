@@ -1,4 +1,4 @@
-//! Requests for the best seats, in scripts.
+//! Carts in scripts.
 
 use rowlock_types::{Cart, Together};
 

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! # why this script is here
-//! > event seats=6 ttl=600      a published event; `create` says what more can be said of it
+//! > event seats=6 ttl=600      a published event; `Script::create` has all options
 //! > anna holds 1 2              anna's booking is b1 from now on
 //!   b1 held: 1 2 for 13000, until 600.000
 //!   - 4: seats 1 2 held by anna, b1
@@ -43,7 +43,7 @@ mod waitlist;
 
 use self::carts::cart;
 
-/// Change that one word of a script makes to an event.
+/// Applies one option of the `event` command to the event.
 type SpecChange = Box<dyn Fn(&mut EventSpec)>;
 
 const DIR: &str = "tests/scripts/inventory";

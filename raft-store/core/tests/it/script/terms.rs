@@ -1,16 +1,16 @@
-//! The terms of an event, in scripts. `terms` and one of:
+//! Script commands for an event's terms. Each follows `terms`.
 //!
 //! ```text
-//! limits order=4 held=6 lapsed=2 singles      what is not named is no limit
-//! fees each=100 once=250 share=500            `each=100/1`: of category 1 only
-//! types adult child=5000/2 carer=0,300//along     a share of the price, or prices; at most two; with a wheelchair
-//! capacities friday=5/day,pass/10-20         tickets of these types, which let in from 10 to 20
-//! taxes 10000/0 20000/service +8875           thousandths of a percent, on a category or fee; on top
-//! returns 3600 each=100                      up to an hour before; nothing: not at all
+//! limits order=4 held=6 lapsed=2 singles           omitted limits are off
+//! fees each=100 once=250 share=500                 `each=100/1` applies to category 1 only
+//! types adult child=5000/2 carer=0,300//along      name=share or prices/most per booking/wheelchair companion
+//! capacities friday=5/day,pass/10-20               5 tickets of these types, valid from 10 to 20
+//! taxes 10000/0 20000/service +8875                thousandths of a percent/category or fee; + adds it to the price
+//! returns 3600 each=100                            notice and fee; without them, returns are not allowed
 //! prices 5000,2000
-//! channel fans opens=5 closes=60 max=10 quota=0x4     after 60 it keeps nothing
+//! channel fans opens=5 closes=60 max=10 quota=0x4  its allocations end at 60
 //! keep fans 1 2 3      free 1 2      release fans
-//! codes fans 1 alpha beta                     each for one live booking
+//! codes fans 1 alpha beta                          each code allows one live booking
 //! revoke alpha
 //! promo spring share=1000 uses=2 own=1 least=2 cat=0 from=5 until=60
 //! close spring
