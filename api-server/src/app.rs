@@ -24,8 +24,8 @@ use crate::mail::{Mailer, Nowhere};
 use crate::members::Members;
 use crate::metrics::Metrics;
 use crate::overload::Overload;
-use crate::payment::refunds::Waiting;
-use crate::payment::{Provider, Running};
+use crate::payment::Provider;
+use crate::payment_state::{Running, Waiting};
 use crate::proof_of_work::Gate;
 use crate::quorum::Quorums;
 use crate::readings::Readings;
@@ -234,6 +234,11 @@ impl App {
 
     pub(crate) fn is_stopping(&self) -> bool {
         self.stopping.is_cancelled()
+    }
+
+    /// Measures the load, for load shedding, until the server stops.
+    pub(crate) async fn watch_load(self) {
+        self.overload.watch(&self.metrics, &self.stopping).await;
     }
 
     /// Ends once the server is told to stop.

@@ -12,6 +12,7 @@ use tower_http::cors::{Any as AnyOrigin, CorsLayer};
 
 use crate::app::App;
 use crate::http::card_in_text;
+use crate::metrics::UNKNOWN;
 use crate::problem::Problem;
 use crate::time;
 use crate::traces::{Traces, trace};
@@ -95,9 +96,6 @@ pub(crate) async fn outer(State(app): State<App>, request: Request, next: Next) 
         .or_insert_with(|| HeaderValue::from_static(POLICY));
     response
 }
-
-/// Stands for all methods that no route has.
-pub(crate) const UNKNOWN: &str = "other";
 
 /// Returns the method, if a route can have it. Labels and logs must not repeat what callers invent: there would be no
 /// end of values.

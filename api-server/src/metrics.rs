@@ -15,6 +15,9 @@ use rowlock_client::types::EventId;
 
 use crate::search::lag::LagNow;
 
+/// Stands for all methods that no route has.
+pub(crate) const UNKNOWN: &str = "other";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
 #[expect(non_camel_case_types, reason = "the labels are written as they are named here")]
 pub(crate) enum BookingStatus {

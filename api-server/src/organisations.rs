@@ -3,28 +3,23 @@
 //! Users who are in no organisation, or in another one, are told that there is no such organisation. Administrators
 //! may do what owners may, in the cluster's name.
 
-use std::time::Duration;
-
 use rowlock_client::organisations::{Invitation, MemberRole, Organisation, OrganisationOrder};
-use rowlock_client::types::{Event, OrganisationId, Position, RequestKey, UserId};
+use rowlock_client::types::{OrganisationId, Position, RequestKey, UserId};
 use rowlock_client::{Answered, Error, Principal, key};
 use rowlock_proto::ErrorCode;
 use serde_json::json;
 
-use crate::access;
 use crate::app::App;
 use crate::auth::person::check_email;
 use crate::auth::secrets::{InvitationToken, hash};
 use crate::auth::{Role, letters, sessions};
-use crate::find;
 use crate::http::idempotency::Request;
 use crate::http::rate_limit::{self, Policy};
 use crate::http::{Caller, IdempotencyKey};
 use crate::problem::Problem;
 use crate::texts::Language;
+use crate::{access, find};
 
-/// Timeout for reading the language that an organisation has chosen, before letters and papers do without it.
-const CHOICE_TIME_MAX: Duration = Duration::from_secs(2);
 const INVITATION_MS: u64 = 7 * 24 * 60 * 60 * 1_000;
 
 pub(crate) const fn word(role: MemberRole) -> &'static str {
@@ -40,23 +35,6 @@ pub(crate) fn role(text: &str) -> Result<MemberRole, Problem> {
     let all = [MemberRole::Owner, MemberRole::Manager, MemberRole::Seller, MemberRole::Door];
     let known = all.into_iter().find(|role| word(*role) == text);
     known.ok_or_else(|| Problem::field("role", "must be owner, manager, seller or door"))
-}
-
-/// Returns the language that the event's organisation has chosen. `None`: it has chosen none, or can't be asked now.
-async fn chosen_language(app: &App, event: &Event) -> Option<Language> {
-    let asked = app.members.of(&app.inventory, event.spec.organisation?);
-    let found = tokio::time::timeout(CHOICE_TIME_MAX, asked).await;
-    Language::parse(&found.ok()?.ok()??.language)
-}
-
-/// Returns the language of letters about an event, since their readers can't be asked.
-pub(crate) async fn language_of(app: &App, event: &Event) -> Language {
-    chosen_language(app, event).await.unwrap_or_else(|| Language::of_place(event))
-}
-
-/// Returns the language of tickets to print: that of the user who prints them, unless the organisation has chosen one.
-pub(crate) async fn language_on_paper(app: &App, event: &Event) -> Language {
-    chosen_language(app, event).await.unwrap_or_else(Language::now)
 }
 
 /// Returns the organisation to its members and to administrators.

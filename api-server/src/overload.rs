@@ -9,8 +9,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
-use crate::app::App;
+use crate::metrics::Metrics;
 
 const TICK: Duration = Duration::from_millis(10);
 /// Tolerated delay. A request is polled several times before it is answered, and waits about this long each time at
@@ -31,19 +32,19 @@ impl Overload {
     pub(crate) fn refuses(&self, route: &str) -> bool {
         self.0.load(Ordering::Relaxed) && !FIRST.iter().any(|end| route.ends_with(end))
     }
-}
 
-/// Measures the load until the server stops.
-pub(crate) async fn watch(app: App) {
-    let mut queue = Queue::default();
-    while !app.is_stopping() {
-        let due = Instant::now() + TICK;
-        tokio::time::sleep_until(due).await;
-        let now = Instant::now();
-        let late = now - due;
-        let stands = queue.stands(now, late);
-        if app.overload.0.swap(stands, Ordering::Relaxed) != stands {
-            app.metrics.overloaded(stands);
+    /// Measures the load until `stopping` is cancelled.
+    pub(crate) async fn watch(&self, metrics: &Metrics, stopping: &CancellationToken) {
+        let mut queue = Queue::default();
+        while !stopping.is_cancelled() {
+            let due = Instant::now() + TICK;
+            tokio::time::sleep_until(due).await;
+            let now = Instant::now();
+            let late = now - due;
+            let stands = queue.stands(now, late);
+            if self.0.swap(stands, Ordering::Relaxed) != stands {
+                metrics.overloaded(stands);
+            }
         }
     }
 }

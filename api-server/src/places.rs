@@ -10,10 +10,10 @@ use std::str::FromStr;
 use rowlock_client::types::{Booking, EventId, Ticket, UserId};
 use rowlock_proto::SeatId;
 
-use crate::tickets::NO_SEAT;
-
 /// Prefix of the ids of areas, which otherwise look like ids of seats: the event, and a number.
 const AREA_PREFIX: &str = "area-";
+/// Stands for the seat of a place in an area.
+pub(crate) const NO_SEAT: u32 = u32::MAX;
 
 /// Prefix of the ids of entries of an event's waitlist.
 const WAITER_PREFIX: &str = "wl-";

@@ -15,7 +15,7 @@ use crate::http::handler::get;
 use crate::http::path::BASE;
 use crate::http::{body, rate_limit, reply};
 use crate::problem::Problem;
-use crate::{health, layers, pages, risk, routes, web};
+use crate::{health, layers, pages, risk_checks, routes, web};
 
 /// Returns the routes of the API and the shop's pages.
 pub fn router(app: App) -> Router {
@@ -25,7 +25,7 @@ pub fn router(app: App) -> Router {
     let api = api.layer((
         from_fn_with_state(app.clone(), bearer::layer),
         from_fn_with_state(app.limiter.clone(), rate_limit::layer),
-        from_fn_with_state(app.clone(), risk::layer),
+        from_fn_with_state(app.clone(), risk_checks::layer),
         from_fn_with_state(app.clone(), bearer::session_layer),
         from_fn(|request, next| body::layer(routes::openapi, request, next)),
     ));

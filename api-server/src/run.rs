@@ -34,7 +34,7 @@ use crate::tickets::wallet::Wallet;
 use crate::traces::Traces;
 use crate::visits::{self, Visits};
 use crate::webhooks::{self, Sender};
-use crate::{overload, time, user_lists, web};
+use crate::{time, user_lists, web};
 
 /// Timeout of calls to the cluster: shorter than that of a route, so that the call fails first.
 const CALL_TIME_MAX: Duration = Duration::from_secs(6);
@@ -139,7 +139,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let searches = search::start(&app, &reconciler, &background);
     tokio::spawn(reconciler.run(app.clone(), background.clone()));
     let watched = app.clone();
-    let watch = move |_| overload::watch(watched.clone()).boxed();
+    let watch = move |_| watched.clone().watch_load().boxed();
     tokio::spawn(supervise(app.clone(), "overload", watch));
     let mut lists = user_lists::start(&app, &background);
     let mut news = notify::start(&app, &carriers, &background);

@@ -1,5 +1,7 @@
 //! A secret text: it is never printed, not even by `{:?}`.
 
+use serde::Deserialize;
+
 /// See the module.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct Secret(String);
@@ -22,6 +24,12 @@ impl Secret {
 impl std::fmt::Debug for Secret {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str(if self.0.is_empty() { "(none)" } else { "(secret)" })
+    }
+}
+
+impl<'de> Deserialize<'de> for Secret {
+    fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        String::deserialize(from).map(Self::new)
     }
 }
 

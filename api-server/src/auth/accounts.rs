@@ -1,14 +1,14 @@
 //! Accounts: registering, signing in, new passwords, and their end. Routes and pages both come here.
 
 use rowlock_client::accounts::PasswordProof;
-use rowlock_client::types::{User, UserEntry};
+use rowlock_client::types::User;
 use rowlock_client::{Error, key};
 use rowlock_proto::{ErrorCode, UserId};
 
 use super::letters::{self, Change};
 use super::passwords::{self, BYTES_MAX};
 use super::person::{check_email, check_name, check_phone};
-use super::sessions::{self, Session};
+use super::sessions::{self, Session, check_password};
 use crate::app::App;
 use crate::http::idempotency::Request;
 use crate::http::rate_limit::{self, Policy};
@@ -196,22 +196,6 @@ pub(crate) async fn ask_password(
     };
     let entry = app.inventory.user(caller.user).await?.value;
     check_password(app, &entry, password).await
-}
-
-/// Refuses a password that is not the account's. Wrong ones count as attempts to sign in.
-pub(super) async fn check_password(
-    app: &App,
-    entry: &UserEntry,
-    password: String,
-) -> Result<(), Problem> {
-    rate_limit::of_account(&app.limiter, Policy::SignInAccount, &entry.user.email)?;
-    let hash = Some(entry.user.password_hash.clone());
-    if password.len() <= BYTES_MAX && app.passwords.verify(password, hash).await? {
-        return Ok(());
-    }
-    // Not 401: the token is good, and signing in again would not help.
-    Err(Problem::new(ErrorCode::NotAllowed, "the password is wrong")
-        .with("field", "password".into()))
 }
 
 fn wrong() -> Problem {

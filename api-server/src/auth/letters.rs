@@ -10,17 +10,16 @@ use rowlock_client::{Error, key};
 use rowlock_proto::ErrorCode;
 
 use super::secrets::{LetterToken, hash};
-use super::{accounts, orders, passwords, sessions};
+use super::{orders, passwords, sessions};
 use crate::app::App;
 use crate::http::Caller;
 use crate::http::idempotency::Request;
 use crate::http::query::encode;
 use crate::http::rate_limit::{self, Policy};
 use crate::mail::Letter;
-use crate::organisations;
 use crate::problem::Problem;
 use crate::texts::{Language, t};
-use crate::time;
+use crate::{language, time};
 
 const RESET_MS: u64 = 60 * 60 * 1_000;
 const VERIFY_MS: u64 = 3 * 24 * 60 * 60 * 1_000;
@@ -191,7 +190,7 @@ fn write_tickets(app: &App, booking: &Booking, to: String, link: String, before:
     drop(in_background(app, move |app| async move {
         let event = app.events.get(&app.inventory, id).await?;
         let name = &event.spec.name;
-        let language = organisations::language_of(&app, &event).await;
+        let language = language::language_of(&app, &event).await;
         let (subject, text) = language.say(|| {
             let text = t!(
                 "Your tickets for {0}, booking {1}, are here, to print or to show:\n\n{2}\n\nWhoever has this \
@@ -367,7 +366,7 @@ pub(crate) async fn verify_as_holder(
             Err(Error::Refused(_)) => return Err(used_up()),
             Err(error) => return Err(error.into()),
         };
-        accounts::check_password(app, &entry, password).await?;
+        sessions::check_password(app, &entry, password).await?;
     }
     verify(app, token).await
 }

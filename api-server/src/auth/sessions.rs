@@ -11,9 +11,11 @@ use rowlock_proto::ErrorCode;
 use sha2::{Digest, Sha256};
 
 use super::Role;
+use super::passwords::BYTES_MAX;
 use super::secrets::{RefreshToken, hash};
 use super::tokens::ACCESS_SECONDS;
 use crate::app::App;
+use crate::http::rate_limit::{self, Policy};
 use crate::http::{Caller, IdempotencyKey};
 use crate::problem::Problem;
 
@@ -114,4 +116,20 @@ pub(crate) async fn end(app: &App, caller: &Caller, everywhere: bool) -> Result<
         app.inventory.end_sessions(caller.user, session).await?;
     }
     Ok(())
+}
+
+/// Refuses a password that is not the account's. Wrong ones count as attempts to sign in.
+pub(super) async fn check_password(
+    app: &App,
+    entry: &UserEntry,
+    password: String,
+) -> Result<(), Problem> {
+    rate_limit::of_account(&app.limiter, Policy::SignInAccount, &entry.user.email)?;
+    let hash = Some(entry.user.password_hash.clone());
+    if password.len() <= BYTES_MAX && app.passwords.verify(password, hash).await? {
+        return Ok(());
+    }
+    // Not 401: the token is good, and signing in again would not help.
+    Err(Problem::new(ErrorCode::NotAllowed, "the password is wrong")
+        .with("field", "password".into()))
 }

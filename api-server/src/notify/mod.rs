@@ -43,13 +43,11 @@ use self::occasion::{Move, News, Occasion, Turn};
 use self::words::Story;
 use crate::app::App;
 use crate::auth::orders;
-use crate::bill;
-use crate::find;
+use crate::language::language_of;
 use crate::mail::{self, Letter};
-use crate::organisations::language_of;
-use crate::receipts;
 use crate::sms::{self, Texter, dialled};
 use crate::supervisor::supervise;
+use crate::{bill, find, receipts};
 
 /// Lease of a consumer: the other servers wait so long for a process that is gone.
 const LEASE: Duration = Duration::from_secs(20);

@@ -5,7 +5,7 @@ use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use rowlock_client::types::Booking;
 
-use super::booking::render;
+use super::booking_page::render;
 use super::frame::Notice;
 use super::visitor::{Sent, Visitor};
 use super::ways::{go_to, sign_in_first};

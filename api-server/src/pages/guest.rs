@@ -6,7 +6,6 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use maud::{Markup, html};
 use rowlock_client::key;
-use rowlock_client::types::Booking;
 
 use super::forms::Order;
 use super::frame::{self, Notice};
@@ -16,36 +15,9 @@ use crate::app::App;
 use crate::auth::person::check_email;
 use crate::auth::{letters, orders};
 use crate::http::Path;
-use crate::http::query::encode;
 use crate::problem::Problem;
 use crate::routes::buyers;
 use crate::texts::t;
-
-/// Asks where the tickets go. A visitor who has signed in meanwhile only has to confirm.
-pub(super) async fn introduction(app: &App, visitor: &Visitor, booking: &Booking) -> Markup {
-    let user = match &visitor.account {
-        Some(account) => app.inventory.user(account.user).await.ok().map(|found| found.value.user),
-        None => None,
-    };
-    let (name, email) = user.map_or_else(Default::default, |user| {
-        (format!("{} {}", user.first_name, user.last_name).trim().to_owned(), user.email)
-    });
-    let here = encode(&format!("/bookings/{}", booking.id));
-    html! {
-        form.stack method="post" action={ "/bookings/" (booking.id) "/buyer" } {
-            (frame::form_token(visitor))
-            h2 { (t!("Where do your tickets go?")) }
-            label { (t!("Email")) input type="email" name="email" required autocomplete="email" value=(email); }
-            label { (t!("Name")) (frame::optional())
-                input name="name" maxlength="100" autocomplete="name" value=(name); }
-            button.main type="submit" { (t!("Continue to payment")) }
-        }
-        @if visitor.account.is_none() {
-            p.small { (t!("You need no account. If you have one: "))
-                a href={ "/sign-in?next=" (here) } { (t!("Sign in")) } }
-        }
-    }
-}
 
 /// Records who buys. From then on the browser uses the link that belongs to this address.
 pub(super) async fn introduce(State(app): State<App>, order: Order) -> Result<Response, Problem> {

@@ -7,8 +7,10 @@
 
 mod account;
 mod booking;
+mod booking_page;
 mod cards;
 mod challenge;
+mod checkout;
 mod choice;
 mod event;
 mod events;
@@ -22,7 +24,7 @@ mod letters;
 mod mine;
 mod more_time;
 mod order;
-mod paid;
+pub(crate) mod paid;
 mod pay;
 mod picker;
 mod queue;
@@ -43,13 +45,13 @@ use axum::response::Response;
 use rowlock_proto::ErrorCode;
 use serde_json::Value;
 
+use self::paid::RETURN_PATH;
 use crate::app::App;
 use crate::http::handler::{get, post};
 use crate::http::path::BASE;
 use crate::http::rate_limit;
-use crate::payment::configured::RETURN_PATH;
 use crate::problem::MEDIA_TYPE;
-use crate::risk;
+use crate::risk_checks;
 use crate::texts::{Language, refusal, t};
 
 const PROBLEM_BYTES_MAX: usize = 256 << 10;
@@ -73,7 +75,7 @@ pub(crate) fn router(app: &App) -> Router<App> {
         .route("/bookings/{bookingId}/tickets.pdf", get(booking::paper))
         .route("/bookings/{bookingId}/visit.ics", get(booking::visit))
         .route("/bookings/{bookingId}/receipt.pdf", get(booking::receipt))
-        .route("/bookings/{bookingId}/extend", get(ways::up).merge(post(more_time::extend)))
+        .route("/bookings/{bookingId}/extend", get(ways::up).merge(post(booking::extend)))
         .route("/bookings/{bookingId}/pay", get(ways::up).merge(post(pay::pay)))
         .route("/bookings/{bookingId}/buyer", get(ways::up).merge(post(guest::introduce)))
         .route("/bookings/{bookingId}/promotion", get(ways::up).merge(post(booking::promote)))
@@ -103,7 +105,7 @@ pub(crate) fn router(app: &App) -> Router<App> {
         .layer((
             from_fn_with_state(app.clone(), visitor::present),
             from_fn_with_state(app.limiter.clone(), rate_limit::layer),
-            from_fn_with_state(app.clone(), risk::layer),
+            from_fn_with_state(app.clone(), risk_checks::layer),
         ))
 }
 

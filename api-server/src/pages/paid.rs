@@ -8,7 +8,7 @@ use axum::response::Response;
 use rowlock_client::types::BookingState;
 use rowlock_proto::ErrorCode;
 
-use super::booking::render;
+use super::booking_page::render;
 use super::frame::Notice;
 use super::visitor::Visitor;
 use super::ways::{go_to, sign_in_first};
@@ -16,13 +16,15 @@ use crate::access;
 use crate::app::App;
 use crate::http::Query;
 use crate::payment::Error;
-use crate::payment::configured::RETURN_PATH;
 use crate::payment::marked::marked;
 use crate::payment::pay::declined;
 use crate::payment::reconcile::settle;
 use crate::payment::saga::Look;
 use crate::problem::Problem;
 use crate::texts::t;
+
+/// The shop's own page to which providers and banks send customers back.
+pub(crate) const RETURN_PATH: &str = "/paid";
 
 pub(super) async fn come_back(
     State(app): State<App>,

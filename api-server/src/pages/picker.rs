@@ -12,10 +12,9 @@ use rowlock_proto::seat_map::{Row, Seat};
 
 use super::choice::Choice;
 use crate::layout::{Layout, Place};
-use crate::money;
-use crate::routes::seats::word;
+use crate::routes::values::word;
 use crate::texts::t;
-use crate::web;
+use crate::{money, web};
 
 /// Halls with more seats show their sections first.
 const SEATS_AT_ONCE_MAX: usize = 1_200;

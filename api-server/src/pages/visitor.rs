@@ -10,6 +10,7 @@ use rowlock_client::subject;
 use rowlock_client::types::{Booking, BookingId, BookingState, EventId};
 use rowlock_proto::ErrorCode;
 
+use super::paid::RETURN_PATH;
 use super::ways::next_path;
 use crate::app::App;
 use crate::auth::orders::{self, Visit};
@@ -18,7 +19,6 @@ use crate::auth::tokens::ACCESS_SECONDS;
 use crate::http::body::BODY_BYTES_MAX;
 use crate::http::caller::Presented;
 use crate::http::{Caller, Query, card_in_form, read_body};
-use crate::payment::configured::RETURN_PATH;
 use crate::problem::Problem;
 use crate::routes::booking_view::remaining_s;
 use crate::time;

@@ -14,10 +14,8 @@ use super::sandbox::Sandbox;
 use super::stripe::signature::SECRETS_MAX;
 use super::stripe::{self, Stripe};
 use crate::config::{Config, PaymentProvider, StripeCapture};
+use crate::pages::paid::RETURN_PATH;
 use crate::secret::Secret;
-
-/// The shop's own page to which providers and banks send customers back.
-pub(crate) const RETURN_PATH: &str = "/paid";
 
 /// Returns the payment provider. `public_url` has no slash at its end.
 pub(crate) fn provider(config: &Config, public_url: &str) -> anyhow::Result<Arc<dyn Provider>> {

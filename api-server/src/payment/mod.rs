@@ -32,12 +32,9 @@ pub mod sandbox;
 pub mod simulated;
 pub mod stripe;
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use rowlock_client::types::BookingId;
 
 use crate::secret::Secret;
 use crate::traces::trace;
@@ -339,37 +336,5 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     /// Returns the money that went back of an intent, by the provider's own books.
     fn paid_back<'a>(&'a self, intent: &'a str) -> Answer<'a, PaidBack> {
         Box::pin(async move { Err(Error::NoIntent(intent.to_owned())) })
-    }
-}
-
-/// The bookings whose payment this server is working on, each with the number of tasks that do.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Running(Arc<Mutex<BTreeMap<BookingId, u32>>>);
-
-impl Running {
-    pub(crate) fn enter(&self, booking: BookingId) -> Work {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(booking).or_default() += 1;
-        Work { running: self.clone(), booking }
-    }
-    pub(crate) fn has(&self, booking: BookingId) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).contains_key(&booking)
-    }
-}
-
-#[derive(Debug)]
-pub(crate) struct Work {
-    running: Running,
-    booking: BookingId,
-}
-
-impl Drop for Work {
-    fn drop(&mut self) {
-        let mut running = self.running.0.lock().unwrap_or_else(PoisonError::into_inner);
-        match running.get_mut(&self.booking) {
-            Some(count) if *count > 1 => *count -= 1,
-            Some(_) | None => {
-                running.remove(&self.booking);
-            }
-        }
     }
 }

@@ -19,7 +19,7 @@ use crate::app::App;
 use crate::http::idempotency::Request;
 use crate::money::{self, Decimal};
 use crate::problem::Problem;
-use crate::risk;
+use crate::risk_checks;
 use crate::traces::trace;
 
 /// Timeout for waiting on an attempt that another request began.
@@ -59,7 +59,7 @@ pub(crate) async fn pay(app: &App, payment: Payment) -> Result<Paid, Problem> {
     let work = async move {
         let started = Instant::now();
         let paid = match pay_here(&app, payment).await {
-            Ok(Paid::Done(paid)) => Ok(Paid::Done(risk::after_payment(&app, paid).await)),
+            Ok(Paid::Done(paid)) => Ok(Paid::Done(risk_checks::after_payment(&app, paid).await)),
             paid => paid,
         };
         app.metrics.payment_took(started.elapsed());
@@ -87,7 +87,7 @@ pub(super) async fn pay_here(app: &App, payment: Payment) -> Result<Paid, Proble
         return Err(declined(&reason, &found.value));
     }
     // Checked before any money moves, but after repeated requests have got their earlier answer.
-    risk::before_payment(app, &found.value).await?;
+    risk_checks::before_payment(app, &found.value).await?;
     let deadline = Instant::now() + JOIN_TIME_MAX;
     let mut begin_key = key::request_key();
     let mut found = found;

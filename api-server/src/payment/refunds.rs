@@ -15,13 +15,10 @@
 //! - Somebody has given money back by hand, or the provider pays no fractions of this currency: `payback` says
 //!   how much is asked for.
 
-use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
 use rowlock_client::life::LATE_REFUND;
-use rowlock_client::types::{Booking, BookingId, Refund};
+use rowlock_client::types::{Booking, Refund};
 
 use super::payback::NOTHING_TO_PAY;
 use super::{Before, Error, NewRefund, in_time};
@@ -96,26 +93,6 @@ pub(crate) async fn is_refused(app: &App, booking: &Booking, number: u32) -> boo
     let found = owed(booking).find(|(of, _)| *of == number);
     let Some((_, refund)) = found else { return false };
     matches!(ask(app, booking, number, refund).await, Err(Error::Refused(_) | Error::NoIntent(_)))
-}
-
-/// Bookings with a refund that the provider had accepted, but not paid, when it was last asked, and none that it had
-/// refused.
-#[derive(Debug, Default)]
-pub(crate) struct Waiting(Mutex<BTreeSet<BookingId>>);
-
-impl Waiting {
-    fn all(&self) -> MutexGuard<'_, BTreeSet<BookingId>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(super) fn insert(&self, booking: BookingId) {
-        self.all().insert(booking);
-    }
-
-    /// Removes a booking. Returns true if it was there.
-    pub(super) fn take(&self, booking: BookingId) -> bool {
-        self.all().remove(&booking)
-    }
 }
 
 /// Pays what a booking owes. Returns the booking without its debts; `None` while some are left.

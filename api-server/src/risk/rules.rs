@@ -18,17 +18,17 @@ use rowlock_client::risk::Reason;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Signals {
     /// Holds for this event that the buyer did not pay for, within the hour.
-    pub(super) unpaid: u32,
+    pub(crate) unpaid: u32,
     /// Holds from the same address that ended within the hour, by any user: unpaid and paid ones.
-    pub(super) address_unpaid: u32,
-    pub(super) address_paid: u32,
+    pub(crate) address_unpaid: u32,
+    pub(crate) address_paid: u32,
     /// From the hold to the payment.
-    pub(super) paid_after_ms: Option<u64>,
-    pub(super) throwaway_email: bool,
+    pub(crate) paid_after_ms: Option<u64>,
+    pub(crate) throwaway_email: bool,
     /// Accounts that paid with the same card within the hour.
-    pub(super) same_card: u32,
+    pub(crate) same_card: u32,
     /// The payment provider's risk score, 0 to 100.
-    pub(super) provider: Option<u32>,
+    pub(crate) provider: Option<u32>,
 }
 
 pub(crate) struct Rule {
@@ -48,7 +48,7 @@ const SAME_CARD: &str = "same-card";
 const PROVIDER: &str = "payment-provider";
 
 /// Returns true if a rule uses data that the payment provider only has after the payment.
-pub(super) fn is_of_provider(rule: &str) -> bool {
+pub(crate) fn is_of_provider(rule: &str) -> bool {
     [SAME_CARD, PROVIDER].contains(&rule)
 }
 
@@ -139,7 +139,7 @@ const THROWAWAY: &[&str] = &[
     "yopmail.com",
 ];
 
-pub(super) fn is_throwaway(email: &str) -> bool {
+pub(crate) fn is_throwaway(email: &str) -> bool {
     let domain = email.rsplit('@').next().unwrap_or("").to_ascii_lowercase();
     THROWAWAY.iter().any(|known| {
         domain.strip_suffix(known).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))

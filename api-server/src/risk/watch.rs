@@ -74,14 +74,14 @@ impl Watch {
     }
 
     /// Records the address from which a user wants to hold places.
-    pub(super) fn met(&self, user: UserId, address: u128) {
+    pub(crate) fn met(&self, user: UserId, address: u128) {
         let mut hour = self.hour();
         let at = hour.key.hash_one(address);
         hour.from.insert(user, at);
     }
 
     /// Records that a user has paid with this card. Returns the number of users who did.
-    pub(super) fn paid(&self, user: UserId, card: &str) -> u32 {
+    pub(crate) fn paid(&self, user: UserId, card: &str) -> u32 {
         let mut hour = self.hour();
         let card = hour.key.hash_one(card);
         let users = hour.cards.entry(card).or_default();
@@ -140,7 +140,7 @@ impl Watch {
     }
 
     /// Returns the risk signals of this user at this event.
-    pub(super) fn signals(&self, user: UserId, event: EventId) -> Signals {
+    pub(crate) fn signals(&self, user: UserId, event: EventId) -> Signals {
         let hour = self.hour();
         let there = hour.from.get(&user).and_then(|at| hour.at.get(at)).copied();
         let (address_unpaid, address_paid) = there.unwrap_or_default();

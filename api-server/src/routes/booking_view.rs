@@ -12,20 +12,19 @@ use super::areas::{self, BookedAreaView};
 use super::booked_money::{ChargebackView, ReceiptView, RefundView, paid_and_left};
 use super::people::PersonView;
 use super::returns::RefundPolicyView;
-use super::risk::RiskView;
+use super::risk_view::RiskView;
 use super::taxes::TaxLineView;
 use super::tickets::{TicketView, ticket_views};
 use super::values;
 use crate::access::{self, Act};
 use crate::app::App;
-use crate::find;
 use crate::http::{Caller, reply};
 use crate::layout::{Layout, SeatLabel};
 use crate::money::Amount;
 use crate::payment::marked::plain;
 use crate::places::{PlaceKind, places, shown_type};
 use crate::problem::Problem;
-use crate::time;
+use crate::{find, time};
 
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

@@ -22,14 +22,13 @@ use super::fields::{CODE_BYTES_MAX, text};
 use crate::access::{self, Act};
 use crate::app::App;
 use crate::auth::orders;
-use crate::find;
 use crate::http::body::BOOKING_BYTES_MAX;
 use crate::http::idempotency::Request;
 use crate::http::rate_limit::{self, Policy};
 use crate::http::{Caller, CallerOrGuest, IdempotencyKey, Json, Path, reply};
 use crate::metrics::BookingStatus;
 use crate::problem::Problem;
-use crate::risk;
+use crate::{find, risk_checks};
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -70,7 +69,7 @@ pub(crate) async fn hold(
     request: &Request,
 ) -> Result<Answered<Booking>, Problem> {
     access::may_buy(app, caller).await?;
-    risk::before_hold(app, caller.user, event).await?;
+    risk_checks::before_hold(app, caller.user, event).await?;
     let asked = async {
         let (inventory, user, key) = (&app.inventory, caller.user, request.key());
         let held = if let Some(code) = code {

@@ -17,12 +17,11 @@ use serde_json::json;
 use utoipa::ToSchema;
 
 use super::fields::{self, moment};
+use super::seat_maps::seat_map_url;
 use super::values;
-use super::venues::seat_map_url;
 use crate::access::{self, Act};
 use crate::app::App;
 use crate::events::{PriceRange, status};
-use crate::find;
 use crate::http::cache::Keep;
 use crate::http::caller::MaybeCaller;
 use crate::http::idempotency::Request;
@@ -33,7 +32,7 @@ use crate::money::{self, Amount, Decimal};
 use crate::position::with_position;
 use crate::problem::Problem;
 use crate::search::{self, Availability};
-use crate::time;
+use crate::{find, time};
 
 const DESCRIPTION_BYTES_MAX: usize = 16_384;
 const URL_BYTES_MAX: usize = 1_024;

@@ -11,7 +11,7 @@ use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::events::{NewEvent, make};
-use super::season;
+use super::season::{self, Row};
 use crate::access;
 use crate::app::App;
 use crate::http::body::IMPORT_BYTES_MAX;
@@ -21,9 +21,6 @@ use crate::problem::Problem;
 const EVENTS_MAX: usize = 500;
 /// Events that are made at once.
 const AT_ONCE: usize = 8;
-
-/// An event to create, or the problem with its row.
-pub(super) type Row = Result<NewEvent, Problem>;
 
 #[derive(Deserialize, ToSchema)]
 pub(super) struct EventImport {

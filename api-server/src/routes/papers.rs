@@ -14,10 +14,9 @@ use serde_json::json;
 use super::tickets::{TicketView, is_void, stub_of, ticket_view, usable};
 use super::values;
 use crate::app::App;
-use crate::find;
 use crate::http::{Caller, Path, Query, reply};
+use crate::language::language_on_paper;
 use crate::layout::{Layout, SeatLabel};
-use crate::organisations::language_on_paper;
 use crate::places::{BookedPlace, is_barred, item, places};
 use crate::problem::Problem;
 use crate::seller::Seller;
@@ -27,7 +26,7 @@ use crate::tickets::paper::{self, Paper};
 use crate::tickets::printed::Printed;
 use crate::tickets::wallet::Visit;
 use crate::tickets::{self, Undrawn, apple};
-use crate::time;
+use crate::{find, time};
 
 /// Download a ticket.
 #[utoipa::path(get, path = "/tickets/{ticketId}/download", tag = "tickets",

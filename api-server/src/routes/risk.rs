@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::booking_view::{BookingView, shown};
-use super::values;
+use super::risk_view::{RiskView, status};
 use crate::access::{self, Act};
 use crate::app::App;
 use crate::http::{Caller, IdempotencyKey, Json, Path, Query, reply};
@@ -27,44 +27,6 @@ const PAGE: u32 = 500;
 const LISTED: u32 = 100;
 const POINTS_MAX: u32 = 10_000;
 const REASON: &str = "The order was not accepted";
-
-#[derive(Serialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-#[schema(as = BookingRisk)]
-pub(super) struct RiskView {
-    /// The points of all reasons.
-    score: u32,
-    reasons: Vec<ReasonView>,
-    #[schema(value_type = values::RiskStatus)]
-    status: &'static str,
-}
-
-#[derive(Serialize, ToSchema)]
-#[schema(as = RiskReason)]
-struct ReasonView {
-    rule: String,
-    points: u32,
-}
-
-const fn status(note: &RiskNote) -> &'static str {
-    match note.judged {
-        Some((true, _)) => "FINE",
-        Some((false, _)) => "FRAUD",
-        None if note.look => "WAITING",
-        None => "NOTED",
-    }
-}
-
-impl RiskView {
-    pub(super) fn of(note: &RiskNote) -> Self {
-        let reasons = note.reasons.iter();
-        let reason = |it: &rowlock_client::risk::Reason| ReasonView {
-            rule: it.rule.clone(),
-            points: it.points,
-        };
-        Self { score: note.score(), reasons: reasons.map(reason).collect(), status: status(note) }
-    }
-}
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]

@@ -10,13 +10,10 @@ use serde_json::{Map, Number, Value, json};
 use sha2::{Digest as _, Sha256};
 
 use super::events::NewEvent;
-use super::imports::Row;
 use crate::app::App;
-use crate::find;
 use crate::http::Query;
-use crate::money;
 use crate::problem::Problem;
-use crate::time;
+use crate::{find, money, time};
 
 /// True if the body is a table.
 pub(super) fn is_table(headers: &HeaderMap) -> bool {
@@ -122,6 +119,9 @@ fn prices(
     }
     Ok(Value::Object(prices))
 }
+
+/// An event to create, or the problem with its row.
+pub(super) type Row = Result<NewEvent, Problem>;
 
 #[cfg(test)]
 mod tests {

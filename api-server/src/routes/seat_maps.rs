@@ -2,20 +2,22 @@
 
 use std::fmt::Write as _;
 
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use rowlock_client::types::VenueId;
+use rowlock_proto::seat_map::{Shape, flag};
+use serde::Serialize;
+use utoipa::ToSchema;
+
 use super::values;
 use crate::app::App;
 use crate::find;
 use crate::http::cache::{self, Keep};
+use crate::http::path::BASE;
 use crate::http::{Path, Query};
 use crate::layout::Layout;
 use crate::problem::Problem;
-
-use axum::extract::State;
-use axum::http::{HeaderMap, StatusCode, header};
-use axum::response::{IntoResponse, Response};
-use rowlock_proto::seat_map::{Shape, flag};
-use serde::Serialize;
-use utoipa::ToSchema;
 
 const SEAT_RADIUS_MM: u32 = 90;
 
@@ -236,4 +238,8 @@ fn drawing(layout: &Layout) -> String {
     }
     svg.push_str("</svg>\n");
     svg
+}
+
+pub(super) fn seat_map_url(app: &App, venue: VenueId) -> String {
+    app.link(&format!("{BASE}/venues/{venue}/seat-map?format=svg"))
 }

@@ -14,10 +14,8 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::areas::{self, AreaView};
-use super::values;
-use crate::access;
+use super::values::{self, word};
 use crate::app::App;
-use crate::find;
 use crate::http::cache::{self, Keep};
 use crate::http::{Caller, MaybeCaller, Path, Query, reply};
 use crate::layout::Layout;
@@ -25,6 +23,7 @@ use crate::max_age::{MaxAge, Reads};
 use crate::money::Amount;
 use crate::problem::Problem;
 use crate::readings::Reading;
+use crate::{access, find};
 
 #[derive(Serialize, ToSchema)]
 struct SeatsView<'a> {
@@ -51,15 +50,6 @@ struct SeatView<'a> {
     companion: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     restricted_view: bool,
-}
-
-pub(crate) const fn word(state: SeatState) -> &'static str {
-    match state {
-        SeatState::Available => "AVAILABLE",
-        SeatState::Held => "RESERVED",
-        SeatState::Sold => "SOLD",
-        SeatState::Blocked => "BLOCKED",
-    }
 }
 
 /// List the seats of an event.

@@ -1,10 +1,11 @@
 //! Sums and limits in the terms of an event.
 
-use rowlock_client::terms::Sum;
+use rowlock_client::terms::{Fee, Sum};
 use rowlock_proto::currency::steps;
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use super::subject::Subject;
 use crate::money::{Amount, Decimal};
 use crate::problem::Problem;
 
@@ -71,6 +72,25 @@ impl SumView {
             Sum::Share(part) | Sum::RoundedShare(part) => {
                 Self { percent: Some(Amount::percent(part)), ..nothing }
             }
+        }
+    }
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = EventFee)]
+pub(super) struct FeeView {
+    name: String,
+    #[serde(flatten)]
+    sum: SumView,
+    categories: Vec<String>,
+}
+
+impl FeeView {
+    pub(super) fn of(fee: &Fee, subject: &Subject) -> Self {
+        Self {
+            name: fee.name.clone(),
+            sum: SumView::of(fee.sum, &subject.event.spec.currency),
+            categories: subject.category_names(&fee.categories),
         }
     }
 }

@@ -2,21 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use super::capacities::CapacityView;
-use super::channels::ChannelView;
-use super::events;
-use super::fields::{NAME_BYTES_MAX, each, text};
-use super::promotions::PromotionView;
-use super::returns::RefundPolicyView;
-use super::subject::Subject;
-use super::sums::{SumView, bound, shown_bound, sum};
-use super::taxes::TaxView;
-use super::ticket_types::TicketTypeView;
-use crate::app::App;
-use crate::http::{Caller, Json, Path, Query, reply};
-use crate::money::Decimal;
-use crate::problem::Problem;
-
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -24,6 +9,21 @@ use rowlock_client::key;
 use rowlock_client::terms::{AccessCode, Fee, Limits};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+
+use super::capacities::CapacityView;
+use super::channels::ChannelView;
+use super::events;
+use super::fields::{NAME_BYTES_MAX, each, text};
+use super::promotions::PromotionView;
+use super::returns::RefundPolicyView;
+use super::subject::Subject;
+use super::sums::{FeeView, bound, shown_bound, sum};
+use super::taxes::TaxView;
+use super::ticket_types::TicketTypeView;
+use crate::app::App;
+use crate::http::{Caller, Json, Path, Query, reply};
+use crate::money::Decimal;
+use crate::problem::Problem;
 
 /// Fees of an event; the core has the same bound.
 const FEES_MAX: usize = 32;
@@ -113,25 +113,6 @@ struct NewFee {
 pub(super) struct NewFees {
     #[schema(min_items = 0, max_items = 32)]
     fees: Vec<NewFee>,
-}
-
-#[derive(Serialize, ToSchema)]
-#[schema(as = EventFee)]
-pub(super) struct FeeView {
-    name: String,
-    #[serde(flatten)]
-    sum: SumView,
-    categories: Vec<String>,
-}
-
-impl FeeView {
-    pub(super) fn of(fee: &Fee, subject: &Subject) -> Self {
-        Self {
-            name: fee.name.clone(),
-            sum: SumView::of(fee.sum, &subject.event.spec.currency),
-            categories: subject.category_names(&fee.categories),
-        }
-    }
 }
 
 #[derive(Serialize, ToSchema)]

@@ -13,18 +13,16 @@ use utoipa::ToSchema;
 use super::events;
 use super::fields::{NAME_BYTES_MAX, each, name, text};
 use super::subject::Subject;
-use super::sums::{bound, shown_bound};
+use super::sums::{FeeView, bound, shown_bound};
 use super::taxes::TaxView;
-use super::terms::FeeView;
 use crate::app::App;
-use crate::find;
 use crate::http::caller::MaybeCaller;
 use crate::http::{Caller, Json, Path, reply};
 use crate::layout::Layout;
 use crate::max_age::MaxAge;
 use crate::money::{Amount, Decimal};
 use crate::problem::Problem;
-use crate::time;
+use crate::{find, time};
 
 /// Ticket types of an event, and bytes of a name; the core has the same bounds.
 const TYPES_MAX: usize = 32;

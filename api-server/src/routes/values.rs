@@ -2,11 +2,12 @@
 //!
 //! If a function writes or reads them, the schema gets them from it: the document can't say anything else.
 
+use rowlock_client::organisations::MemberRole as Member;
+use rowlock_client::types::SeatState;
 use utoipa::openapi::schema::{ObjectBuilder, SchemaType, Type};
 use utoipa::openapi::{RefOr, Schema};
 use utoipa::{PartialSchema, ToSchema};
 
-use super::seats::word;
 use crate::auth::Role;
 use crate::events::STATUSES;
 use crate::http::scopes::Scope as KeyScope;
@@ -15,9 +16,6 @@ use crate::organisations::word as member;
 use crate::search::{Availability as Left, Sort as Order};
 use crate::texts::Language as Tongue;
 use crate::webhooks::KINDS;
-
-use rowlock_client::organisations::MemberRole as Member;
-use rowlock_client::types::SeatState;
 
 pub(super) const RECEIPT: &str = "RECEIPT";
 pub(super) const CREDIT_NOTE: &str = "CREDIT_NOTE";
@@ -110,4 +108,13 @@ values! {
     /// relevance without `q` is by date; price is that of the cheapest place; popularity is the share of places that
     /// are taken.
     EventSort = Order::ALL.map(|(_, word)| word);
+}
+
+pub(crate) const fn word(state: SeatState) -> &'static str {
+    match state {
+        SeatState::Available => "AVAILABLE",
+        SeatState::Held => "RESERVED",
+        SeatState::Sold => "SOLD",
+        SeatState::Blocked => "BLOCKED",
+    }
 }

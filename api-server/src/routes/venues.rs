@@ -9,19 +9,17 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
-use super::events;
-use super::fields;
 use super::plans::{self, PreviewView, Source};
+use super::seat_maps::seat_map_url;
+use super::{events, fields};
 use crate::access::{self, Act};
 use crate::app::App;
-use crate::find;
 use crate::http::body::VENUE_BYTES_MAX;
 use crate::http::cache::Keep;
-use crate::http::path::BASE;
 use crate::http::{Caller, IdempotencyKey, Json, Path, Query, reply};
 use crate::position::with_position;
 use crate::problem::Problem;
-use crate::time;
+use crate::{find, time};
 
 /// Bytes of an address.
 const ADDRESS_BYTES_MAX: usize = 1_024;
@@ -100,10 +98,6 @@ impl VenueView {
             organisation_id: venue.organisation.map(|id| id.to_string()),
         }
     }
-}
-
-pub(super) fn seat_map_url(app: &App, venue: VenueId) -> String {
-    app.link(&format!("{BASE}/venues/{venue}/seat-map?format=svg"))
 }
 
 fn degrees(field: &str, value: f64, limit: f64) -> Result<i64, Problem> {

@@ -6,7 +6,7 @@
 //! payload = ticket:16 event:16 seat:4 flags:1 kid:8     flag 1: paid in the sandbox
 //! ```
 //!
-//! In a standing area, the seat is [`NO_SEAT`]. The signature is Ed25519 over everything before it, by the key that
+//! In a standing area, the seat is `NO_SEAT`. The signature is Ed25519 over everything before it, by the key that
 //! `kid` names. A ticket keeps the same code until it is passed on or the signing key changes; codes that were signed
 //! by an older key stay good while that key is kept.
 
@@ -33,8 +33,6 @@ const HEAD_PASSED_ON: &str = "RWL2";
 const PAYLOAD_BYTES: usize = 45;
 const VERSION_BYTES: usize = 4;
 const FLAG_TEST: u8 = 1;
-/// Stands for the seat of a place in an area.
-pub const NO_SEAT: u32 = u32::MAX;
 
 /// Contents of a ticket's code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -35,7 +35,7 @@ use opentelemetry_sdk::trace::{SdkTracer, SdkTracerProvider};
 
 pub use self::export::NotBuilt;
 use self::trace::Trace;
-use crate::layers::UNKNOWN;
+use crate::metrics::UNKNOWN;
 use crate::outbound::Outbound;
 
 const PARENT: &str = "traceparent";

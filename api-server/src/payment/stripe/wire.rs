@@ -105,12 +105,6 @@ pub(super) struct WireDispute {
     payment_intent: Option<String>,
 }
 
-impl<'de> Deserialize<'de> for Secret {
-    fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        String::deserialize(from).map(Self::new)
-    }
-}
-
 impl Failure {
     /// Returns the reason as a code for programs: never Stripe's sentence.
     fn reason(&self) -> String {

@@ -123,7 +123,7 @@ mod tests {
 
     #[test]
     fn every_operation_has_a_name_of_its_own_that_speaks() {
-        let document = super::super::openapi();
+        let document = crate::routes::document::openapi();
         let (mut names, mut written) = (BTreeSet::new(), 0);
         for (path, item) in document["paths"].as_object().unwrap() {
             for (method, operation) in item.as_object().unwrap() {
