@@ -4,9 +4,9 @@
 const js = require("@eslint/js");
 const globals = require("globals");
 
-const WEB = "api-server/web/**";
-const SERVICE_WORKERS = "api-server/web/**/{sw,service-worker}.js";
-const WORKERS = "api-server/web/**/{worker,*-worker}.js";
+const WEB = "api-server/shop/web/**";
+const SERVICE_WORKERS = "api-server/shop/web/**/{sw,service-worker}.js";
+const WORKERS = "api-server/shop/web/**/{worker,*-worker}.js";
 
 module.exports = [
   // ESLint would not check a script without an extension otherwise.

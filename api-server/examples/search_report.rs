@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use rowlock_api_server::search::{Identity, Index};
-use rowlock_api_server::search_answer;
+use api_routes::search_answer;
+use api_search::{Identity, Index};
 use rowlock_client::types::{
     Event, EventId, EventLife, EventSpec, EventState, SeatCounts, SeatMapHash, VenueId,
 };

@@ -1,13 +1,12 @@
 //! Health checks and metrics, for machines that monitor this server.
 
+use api_app::app::App;
+use api_app::http::address;
+use api_base::problem::Problem;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use rowlock_proto::ErrorCode;
-
-use crate::app::App;
-use crate::http::address;
-use crate::problem::Problem;
 
 /// The process runs.
 pub(crate) async fn healthz() -> &'static str {

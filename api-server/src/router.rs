@@ -1,6 +1,13 @@
 //! Router of everything that this server serves: the API, the shop's pages, and the endpoints for monitoring. The
 //! middleware around them is only set up here.
 
+use api_app::app::App;
+use api_app::http::handler::get;
+use api_app::http::path::BASE;
+use api_app::http::{body, rate_limit, reply};
+use api_app::{bearer, layers, risk_checks};
+use api_base::problem::Problem;
+use api_shop::web;
 use axum::Router;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
@@ -9,25 +16,19 @@ use axum::response::{IntoResponse, Response};
 use rowlock_proto::ErrorCode;
 use tower_http::catch_panic::CatchPanicLayer;
 
-use crate::app::App;
-use crate::auth::bearer;
-use crate::http::handler::get;
-use crate::http::path::BASE;
-use crate::http::{body, rate_limit, reply};
-use crate::problem::Problem;
-use crate::{health, layers, pages, risk_checks, routes, web};
+use crate::health;
 
 /// Returns the routes of the API and the shop's pages.
 pub fn router(app: App) -> Router {
     // Unknown paths of the API must not fall through to the pages.
-    let api = routes::api().fallback(no_such_path).method_not_allowed_fallback(no_such_method);
+    let api = api_routes::api().fallback(no_such_path).method_not_allowed_fallback(no_such_method);
     // A request passes the layers of a tuple from first to last. Each call of `layer` wraps every route again.
     let api = api.layer((
         from_fn_with_state(app.clone(), bearer::layer),
         from_fn_with_state(app.limiter.clone(), rate_limit::layer),
         from_fn_with_state(app.clone(), risk_checks::layer),
         from_fn_with_state(app.clone(), bearer::session_layer),
-        from_fn(|request, next| body::layer(routes::openapi, request, next)),
+        from_fn(|request, next| body::layer(api_routes::openapi, request, next)),
     ));
     let open = Router::new()
         .nest(BASE, api)
@@ -35,7 +36,7 @@ pub fn router(app: App) -> Router {
         .route("/.well-known/ticket-keys.json", get(ticket_keys))
         .method_not_allowed_fallback(no_such_method);
     let own = Router::new()
-        .merge(pages::router(&app))
+        .merge(api_shop::router(&app))
         .merge(web::router())
         .route("/healthz", get(health::healthz))
         .route("/readyz", get(health::readyz))
@@ -44,7 +45,7 @@ pub fn router(app: App) -> Router {
         .method_not_allowed_fallback(no_such_method);
     let around = (
         from_fn_with_state(app.clone(), layers::outer),
-        from_fn(pages::problem_as_page),
+        from_fn(api_shop::problem_as_page),
         CatchPanicLayer::custom(layers::panicked),
     );
     // CORS is outside of all middleware that may answer instead of a route: browsers hide answers without its headers

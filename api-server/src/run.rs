@@ -4,6 +4,29 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use api_app::app::{App, Options};
+use api_app::http::serve::{Limits, serve};
+use api_app::notify::{self, Carrier};
+use api_app::payment::reconcile::Reconciler;
+use api_app::supervisor::supervise;
+use api_app::tokens::Tokens;
+use api_app::tokens::oidc::Issuers;
+use api_app::traces::Traces;
+use api_app::visits::{self, Visits};
+use api_app::webhook_sender::Sender;
+use api_app::{indexer, user_lists, webhooks};
+use api_base::email::smtp::Smtp;
+use api_base::email::{Mailer, Nowhere, Spool};
+use api_base::outbound::Outbound;
+use api_base::secret::Secret;
+use api_base::sms::Texter;
+use api_base::sms::twilio::{self, Twilio};
+use api_base::{signing_keys, time};
+use api_documents::tickets::Signer;
+use api_documents::tickets::apple::AppleWallet;
+use api_documents::tickets::wallet::Wallet;
+use api_search::{Identity, Index};
+use api_shop::web;
 use futures_util::FutureExt as _;
 use futures_util::future::LocalBoxFuture;
 use rowlock_client::Client;
@@ -11,30 +34,9 @@ use rowlock_client::tls::{Files, Tls};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-use crate::app::{App, Options};
-use crate::auth::oidc::Issuers;
-use crate::auth::{Tokens, keys};
 use crate::config::{Config, PaymentProvider};
-use crate::http::serve::{Limits, serve};
-use crate::mail::smtp::Smtp;
-use crate::mail::{Mailer, Nowhere, Spool};
-use crate::notify::{self, Carrier};
-use crate::outbound::Outbound;
-use crate::payment::configured;
-use crate::payment::reconcile::Reconciler;
+use crate::providers;
 use crate::router::{machines_router, router};
-use crate::search::{self, Identity, Index};
-use crate::secret::Secret;
-use crate::sms::Texter;
-use crate::sms::twilio::{self, Twilio};
-use crate::supervisor::supervise;
-use crate::tickets::Signer;
-use crate::tickets::apple::AppleWallet;
-use crate::tickets::wallet::Wallet;
-use crate::traces::Traces;
-use crate::visits::{self, Visits};
-use crate::webhooks::{self, Sender};
-use crate::{time, user_lists, web};
 
 /// Timeout of calls to the cluster: shorter than that of a route, so that the call fails first.
 const CALL_TIME_MAX: Duration = Duration::from_secs(6);
@@ -61,12 +63,18 @@ pub fn run(config: Config, stop: CancellationToken) -> LocalBoxFuture<'static, a
 
 async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<()> {
     web::check()?;
-    let token_keys =
-        config.token_key.iter().map(|path| keys::load(path)).collect::<Result<Vec<_>, _>>()?;
+    let token_keys = config
+        .token_key
+        .iter()
+        .map(|path| signing_keys::load(path))
+        .collect::<Result<Vec<_>, _>>()?;
     let (first, older) = token_keys.split_first().context("read --token-key")?;
     let tokens = Tokens::with_older(first, older);
-    let ticket_keys =
-        config.ticket_key.iter().map(|path| keys::load(path)).collect::<Result<Vec<_>, _>>()?;
+    let ticket_keys = config
+        .ticket_key
+        .iter()
+        .map(|path| signing_keys::load(path))
+        .collect::<Result<Vec<_>, _>>()?;
     let (first, older) = ticket_keys.split_first().context("read --ticket-key")?;
     let tickets = Signer::with_older(first.clone(), older);
     let mailer = mailer(&config)?;
@@ -84,7 +92,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let files = config.tls_ca.clone().zip(config.tls_cert.clone()).zip(config.tls_key.clone());
     let tls = files.map(|((ca, cert), key)| Tls::open(Files { ca, cert, key })).transpose();
     let tls = tls.context("read the certificates for the cluster")?;
-    let provider = configured::provider(&config, &public_url)?;
+    let provider = providers::provider(&config, &public_url)?;
     let issuers = if config.oidc_issuer.is_empty() {
         None
     } else {
@@ -136,7 +144,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
 
     let background = stop.child_token();
     let reconciler = Reconciler::default();
-    let searches = search::start(&app, &reconciler, &background);
+    let searches = indexer::start(&app, &reconciler, &background);
     tokio::spawn(reconciler.run(app.clone(), background.clone()));
     let watched = app.clone();
     let watch = move |_| watched.clone().watch_load().boxed();
@@ -211,8 +219,11 @@ fn traces(config: &Config) -> anyhow::Result<Option<Traces>> {
 
 /// Returns the client that calls the webhooks of organisations.
 fn webhook_sender(config: &Config) -> anyhow::Result<Option<Arc<Sender>>> {
-    let keys =
-        config.webhook_key.iter().map(|path| keys::load(path)).collect::<Result<Vec<_>, _>>()?;
+    let keys = config
+        .webhook_key
+        .iter()
+        .map(|path| signing_keys::load(path))
+        .collect::<Result<Vec<_>, _>>()?;
     if keys.is_empty() {
         return Ok(None);
     }

@@ -12,8 +12,9 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use rowlock_api_server::auth::{Tokens, keys};
-use rowlock_api_server::payment::stripe::double::{API_KEY, WEBHOOK_SECRET};
+use api_app::tokens::Tokens;
+use api_base::signing_keys;
+use api_testing::stripe_double::{API_KEY, WEBHOOK_SECRET};
 use tokio::process::{Child, Command};
 
 use crate::supervisor::{self, free_ports};
@@ -29,7 +30,7 @@ pub enum Error {
     #[error("start or end an API server")]
     Io(#[from] io::Error),
     #[error(transparent)]
-    Key(#[from] keys::Error),
+    Key(#[from] signing_keys::Error),
 }
 
 /// Settings of the servers.
@@ -79,7 +80,7 @@ impl ApiServers {
 
     /// Makes tokens that the servers accept.
     pub fn tokens(&self) -> Result<Tokens, Error> {
-        Ok(Tokens::new(&keys::load(&key_path(&self.layout.dir, "signing"))?))
+        Ok(Tokens::new(&signing_keys::load(&key_path(&self.layout.dir, "signing"))?))
     }
 
     pub fn addresses(&self) -> Vec<SocketAddr> {

@@ -5,10 +5,10 @@ mod file;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use crate::app::Network;
-use crate::payment::paypal::PAYPAL_URL;
-use crate::payment::stripe::STRIPE_URL;
-use crate::sms::twilio::TWILIO_URL;
+use api_app::http::address::Network;
+use api_base::sms::twilio::TWILIO_URL;
+use api_payments::paypal::PAYPAL_URL;
+use api_payments::stripe::STRIPE_URL;
 
 /// The HTTP server of a Rowlock cluster.
 #[derive(Clone, Debug, clap::Parser)]

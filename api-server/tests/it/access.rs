@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use api_app::tokens::{Role, Tokens};
 use axum::body::Body;
 use axum::http::{Method, Request, header};
 use ed25519_dalek::SigningKey;
-use rowlock_api_server::auth::{Role, Tokens};
 
 use crate::asks::{Ask, For, asks};
 use crate::harness::Reply;
@@ -73,7 +73,7 @@ pub(crate) async fn send(world: &World, ask: &Ask, authorization: Option<&str>) 
 
 #[test]
 fn every_endpoint_says_whom_it_is_for() {
-    let document = rowlock_api_server::openapi();
+    let document = api_routes::openapi();
     let mut served = BTreeSet::new();
     for (path, item) in document["paths"].as_object().unwrap() {
         for method in item.as_object().unwrap().keys() {

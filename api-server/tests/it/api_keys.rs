@@ -1,9 +1,9 @@
 //! Keys with which programs act for a user, within scopes.
 
+use api_app::tokens::Role;
 use axum::http::Method;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use rowlock_api_server::auth::Role;
 use rowlock_client::subject;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};

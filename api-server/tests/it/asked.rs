@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rowlock_api_server::payment::reconcile::run_round_ahead;
+use api_app::payment::reconcile::run_round_ahead;
 use rowlock_client::types::{BookingId, BookingState};
 use serde_json::{Value, json};
 
@@ -158,7 +158,7 @@ async fn p1_many_at_once_for_the_same_seats_are_one_booking_and_all_others_are_t
 async fn no_route_says_whether_seats_could_be_booked_without_booking_them() {
     // Clients that check first and book then lose a race between the two: a booking fails by itself, and names the
     // seats that were taken. States of seats are there to be looked at, and no route takes seats to check.
-    let document = rowlock_api_server::openapi();
+    let document = api_routes::openapi();
     for (path, item) in document["paths"].as_object().unwrap() {
         for word in path.split(|it: char| !it.is_ascii_alphabetic()) {
             let asks = ["check", "available", "validate", "reserve", "lock"];

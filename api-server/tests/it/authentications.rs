@@ -3,12 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api_app::payment::reconcile::run_round_ahead;
+use api_payments::provider::{Answer, Error, Intent, IntentState, NewIntent, NewRefund, Provider};
 use axum::body::Body;
 use axum::http::{Method, Request};
-use rowlock_api_server::payment::reconcile::run_round_ahead;
-use rowlock_api_server::payment::{
-    Answer, Error, Intent, IntentState, NewIntent, NewRefund, Provider,
-};
 use rowlock_client::types::{BookingId, BookingState};
 use serde_json::json;
 

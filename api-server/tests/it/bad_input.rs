@@ -1,8 +1,8 @@
 //! Input that is wrong: a precise answer, and nothing changes.
 
+use api_app::tokens::Role;
 use axum::body::Body;
 use axum::http::{Method, Request, header};
-use rowlock_api_server::auth::Role;
 use serde_json::json;
 
 use crate::harness::{Reply, Server};

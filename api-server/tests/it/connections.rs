@@ -3,10 +3,10 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use api_app::http::serve::{Limits, serve};
 use axum::Router;
 use axum::extract::ConnectInfo;
 use axum::routing::get;
-use rowlock_api_server::serve::{Limits, serve};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;

@@ -1,9 +1,9 @@
 //! An event of two days: passes and tickets for a day share the hall's capacity, and are valid on their days.
 
+use api_app::tokens::Role;
 use axum::http::Method;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan as _};
-use rowlock_api_server::auth::Role;
 use serde_json::{Value, json};
 
 use crate::browser::{self, Screen};

@@ -55,7 +55,7 @@ fn exported(source: &str, prefix: &str) -> BTreeSet<String> {
 }
 
 fn all_exported() -> BTreeSet<String> {
-    let mut names = exported(&read("api-server/src/metrics.rs"), "");
+    let mut names = exported(&read("api-server/app/src/metrics.rs"), "");
     names.extend(exported(&read("node/src/metrics.rs"), "rowlock_"));
     names.extend(exported(&read("cluster/src/publish/metrics.rs"), "rowlock_"));
     names

@@ -1,6 +1,6 @@
 //! The organisers' desk, in a real browser, as somebody uses it on their first day.
 
-use rowlock_api_server::auth::Role;
+use api_app::tokens::Role;
 use serde_json::json;
 
 use crate::browser::{Browser, Screen};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use api_base::email::Nowhere;
 use axum::http::Method;
-use rowlock_api_server::mail::Nowhere;
 use serde_json::{Value, json};
 
 use crate::harness::{Reply, Server};

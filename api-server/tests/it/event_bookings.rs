@@ -2,8 +2,8 @@
 
 use std::sync::atomic::Ordering;
 
+use api_app::tokens::Role;
 use axum::http::{Method, header};
-use rowlock_api_server::auth::Role;
 use rowlock_client::key::request_key;
 use rowlock_client::subject::user_id;
 use serde_json::{Value, json};

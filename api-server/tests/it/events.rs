@@ -1,8 +1,8 @@
 //! Venues, events and seats.
 
+use api_app::tokens::Role;
 use axum::body::Body;
 use axum::http::{Method, Request, header};
-use rowlock_api_server::auth::Role;
 use serde_json::{Value, json};
 
 use crate::harness::{Server, event_body, venue_body};

@@ -1,9 +1,9 @@
 //! Fields that a request doesn't have: those that look like a mistake are refused with the right name, the others are
 //! ignored and named.
 
+use api_app::tokens::Role;
 use axum::body::Body;
 use axum::http::{Method, Request, header};
-use rowlock_api_server::auth::Role;
 use serde_json::{Value, json};
 
 use crate::harness::{Reply, Server};

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use rowlock_api_server::payment::reconcile::run_round_ahead;
+use api_app::payment::reconcile::run_round_ahead;
 use rowlock_client::key::request_key;
 use rowlock_client::subject::user_id;
 use rowlock_client::types::{BookingId, BookingState};

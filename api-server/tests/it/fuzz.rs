@@ -1,9 +1,9 @@
 //! Ten thousand requests that are wrong in some way, over every route: none is answered with a failure of
 //! the server's own, every refusal is a problem document, and what is refused changes nothing.
 
+use api_app::tokens::Role;
 use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue, Method, Request, header};
-use rowlock_api_server::auth::Role;
 use serde_json::{Value, json};
 
 use crate::asks::{Ask, asks};

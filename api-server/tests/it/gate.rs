@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use rowlock_api_server::payment::{
+use api_payments::provider::{
     Answer, Dispute, Error, Intent, NewIntent, NewRefund, Notice, NoticeRefused, PaidBack, Provider,
 };
 use tokio::sync::Semaphore;

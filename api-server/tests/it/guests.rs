@@ -1,7 +1,7 @@
 //! People who buy without an account, and what strangers can't do with their addresses; buyers whom the desk sells to.
 
+use api_app::notify::{Carrier, Teller};
 use axum::http::Method;
-use rowlock_api_server::notify::{Carrier, Teller};
 use rowlock_client::consume::Handle as _;
 use rowlock_client::types::ShardId;
 use rowlock_client::user_lists::UserLists;

@@ -5,21 +5,21 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use api_app::app::{App, Options};
+use api_app::payment::reconcile::Reconciler;
+use api_app::tokens::{Role, Tokens};
+use api_app::webhook_sender::Sender;
+use api_base::email::Spool;
+use api_base::outbound::Outbound;
+use api_documents::tickets::Signer;
+use api_payments::provider::Provider;
+use api_payments::sandbox::Sandbox;
+use api_search::{Identity, Index};
 use axum::Router;
 use axum::body::Body;
 use axum::extract::ConnectInfo;
 use axum::http::{HeaderMap, Method, Request, StatusCode, header};
 use ed25519_dalek::SigningKey;
-use rowlock_api_server::app::{App, Options};
-use rowlock_api_server::auth::{Role, Tokens};
-use rowlock_api_server::mail::Spool;
-use rowlock_api_server::outbound::Outbound;
-use rowlock_api_server::payment::Provider;
-use rowlock_api_server::payment::reconcile::Reconciler;
-use rowlock_api_server::payment::sandbox::Sandbox;
-use rowlock_api_server::search::{Identity, Index};
-use rowlock_api_server::tickets::Signer;
-use rowlock_api_server::webhooks::Sender;
 use rowlock_client::types::{User, UserId};
 use rowlock_client::{key, subject};
 use serde_json::{Value, json};
@@ -188,7 +188,7 @@ impl Server {
             options,
         );
         let (stop, reconciler) = (CancellationToken::new(), Reconciler::default());
-        let keeper = rowlock_api_server::search::start(&app, &reconciler, &stop);
+        let keeper = api_app::indexer::start(&app, &reconciler, &stop);
         Self {
             router: OnceLock::new(),
             tokens: Tokens::new(&key),

@@ -1,7 +1,7 @@
 //! The language that an organisation chooses for its letters and papers.
 
+use api_app::notify::{Carrier, Teller};
 use axum::http::Method;
-use rowlock_api_server::notify::{Carrier, Teller};
 use rowlock_client::consume::Handle as _;
 use rowlock_client::types::ShardId;
 use serde_json::json;

@@ -6,7 +6,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rowlock_api_server::payment::{Before, NewRefund, Provider};
+use api_payments::provider::{Before, NewRefund, Provider};
 use rowlock_client::types::{BookingId, BookingState};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, BufReader};

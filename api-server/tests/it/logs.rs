@@ -4,9 +4,9 @@ use std::io::Write;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
+use api_app::tokens::Role;
 use axum::body::Body;
 use axum::http::{Method, Request, header};
-use rowlock_api_server::auth::Role;
 use serde_json::Value;
 use tracing_subscriber::fmt::MakeWriter;
 

@@ -90,4 +90,4 @@ mod webhooks;
 mod whole_units;
 mod world;
 
-use rowlock_api_server::payment::stripe::double as psp;
+use api_testing::stripe_double as psp;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use api_app::tokens::Role;
 use axum::http::Method;
-use rowlock_api_server::auth::Role;
 use rowlock_client::organisations::MemberRole;
 use serde_json::{Value, json};
 use tokio::sync::oneshot;

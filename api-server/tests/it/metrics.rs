@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use api_app::payment::reconcile::run_round_ahead;
 use axum::body::Body;
 use axum::extract::ConnectInfo;
 use axum::http::{Method, Request};
-use rowlock_api_server::payment::reconcile::run_round_ahead;
 use rowlock_client::types::{BookingId, BookingState};
 use serde_json::json;
 use tower::ServiceExt as _;

@@ -5,11 +5,11 @@ use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
+use api_app::notify::{Carrier, Teller};
+use api_base::email::{Letter, Mailer};
 use axum::http::Method;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use rowlock_api_server::mail::{Letter, Mailer};
-use rowlock_api_server::notify::{Carrier, Teller};
 use rowlock_client::consume::Handle;
 use rowlock_client::life::LATE_REFUND;
 use rowlock_client::types::{BookingId, Change, ChangeKind, ShardId};

@@ -1,7 +1,7 @@
 //! Organisations: founded, joined by letters, led and left.
 
+use api_app::tokens::Role;
 use axum::http::Method;
-use rowlock_api_server::auth::Role;
 use rowlock_client::organisations::MemberRole;
 use rowlock_client::subject;
 use serde_json::{Value, json};

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use api_app::tokens::Role;
+use api_app::tokens::oidc::{Documents, Issuers};
 use axum::http::Method;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ed25519_dalek::{Signer as _, SigningKey};
 use futures_util::future::BoxFuture;
-use rowlock_api_server::auth::Role;
-use rowlock_api_server::auth::oidc::{Documents, Issuers};
 use serde_json::{Value, json};
 
 use crate::asks::{For, asks};

@@ -85,7 +85,7 @@ async fn tickets_are_downloaded_by_their_owner() {
 
 #[test]
 fn a_door_can_check_a_ticket_without_a_network() {
-    use rowlock_api_server::tickets::{Signer, Stub, read};
+    use api_documents::tickets::{Signer, Stub, read};
     use rowlock_proto::{EventId, TicketId};
     let signer = Signer::new(SigningKey::from_bytes(&TICKET_SEED));
     let stub = Stub { ticket: TicketId(1), event: EventId(2), seat: 3, version: 0, test: true };
@@ -233,7 +233,7 @@ async fn p6_a_lost_attachment_is_unknown_and_never_charged() {
     assert_eq!(server.ledger_lines("succeed"), 0);
     let intent = server.cluster.booking_now(booking.parse().unwrap()).await.intent;
     let known = server.provider().retrieve(&intent).await.unwrap();
-    assert_eq!(known.state, rowlock_api_server::payment::IntentState::RequiresConfirmation);
+    assert_eq!(known.state, api_payments::provider::IntentState::RequiresConfirmation);
     let lines = std::fs::read_to_string(server.ledger()).unwrap();
     let first: Value = serde_json::from_str(lines.lines().next().unwrap()).unwrap();
     assert_eq!(first["amount"], 16_000);

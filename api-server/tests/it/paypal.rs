@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use api_app::payment::reconcile::run_round_ahead;
+use api_base::secret::Secret;
+use api_payments::paypal::{CALL_TIME_MAX, Config, PayPal};
+use api_payments::provider::Provider;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use rowlock_api_server::payment::Provider;
-use rowlock_api_server::payment::paypal::{CALL_TIME_MAX, Config, PayPal};
-use rowlock_api_server::payment::reconcile::run_round_ahead;
-use rowlock_api_server::secret::Secret;
 use rowlock_client::types::{BookingId, BookingState};
 use serde_json::{Value, json};
 

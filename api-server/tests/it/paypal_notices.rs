@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
+use api_base::secret::Secret;
+use api_payments::paypal::{CALL_TIME_MAX, Config, PayPal};
 use axum::Router;
 use axum::body::Body;
 use axum::http::{Request, header};
 use axum::routing::get;
-use rowlock_api_server::payment::paypal::{CALL_TIME_MAX, Config, PayPal};
-use rowlock_api_server::secret::Secret;
 
 use crate::harness::{Reply, Server};
 

@@ -2,12 +2,12 @@
 
 use std::sync::atomic::Ordering;
 
+use api_app::tokens::Role;
 use axum::body::Body;
 use axum::http::{Method, Request, header};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ed25519_dalek::{Signature, VerifyingKey};
-use rowlock_api_server::auth::Role;
 use serde_json::Value;
 
 use crate::harness::{PATIENCE, Reply, Server};

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use api_payments::provider::Provider;
+use api_payments::routed::Routed;
+use api_payments::test_mode::told_apart;
 use axum::http::Method;
-use rowlock_api_server::payment::Provider;
-use rowlock_api_server::payment::marked::told_apart;
-use rowlock_api_server::payment::routed::Routed;
 use serde_json::json;
 
 use crate::harness::{Reply, Server};

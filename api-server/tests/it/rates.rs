@@ -3,10 +3,10 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use api_app::tokens::Role;
 use axum::body::Body;
 use axum::extract::ConnectInfo;
 use axum::http::{Method, Request, header};
-use rowlock_api_server::auth::Role;
 use serde_json::json;
 
 use crate::harness::{Reply, Server};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use api_payments::sandbox::Sandbox;
 use axum::http::{Method, header};
-use rowlock_api_server::payment::sandbox::Sandbox;
 use rowlock_client::money::Paper;
 use rowlock_client::types::BookingId;
 use serde_json::{Value, json};

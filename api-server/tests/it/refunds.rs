@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use api_app::payment::reconcile::run_round_ahead;
+use api_payments::provider::{Before, NewRefund};
 use axum::http::Method;
-use rowlock_api_server::payment::reconcile::run_round_ahead;
-use rowlock_api_server::payment::{Before, NewRefund};
 use rowlock_client::key::request_key;
 use rowlock_client::subject::user_id;
 use rowlock_client::types::{BookingId, Named};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use api_app::payment::reconcile::run_round_ahead;
 use axum::http::Method;
-use rowlock_api_server::payment::reconcile::run_round_ahead;
 use rowlock_client::types::{BookingId, BookingState};
 use serde_json::{Value, json};
 

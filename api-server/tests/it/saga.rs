@@ -11,11 +11,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api_app::payment::reconcile::run_round_ahead;
+use api_payments::provider::Provider;
+use api_payments::saga::attached;
 use axum::http::Method;
 use futures_util::future::LocalBoxFuture;
-use rowlock_api_server::payment::Provider;
-use rowlock_api_server::payment::reconcile::run_round_ahead;
-use rowlock_api_server::payment::saga::attached;
 use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
 use rowlock_client::types::{BookingId, BookingState, DirectSale, Tender};

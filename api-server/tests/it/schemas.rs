@@ -114,7 +114,7 @@ fn is_of(kind: &str, value: &Value) -> bool {
 fn resolved(schema: &Value) -> &Value {
     match schema["$ref"].as_str() {
         Some(path) => {
-            let found = rowlock_api_server::openapi().pointer(path.trim_start_matches('#'));
+            let found = api_routes::openapi().pointer(path.trim_start_matches('#'));
             found.unwrap_or_else(|| panic!("there is no {path}"))
         }
         None => schema,
@@ -145,7 +145,7 @@ fn complaints(content: &Value, value: &Value) -> Vec<String> {
 pub(crate) fn check(ask: &Ask, sent: Option<&Value>, reply: &Reply) {
     let what = format!("{} {}", ask.method, ask.path);
     let method = ask.method.as_str().to_lowercase();
-    let operation = &rowlock_api_server::openapi()["paths"][ask.path][&method];
+    let operation = &api_routes::openapi()["paths"][ask.path][&method];
     if let Some(sent) = sent {
         let wrong = complaints(&operation["requestBody"]["content"], sent);
         assert!(wrong.is_empty(), "{what} takes another body: {wrong:?}");
@@ -163,7 +163,7 @@ pub(crate) fn check(ask: &Ask, sent: Option<&Value>, reply: &Reply) {
 
 #[test]
 fn every_body_has_an_example_that_fits() {
-    let document = rowlock_api_server::openapi();
+    let document = api_routes::openapi();
     let mut wrong = Vec::new();
     for (path, item) in document["paths"].as_object().unwrap() {
         for (method, operation) in item.as_object().unwrap() {

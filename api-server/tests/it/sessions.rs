@@ -1,8 +1,8 @@
 //! Sessions: refresh tokens that can be exchanged once, and how sessions end.
 
+use api_app::tokens::Role;
 use axum::body::Body;
 use axum::http::{Method, Request, header};
-use rowlock_api_server::auth::Role;
 use rowlock_client::user_lists::UserList;
 use serde_json::{Value, json};
 

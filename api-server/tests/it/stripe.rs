@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api_app::payment::reconcile::run_round_ahead;
+use api_payments::test_mode::told_apart;
 use axum::http::Method;
-use rowlock_api_server::payment::marked::told_apart;
-use rowlock_api_server::payment::reconcile::run_round_ahead;
 use rowlock_client::types::{BookingId, BookingState};
 use serde_json::json;
 

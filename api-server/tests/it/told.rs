@@ -5,6 +5,9 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use api_app::webhook_sender::Sender;
+use api_app::webhooks::{Herald, Retries};
+use api_base::outbound::Outbound;
 use axum::Router;
 use axum::extract::State;
 use axum::http::{HeaderMap, Method, Request, StatusCode};
@@ -14,8 +17,6 @@ use base64::engine::general_purpose::STANDARD;
 use ed25519_dalek::SigningKey;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use http_body_util::Full;
-use rowlock_api_server::outbound::Outbound;
-use rowlock_api_server::webhooks::{Herald, Retries, Sender};
 use rowlock_client::consume::Handle as _;
 use rowlock_client::types::{Change, ChangeKind, ShardId};
 use serde_json::{Value, json};

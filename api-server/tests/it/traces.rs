@@ -2,6 +2,13 @@
 
 use std::sync::{Arc, Mutex};
 
+use api_app::app::{App, Options};
+use api_app::tokens::{Role, Tokens};
+use api_app::traces::Traces;
+use api_base::outbound::Outbound;
+use api_documents::tickets::Signer;
+use api_payments::sandbox::Sandbox;
+use api_search::Index;
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::http::{Request, StatusCode, header};
@@ -11,13 +18,6 @@ use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
 use opentelemetry_proto::tonic::common::v1::any_value::Value as Any;
 use opentelemetry_proto::tonic::trace::v1::Span;
 use prost::Message as _;
-use rowlock_api_server::app::{App, Options};
-use rowlock_api_server::auth::{Role, Tokens};
-use rowlock_api_server::outbound::Outbound;
-use rowlock_api_server::payment::sandbox::Sandbox;
-use rowlock_api_server::search::Index;
-use rowlock_api_server::tickets::Signer;
-use rowlock_api_server::traces::Traces;
 use rowlock_client::transport::{Broken, Carried, Feed, Status, Transport};
 use rowlock_client::types::{ErrorCode, EventId};
 use rowlock_client::{Client, Config};

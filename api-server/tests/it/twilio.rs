@@ -3,6 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 
+use api_base::secret::Secret;
+use api_base::sms::twilio::{Config, Twilio};
+use api_base::sms::{Error, Text, Texter};
 use axum::extract::{Form, Path, Query, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::routing::get;
@@ -11,9 +14,6 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 use jiff::fmt::rfc2822::DateTimePrinter;
-use rowlock_api_server::secret::Secret;
-use rowlock_api_server::sms::twilio::{Config, Twilio};
-use rowlock_api_server::sms::{Error, Text, Texter};
 use serde_json::{Value, json};
 
 const ACCOUNT: &str = "AC0123";

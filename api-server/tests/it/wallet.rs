@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use api_documents::tickets::wallet::Wallet;
 use axum::extract::{Form, Path, State};
 use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::routing::{patch, post};
 use axum::{Json, Router};
 use jsonwebtoken::{Algorithm, DecodingKey, Validation};
-use rowlock_api_server::tickets::wallet::Wallet;
 use serde_json::{Value, json};
 
 use crate::harness::Server;

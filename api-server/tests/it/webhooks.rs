@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api_payments::circuit_breaker::Guarded;
 use axum::body::Body;
 use axum::http::{Method, Request, header};
-use rowlock_api_server::payment::guarded::Guarded;
 use rowlock_client::types::{BookingId, BookingState};
 use serde_json::{Value, json};
 
@@ -229,10 +229,11 @@ async fn a_provider_that_is_down_is_not_asked_for_a_while_and_that_is_told_at_on
 
 #[tokio::test(start_paused = true)]
 async fn one_probe_finds_out_that_a_provider_answers_again() {
-    use crate::gate::{Gate, Gated, Mood};
+    use api_payments::provider::{Error, NewIntent, Provider};
+    use api_payments::sandbox::Sandbox;
     use futures_util::future::join_all;
-    use rowlock_api_server::payment::sandbox::Sandbox;
-    use rowlock_api_server::payment::{Error, NewIntent, Provider};
+
+    use crate::gate::{Gate, Gated, Mood};
     let dir = tempfile::tempdir().unwrap();
     let inner = Arc::new(Sandbox::open(&dir.path().join("ledger.jsonl")).unwrap());
     // Each of the five silent calls passes the gate twice, so the probe is the one that stops there.

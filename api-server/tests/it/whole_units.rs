@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use api_payments::provider::Provider;
+use api_payments::routed::Routed;
 use axum::http::Method;
-use rowlock_api_server::payment::Provider;
-use rowlock_api_server::payment::routed::Routed;
 use rowlock_client::types::{BookingId, BookingState};
 use serde_json::{Value, json};
 

@@ -3,7 +3,7 @@
 //! As strict as Stripe: an intent that was refused can be confirmed again until it is cancelled, and one that the bank
 //! is still processing can't be cancelled.
 
-use rowlock_api_server::payment::{Action, Intent, IntentState};
+use api_payments::provider::{Action, Intent, IntentState};
 
 /// Attempts to pay that one model can have.
 pub(super) const ATTEMPTS_MAX: usize = 3;

@@ -16,7 +16,7 @@
 
 mod server;
 
-use rowlock_api_server::payment::saga::{Seen, Step};
+use api_payments::saga::{Seen, Step};
 use rowlock_proto::BookingState;
 use rowlock_types::CommandKind;
 

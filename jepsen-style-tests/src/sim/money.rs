@@ -8,9 +8,9 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use api_testing::simulated_payments::Payments;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use rowlock_api_server::payment::simulated::Payments;
 use rowlock_client::types::Booking;
 use rowlock_client::{Client, Error, key};
 use rowlock_proto::{ErrorCode, EventId, RequestKey, UserId};

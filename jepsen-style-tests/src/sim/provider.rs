@@ -8,11 +8,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use api_payments::provider::{Answer, Error, Intent, IntentState, NewIntent, NewRefund, Provider};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use rowlock_api_server::payment::{
-    Answer, Error, Intent, IntentState, NewIntent, NewRefund, Provider,
-};
 
 use crate::checker::money::Account;
 

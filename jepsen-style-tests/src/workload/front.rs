@@ -9,9 +9,9 @@ use std::path::Path;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
+use api_testing::stripe_double::Psp;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use rowlock_api_server::payment::stripe::double::Psp;
 use tokio::sync::Mutex;
 
 use super::party::{Failed, Grounds};

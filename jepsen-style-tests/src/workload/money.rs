@@ -16,11 +16,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use api_app::tokens::Role;
+use api_testing::stripe_double::{Fault, WEBHOOK_SECRET, signature};
 use hyper::Method;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use rowlock_api_server::auth::Role;
-use rowlock_api_server::payment::stripe::double::{Fault, WEBHOOK_SECRET, signature};
 use rowlock_client::types::SeatId;
 use rowlock_client::{Client, Error};
 use rowlock_proto::EventId;
@@ -31,9 +31,8 @@ use tokio::time::Instant;
 use super::crowd::over_http::Crowd;
 use super::front::Front;
 use super::party::{Events, Failed, Grounds, PAUSE, Party, Record, last};
-use super::web;
 use super::web_cart::Carts;
-use super::{booking_state, stage};
+use super::{booking_state, stage, web};
 use crate::checker::deadline::Way;
 use crate::checker::money::{Account, Ask, Booking, Told, unbalanced};
 use crate::checker::record::{Call, End, Line, path_of};
@@ -166,11 +165,10 @@ impl Shared {
 
     fn accounts(&self) -> BTreeMap<String, Account> {
         let accounts = self.front.psp.accounts().into_iter();
-        let same =
-            |(booking, it): (String, rowlock_api_server::payment::stripe::double::Account)| {
-                let (charges, charged, refunded) = (it.charges, it.charged, it.refunded);
-                (booking, Account { charges, charged, refunded, set_aside: it.set_aside })
-            };
+        let same = |(booking, it): (String, api_testing::stripe_double::Account)| {
+            let (charges, charged, refunded) = (it.charges, it.charged, it.refunded);
+            (booking, Account { charges, charged, refunded, set_aside: it.set_aside })
+        };
         accounts.map(same).collect()
     }
 

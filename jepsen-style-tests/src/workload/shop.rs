@@ -10,9 +10,9 @@
 
 use std::sync::Arc;
 
+use api_app::tokens::Role;
 use futures_util::future::BoxFuture;
 use hyper::Method;
-use rowlock_api_server::auth::Role;
 use rowlock_client::queue::QueuePlace;
 use rowlock_client::types::{Best, Booking, BookingState, Cart};
 use rowlock_client::user_lists::UserList;

@@ -7,12 +7,12 @@ pub(crate) mod words;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use api_app::tokens::{Role, Tokens};
+use api_base::outbound::{Error, Outbound};
+use api_base::position::position;
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::{Method, Request, StatusCode};
-use rowlock_api_server::auth::{Role, Tokens};
-use rowlock_api_server::outbound::{Error, Outbound};
-use rowlock_api_server::position;
 use rowlock_proto::ErrorCode;
 use serde_json::Value;
 

@@ -12,11 +12,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use api_app::tokens::Role;
 use hyper::Method;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt, SeedableRng};
-use rowlock_api_server::auth::Role;
 use rowlock_client::types::SeatId;
 use rowlock_client::{Client, subject};
 use rowlock_proto::EventId;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use rowlock_api_server::payment::simulated::Payments;
-use rowlock_api_server::payment::{Answer, Intent, NewIntent, NewRefund, Provider};
+use api_payments::provider::{Answer, Intent, NewIntent, NewRefund, Provider};
+use api_testing::simulated_payments::Payments;
 use rowlock_client::Client;
 use rowlock_client::types::{Booking, BookingState};
 use rowlock_jepsen::checker::feed;

@@ -2,9 +2,9 @@
 
 use std::sync::OnceLock;
 
+use api_app::tokens::{Role, Tokens};
+use api_documents::tickets::{self, Signer, Stub};
 use ed25519_dalek::SigningKey;
-use rowlock_api_server::auth::{Role, Tokens};
-use rowlock_api_server::tickets::{self, Signer, Stub};
 use rowlock_client::plan::companion::Companion;
 use rowlock_client::plan::{Plan, PlanErrors, csv, pretix};
 use rowlock_cluster::archive::sound_part;
@@ -12,11 +12,10 @@ use rowlock_proto::seat_map::{Area, SeatMap};
 use rowlock_proto::{EventId, TicketId};
 
 use super::{Checked, must};
-use crate::checker;
 use crate::faults::FaultLog;
 use crate::fuzz::corpus;
-use crate::history;
 use crate::workload::stage;
+use crate::{checker, history};
 
 /// Most operations of one history: the search of a damaged one may take long.
 const OPERATIONS_MAX: usize = 40;

@@ -3,13 +3,13 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use rowlock_api_server::payment::Provider;
-use rowlock_api_server::payment::paypal::{self, PayPal};
-use rowlock_api_server::payment::stripe::Stripe;
-use rowlock_api_server::payment::stripe::double::{WEBHOOK_SECRET, signature, stripe_at};
-use rowlock_api_server::payment::stripe::signature::check;
-use rowlock_api_server::secret::Secret;
-use rowlock_api_server::{body_kinds, openapi};
+use api_base::secret::Secret;
+use api_payments::paypal::{self, PayPal};
+use api_payments::provider::Provider;
+use api_payments::stripe::Stripe;
+use api_payments::stripe::signature::check;
+use api_routes::{body_kinds, openapi};
+use api_testing::stripe_double::{WEBHOOK_SECRET, signature, stripe_at};
 use serde::de::IgnoredAny;
 use serde_json::json;
 

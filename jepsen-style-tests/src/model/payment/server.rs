@@ -4,8 +4,8 @@ use std::hash::{Hash, Hasher};
 use std::mem::discriminant;
 use std::sync::Arc;
 
-use rowlock_api_server::payment::saga::{self, Look, Seen, Step};
-use rowlock_api_server::payment::{Intent, IntentState};
+use api_payments::provider::{Intent, IntentState};
+use api_payments::saga::{self, Look, Seen, Step};
 use rowlock_proto::BookingState;
 use rowlock_types::{Answer, CommandKind, MoneyCommand, Reply};
 

@@ -9,11 +9,11 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api_app::tokens::Role;
 use futures_util::future::join_all;
 use hyper::Method;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use rowlock_api_server::auth::Role;
 use rowlock_client::Client;
 use rowlock_proto::EventId;
 use serde_json::{Value, json};

@@ -1,0 +1,204 @@
+//! Accounts: registering, signing in, new passwords, and their end. Routes and pages both come here.
+
+use api_base::problem::Problem;
+use rowlock_client::accounts::PasswordProof;
+use rowlock_client::types::User;
+use rowlock_client::{Error, key};
+use rowlock_proto::{ErrorCode, UserId};
+
+use crate::app::App;
+use crate::auth::emails::{self, Change};
+use crate::auth::person::{check_email, check_name, check_phone};
+use crate::auth::sessions::{self, Session, check_password};
+use crate::http::idempotency::Request;
+use crate::http::rate_limit::{self, Policy};
+use crate::http::{Caller, IdempotencyKey};
+use crate::organisations;
+use crate::passwords::{self, BYTES_MAX};
+
+/// Data that a user registers with.
+#[derive(Clone)]
+#[expect(missing_debug_implementations, reason = "the password must not be printed")]
+pub struct Registration {
+    pub email: String,
+    pub password: String,
+    pub first_name: String,
+    pub last_name: String,
+    pub phone: String,
+}
+
+pub async fn register(
+    app: &App,
+    registration: Registration,
+    request: &Request,
+) -> Result<Session, Problem> {
+    let Registration { email, password, first_name, last_name, phone } = registration;
+    let email = key::normal_email(&email);
+    check_email(&email)?;
+    passwords::check(&password)?;
+    check_name("firstName", &first_name)?;
+    check_name("lastName", &last_name)?;
+    check_phone(&phone)?;
+    // The id and the salt come from the request, so that its repeat makes the same account.
+    let id = UserId::new(key::email_slot(&email), request.id());
+    let password_hash = app.passwords.hash(password, request.salt(email.as_bytes())).await?;
+    let doc = User {
+        email: email.clone(),
+        password_hash: password_hash.clone(),
+        first_name,
+        last_name,
+        phone,
+        created_ms: 0,
+    };
+    match app.inventory.register_user(id, doc.clone(), id, request.key()).await {
+        Ok(_) => {}
+        Err(Error::Refused(refusal)) if refusal.code == ErrorCode::EmailTaken => {
+            let found = app.inventory.user_by_email(&email).await?.value;
+            return Err(if found.id == id {
+                Problem::key_reused()
+            } else {
+                Problem::new(ErrorCode::EmailTaken, "an account with this email address exists")
+            });
+        }
+        Err(error) => return Err(error.into()),
+    }
+    let user = app.inventory.user(id).await;
+    let user = user.map_err(|error| Problem::from(error).once_done())?.value;
+    let same = user.user.first_name == doc.first_name
+        && user.user.last_name == doc.last_name
+        && user.user.phone == doc.phone;
+    if !same {
+        return Err(Problem::key_reused());
+    }
+    emails::send_verification(app, &user);
+    sessions::open(app, user, 0, seed_of(app, request)).await.map_err(Problem::once_done)
+}
+
+pub async fn sign_in(
+    app: &App,
+    email: &str,
+    password: String,
+    key: &IdempotencyKey,
+) -> Result<Session, Problem> {
+    let email = key::normal_email(email);
+    rate_limit::of_account(&app.limiter, Policy::SignInAccount, &email)?;
+    let known = match app.inventory.user_by_email(&email).await {
+        Ok(found) => Some(found.value.id),
+        Err(Error::Refused(_)) => None,
+        Err(error) => return Err(error.into()),
+    };
+    if password.len() > BYTES_MAX {
+        return Err(wrong());
+    }
+    // Unknown addresses get a lookup too, so that the answer takes as long. The number of the password is read before
+    // the password: if the password changes in between, the session doesn't start.
+    let id = known.unwrap_or_else(|| UserId(rand::random()));
+    let passwords = app.inventory.account(id).await?.value.passwords;
+    let found = match app.inventory.user(id).await {
+        Ok(found) => Some(found.value),
+        Err(Error::Refused(_)) => None,
+        Err(error) => return Err(error.into()),
+    };
+    let hash = found.as_ref().map(|entry| entry.user.password_hash.clone());
+    match (app.passwords.verify(password, hash).await?, found) {
+        (true, Some(user)) => {
+            let request = key.request(&email, "POST /auth/login");
+            let opened = sessions::open(app, user, passwords, seed_of(app, &request)).await;
+            opened.map_err(|problem| {
+                let changed = problem.code() == ErrorCode::CredentialsChanged;
+                if changed { wrong() } else { problem }
+            })
+        }
+        (true | false, _) => {
+            // Never log the address: people type their password there.
+            tracing::info!(user = known.map(tracing::field::display), "a sign-in is refused");
+            Err(wrong())
+        }
+    }
+}
+
+/// Sets a new password for a user who gives the current one. Ends all sessions, and starts a new one. With
+/// `revoke_keys`, all API keys of the user are revoked.
+pub async fn change_password(
+    app: &App,
+    user: UserId,
+    current: String,
+    new: String,
+    revoke_keys: bool,
+    request: &Request,
+) -> Result<Session, Problem> {
+    passwords::check(&new)?;
+    let account = app.inventory.account(user).await?.value;
+    let (mut passwords, keys) = (account.passwords, account.api_keys.len());
+    let entry = app.inventory.user(user).await?.value;
+    let hash = app.passwords.hash(new, request.salt(&user.to_bytes())).await?;
+    // The salt comes from the request, so an equal hash means that this same request was carried out before.
+    if entry.user.password_hash != hash {
+        check_password(app, &entry, current).await?;
+        app.inventory.set_password(user, hash, PasswordProof::Passwords(passwords)).await?;
+        passwords += 1;
+        let left = if revoke_keys { 0 } else { keys };
+        emails::send_change(app, user, Change::PasswordChanged(left));
+    }
+    if revoke_keys {
+        // Read again: a key may have been created while the password was checked.
+        let account = app.inventory.account(user).await;
+        let account = account.map_err(|error| Problem::from(error).once_done())?.value;
+        for (id, _) in account.api_keys {
+            let revoked = app.inventory.set_api_key(user, id, None).await;
+            revoked.map_err(|error| Problem::from(error).once_done())?;
+        }
+    }
+    sessions::open(app, entry, passwords, seed_of(app, request)).await.map_err(Problem::once_done)
+}
+
+/// Returns the seed of a session: the same for a repeated request, and unknown to all but us.
+fn seed_of(app: &App, request: &Request) -> [u8; 32] {
+    app.tokens.derived("session", &[&request.bytes(3)])
+}
+
+/// Deletes a user's personal data; what they bought stays, under an id that says nothing.
+pub async fn delete(app: &App, user: UserId, password: String) -> Result<(), Problem> {
+    // If the account is deleted already, this is a repeat: the answer was lost, or only half of the work was done.
+    if !app.inventory.account(user).await?.value.deleted {
+        let entry = app.inventory.user(user).await?.value;
+        check_password(app, &entry, password).await?;
+        organisations::leave_all(app, user).await?;
+        let deleted = app.inventory.delete_user(user).await;
+        deleted.map_err(|error| Problem::from(error).once_done())?;
+    }
+    let forgotten = app.inventory.forget_user_list(user).await;
+    forgotten.map_err(|error| Problem::from(error).once_done())?;
+    Ok(())
+}
+
+/// Time after signing in during which users aren't asked for their password again.
+const FRESH_MS: u64 = 10 * 60 * 1_000;
+
+/// Asks users who signed in a while ago for their password again, before they do something that outlasts their
+/// session: somebody else may be at their screen.
+pub async fn ask_password(
+    app: &App,
+    caller: &Caller,
+    password: Option<String>,
+) -> Result<(), Problem> {
+    // Tokens without a session don't come from a password, and an ended session is refused for that reason.
+    let Some(session) = caller.session else { return Ok(()) };
+    let account = app.inventory.account(caller.user).await?;
+    let session = account.value.sessions.iter().find(|it| it.session == session);
+    let Some(session) = session else { return Ok(()) };
+    let is_fresh = account.at.log_time_ms.saturating_sub(session.started_ms) < FRESH_MS;
+    if is_fresh && password.is_none() {
+        return Ok(());
+    }
+    let Some(password) = password else {
+        let what = "send your password too: what this makes lasts longer than your session";
+        return Err(Problem::new(ErrorCode::NotAllowed, what).with("field", "password".into()));
+    };
+    let entry = app.inventory.user(caller.user).await?.value;
+    check_password(app, &entry, password).await
+}
+
+fn wrong() -> Problem {
+    Problem::new(ErrorCode::WrongCredentials, "the email address or the password is wrong")
+}

@@ -1,0 +1,161 @@
+//! API keys, with which programs act for a user or an organisation, within scopes. They are looked up at every
+//! request, so that revoking one takes effect at once.
+
+use api_base::problem::Problem;
+use api_base::time;
+use rowlock_client::accounts::ApiKey;
+use rowlock_client::organisations::OrganisationOrder;
+use rowlock_client::types::{Position, UserId};
+use rowlock_client::{Answered, Error, key, subject};
+use rowlock_proto::ErrorCode;
+
+use crate::app::App;
+use crate::auth::emails::{self, Change};
+use crate::auth::secrets::{ApiKeyToken, OrganisationKeyToken, hash};
+use crate::auth::sessions;
+use crate::http::Caller;
+use crate::http::idempotency::Request;
+use crate::http::scopes::Scope;
+use crate::organisations;
+use crate::tokens::Role;
+
+/// Returns the caller that this API key belongs to; `None` if it is not valid.
+pub(crate) async fn caller(app: &App, text: &str) -> Result<Option<Caller>, Problem> {
+    if let Some(token) = OrganisationKeyToken::parse(text) {
+        return of_organisation(app, token).await;
+    }
+    let Some(token) = ApiKeyToken::parse(text) else { return Ok(None) };
+    let Answered { value: account, at } = app.inventory.account(token.user).await?;
+    let Some(key) = good(account.api_keys, token.key, &token.secret, at) else { return Ok(None) };
+    let Some(role) = Role::parse(&key.role) else { return Ok(None) };
+    Ok(Some(Caller {
+        subject: token.user.to_string(),
+        user: token.user,
+        role,
+        token_issued_s: None,
+        session: None,
+        scopes: Some(scopes(&key)),
+        works_for: None,
+        profile: None,
+        order: None,
+    }))
+}
+
+/// Returns the key with this number, if the secret is right and the key has not expired.
+fn good(keys: Vec<(u128, ApiKey)>, id: u128, secret: &[u8; 32], at: Position) -> Option<ApiKey> {
+    let now_ms = at.log_time_ms.max(time::now_ms());
+    let (_, key) = keys.into_iter().find(|(known, _)| *known == id)?;
+    let lives = key.until_ms == 0 || key.until_ms > now_ms;
+    (lives && key.secret == hash(secret)).then_some(key)
+}
+
+fn scopes(key: &ApiKey) -> Vec<Scope> {
+    key.scopes.iter().filter_map(|scope| Scope::parse(scope)).collect()
+}
+
+/// Returns the caller for a key of an organisation. Outside the organisation the program is a customer of its own, not
+/// some user's: what it holds is its own.
+async fn of_organisation(
+    app: &App,
+    token: OrganisationKeyToken,
+) -> Result<Option<Caller>, Problem> {
+    let OrganisationKeyToken { organisation: id, key, secret } = token;
+    let Answered { value: organisation, at } = match app.inventory.organisation(id).await {
+        Ok(found) => found,
+        Err(Error::Refused(_)) => return Ok(None),
+        Err(error) => return Err(error.into()),
+    };
+    let Some(grant) = good(organisation.api_keys, key, &secret, at) else { return Ok(None) };
+    let Ok(role) = organisations::role(&grant.role) else { return Ok(None) };
+    let subject = format!("{id}#{key:032x}");
+    Ok(Some(Caller {
+        user: subject::user_id(&subject),
+        subject,
+        role: Role::Customer,
+        token_issued_s: None,
+        session: None,
+        scopes: Some(scopes(&grant)),
+        works_for: Some((id, role)),
+        profile: None,
+        order: None,
+    }))
+}
+
+/// Returns true if a caller with `role` may create a key with the role `wanted`.
+fn may_give(role: Role, wanted: Role) -> bool {
+    match (role, wanted) {
+        (_, Role::Founder) => false,
+        (Role::Admin, _) | (_, Role::Customer) => true,
+        (Role::Organiser, Role::Organiser | Role::Door) | (Role::Door, Role::Door) => true,
+        (Role::Customer | Role::Founder | Role::Door | Role::Organiser, _) => false,
+    }
+}
+
+/// Creates an API key for the caller, and returns its text, which has to be shown now: nobody can read it again.
+pub async fn give(
+    app: &App,
+    caller: &Caller,
+    request: &Request,
+    wanted: Role,
+    grant: ApiKey,
+) -> Result<(ApiKey, String), Problem> {
+    if !may_give(caller.role, wanted) {
+        let what = "a key can't have a role with more rights than yours";
+        return Err(Problem::new(ErrorCode::NotAllowed, what).with("field", "role".into()));
+    }
+    // The same request again gets the same secret, which only our servers can derive.
+    let (id, user) = (request.id(), caller.user.to_bytes());
+    let secret = app.tokens.derived("api key", &[&user, &request.seed()]);
+    let grant = ApiKey { secret: hash(&secret), role: wanted.as_str().to_owned(), ..grant };
+    let given = app.inventory.set_api_key(caller.user, id, Some(grant.clone())).await;
+    given.map_err(|error| match error {
+        Error::Refused(refusal) if refusal.code == ErrorCode::IdempotencyKeyReused => {
+            Problem::key_reused()
+        }
+        error => error.into(),
+    })?;
+    // Checked last: a password that is set from now on revokes this key with the others.
+    if let Err(problem) = sessions::must_live(app, caller).await {
+        if problem.code() == ErrorCode::SessionEnded {
+            app.inventory.set_api_key(caller.user, id, None).await?;
+        }
+        return Err(problem.once_done());
+    }
+    emails::send_change(app, caller.user, Change::ApiKeyCreated);
+    Ok((grant, ApiKeyToken { user: caller.user, key: id, secret }.text()))
+}
+
+/// Creates an API key for an organisation, by one of its owners.
+pub async fn give_for(
+    app: &App,
+    caller: &Caller,
+    organisation: &str,
+    request: &Request,
+    grant: ApiKey,
+) -> Result<(ApiKey, String), Problem> {
+    let (found, principal) = organisations::find_to_lead(app, caller, organisation).await?;
+    let (id, organisation) = (request.id(), found.value.id);
+    let parts: [&[u8]; 2] = [&organisation.to_bytes(), &request.seed()];
+    let secret = app.tokens.derived("organisation key", &parts);
+    let grant = ApiKey { secret: hash(&secret), ..grant };
+    let order = OrganisationOrder::SetApiKey(id, Some(grant.clone()));
+    organisations::change(app, organisation, order, principal, key::request_key()).await?;
+    Ok((grant, OrganisationKeyToken { organisation, key: id, secret }.text()))
+}
+
+/// Returns the API keys of a user.
+pub async fn all(app: &App, user: UserId) -> Result<Vec<(u128, ApiKey)>, Problem> {
+    Ok(app.inventory.account(user).await?.value.api_keys)
+}
+
+/// Revokes one of the user's API keys.
+pub async fn revoke(app: &App, user: UserId, id: &str) -> Result<(), Problem> {
+    let missing =
+        || Problem::new(ErrorCode::ApiKeyNotFound, "the user has no API key with this id");
+    let id = u128::from_str_radix(id, 16).map_err(|_| missing())?;
+    if !all(app, user).await?.iter().any(|(known, _)| *known == id) {
+        return Err(missing());
+    }
+    app.inventory.set_api_key(user, id, None).await?;
+    Ok(())
+}

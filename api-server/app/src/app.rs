@@ -1,0 +1,255 @@
+//! State that all routes share.
+
+use std::ops::Deref;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api_base::email::{Mailer, Nowhere};
+use api_base::sms::Texter;
+use api_documents::tickets::Signer;
+use api_documents::tickets::apple::AppleWallet;
+use api_documents::tickets::wallet::Wallet;
+use api_payments::provider::Provider;
+use api_search::index::Index;
+use rowlock_client::Client;
+use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
+
+use crate::broadcasters::Boards;
+use crate::caches::events::KnownEvents;
+use crate::caches::idempotency::Effects;
+use crate::caches::members::Members;
+use crate::caches::seat_maps::Drawings;
+use crate::caches::seats::Readings;
+use crate::expiry_tracker::Lapses;
+use crate::http::address::Network;
+use crate::http::idempotency::Recent;
+use crate::http::rate_limit::Limiter;
+use crate::layout::Layouts;
+use crate::metrics::Metrics;
+use crate::overload::Overload;
+use crate::passwords::Passwords;
+use crate::payment_state::{Running, Waiting};
+use crate::proof_of_work::Gate;
+use crate::quorum::Quorums;
+use crate::risk::Risk;
+use crate::tokens::Tokens;
+use crate::tokens::oidc::Issuers;
+use crate::traces::Traces;
+use crate::visits::Visits;
+use crate::webhook_sender::Sender;
+
+/// Limit of concurrent requests, most of which wait for other servers. Beyond it the answer is 503, at once.
+/// `overload` refuses requests earlier if the processors don't keep up.
+const IN_FLIGHT_MAX: usize = 4_096;
+/// Limit of letters that are being sent. Beyond it, users who ask for one are told to come back later.
+const LETTERS_MAX: usize = 64;
+
+/// Limit of unsigned webhooks that are looked into at once; more have to wait. Each makes this server ask the
+/// provider.
+const UNSIGNED_NOTICES_MAX: usize = 4;
+
+/// Optional parts and settings of a server.
+#[derive(Debug)]
+pub struct Options {
+    /// Proxies whose forwarding headers are trusted, for the limits of requests by user and address. `None`: only
+    /// guesses at accounts and letters to them are limited.
+    pub rate_limit: Option<Vec<Network>>,
+    /// Buyers need a confirmed email address.
+    pub verified_buyers: bool,
+    /// Entries into waiting rooms within a minute beyond which each needs a proof of work; `None`: none does.
+    pub proof_of_work_from: Option<u32>,
+    pub mailer: Arc<dyn Mailer>,
+    /// Carrier of text messages, if they are sent.
+    pub texter: Option<Arc<dyn Texter>>,
+    pub public_url: String,
+    /// Prefix of the paths in answers, for shops at other addresses. Empty: the paths are this server's own.
+    pub links: String,
+    /// Other issuers whose tokens are accepted.
+    pub issuers: Option<Issuers>,
+    /// Makes links that save tickets in Google Wallet.
+    pub wallet: Option<Wallet>,
+    /// Makes passes for Apple Wallet.
+    pub apple_wallet: Option<AppleWallet>,
+    /// /metrics has an address of its own.
+    pub metrics_apart: bool,
+    /// Sends traces.
+    pub traces: Option<Traces>,
+    /// Calls the webhooks of organisations.
+    pub webhooks: Option<Arc<Sender>>,
+    /// Counts searches and looks at events.
+    pub visits: Option<Arc<Visits>>,
+    /// Seller of events without an organisation, line by line as on receipts. Empty: they have no receipts.
+    pub seller: String,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        let public_url = "http://localhost:8080".to_owned();
+        Self {
+            rate_limit: None,
+            verified_buyers: false,
+            proof_of_work_from: None,
+            mailer: Arc::new(Nowhere),
+            texter: None,
+            public_url,
+            links: String::new(),
+            issuers: None,
+            wallet: None,
+            apple_wallet: None,
+            metrics_apart: false,
+            traces: None,
+            webhooks: None,
+            visits: None,
+            seller: String::new(),
+        }
+    }
+}
+
+/// A cheap handle; all clones are one server.
+#[derive(Clone, Debug)]
+pub struct App(Arc<Parts>);
+
+#[derive(Debug)]
+pub struct Parts {
+    pub inventory: Client,
+    /// Client for reads from followers: answers are as current, and the leaders have no load.
+    pub replicas: Client,
+    pub provider: Arc<dyn Provider>,
+    pub index: Index,
+    pub events: KnownEvents,
+    pub lapses: Lapses,
+    pub members: Members,
+    /// Searches that run at once: as many as there are cores.
+    pub searches: Arc<Semaphore>,
+    pub tokens: Tokens,
+    pub issuers: Option<Issuers>,
+    pub tickets: Signer,
+    pub wallet: Option<Wallet>,
+    pub apple_wallet: Option<AppleWallet>,
+    pub layouts: Layouts,
+    pub boards: Boards,
+    pub quorums: Quorums,
+    pub readings: Readings,
+    /// Readings for callers that accept older ones.
+    pub(crate) old_readings: Readings,
+    pub drawings: Drawings,
+    pub(crate) passwords: Passwords,
+    pub recent: Recent,
+    pub effects: Effects,
+    pub running: Running,
+    pub(crate) waiting_refunds: Waiting,
+    pub limiter: Arc<Limiter>,
+    pub verified_buyers: bool,
+    pub gate: Gate,
+    pub risk: Risk,
+    pub mailer: Arc<dyn Mailer>,
+    pub texter: Option<Arc<dyn Texter>>,
+    /// Base address of links in letters, without a slash at its end.
+    pub public_url: String,
+    links: String,
+    /// One permit for each letter that is being sent.
+    pub letters: Arc<Semaphore>,
+    /// One permit for each unsigned webhook that is being looked into.
+    pub unsigned_notices: Semaphore,
+    pub metrics: Metrics,
+    pub metrics_apart: bool,
+    pub traces: Option<Traces>,
+    pub webhooks: Option<Arc<Sender>>,
+    pub visits: Option<Arc<Visits>>,
+    pub seller: String,
+    /// One permit for each further request that may be accepted.
+    pub in_flight: Semaphore,
+    pub(crate) overload: Overload,
+    stopping: CancellationToken,
+}
+
+impl App {
+    pub fn new(
+        inventory: Client,
+        provider: Arc<dyn Provider>,
+        index: Index,
+        tokens: Tokens,
+        tickets: Signer,
+        options: Options,
+    ) -> Self {
+        Self(Arc::new(Parts {
+            replicas: inventory.from_replicas(Duration::ZERO),
+            inventory,
+            provider,
+            index,
+            events: KnownEvents::default(),
+            lapses: Lapses::default(),
+            members: Members::default(),
+            searches: Arc::new(Semaphore::new(
+                std::thread::available_parallelism().map_or(1, usize::from),
+            )),
+            tokens,
+            issuers: options.issuers,
+            tickets,
+            wallet: options.wallet,
+            apple_wallet: options.apple_wallet,
+            layouts: Layouts::default(),
+            boards: Boards::default(),
+            quorums: Quorums::default(),
+            readings: Readings::default(),
+            old_readings: Readings::default(),
+            drawings: Drawings::default(),
+            passwords: Passwords::default(),
+            recent: Recent::default(),
+            effects: Effects::default(),
+            running: Running::default(),
+            waiting_refunds: Waiting::default(),
+            limiter: Arc::new(Limiter::new(options.rate_limit)),
+            verified_buyers: options.verified_buyers,
+            gate: Gate::new(options.proof_of_work_from),
+            risk: Risk::default(),
+            mailer: options.mailer,
+            texter: options.texter,
+            public_url: options.public_url,
+            links: options.links,
+            letters: Arc::new(Semaphore::new(LETTERS_MAX)),
+            unsigned_notices: Semaphore::new(UNSIGNED_NOTICES_MAX),
+            metrics: Metrics::default(),
+            metrics_apart: options.metrics_apart,
+            traces: options.traces,
+            webhooks: options.webhooks,
+            visits: options.visits,
+            seller: options.seller,
+            in_flight: Semaphore::new(IN_FLIGHT_MAX),
+            overload: Overload::default(),
+            stopping: CancellationToken::new(),
+        }))
+    }
+
+    /// A path of this server as answers name it.
+    pub fn link(&self, path: &str) -> String {
+        format!("{}{path}", self.links)
+    }
+
+    /// Makes this server report from now on that it is not ready for more requests.
+    pub fn stop(&self) {
+        self.stopping.cancel();
+    }
+
+    pub fn is_stopping(&self) -> bool {
+        self.stopping.is_cancelled()
+    }
+
+    /// Measures the load, for load shedding, until the server stops.
+    pub async fn watch_load(self) {
+        self.overload.watch(&self.metrics, &self.stopping).await;
+    }
+
+    /// Ends once the server is told to stop.
+    pub async fn stopped(&self) {
+        self.stopping.cancelled().await;
+    }
+}
+
+impl Deref for App {
+    type Target = Parts;
+    fn deref(&self) -> &Parts {
+        &self.0
+    }
+}

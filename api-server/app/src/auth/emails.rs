@@ -1,0 +1,408 @@
+//! Letters that prove who has an email address: to verify it, and to reset a forgotten password.
+//!
+//! Asking for a letter reveals nothing: the answer is sent before anybody is looked up.
+
+use api_base::email::Letter;
+use api_base::i18n::{Language, t};
+use api_base::problem::Problem;
+use api_base::query::encode;
+use api_base::time;
+use axum::http::Uri;
+use rowlock_client::accounts::{LinkPurpose, PasswordProof};
+use rowlock_client::organisations::{MemberRole, Organisation};
+use rowlock_client::types::{Booking, BookingState, UserEntry, UserId};
+use rowlock_client::{Error, key};
+use rowlock_proto::ErrorCode;
+
+use super::secrets::{LetterToken, hash};
+use super::{orders, sessions};
+use crate::app::App;
+use crate::http::Caller;
+use crate::http::idempotency::Request;
+use crate::http::rate_limit::{self, Policy};
+use crate::{language, passwords};
+
+const RESET_MS: u64 = 60 * 60 * 1_000;
+const VERIFY_MS: u64 = 3 * 24 * 60 * 60 * 1_000;
+/// Bookings that one letter leads to, the newest first.
+const LINKS_MAX: u32 = 20;
+
+/// Sends a letter for resetting a forgotten password, if there is such an account. Its link leads on to `next`, a path
+/// of the shop.
+pub fn send_reset(app: &App, email: &str, next: &str) -> Result<(), Problem> {
+    must_carry(app)?;
+    let email = key::normal_email(email);
+    let next = next.to_owned();
+    rate_limit::of_account(&app.limiter, Policy::MailAccount, &email)?;
+    in_background(app, move |app| async move {
+        let user = match app.inventory.user_by_email(&email).await {
+            Ok(found) => found.value,
+            Err(Error::Refused(_)) => return Ok(()),
+            Err(error) => return Err(error.into()),
+        };
+        send(&app, &user, LinkPurpose::Reset, &next).await
+    })
+}
+
+/// Sends the user a letter to confirm that the address is theirs.
+pub(crate) fn send_verification(app: &App, user: &UserEntry) {
+    if !app.mailer.carries() {
+        return;
+    }
+    let user = user.clone();
+    // A user who gets no letter can ask for one.
+    drop(in_background(app, move |app| async move {
+        send(&app, &user, LinkPurpose::Verify, "/").await
+    }));
+}
+
+/// Like `send_verification`, but at the user's own request.
+pub async fn ask_verification(app: &App, user: &UserEntry) -> Result<(), Problem> {
+    must_carry(app)?;
+    rate_limit::of_account(&app.limiter, Policy::MailAccount, &user.user.email)?;
+    send(app, user, LinkPurpose::Verify, "/").await
+}
+
+pub fn must_carry(app: &App) -> Result<(), Problem> {
+    if app.mailer.carries() {
+        return Ok(());
+    }
+    Err(Problem::new(ErrorCode::Unavailable, "this server sends no email"))
+}
+
+fn in_background<F>(app: &App, job: impl FnOnce(App) -> F) -> Result<(), Problem>
+where
+    F: Future<Output = Result<(), Problem>> + Send + 'static,
+{
+    let place = std::sync::Arc::clone(&app.letters).try_acquire_owned();
+    let place =
+        place.map_err(|_| Problem::new(ErrorCode::Overloaded, "too many emails are being sent"))?;
+    // In the language of the request: as far as anybody knows, its sender is the reader.
+    let job = Language::now().spoken_by(job(app.clone()));
+    let sending = async move {
+        if let Err(problem) = job.await {
+            // Never to whom.
+            tracing::warn!(code = problem.code().as_str(), "send a letter");
+        }
+        drop(place);
+    };
+    // Boxed, so that tokio's task code is not compiled again for each kind of job.
+    tokio::spawn(futures_util::FutureExt::boxed(sending));
+    Ok(())
+}
+
+async fn send(
+    app: &App,
+    user: &UserEntry,
+    purpose: LinkPurpose,
+    next: &str,
+) -> Result<(), Problem> {
+    let token = LetterToken { user: user.id, secret: rand::random() };
+    let ttl_ms = match purpose {
+        LinkPurpose::Verify => VERIFY_MS,
+        LinkPurpose::Reset => RESET_MS,
+    };
+    app.inventory.issue_link(user.id, purpose, hash(&token.secret), ttl_ms).await?;
+    let (base, token) = (&app.public_url, token.text());
+    let next = if next == "/" { String::new() } else { format!("&next={}", encode(next)) };
+    let (subject, text) = match purpose {
+        LinkPurpose::Verify => (
+            t!("Confirm your email address"),
+            t!(
+                "Somebody opened an account at {0} with this address. If it was you, confirm your \
+                 address here, within three days:\n\n{0}/verify-email?token={1}\n\nIf it was not \
+                 you, don't confirm it. To take the account over, set a new password for \
+                 it:\n\n{0}/forgotten-password\n",
+                base,
+                token
+            ),
+        ),
+        LinkPurpose::Reset => (
+            t!("A new password"),
+            t!(
+                "Somebody, you we hope, wants to set a new password for your account. It is done here, \
+                 within an hour, once:\n\n{0}/reset-password?token={1}{2}\n\nIf it was not you, do \
+                 nothing: your password stays as it is.\n",
+                base,
+                token,
+                next
+            ),
+        ),
+    };
+    hand_over(app, user.user.email.clone(), subject, text).await
+}
+
+/// A change that a thief of an unlocked device would make, so the user hears of it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Change {
+    ApiKeyCreated,
+    /// Number of API keys that still work.
+    PasswordChanged(usize),
+    PhoneChanged,
+}
+
+/// Tells the user by email, in the background, what has changed in their account.
+pub(crate) fn send_change(app: &App, user: UserId, change: Change) {
+    if !app.mailer.carries() {
+        return;
+    }
+    drop(in_background(app, move |app| async move {
+        let user = match app.inventory.user(user).await {
+            Ok(found) => found.value.user,
+            // Users of other issuers have no address here.
+            Err(Error::Refused(_)) => return Ok(()),
+            Err(error) => return Err(error.into()),
+        };
+        rate_limit::of_account(&app.limiter, Policy::ChangeAccount, &user.email)?;
+        let base = &app.public_url;
+        let what = match change {
+            Change::ApiKeyCreated => t!(
+                "An API key was created for your account. Programs that have it act in your name."
+            )
+            .to_owned(),
+            Change::PasswordChanged(0) => {
+                t!("The password of your account was changed.").to_owned()
+            }
+            Change::PasswordChanged(keys) => {
+                t!("The password of your account was changed. API keys that still work: {0}.", keys)
+            }
+            Change::PhoneChanged => t!("The phone number of your account was changed.").to_owned(),
+        };
+        let text = t!(
+            "{0}\n\nIf it was not you, set a new password by email. That ends all sessions and revokes all \
+             API keys:\n\n{1}/forgotten-password\n",
+            what,
+            base
+        );
+        hand_over(&app, user.email, t!("Your account has changed"), text).await
+    }));
+}
+
+/// Sends the link of a booking to its buyer, whose address was added or corrected, and tells the previous address.
+pub fn send_booking_link(app: &App, booking: &Booking, before: Option<&str>) {
+    let Some((to, link)) = orders::address(booking).zip(orders::link(app, booking)) else {
+        return;
+    };
+    write_tickets(app, booking, to.to_owned(), link, before.map(str::to_owned));
+}
+
+fn write_tickets(app: &App, booking: &Booking, to: String, link: String, before: Option<String>) {
+    let (id, reference) = (booking.event, booking.id.reference());
+    drop(in_background(app, move |app| async move {
+        let event = app.events.get(&app.inventory, id).await?;
+        let name = &event.spec.name;
+        let language = language::language_of(&app, &event).await;
+        let (subject, text) = language.say(|| {
+            let text = t!(
+                "Your tickets for {0}, booking {1}, are here, to print or to show:\n\n{2}\n\nWhoever has this \
+                 link can use the tickets.\n",
+                name,
+                reference,
+                link
+            );
+            (t!("Your tickets: {0}", name), text)
+        });
+        hand_over(&app, to, &subject, text).await?;
+        let Some(before) = before else { return Ok(()) };
+        let (subject, text) = language.say(|| {
+            let text = t!(
+                "The tickets for {0}, booking {1}, now go to another address. Your link no longer works. If that is \
+                 wrong, ask whoever sold you the tickets.\n",
+                name,
+                reference
+            );
+            (t!("Another address"), text)
+        });
+        hand_over(&app, before, subject, text).await
+    }));
+}
+
+/// Sends a booking's buyer the link to its tickets again.
+pub async fn send_tickets(app: &App, booking: &Booking) -> Result<(), Problem> {
+    let conflict = |what: &str| Problem::new(ErrorCode::BookingStateConflict, what);
+    if booking.state != BookingState::Confirmed {
+        return Err(conflict("the booking has no tickets"));
+    }
+    if orders::address(booking).is_some() {
+        send_booking_link(app, booking, None);
+        return Ok(());
+    }
+    if booking.extras.money.as_ref().is_some_and(|money| money.direct) {
+        return Err(conflict(
+            "the buyer has no email address; add one, and the tickets are sent there",
+        ));
+    }
+    let to = match app.inventory.user(booking.user).await {
+        Ok(found) => found.value.user.email,
+        Err(Error::Refused(_)) => return Err(conflict("the buyer has no email address")),
+        Err(error) => return Err(error.into()),
+    };
+    let link = format!("{}/bookings/{}", app.public_url, booking.id);
+    write_tickets(app, booking, to, link, None);
+    Ok(())
+}
+
+/// Sends the links of all guest bookings with this address, if there are any.
+pub fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
+    must_carry(app)?;
+    rate_limit::of_account(&app.limiter, Policy::MailAccount, email)?;
+    let email = email.to_owned();
+    in_background(app, move |app| async move {
+        let Some(guest) = app.inventory.guest(&email).await? else { return Ok(()) };
+        let found = app.inventory.user_list(guest, None, 0, LINKS_MAX).await?.value;
+        let mut lines = String::new();
+        let bought = found.items.into_iter().filter(|it| it.state == BookingState::Confirmed);
+        for listing in bought {
+            let event = app.events.get(&app.inventory, listing.event).await?;
+            let (name, date) = (&event.spec.name, event.spec.date_ms);
+            let date = time::in_words(date, &event.spec.time_zone);
+            let token = orders::token(&app, listing.booking, &email);
+            lines += &format!("{name}, {date}\n{}/orders/{token}\n\n", app.public_url);
+        }
+        if lines.is_empty() {
+            return Ok(());
+        }
+        let text = t!(
+            "What you bought, and its tickets:\n\n{0}Whoever has a link can use its tickets.\n",
+            lines
+        );
+        hand_over(&app, email, t!("Your bookings"), text).await
+    })
+}
+
+/// Tells the owners of an organisation that one of its webhooks is disabled. Names only the host, since the address
+/// may contain a secret.
+pub(crate) fn send_webhook_disabled(app: &App, organisation: &Organisation, url: &str) {
+    if !app.mailer.carries() {
+        return;
+    }
+    let host = url.parse::<Uri>().ok().and_then(|uri| uri.host().map(str::to_owned));
+    let (host, name) = (host.unwrap_or_default(), organisation.name.clone());
+    let owners = organisation.members.iter().filter(|(_, role)| *role == MemberRole::Owner);
+    let owners: Vec<UserId> = owners.map(|(user, _)| *user).collect();
+    let language = Language::parse(&organisation.language).unwrap_or_else(Language::now);
+    let write = || {
+        in_background(app, move |app| async move {
+            for owner in owners {
+                let user = match app.inventory.user(owner).await {
+                    Ok(found) => found.value.user,
+                    // Users of other issuers have no address here.
+                    Err(Error::Refused(_)) => continue,
+                    Err(error) => return Err(error.into()),
+                };
+                let text = t!(
+                    "The webhook of {0} at {1} is disabled: it took no messages for five days, or answered that \
+                     it is gone (410). Your program no longer hears of sales and tickets.\n\nOnce it works \
+                     again, enable the webhook. It gets what happens from then on.\n",
+                    format!("{name:?}"),
+                    host
+                );
+                hand_over(&app, user.email, t!("A webhook is disabled"), text).await?;
+            }
+            Ok(())
+        })
+    };
+    drop(language.say(write));
+}
+
+/// Invites somebody to an organisation. Whoever gets the letter can join, signed in with its address.
+pub(crate) async fn send_invitation(
+    app: &App,
+    email: String,
+    organisation: &str,
+    role: &str,
+    token: &str,
+) -> Result<(), Problem> {
+    let base = &app.public_url;
+    let role = match role {
+        "owner" => t!("owner"),
+        "manager" => t!("manager"),
+        "seller" => t!("seller"),
+        "door" => t!("door"),
+        other => other,
+    };
+    let text = t!(
+        "You are asked to work with {0}, as {1}. If you want to, say so here within a week, \
+         signed in with this address:\n\n{2}/join?token={3}\n\nIf you don't, do nothing.\n",
+        format!("{organisation:?}"),
+        role,
+        base,
+        token
+    );
+    hand_over(app, email, t!("An invitation"), text).await
+}
+
+async fn hand_over(app: &App, to: String, subject: &str, text: String) -> Result<(), Problem> {
+    let letter = Letter { name: None, to, subject: subject.to_owned(), text };
+    app.mailer.send(letter).await.map_err(|error| {
+        tracing::warn!(%error, "hand a letter over");
+        Problem::new(ErrorCode::Unavailable, "email can't be sent now")
+    })
+}
+
+fn used_up() -> Problem {
+    Problem::new(
+        ErrorCode::LinkUnknown,
+        "the link was used already, has expired, or was replaced by a newer one",
+    )
+}
+
+/// Verifies the address for a caller who is signed in to the account or gives its password. The letter alone only
+/// proves who has the address: somebody else may have opened the account with it, and would get the tickets that are
+/// passed to it.
+pub async fn verify_as_holder(
+    app: &App,
+    token: &str,
+    caller: Option<&Caller>,
+    password: String,
+) -> Result<(), Problem> {
+    let user = user_of(token).ok_or_else(used_up)?;
+    let is_signed_in = match caller.filter(|caller| caller.user == user) {
+        Some(caller) => sessions::lives(app, caller).await?,
+        None => false,
+    };
+    if !is_signed_in {
+        let entry = match app.inventory.user(user).await {
+            Ok(found) => found.value,
+            Err(Error::Refused(_)) => return Err(used_up()),
+            Err(error) => return Err(error.into()),
+        };
+        sessions::check_password(app, &entry, password).await?;
+    }
+    verify(app, token).await
+}
+
+/// Returns the user whose address the letter with this token is about.
+pub fn user_of(token: &str) -> Option<UserId> {
+    LetterToken::parse(token.trim()).map(|token| token.user)
+}
+
+/// Marks the address as verified.
+pub async fn verify(app: &App, token: &str) -> Result<(), Problem> {
+    let token = LetterToken::parse(token.trim()).ok_or_else(used_up)?;
+    match app.inventory.verify_email(token.user, hash(&token.secret)).await {
+        Ok(_) => Ok(()),
+        Err(Error::Refused(_)) => Err(used_up()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Sets a new password with the token of a letter. The cluster also revokes what was accessible with the old password
+/// (sessions, API keys and the telephone number), since somebody else may have opened the account with this address,
+/// or stolen it.
+pub async fn reset(
+    app: &App,
+    token: &str,
+    password: String,
+    request: &Request,
+) -> Result<(), Problem> {
+    passwords::check(&password)?;
+    let token = LetterToken::parse(token.trim()).ok_or_else(used_up)?;
+    let password_hash = app.passwords.hash(password, request.salt(&token.user.to_bytes())).await?;
+    let proof = PasswordProof::Link(hash(&token.secret));
+    match app.inventory.set_password(token.user, password_hash, proof).await {
+        Ok(_) => Ok(()),
+        Err(Error::Refused(_)) => Err(used_up()),
+        Err(error) => Err(error.into()),
+    }
+}

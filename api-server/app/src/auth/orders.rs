@@ -1,0 +1,208 @@
+//! Bookings of people without an account. Each has a secret link, which goes to the address of its buyer and leads to
+//! this one booking.
+//!
+//! Each hold without an account belongs to a new user, who owns nothing else. Things bought with an address are in the
+//! list of a user that stands for it (`Client::guest`).
+//!
+//! Abuse of somebody else's address, and the answer to it:
+//! - Buy with it. The tickets go to whoever has the address; who bought sees this one booking, by the token that came
+//!   with the answer.
+//! - Look for what its owner has bought. A token leads to one booking, and links are only sent to the address itself.
+//! - Open an account with it. An account finds what guests have bought only once its address is verified.
+//! - Use up what one person may have. What is held counts for nobody's address, only what is paid.
+//! - Take somebody's turn in a waiting room. Guests can't enter one: an invented address would be a place in the draw.
+//! - Repeat somebody's request. It takes its Idempotency-Key, which must be long here.
+//!
+//! If an address is corrected, the link that went to the wrong one is dead: its secret is made from the address.
+
+use api_base::places::places;
+use api_base::problem::Problem;
+use rowlock_client::types::{Booking, BookingId, BookingState, Event, TicketId};
+use rowlock_client::user_lists::Listing;
+use rowlock_client::{Answered, Error, subject};
+use rowlock_proto::ErrorCode;
+use serde_json::json;
+
+use super::secrets::OrderToken;
+use crate::app::App;
+use crate::http::idempotency::Request;
+use crate::http::{Caller, IdempotencyKey};
+
+const PURPOSE: &str = "order";
+/// Minimum length of a guest's Idempotency-Key in characters. It identifies a repeated request, so it must be hard to
+/// guess.
+const KEY_CHARS_MIN: usize = 16;
+/// Largest number of an address's bookings, the newest first, that are searched for places of an event.
+const COUNTED: u32 = 100;
+
+/// Returns the buyer's address, if the booking has one of its own.
+pub fn address(booking: &Booking) -> Option<&str> {
+    let buyer = booking.extras.buyer.as_deref();
+    buyer.map(|buyer| buyer.email.as_str()).filter(|email| !email.is_empty())
+}
+
+/// Token in the link that is sent to `email`. With an empty address it is the token of a guest who holds places and has
+/// not given a name yet.
+pub fn token(app: &App, booking: BookingId, email: &str) -> String {
+    let secret = app.tokens.derived(PURPOSE, &[&booking.to_bytes(), email.as_bytes()]);
+    OrderToken { booking, secret }.text()
+}
+
+/// The secret link of a booking, if it has a buyer with an address.
+pub fn link(app: &App, booking: &Booking) -> Option<String> {
+    let email = address(booking)?;
+    Some(format!("{}/orders/{}", app.public_url, token(app, booking.id, email)))
+}
+
+/// The holder of a booking's token.
+#[derive(Debug)]
+pub struct Visit {
+    pub caller: Caller,
+    /// The booking was sold at the desk, and only the desk changes it.
+    pub only_reads: bool,
+}
+
+/// Returns the guest with this token. `None`: it is unknown or has ended.
+pub async fn visit(app: &App, text: &str) -> Result<Option<Visit>, Problem> {
+    let Some(token) = OrderToken::parse(text) else { return Ok(None) };
+    let booking = match app.inventory.booking(token.booking).await {
+        Ok(found) => found.value,
+        Err(Error::Refused(_)) => return Ok(None),
+        Err(error) => return Err(error.into()),
+    };
+    let email = address(&booking).unwrap_or_default();
+    let parts: [&[u8]; 2] = [&token.booking.to_bytes(), email.as_bytes()];
+    if !app.tokens.has_derived(&token.secret, PURPOSE, &parts) {
+        return Ok(None);
+    }
+    let only_reads = booking.extras.money.as_ref().is_some_and(|money| money.direct);
+    Ok(Some(Visit { caller: Caller::of_order(booking.id, booking.user), only_reads }))
+}
+
+/// Returns the booking of a token, whether the token is valid or not.
+pub fn booking_of(text: &str) -> Option<BookingId> {
+    OrderToken::parse(text).map(|token| token.booking)
+}
+
+/// True if a path, of the API or of the shop, is about this booking or a ticket of it. The booking's token opens no
+/// other path.
+pub fn is_about(path: &str, booking: BookingId) -> bool {
+    let mut parts = path.trim_matches('/').split('/');
+    match (parts.next(), parts.next(), parts.next()) {
+        (Some("bookings"), Some(id), _) => id.parse() == Ok(booking),
+        (Some("tickets"), Some(id), _) => {
+            id.parse::<TicketId>().is_ok_and(|ticket| ticket.locator() == booking.locator())
+        }
+        // The payment's own secret proves whose payment it is.
+        (Some("payments"), Some(_), Some("authenticate")) => true,
+        _ => false,
+    }
+}
+
+/// Refuses guests if the shop sells only to users with a confirmed email address.
+pub fn may_buy(app: &App) -> Result<(), Problem> {
+    if app.verified_buyers {
+        let what = "this shop sells to users with a confirmed email address: sign in, or register";
+        return Err(Problem::new(ErrorCode::NotSignedIn, what));
+    }
+    Ok(())
+}
+
+/// Returns a buyer without an account as a caller, and the identity of their request.
+pub fn welcome(
+    app: &App,
+    email: &str,
+    sent: &IdempotencyKey,
+    route: &str,
+) -> Result<(Caller, Request), Problem> {
+    may_buy(app)?;
+    if sent.0.as_ref().is_some_and(|key| key.len() < KEY_CHARS_MIN) {
+        let what =
+            format!("without a token, Idempotency-Key needs {KEY_CHARS_MIN} random characters");
+        return Err(Problem::malformed(what));
+    }
+    let request = sent.request(&format!("guest {email}"), route);
+    // A repeated request comes from the same user.
+    let user = subject::user_id(&format!("guest {}", hex::encode(request.bytes(4))));
+    Ok((Caller::guest(user), request))
+}
+
+/// Refuses a hold that exceeds the limit of places per person, counting earlier purchases with the address. Two orders
+/// that are paid at once don't see each other: a buyer who wants more can use another address anyway.
+pub async fn within_limit(
+    app: &App,
+    email: &str,
+    event: &Event,
+    booking: &Booking,
+) -> Result<(), Problem> {
+    let limit = event.spec.max_seats_per_user;
+    if limit == 0 {
+        return Ok(());
+    }
+    let bought = match app.inventory.guest(email).await? {
+        Some(guest) => app.inventory.user_list(guest, None, 0, COUNTED).await?.value.items,
+        None => Vec::new(),
+    };
+    let paid = |it: &&Listing| {
+        it.event == event.id && it.booking != booking.id && it.state == BookingState::Confirmed
+    };
+    let places = u32::try_from(places(booking).count()).unwrap_or(u32::MAX);
+    let has: u32 = bought.iter().filter(paid).map(|it| it.places).sum();
+    if has.saturating_add(places) > limit {
+        let what = format!("one person can have {limit} places of this event");
+        return Err(
+            Problem::new(ErrorCode::LimitExceeded, what).with("maxSeatsPerUser", json!(limit))
+        );
+    }
+    Ok(())
+}
+
+/// Returns the guest bookings with the address of the caller's account, each with its token. Returns none until the
+/// address is confirmed: otherwise anybody could open an account with it and take the tickets.
+pub async fn of_account(
+    app: &App,
+    caller: &Caller,
+    most: u32,
+) -> Result<Answered<Vec<(Listing, String)>>, Problem> {
+    let account = app.inventory.account(caller.user).await?;
+    let nothing = Answered { value: Vec::new(), at: account.at };
+    if account.value.verified_ms == 0 {
+        return Ok(nothing);
+    }
+    let email = match app.inventory.user(caller.user).await {
+        Ok(found) => found.value.user.email,
+        Err(Error::Refused(_)) => return Ok(nothing),
+        Err(error) => return Err(error.into()),
+    };
+    let Some(guest) = app.inventory.guest(&email).await? else { return Ok(nothing) };
+    let found = app.inventory.user_list(guest, None, 0, most).await?;
+    let with_token = |listing: Listing| {
+        let token = token(app, listing.booking, &email);
+        (listing, token)
+    };
+    let value = found.value.items.into_iter().map(with_token).collect();
+    Ok(Answered { value, at: found.at })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_is_for_its_booking_and_its_tickets_only() {
+        let (booking, other) = (BookingId(0x10 << 100), BookingId(0x20 << 100));
+        let ticket = booking.ticket(1);
+        for (path, about) in [
+            (format!("/bookings/{booking}"), true),
+            (format!("/bookings/{booking}/payment"), true),
+            (format!("/tickets/{ticket}/download"), true),
+            (format!("/bookings/{other}"), false),
+            (format!("/tickets/{}", other.ticket(1)), false),
+            ("/bookings".to_owned(), false),
+            ("/users/me".to_owned(), false),
+            (format!("/events/{booking}"), false),
+        ] {
+            assert_eq!(is_about(&path, booking), about, "{path}");
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Checks of personal details: email address, name and telephone number.
+
+use api_base::invisible::is_unseen;
+use api_base::problem::Problem;
+use lettre::Address;
+
+const EMAIL_CHARS_MAX: usize = 254;
+const NAME_CHARS_MAX: usize = 100;
+const PHONE_CHARS_MAX: usize = 20;
+
+pub fn check_email(email: &str) -> Result<(), Problem> {
+    if email.len() > EMAIL_CHARS_MAX {
+        return Err(Problem::field("email", format!("may have {EMAIL_CHARS_MAX} bytes")));
+    }
+    if email.contains(is_unseen) {
+        return Err(Problem::field("email", "has a character that can't be seen; type it anew"));
+    }
+    let plain = !email.contains(|letter: char| letter.is_whitespace() || letter.is_control());
+    // Letters are sent to the address as lettre parses it, so it is checked with the same parser.
+    let address = email.parse::<Address>().ok().filter(|_| plain);
+    if address.is_some_and(|address| is_host(address.domain())) {
+        Ok(())
+    } else {
+        Err(Problem::field("email", "is not an email address such as anna@example.org"))
+    }
+}
+
+/// True for a domain name that mail servers can look up: it has a dot, and is no IP address.
+fn is_host(domain: &str) -> bool {
+    let name = idna::domain_to_ascii_strict(domain).unwrap_or_default();
+    let last = name.rsplit_once('.').map_or("", |(_, last)| last);
+    last.contains(|letter: char| !letter.is_ascii_digit())
+}
+
+pub fn check_name(field: &str, name: &str) -> Result<(), Problem> {
+    if name.chars().count() > NAME_CHARS_MAX || name.chars().any(char::is_control) {
+        let what = format!("may have {NAME_CHARS_MAX} characters, and no control characters");
+        return Err(Problem::field(field, what));
+    }
+    Ok(())
+}
+
+pub fn check_phone(phone: &str) -> Result<(), Problem> {
+    let allowed = |letter: char| letter.is_ascii_digit() || " +-()./".contains(letter);
+    if phone.len() > PHONE_CHARS_MAX || !phone.chars().all(allowed) {
+        return Err(Problem::field("phone", "is not a phone number of at most 20 characters"));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_is_what_mail_servers_take() {
+        for good in [
+            "anna@example.org",
+            "o'brien+show@mail.example.org",
+            "jörg@bücher.example",
+            "x@xn--bcher-kva.example",
+            "x_1@1und1.example",
+        ] {
+            assert!(check_email(good).is_ok(), "{good}");
+        }
+        for bad in [
+            "",
+            "anna",
+            "anna@example",
+            "anna@example.org,",
+            "anna@example.org;",
+            "anna@example.org.",
+            "anna@example..org",
+            "anna@.example.org",
+            "anna.@example.org",
+            ".anna@example.org",
+            "an..na@example.org",
+            "anna@@example.org",
+            "anna@bert@example.org",
+            "anna bert@example.org",
+            "anna@exa_mple.org",
+            "anna@-example.org",
+            "anna@127.0.0.1",
+            "anna@[127.0.0.1]",
+            "mailto:anna@example.org",
+            "<anna@example.org>",
+            "x<anna@example.org>",
+            "anna@example.org\u{200b}",
+            "an\u{ad}na@example.org",
+        ] {
+            assert!(check_email(bad).is_err(), "{bad:?}");
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! Telephone numbers. A code that is sent to a number proves who has it, before any other text message goes there.
+//!
+//! Codes are not stored. A code is derived from a secret that all our servers have, the user, the number and the
+//! minute, so each server recognises it, and for no other number. It has forty bits, and few attempts are allowed.
+//!
+//! The code handles these failures:
+//! - The number changes while text messages are wanted: they are off, until the new one is shown too.
+//! - It changes while they are being switched on: whoever comes last looks again, and switches them off.
+
+use api_base::problem::Problem;
+use api_base::sms::{self, Text, dialled};
+use api_base::time;
+use rowlock_client::key;
+use rowlock_client::types::{UserEntry, UserId, UserPatch};
+use rowlock_proto::ErrorCode;
+
+use super::emails::{self, Change};
+use crate::app::App;
+use crate::http::rate_limit::{self, Policy};
+
+const MINUTE_MS: u64 = 60_000;
+/// Lifetime of a code.
+const GOOD_MINUTES: u64 = 15;
+const CODE_CHARS: usize = 8;
+/// Without I, L, O and U, which are easily misread.
+const ALPHABET: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
+
+fn code(app: &App, user: UserId, number: &str, minute: u64) -> String {
+    let parts: [&[u8]; 3] = [&user.to_bytes(), number.as_bytes(), &minute.to_be_bytes()];
+    let secret = app.tokens.derived("telephone", &parts);
+    let letters = secret.iter().take(CODE_CHARS).map(|byte| ALPHABET[usize::from(byte % 32)]);
+    letters.map(char::from).collect()
+}
+
+/// Reads a code as people type it.
+fn read(code: &str) -> String {
+    let letters = code.chars().filter(char::is_ascii_alphanumeric).take(CODE_CHARS + 1);
+    let letters = letters.map(|letter| match letter.to_ascii_uppercase() {
+        'O' => '0',
+        'I' | 'L' => '1',
+        letter => letter,
+    });
+    letters.collect()
+}
+
+fn number_of(phone: &str) -> Result<String, Problem> {
+    dialled(phone).ok_or_else(|| {
+        let what = "must begin with + and the country code to get text messages";
+        Problem::field("phone", what)
+    })
+}
+
+/// Sends a code to the user's number.
+pub async fn send_code(app: &App, user: &UserEntry) -> Result<(), Problem> {
+    let Some(texter) = &app.texter else {
+        return Err(Problem::new(ErrorCode::NotFound, "this server sends no text messages"));
+    };
+    let number = number_of(&user.user.phone)?;
+    rate_limit::of_account(&app.limiter, Policy::MailAccount, &user.user.email)?;
+    rate_limit::of_account(&app.limiter, Policy::MailAccount, &number)?;
+    rate_limit::of_account(&app.limiter, Policy::PhoneCode, "").inspect_err(|_| {
+        tracing::error!(
+            "too many codes are sent by text message today; users are told to come back"
+        );
+    })?;
+    let link = code(app, user.id, &number, time::now_ms() / MINUTE_MS);
+    let words = format!("Your code for text messages from {}:", app.public_url);
+    texter.send(Text { to: number, words, link }).await.map_err(|error| match error {
+        sms::Error::Refused(_) => Problem::field("phone", "can't receive text messages"),
+        sms::Error::Enough => {
+            Problem::new(ErrorCode::RateLimited, error.to_string()).retry_after(60 * 60)
+        }
+        sms::Error::Later(_) => {
+            tracing::warn!(%error, "send a code");
+            Problem::new(ErrorCode::Unavailable, "text messages can't be sent now")
+        }
+    })
+}
+
+fn check_code(app: &App, user: UserId, number: &str, given: &str) -> Result<(), Problem> {
+    rate_limit::of_account(&app.limiter, Policy::CodeAccount, &user.to_string())?;
+    let (now, given) = (time::now_ms() / MINUTE_MS, read(given));
+    let good = (0..=GOOD_MINUTES).any(|ago| code(app, user, number, now - ago) == given);
+    let what = "must be the code that POST /users/me/phone-code has sent to the phone number in the last \
+                15 minutes";
+    if good { Ok(()) } else { Err(Problem::field("phoneCode", what)) }
+}
+
+/// Changes a user, and whether they want text messages (`texts`).
+pub async fn change(
+    app: &App,
+    user: &UserEntry,
+    patch: UserPatch,
+    texts: Option<bool>,
+    given: &str,
+) -> Result<(), Problem> {
+    let before = dialled(&user.user.phone);
+    let after = patch.phone.as_deref().map_or_else(|| before.clone(), dialled);
+    let is_other = before != after;
+    let is_on = app.inventory.account(user.id).await?.value.texts && !is_other;
+    let switch_on = texts == Some(true) && !is_on;
+    if switch_on {
+        let number = number_of(patch.phone.as_deref().unwrap_or(&user.user.phone))?;
+        check_code(app, user.id, &number, given)?;
+    }
+    // Text messages must not go to an unconfirmed number even for a moment, and another request may have switched them
+    // on meanwhile.
+    if is_other {
+        app.inventory.set_texts(user.id, false).await?;
+    }
+    app.inventory.update_user(user.id, patch, user.id, key::request_key()).await?;
+    if is_other {
+        emails::send_change(app, user.id, Change::PhoneChanged);
+    }
+    if is_other || texts == Some(false) {
+        app.inventory.set_texts(user.id, false).await?;
+    }
+    if switch_on {
+        app.inventory.set_texts(user.id, true).await?;
+        let now = app.inventory.user(user.id).await?.value;
+        if dialled(&now.user.phone) != after {
+            app.inventory.set_texts(user.id, false).await?;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_code_is_read_as_people_type_it() {
+        assert_eq!(read(" k7qm-2xpt "), "K7QM2XPT");
+        assert_eq!(read("oil1 0000"), "01110000");
+        assert_eq!(read(&"9".repeat(1 << 16)).len(), CODE_CHARS + 1);
+    }
+}

@@ -1,0 +1,131 @@
+//! Sessions: who is signed in, somewhere, and for how long.
+//!
+//! An access token is accepted for an hour without a lookup. The refresh token is a secret whose hash the cluster
+//! knows. It can be exchanged for the next one once. If it is shown again later, the session ends, since two parties
+//! have it, and one of them should not.
+
+use api_base::problem::Problem;
+use rowlock_client::Error;
+use rowlock_client::accounts::Rotation;
+use rowlock_client::types::UserEntry;
+use rowlock_proto::ErrorCode;
+use sha2::{Digest, Sha256};
+
+use super::secrets::{RefreshToken, hash};
+use crate::app::App;
+use crate::http::rate_limit::{self, Policy};
+use crate::http::{Caller, IdempotencyKey};
+use crate::passwords::BYTES_MAX;
+use crate::tokens::{ACCESS_SECONDS, Role};
+
+/// Lifetime of a session that is not used.
+const SESSION_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
+
+/// Tokens of a user who has just authenticated.
+#[derive(Clone)]
+#[expect(missing_debug_implementations, reason = "the tokens must not be printed")]
+pub struct Session {
+    pub user: UserEntry,
+    pub access: String,
+    pub refresh: String,
+    pub expires_in_s: u64,
+}
+
+impl Session {
+    fn of(app: &App, user: UserEntry, refresh: &RefreshToken) -> Self {
+        let subject = user.id.to_string();
+        Self {
+            access: app.tokens.access_in(&subject, Role::Customer, Some(refresh.session)),
+            refresh: refresh.text(),
+            expires_in_s: ACCESS_SECONDS,
+            user,
+        }
+    }
+}
+
+/// Starts a session for a user who gave the password of number `passwords`. The same `seed` makes the same session.
+pub(crate) async fn open(
+    app: &App,
+    user: UserEntry,
+    passwords: u32,
+    seed: [u8; 32],
+) -> Result<Session, Problem> {
+    let mut id = [0; 16];
+    id.copy_from_slice(&Sha256::digest(seed)[..16]);
+    let session = u128::from_be_bytes(id);
+    let secret = app.tokens.derived("first refresh secret", &[&seed]);
+    let token = RefreshToken { user: user.id, session, secret };
+    app.inventory.start_session(user.id, session, hash(&secret), SESSION_MS, passwords).await?;
+    Ok(Session::of(app, user, &token))
+}
+
+/// Exchanges a refresh token for new tokens. The next refresh token is derived from the old one and the
+/// Idempotency-Key, so a repeated request gets the same tokens, as long as the cluster accepts it as a repeat.
+pub async fn refresh(app: &App, text: &str, key: &IdempotencyKey) -> Result<Session, Problem> {
+    let refused = |words: &str| Problem::new(ErrorCode::NotSignedIn, words);
+    let shown = RefreshToken::parse(text).ok_or_else(|| refused("the token is not valid here"))?;
+    let named = key.0.as_deref().unwrap_or("");
+    let next = app.tokens.derived("next refresh secret", &[&shown.secret, named.as_bytes()]);
+    let rotation = Rotation {
+        from: hash(&shown.secret),
+        to: hash(&next),
+        ttl_ms: SESSION_MS,
+        keyed: key.0.is_some(),
+    };
+    if !app.inventory.rotate_session(shown.user, shown.session, rotation).await?.value {
+        return Err(ended());
+    }
+    match app.inventory.user(shown.user).await {
+        Ok(found) => Ok(Session::of(app, found.value, &RefreshToken { secret: next, ..shown })),
+        Err(Error::Refused(_)) => Err(refused("the account is no more")),
+        Err(error) => Err(Problem::from(error).once_done()),
+    }
+}
+
+fn ended() -> Problem {
+    Problem::new(ErrorCode::SessionEnded, "the session has ended; sign in again")
+}
+
+/// Refuses callers who were signed out. Their access token stays valid for up to an hour, and a thief must not use it
+/// to create something that lasts longer.
+pub async fn must_live(app: &App, caller: &Caller) -> Result<(), Problem> {
+    if lives(app, caller).await? { Ok(()) } else { Err(ended()) }
+}
+
+/// Returns false if the session of the caller's token has ended.
+pub async fn lives(app: &App, caller: &Caller) -> Result<bool, Problem> {
+    // Tokens that were issued manually have no session.
+    let Some(session) = caller.session else { return Ok(true) };
+    match app.inventory.account(caller.user).await {
+        Ok(found) => Ok(found.value.sessions.iter().any(|it| it.session == session)),
+        // The account was deleted.
+        Err(Error::Refused(_)) => Ok(false),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Ends the session of the caller's token, or all sessions of the caller.
+pub async fn end(app: &App, caller: &Caller, everywhere: bool) -> Result<(), Problem> {
+    let which = if everywhere { Some(None) } else { caller.session.map(Some) };
+    // Tokens that were issued manually have no session.
+    if let Some(session) = which {
+        app.inventory.end_sessions(caller.user, session).await?;
+    }
+    Ok(())
+}
+
+/// Refuses a password that is not the account's. Wrong ones count as attempts to sign in.
+pub(crate) async fn check_password(
+    app: &App,
+    entry: &UserEntry,
+    password: String,
+) -> Result<(), Problem> {
+    rate_limit::of_account(&app.limiter, Policy::SignInAccount, &entry.user.email)?;
+    let hash = Some(entry.user.password_hash.clone());
+    if password.len() <= BYTES_MAX && app.passwords.verify(password, hash).await? {
+        return Ok(());
+    }
+    // Not 401: the token is good, and signing in again would not help.
+    Err(Problem::new(ErrorCode::NotAllowed, "the password is wrong")
+        .with("field", "password".into()))
+}

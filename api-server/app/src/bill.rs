@@ -1,0 +1,139 @@
+//! The bill of a booking: its places, what a promotion takes off, the fees by name, and the taxes. The lines always add
+//! up to the total that the cluster says.
+
+use api_base::i18n::{decimal, t};
+use api_base::money;
+use api_base::places::{PlaceKind, places};
+use rowlock_client::Client;
+use rowlock_client::terms::{Fee, Sum};
+use rowlock_client::types::{Booking, EventId, TaxLine};
+use rowlock_proto::currency::steps;
+
+use crate::layout::Layout;
+
+const WHOLE: u128 = 10_000;
+
+/// Line of a bill that is not a place.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Line {
+    pub name: String,
+    /// In minor units; negative for deductions.
+    pub minor: i128,
+}
+
+impl Line {
+    pub fn amount(&self, currency: &str) -> String {
+        money::for_people(self.minor, currency)
+    }
+}
+
+/// Returns the fees that the event has now, or none if they can't be read: the shop sells on without their names.
+async fn fees_now(inventory: &Client, event: EventId) -> Vec<Fee> {
+    inventory.terms(event, 0, 0).await.map(|found| found.value.fees).unwrap_or_default()
+}
+
+/// Returns the fees whose names a booking's bill needs.
+pub async fn fees_of(inventory: &Client, booking: &Booking) -> Vec<Fee> {
+    if booking.extras.fees == 0 { Vec::new() } else { fees_now(inventory, booking.event).await }
+}
+
+/// Returns the lines that lead from the prices of the booking's places to its total.
+pub fn lines(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Vec<Line> {
+    let extras = &booking.extras;
+    let mut lines = Vec::new();
+    if extras.discount != 0 {
+        let name = t!("Discount {0}", extras.promotion).trim_end().to_owned();
+        lines.push(Line { name, minor: -i128::from(extras.discount) });
+    }
+    lines.extend(fee_lines(booking, layout, fees));
+    let on_top = extras.taxes.iter().filter(|tax| !tax.included);
+    lines.extend(on_top.map(|tax| Line { name: tax_name(tax), minor: tax.tax.into() }));
+    let prices: i128 = places(booking).map(|place| i128::from(place.price)).sum();
+    let sum = prices + lines.iter().map(|line| line.minor).sum::<i128>();
+    // Complimentary tickets have a price, but cost nothing.
+    let rest = i128::from(booking.total) - sum;
+    if rest != 0 {
+        lines.push(Line { name: t!("Complimentary").to_owned(), minor: rest });
+    }
+    lines
+}
+
+/// `VAT 10 %`.
+pub(crate) fn tax_name(tax: &TaxLine) -> String {
+    format!("{} {} %", tax.name, decimal(&money::rate(tax.rate)))
+}
+
+/// Returns the taxes that the total already includes.
+pub fn included(booking: &Booking) -> Vec<Line> {
+    let taxes = booking.extras.taxes.iter().filter(|tax| tax.included);
+    let line = |tax: &TaxLine| {
+        let name = t!("Includes {0}", tax_name(tax));
+        Line { name, minor: tax.tax.into() }
+    };
+    taxes.map(line).collect()
+}
+
+/// Returns a line for each fee, or one for all if the amounts are unclear: the event's fees may have changed since the
+/// booking was made.
+fn fee_lines(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Vec<Line> {
+    let charged = i128::from(booking.extras.fees);
+    if charged == 0 {
+        return Vec::new();
+    }
+    let line = |fee: &Fee| {
+        let minor = i128::from(charge(fee, booking, layout)?);
+        Some(Line { name: fee.name.clone(), minor })
+    };
+    let named: Option<Vec<Line>> = fees.iter().map(line).collect();
+    let named = named.filter(|all| all.iter().map(|line| line.minor).sum::<i128>() == charged);
+    let lines = named.unwrap_or_else(|| vec![Line { name: t!("Fees").to_owned(), minor: charged }]);
+    lines.into_iter().filter(|line| line.minor != 0).collect()
+}
+
+/// Returns what the cluster charges for a fee. `None`: that depends on how a promotion is shared out.
+fn charge(fee: &Fee, booking: &Booking, layout: &Layout) -> Option<u64> {
+    let is_for = |kind: PlaceKind| {
+        let category = layout.category_of(kind);
+        fee.categories.is_empty() || category.is_some_and(|it| fee.categories.contains(&it))
+    };
+    let prices = places(booking).filter(|place| is_for(place.kind)).map(|place| place.price);
+    let (count, sum) = prices.fold((0_u64, 0_u64), |(count, sum), price| (count + 1, sum + price));
+    match fee.sum {
+        _ if count == 0 => Some(0),
+        Sum::PerPlace(minor) => minor.checked_mul(count),
+        Sum::PerBooking(minor) => Some(minor),
+        Sum::Share(_) | Sum::RoundedShare(_)
+            if booking.extras.discount != 0 && !fee.categories.is_empty() =>
+        {
+            None
+        }
+        Sum::Share(hundredths) | Sum::RoundedShare(hundredths) => {
+            let exact = matches!(fee.sum, Sum::Share(_));
+            let step = if exact { 1 } else { steps(booking.currency.as_bytes()).charged };
+            let (step, whole) = (u128::from(step), WHOLE * u128::from(step));
+            let base = u128::from(sum.saturating_sub(booking.extras.discount));
+            u64::try_from((base * u128::from(hundredths) + whole / 2) / whole * step).ok()
+        }
+    }
+}
+
+/// Returns the note on fees that stands beside prices; empty if there are none.
+pub fn on_top(fees: &[Fee], layout: &Layout, currency: &str) -> String {
+    let words = |fee: &Fee| {
+        let sum = match fee.sum {
+            Sum::PerPlace(minor) => t!("{0} a ticket", money::for_people(minor, currency)),
+            Sum::PerBooking(minor) => t!("{0} an order", money::for_people(minor, currency)),
+            Sum::Share(part) | Sum::RoundedShare(part) => {
+                format!("{} %", decimal(&money::percentage(part)))
+            }
+        };
+        let only: Vec<&str> = fee.categories.iter().map(|&it| layout.category_name(it)).collect();
+        let only = if only.is_empty() { String::new() } else { format!(" ({})", only.join(", ")) };
+        format!("{} {sum}{only}", fee.name)
+    };
+    let all: Vec<String> = fees.iter().map(words).collect();
+    if all.is_empty() { String::new() } else { t!("Plus fees: {0}", all.join(" · ")) }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,41 @@
+//! Cache of recently requested events: good for what never changes (seat map, currency), and never for the places
+//! left.
+
+use std::collections::HashMap;
+use std::sync::{Arc, PoisonError, RwLock};
+
+use rowlock_client::types::{Event, EventId};
+use rowlock_client::{Client, Error};
+
+/// Size of the cache. Beyond it all events are evicted, and read again when they are needed.
+const EVENTS_MAX: usize = 4_096;
+
+#[derive(Debug, Default)]
+pub struct KnownEvents(RwLock<HashMap<EventId, Arc<Event>>>);
+
+impl KnownEvents {
+    /// Returns the cached event, or reads it.
+    pub async fn get(&self, inventory: &Client, id: EventId) -> Result<Arc<Event>, Error> {
+        let known = self.0.read().unwrap_or_else(PoisonError::into_inner).get(&id).cloned();
+        if let Some(event) = known {
+            return Ok(event);
+        }
+        let event = Arc::new(inventory.event(id).await?.value);
+        let mut events = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        if events.len() >= EVENTS_MAX {
+            events.clear();
+        }
+        events.insert(id, Arc::clone(&event));
+        Ok(event)
+    }
+
+    /// Updates the cached event after it was read.
+    pub fn renew(&self, event: &Event) {
+        let is_known =
+            self.0.read().unwrap_or_else(PoisonError::into_inner).contains_key(&event.id);
+        if is_known {
+            let mut events = self.0.write().unwrap_or_else(PoisonError::into_inner);
+            events.insert(event.id, Arc::new(event.clone()));
+        }
+    }
+}

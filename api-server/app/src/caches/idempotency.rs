@@ -1,0 +1,169 @@
+//! Requests whose effect was reported by the change feeds, by key. So a repeated request is recognised here, whichever
+//! server carried out the first one (P4).
+//!
+//! Most repeats are recognised by the state itself: a hold has its key, new things have ids that are derived from it,
+//! and a refund has its number. For some effects the state does not say who asked, or not for ever: an extended hold,
+//! an undone redemption, a ticket that was passed on, or the original body of an event or a venue that was edited
+//! since. The changes in the feeds do say it, and every server reads those anyway. The code handles these failures:
+//! - The feed is behind the state: whoever asks waits until it has told all that he has seen.
+//! - The request came to another server before this one was started: a part of each feed is read back first.
+
+use std::collections::{BTreeMap, HashSet, VecDeque};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use api_base::problem::Problem;
+use rowlock_client::types::{Change, ChangeKind, Position, RequestKey, ShardId};
+use rowlock_client::{Answered, Error};
+use rowlock_proto::ErrorCode;
+use tokio::sync::Notify;
+
+use crate::http::idempotency::Request;
+
+/// Keys that are remembered; the oldest go.
+const KEYS_MAX: usize = 65_536;
+/// Timeout for a feed to catch up with the state.
+const FEED_TIME_MAX: Duration = Duration::from_secs(3);
+/// The command that creates an event. Later commands that change it have other names.
+const CREATE_EVENT: &str = "create-event";
+
+#[derive(Debug, Default)]
+pub struct Effects {
+    told: Mutex<Told>,
+    news: Notify,
+}
+
+#[derive(Debug, Default)]
+struct Told {
+    keys: HashSet<RequestKey>,
+    order: VecDeque<RequestKey>,
+    /// The revision up to which the feed of each shard was read.
+    read: BTreeMap<u32, u64>,
+}
+
+impl Effects {
+    fn told(&self) -> MutexGuard<'_, Told> {
+        self.told.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn see(&self, change: &Change) {
+        let is_kept = match &change.kind {
+            ChangeKind::HoldExtended { .. }
+            | ChangeKind::TicketUnredeemed { .. }
+            | ChangeKind::TicketTransferred { .. }
+            | ChangeKind::VenuePut { .. } => true,
+            ChangeKind::EventChanged { .. } => change.command == CREATE_EVENT,
+            _ => false,
+        };
+        let Some(key) = change.key.filter(|_| is_kept) else { return };
+        let mut told = self.told();
+        if !told.keys.insert(key) {
+            return;
+        }
+        told.order.push_back(key);
+        if told.order.len() > KEYS_MAX
+            && let Some(oldest) = told.order.pop_front()
+        {
+            told.keys.remove(&oldest);
+        }
+    }
+
+    /// Records that the shard's feed was read up to `revision`.
+    pub(crate) fn is_at(&self, shard: ShardId, revision: u64) {
+        self.told().read.insert(shard.0, revision);
+        self.news.notify_waiters();
+    }
+
+    /// Returns true if the request with this key had taken effect by position `at`.
+    pub async fn has(&self, key: RequestKey, at: Position) -> Result<bool, Problem> {
+        let reading = async {
+            loop {
+                let news = self.news.notified();
+                {
+                    let told = self.told();
+                    if told.keys.contains(&key) {
+                        return true;
+                    }
+                    if told.read.get(&at.shard).is_some_and(|&read| read >= at.revision) {
+                        return false;
+                    }
+                }
+                news.await;
+            }
+        };
+        tokio::time::timeout(FEED_TIME_MAX, reading).await.map_err(|_| {
+            let what =
+                "it is not known yet whether this request was carried out before; send it again";
+            Problem::new(ErrorCode::Unavailable, what).retry_after(1)
+        })
+    }
+
+    /// Answers a request that was refused: with the state `now` if that is the request's own work, else with the
+    /// refusal.
+    pub async fn answer<T>(
+        &self,
+        request: &Request,
+        refused: Error,
+        now: impl Future<Output = Result<Answered<T>, Problem>>,
+    ) -> Result<Answered<T>, Problem> {
+        if !request.repeatable || refused.code().is_none() {
+            return Err(refused.into());
+        }
+        let now = now.await?;
+        if self.has(request.key(), now.at).await? { Ok(now) } else { Err(refused.into()) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use rowlock_client::types::{BookingId, EventId, EventState};
+
+    use super::*;
+
+    fn change(key: u128, command: &str, kind: ChangeKind) -> Change {
+        let (command, key) = (command.to_owned(), Some(RequestKey(key)));
+        let (revision, index, time_ms) = (1, 1, 1);
+        Change { revision, index, time_ms, principal: None, command, key, encoded: None, kind }
+    }
+
+    #[tokio::test]
+    async fn who_asks_waits_for_the_feed() {
+        let effects = Arc::new(Effects::default());
+        let at = Position { shard: 2, revision: 7, ..Position::default() };
+        let ask = |key| {
+            let effects = Arc::clone(&effects);
+            tokio::spawn(async move { effects.has(RequestKey(key), at).await.ok() })
+        };
+        let (done, other) = (ask(1), ask(2));
+        tokio::task::yield_now().await;
+        effects.is_at(ShardId(3), 9);
+        effects.is_at(ShardId(2), 6);
+        let extended = ChangeKind::HoldExtended { booking: BookingId(1), expires_ms: 1 };
+        effects.see(&change(1, "extend-hold", extended));
+        tokio::task::yield_now().await;
+        assert!(!other.is_finished());
+        effects.is_at(ShardId(2), 7);
+        assert_eq!((done.await.unwrap(), other.await.unwrap()), (Some(true), Some(false)));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_feed_that_is_silent_says_neither() {
+        assert!(Effects::default().has(RequestKey(1), Position::default()).await.is_err());
+    }
+
+    #[test]
+    fn edits_are_no_creations_and_the_oldest_keys_go() {
+        let effects = Effects::default();
+        let changed = || ChangeKind::EventChanged { event: EventId(1), state: EventState::Draft };
+        effects.see(&change(1, "update-event", changed()));
+        assert!(effects.told().keys.is_empty());
+        for key in 0..=KEYS_MAX as u128 {
+            effects.see(&change(key, CREATE_EVENT, changed()));
+        }
+        let told = effects.told();
+        assert_eq!((told.keys.len(), told.order.len()), (KEYS_MAX, KEYS_MAX));
+        assert!(!told.keys.contains(&RequestKey(0)));
+    }
+}

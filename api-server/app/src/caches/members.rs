@@ -1,0 +1,71 @@
+//! Cache of organisations and their members, as they were a moment ago.
+
+use std::collections::HashMap;
+use std::sync::{Arc, PoisonError, RwLock};
+use std::time::Duration;
+
+use rowlock_client::organisations::Organisation;
+use rowlock_client::types::OrganisationId;
+use rowlock_client::{Client, Error};
+use tokio::time::Instant;
+
+/// Lifetime of a cached organisation: a member who is removed, or gets another role, may go on as before for so long
+/// on servers other than the one that was asked to do it.
+const FRESH: Duration = Duration::from_secs(5);
+/// Size of the cache. Beyond it all organisations are evicted, and read again when they are needed.
+const ORGANISATIONS_MAX: usize = 4_096;
+
+/// A cached organisation, or that there is none, and the time since which it may have changed.
+type Known = (Option<Arc<Organisation>>, Instant);
+
+#[derive(Debug, Default)]
+pub struct Members(RwLock<Kept>);
+
+#[derive(Debug, Default)]
+struct Kept {
+    known: HashMap<OrganisationId, Known>,
+    /// Number of invalidations so far.
+    forgotten: u64,
+}
+
+impl Members {
+    /// Returns the organisation as it was at most [`FRESH`] ago.
+    pub async fn of(
+        &self,
+        inventory: &Client,
+        id: OrganisationId,
+    ) -> Result<Option<Arc<Organisation>>, Error> {
+        let (known, forgotten) = {
+            let kept = self.0.read().unwrap_or_else(PoisonError::into_inner);
+            (kept.known.get(&id).cloned(), kept.forgotten)
+        };
+        if let Some((organisation, read)) = known
+            && read.elapsed() < FRESH
+        {
+            return Ok(organisation);
+        }
+        // The time before the request, since the answer may be delayed on its way.
+        let read = Instant::now();
+        let organisation = match inventory.organisation(id).await {
+            Ok(found) => Some(Arc::new(found.value)),
+            Err(Error::Refused(_)) => None,
+            Err(error) => return Err(error),
+        };
+        let mut kept = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        // A change made here meanwhile may be newer than what was read: a removed member would be back in.
+        if kept.forgotten == forgotten {
+            if kept.known.len() >= ORGANISATIONS_MAX {
+                kept.known.clear();
+            }
+            kept.known.insert(id, (organisation.clone(), read));
+        }
+        Ok(organisation)
+    }
+
+    /// Evicts an organisation that was changed here, so that the next request reads it again.
+    pub fn forget(&self, id: OrganisationId) {
+        let mut kept = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        kept.known.remove(&id);
+        kept.forgotten += 1;
+    }
+}

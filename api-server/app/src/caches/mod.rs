@@ -1,0 +1,7 @@
+//! Caches of what the cluster has answered. Each is bounded, and may be lost at any time.
+
+pub(crate) mod events;
+pub(crate) mod idempotency;
+pub(crate) mod members;
+pub(crate) mod seat_maps;
+pub mod seats;

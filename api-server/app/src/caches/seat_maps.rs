@@ -1,0 +1,68 @@
+//! Cache of seat maps as they are answered. Each is drawn once: a map of 200,000 seats keeps a core busy, and anybody
+//! may ask for it.
+
+use std::collections::HashMap;
+
+use api_base::problem::Problem;
+use bytes::Bytes;
+use tokio::sync::Mutex;
+
+/// Limit of the cache in bytes. Beyond it all maps are evicted, and drawn again when they are needed.
+const DRAWN_BYTES_MAX: usize = 256 << 20;
+
+#[derive(Debug, Default)]
+pub struct Drawings(Mutex<Drawn>);
+
+#[derive(Debug, Default)]
+struct Drawn {
+    by_tag: HashMap<String, Bytes>,
+    /// Size of all maps together.
+    bytes: usize,
+}
+
+impl Drawings {
+    /// Returns the map with this entity tag.
+    pub async fn get(
+        &self,
+        tag: &str,
+        draw: impl FnOnce() -> serde_json::Result<Vec<u8>> + Send + 'static,
+    ) -> Result<Bytes, Problem> {
+        // Locked while the map is drawn, so that concurrent requests for the same map find it in the cache.
+        let mut drawn = self.0.lock().await;
+        if let Some(known) = drawn.by_tag.get(tag) {
+            return Ok(known.clone());
+        }
+        let map = tokio::task::spawn_blocking(draw).await.map_err(|_| Problem::internal())?;
+        let map = Bytes::from(map.map_err(|error| {
+            tracing::error!(%error, "write a seat map");
+            Problem::internal()
+        })?);
+        if drawn.bytes + map.len() > DRAWN_BYTES_MAX {
+            *drawn = Drawn::default();
+        }
+        drawn.bytes += map.len();
+        drawn.by_tag.insert(tag.to_owned(), map.clone());
+        Ok(map)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_map_is_drawn_once_for_all_who_ask() {
+        let (drawings, drawn) = (Drawings::default(), Arc::new(AtomicUsize::new(0)));
+        let ask = async |tag: &str| {
+            let drawn = Arc::clone(&drawn);
+            let draw =
+                move || Ok(vec![u8::try_from(drawn.fetch_add(1, Ordering::SeqCst)).unwrap()]);
+            drawings.get(tag, draw).await.unwrap()[0]
+        };
+        assert_eq!(tokio::join!(ask("a"), ask("a"), ask("b")), (0, 0, 1));
+        assert_eq!(ask("a").await, 0);
+    }
+}

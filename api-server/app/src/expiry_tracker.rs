@@ -1,0 +1,47 @@
+//! Holds that were made by this server, until the feeds report their end. So a hold that lapses is counted once, by
+//! the server that counted it when it was made, however many servers read the same feeds.
+
+use std::collections::HashSet;
+use std::sync::{Mutex, PoisonError};
+
+use rowlock_client::types::{Booking, BookingId, BookingState, ChangeKind};
+
+/// Limit of remembered holds. Beyond it all are forgotten, and their ends are not counted.
+const HOLDS_MAX: usize = 1 << 19;
+
+#[derive(Debug, Default)]
+pub struct Lapses(Mutex<HashSet<BookingId>>);
+
+impl Lapses {
+    /// Remembers a hold that was made here. Not for answers that repeat an earlier one: the end of that hold may have
+    /// been reported already.
+    pub fn made(&self, hold: &Booking) {
+        let mut holds = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if holds.len() >= HOLDS_MAX {
+            holds.clear();
+        }
+        holds.insert(hold.id);
+    }
+
+    /// Returns how many holds of this server lapsed by this change.
+    pub(crate) fn see(&self, change: &ChangeKind) -> u64 {
+        match change {
+            ChangeKind::SeatsSold { booking, .. } => self.ended(*booking, BookingState::Confirmed),
+            ChangeKind::SeatsReturned(back) => self.ended(back.booking, back.state),
+            ChangeKind::PlacesChanged { booking, state, .. } => self.ended(*booking, *state),
+            ChangeKind::HoldsExpired(holds) => {
+                holds.iter().map(|hold| self.ended(hold.booking, hold.state)).sum()
+            }
+            _ => 0,
+        }
+    }
+
+    fn ended(&self, booking: BookingId, state: BookingState) -> u64 {
+        // Only some places were returned or paid for, and the hold goes on.
+        if matches!(state, BookingState::Held | BookingState::Paying | BookingState::Capturing) {
+            return 0;
+        }
+        let was_ours = self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(&booking);
+        u64::from(was_ours && state == BookingState::Expired)
+    }
+}

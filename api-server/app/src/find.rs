@@ -1,0 +1,106 @@
+//! Finds things by the ids of the API, or returns the API's problem if there is no such thing. Permissions are not
+//! checked here, but in `access`.
+
+use std::sync::Arc;
+
+use api_base::problem::Problem;
+use futures_util::stream::{self, StreamExt};
+use rowlock_client::organisations::Organisation;
+use rowlock_client::types::{
+    Booking, BookingId, Event, EventId, OrganisationId, TicketId, UserId, VenueEntry, VenueId,
+};
+use rowlock_client::{Answered, Error};
+use rowlock_proto::{BookingReference, ErrorCode};
+
+use crate::app::App;
+use crate::layout::Layout;
+
+/// Organisations of one user that are read at a time.
+const READS_MAX: usize = 16;
+
+pub fn event_id(id: &str) -> Result<EventId, Problem> {
+    id.parse().map_err(|_| Problem::event_not_found())
+}
+
+/// The event, whatever its state.
+pub(crate) async fn event(app: &App, id: &str) -> Result<Answered<Event>, Problem> {
+    match app.inventory.event(event_id(id)?).await {
+        Ok(found) => Ok(found),
+        Err(Error::Refused(_)) => Err(Problem::event_not_found()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Returns the layout of an event's seats.
+pub async fn layout_of(app: &App, event: EventId) -> Result<Arc<Layout>, Problem> {
+    // The map of an event never changes, so the cached event will do.
+    let map = match app.events.get(&app.inventory, event).await {
+        Ok(known) => known.spec.map,
+        // The same answer as for a draft, whose existence is secret.
+        Err(Error::Refused(_)) => return Err(Problem::event_not_found()),
+        Err(error) => return Err(error.into()),
+    };
+    Ok(app.layouts.get(&app.inventory, event.slot(), map).await?)
+}
+
+pub async fn venue(app: &App, id: &str) -> Result<Answered<VenueEntry>, Problem> {
+    let id: VenueId = id.parse().map_err(|_| Problem::venue_not_found())?;
+    match app.replicas.venue(id).await {
+        Ok(found) => Ok(found),
+        Err(Error::Refused(_)) => Err(Problem::venue_not_found()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Returns the booking with this id or reference, whoever holds it.
+pub async fn booking(app: &App, id: &str) -> Result<Answered<Booking>, Problem> {
+    let found = if let Ok(id) = id.parse::<BookingId>() {
+        app.inventory.booking(id).await
+    } else if let Ok(BookingReference(locator)) = id.parse() {
+        app.inventory.booking_by_locator(locator).await
+    } else {
+        return Err(Problem::booking_not_found());
+    };
+    match found {
+        Err(Error::Refused(_)) => Err(Problem::booking_not_found()),
+        found => Ok(found?),
+    }
+}
+
+/// Returns the booking of the ticket, whoever holds it.
+pub async fn booking_of(app: &App, ticket: TicketId) -> Result<Answered<Booking>, Problem> {
+    match app.inventory.booking_by_locator(ticket.locator()).await {
+        // Ticket ids contain a part that can't be guessed from another ticket's id.
+        Ok(found) if found.value.id.ticket(ticket.item()) == ticket => Ok(found),
+        Ok(_) | Err(Error::Refused(_)) => Err(Problem::ticket_not_found()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+pub(crate) async fn organisation(
+    app: &App,
+    id: OrganisationId,
+) -> Result<Answered<Organisation>, Problem> {
+    match app.inventory.organisation(id).await {
+        Ok(found) => Ok(found),
+        Err(Error::Refused(_)) => Err(Problem::organisation_not_found()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Returns the organisations that the user is a member of.
+pub async fn organisations_of(app: &App, user: UserId) -> Result<Vec<Organisation>, Problem> {
+    let noted = app.inventory.memberships(user).await?.value;
+    let reads = noted.into_iter().map(|id| organisation(app, id));
+    let read: Vec<_> = stream::iter(reads).buffered(READS_MAX).collect().await;
+    let mut organisations = Vec::with_capacity(read.len());
+    for found in read {
+        match found {
+            Ok(found) if found.value.role_of(user).is_some() => organisations.push(found.value),
+            Ok(_) => {}
+            Err(problem) if problem.code() == ErrorCode::OrganisationNotFound => {}
+            Err(problem) => return Err(problem),
+        }
+    }
+    Ok(organisations)
+}

@@ -1,0 +1,188 @@
+//! Reading a JSON body: type, size, depth, card numbers, syntax, and at last the fields, each with
+//! its own answer when it is wrong.
+
+mod fields;
+mod messages;
+
+use std::time::Duration;
+
+use api_base::problem::Problem;
+use axum::body::Body;
+use axum::extract::{FromRequest, Request};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, header};
+use bytes::{Bytes, BytesMut};
+use futures_util::StreamExt;
+use rowlock_proto::ErrorCode;
+use serde::de::DeserializeOwned;
+use serde_json::de::StrRead;
+use serde_path_to_error::Track;
+use sha2::{Digest, Sha256};
+
+use self::fields::{Described, Place, UNKNOWN_MAX};
+use super::numbers::whole;
+use super::scan::{Cards, DEPTH_MAX, Found, scan};
+
+pub use self::fields::layer;
+
+pub const BODY_BYTES_MAX: usize = 64 << 10;
+pub const BOOKING_BYTES_MAX: usize = 512 << 10;
+pub const IMPORT_BYTES_MAX: usize = 4 << 20;
+pub const VENUE_BYTES_MAX: usize = 32 << 20;
+/// Bytes of an oversized body that are still read, so that the sender gets to see the answer.
+const DRAIN_BYTES_MAX: usize = 40 << 20;
+const DRAIN_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// A JSON body of at most `MAX` bytes.
+#[derive(Debug)]
+pub struct Json<T, const MAX: usize = BODY_BYTES_MAX> {
+    pub value: T,
+    /// SHA-256 of the bytes: tells a repeat from another request with the same key.
+    pub fingerprint: [u8; 32],
+}
+
+impl<T: DeserializeOwned, S: Send + Sync, const MAX: usize> FromRequest<S> for Json<T, MAX> {
+    type Rejection = Problem;
+
+    async fn from_request(request: Request, _state: &S) -> Result<Self, Problem> {
+        let (parts, bytes) = receive(request, MAX).await?;
+        let cards = if MAX == VENUE_BYTES_MAX { Cards::Whole } else { Cards::Within };
+        let value = parse(&bytes, cards, Some(&parts))?;
+        Ok(Self { value, fingerprint: Sha256::digest(&bytes).into() })
+    }
+}
+
+async fn receive(request: Request, max: usize) -> Result<(Parts, Bytes), Problem> {
+    check_type(request.headers())?;
+    let (parts, body) = request.into_parts();
+    Ok((parts, read(body, max).await?))
+}
+
+fn check_type(headers: &HeaderMap) -> Result<(), Problem> {
+    let value = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    let essence = value.unwrap_or("").split(';').next().unwrap_or("").trim();
+    let json = essence.eq_ignore_ascii_case("application/json")
+        || essence
+            .to_ascii_lowercase()
+            .strip_prefix("application/")
+            .is_some_and(|rest| rest.ends_with("+json"));
+    if json {
+        Ok(())
+    } else {
+        Err(Problem::new(
+            ErrorCode::UnsupportedMediaType,
+            "the body must be sent as Content-Type: application/json",
+        ))
+    }
+}
+
+/// The whole body, if it is at most `max` bytes.
+pub async fn read(body: Body, max: usize) -> Result<Bytes, Problem> {
+    let mut stream = body.into_data_stream();
+    let mut bytes = BytesMut::new();
+    while let Some(chunk) = stream.next().await {
+        let chunk = chunk.map_err(|_| Problem::malformed("the body is incomplete"))?;
+        if bytes.len() + chunk.len() > max {
+            let mut seen = bytes.len() + chunk.len();
+            let drain = async {
+                while let Some(Ok(chunk)) = stream.next().await {
+                    seen += chunk.len();
+                    if seen > DRAIN_BYTES_MAX {
+                        break;
+                    }
+                }
+            };
+            if tokio::time::timeout(DRAIN_TIME_MAX, drain).await.is_err() {
+                tracing::debug!("a body over its limit went on for too long");
+            }
+            let what = format!("the body may have {max} bytes here");
+            return Err(Problem::new(ErrorCode::TooLarge, what).with("maxBytes", max.into()));
+        }
+        bytes.extend_from_slice(&chunk);
+    }
+    Ok(bytes.freeze())
+}
+
+/// True if `bytes` are a body of this kind.
+pub fn is_of<T: DeserializeOwned>(bytes: &[u8]) -> bool {
+    parse::<T>(bytes, Cards::Within, None).is_ok()
+}
+
+/// The deserializer of all bodies. Its type must not depend on the body's, as it would with a closure in a generic
+/// function: the code for strings, numbers and lists would then be compiled again for each kind of body.
+type Deserializer<'a, 'de> = serde_path_to_error::Deserializer<
+    'a,
+    'a,
+    serde_ignored::Deserializer<
+        'a,
+        'a,
+        &'a mut serde_json::Deserializer<StrRead<'de>>,
+        OnUnknown<'a>,
+    >,
+>;
+type OnUnknown<'a> = &'a mut dyn FnMut(serde_ignored::Path<'_>);
+
+/// Compiled once for each kind of body, so all that doesn't need `T` belongs in [`check`].
+fn parse<T: DeserializeOwned>(
+    bytes: &[u8],
+    cards: Cards,
+    request: Option<&Parts>,
+) -> Result<T, Problem> {
+    let mut value = None;
+    check(bytes, cards, request, &mut |json| {
+        value = Some(T::deserialize(json)?);
+        Ok(())
+    })?;
+    Ok(value.expect("a body only passes the checks if it was deserialized"))
+}
+
+/// Checks the body before and after `deserialize` reads it. `request` is only looked up in the OpenAPI document for
+/// errors and unknown fields.
+fn check(
+    bytes: &[u8],
+    cards: Cards,
+    request: Option<&Parts>,
+    deserialize: &mut dyn FnMut(Deserializer<'_, '_>) -> serde_json::Result<()>,
+) -> Result<(), Problem> {
+    let described = || request.and_then(Described::of);
+    let text =
+        std::str::from_utf8(bytes).map_err(|_| Problem::malformed("the body is not UTF-8"))?;
+    // Some editors and shells begin every file with a byte order mark.
+    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    if text.trim().is_empty() {
+        return Err(Problem::malformed("the body is empty; a JSON object is expected"));
+    }
+    scan(text, cards).map_err(|found| match found {
+        Found::TooDeep => Problem::malformed(format!("the body nests deeper than {DEPTH_MAX}")),
+        Found::CardNumber => Problem::new(
+            ErrorCode::CardNumberRefused,
+            "the body has what looks like a card number; send a payment method's id instead",
+        ),
+    })?;
+    // Serde would take the items of an array for the fields of the object, in their order.
+    if text.trim_start().starts_with('[') {
+        let object = described().map_or_else(|| "an object".to_owned(), |it| it.object(&[]));
+        return Err(Problem::malformed(format!("expected {object}, not an array")));
+    }
+    let text = whole(text);
+    let mut json = serde_json::Deserializer::from_str(&text);
+    let mut unknown: Vec<Place> = Vec::new();
+    let mut see = |path: serde_ignored::Path<'_>| {
+        if unknown.len() < UNKNOWN_MAX {
+            unknown.push(fields::place_of(&path));
+        }
+    };
+    let mut see: OnUnknown<'_> = &mut see;
+    let mut track = Track::new();
+    let known = serde_ignored::Deserializer::new(&mut json, &mut see);
+    let outcome = deserialize(Deserializer::new(known, &mut track));
+    // Reports a misspelt field first: that says more than that the right one is missing.
+    if !unknown.is_empty() {
+        fields::ignore(&unknown, described().as_ref())?;
+    }
+    if let Err(error) = outcome {
+        let error = serde_path_to_error::Error::new(track.path(), error);
+        return Err(messages::problem(error, described().as_ref()));
+    }
+    json.end().map_err(|error| Problem::malformed(error.to_string()))
+}

@@ -1,0 +1,302 @@
+//! Fields of a body that its request doesn't have. One that looks like a mistake is refused with the right name;
+//! the others are ignored, and the answer names them.
+//!
+//! The OpenAPI document says which fields a request has. It is only read when something has to be looked up.
+
+use std::cell::RefCell;
+
+use api_base::problem::Problem;
+use api_base::query::encode;
+use axum::body::to_bytes;
+use axum::extract::{MatchedPath, Request};
+use axum::http::request::Parts;
+use axum::http::{HeaderName, HeaderValue, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use serde_json::{Map, Value, json};
+use strsim::osa_distance;
+
+use crate::http::path::BASE;
+
+/// Unknown fields of one body that are looked at. Any more are ignored without being named.
+pub(super) const UNKNOWN_MAX: usize = 20;
+/// Characters of a name that is repeated in an answer.
+const NAME_CHARS_MAX: usize = 64;
+/// Characters of an example that an error shows.
+const EXAMPLE_CHARS_MAX: usize = 200;
+/// Header that names the ignored fields of the body, each encoded as in a query string.
+const IGNORED: HeaderName = HeaderName::from_static("rowlock-ignored-fields");
+/// Field that names the caller in the requests that have it. In other requests it is no mistake.
+const CALLER: &str = "userId";
+
+/// The OpenAPI document.
+type Document = fn() -> &'static Value;
+
+struct Reading {
+    document: Document,
+    ignored: RefCell<Vec<String>>,
+}
+
+tokio::task_local! {
+    static READING: Reading;
+}
+
+/// Names the fields that were ignored: in a header, and in the answer itself if it is a JSON object.
+pub async fn layer(document: Document, request: Request, next: Next) -> Response {
+    let reading = Reading { document, ignored: RefCell::default() };
+    let answering = async {
+        let response = next.run(request).await;
+        let ignored = READING.with(|reading| reading.ignored.take());
+        if ignored.is_empty() { response } else { name(response, &ignored).await }
+    };
+    READING.scope(reading, answering).await
+}
+
+async fn name(response: Response, ignored: &[String]) -> Response {
+    let (mut parts, body) = response.into_parts();
+    let names: Vec<String> = ignored.iter().map(|name| encode(name)).collect();
+    if let Ok(names) = HeaderValue::from_str(&names.join(", ")) {
+        parts.headers.insert(IGNORED, names);
+    }
+    let kind = parts.headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
+    if !kind.is_some_and(|kind| kind.ends_with("json")) {
+        return Response::from_parts(parts, body);
+    }
+    // The whole answer is in memory already, so it needs no limit.
+    let Ok(bytes) = to_bytes(body, usize::MAX).await else {
+        return Problem::internal().into_response();
+    };
+    let mut text = Vec::from(bytes);
+    if text.starts_with(b"{") && text.pop_if(|last| *last == b'}').is_some() {
+        let comma = if text.len() > 1 { "," } else { "" };
+        text.extend(format!("{comma}\"ignoredFields\":{}}}", json!(ignored)).bytes());
+        parts.headers.remove(header::CONTENT_LENGTH);
+    }
+    Response::from_parts(parts, text.into())
+}
+
+/// Path of a value in a body: names of members, and `[0]` for items.
+pub(super) type Place = Vec<String>;
+
+/// Path of the field that serde ignored.
+pub(super) fn place_of(path: &serde_ignored::Path<'_>) -> Place {
+    use serde_ignored::Path;
+    let (parent, step) = match path {
+        Path::Root => return Place::new(),
+        Path::Seq { parent, index } => (parent, format!("[{index}]")),
+        Path::Map { parent, key } => (parent, key.clone()),
+        Path::Some { parent }
+        | Path::NewtypeStruct { parent }
+        | Path::NewtypeVariant { parent } => return place_of(parent),
+    };
+    let mut place = place_of(parent);
+    place.push(step);
+    place
+}
+
+/// Names these fields in the answer, or refuses the first one that looks like a mistake.
+pub(super) fn ignore(unknown: &[Place], described: Option<&Described>) -> Result<(), Problem> {
+    let Some(described) = described else { return Ok(()) };
+    if let Some(problem) = unknown.iter().find_map(|place| described.refuse(place, false)) {
+        return Err(problem);
+    }
+    let names = unknown.iter().map(|place| shown(place));
+    // `READING` is set here: requests are only described within the layer, which waits for the names.
+    READING.with(|reading| reading.ignored.borrow_mut().extend(names));
+    Ok(())
+}
+
+/// `areas[0].quantity`.
+pub(super) fn shown(place: &[String]) -> String {
+    let mut text = String::new();
+    for step in place {
+        if !text.is_empty() && !step.starts_with('[') {
+            text.push('.');
+        }
+        text.extend(step.chars().take(NAME_CHARS_MAX));
+    }
+    text
+}
+
+/// A request and its body, as the document describes them.
+pub(super) struct Described {
+    document: &'static Value,
+    method: String,
+    /// Without the API's base.
+    path: String,
+}
+
+impl Described {
+    /// `None` for requests that did not pass through [`layer`].
+    pub(super) fn of(request: &Parts) -> Option<Self> {
+        let path = request.extensions.get::<MatchedPath>()?.as_str();
+        let path = path.strip_prefix(BASE).unwrap_or(path).to_owned();
+        let document = READING.try_with(|reading| (reading.document)()).ok()?;
+        Some(Self { document, method: request.method.as_str().to_lowercase(), path })
+    }
+
+    /// Returns the error for an unknown field, if it looks like a mistake. `is_closed`: the body may have no other
+    /// fields, so every unknown one is a mistake.
+    pub(super) fn refuse(&self, place: &[String], is_closed: bool) -> Option<Problem> {
+        let (name, around) = place.split_last()?;
+        let known = self.names(around);
+        let what = if let Some(right) = resembled(name, &known) {
+            format!("did you mean {right}?")
+        } else if let Some((method, path)) = self.elsewhere(name, around) {
+            format!("send it to {} {path}", method.to_uppercase())
+        } else if is_closed {
+            format!("known fields: {}", known.join(", "))
+        } else {
+            return None;
+        };
+        let place = shown(place);
+        let whose = if around.is_empty() { "this request".to_owned() } else { shown(around) };
+        let what = format!("{place} is not a field of {whose}: {what}");
+        Some(Problem::malformed(what).with("field", json!(place)))
+    }
+
+    /// `an object such as {"quantity": 2}`.
+    pub(super) fn object(&self, place: &[String]) -> String {
+        let of_schema = self.forms_at(place).into_iter().find_map(|form| form.get("example"));
+        let of_request = || self.content(&self.method, &self.path).get("example");
+        let example = of_schema.or_else(|| of_request().filter(|_| place.is_empty()));
+        match example.map(Value::to_string) {
+            Some(text) if text.len() <= EXAMPLE_CHARS_MAX => format!("an object such as {text}"),
+            _ => "an object".to_owned(),
+        }
+    }
+
+    fn content(&self, method: &str, path: &str) -> &'static Value {
+        &self.document["paths"][path][method]["requestBody"]["content"]["application/json"]
+    }
+
+    /// Returns the schemas that the value at `place` may have.
+    fn forms_at(&self, place: &[String]) -> Vec<&'static Value> {
+        let mut schemas = forms(self.document, &self.content(&self.method, &self.path)["schema"]);
+        for step in place {
+            let inner = schemas.into_iter().filter_map(|schema| match step.strip_prefix('[') {
+                Some(_) => schema.get("items"),
+                None => {
+                    schema["properties"].get(step).or_else(|| schema.get("additionalProperties"))
+                }
+            });
+            schemas = inner.flat_map(|schema| forms(self.document, schema)).collect();
+        }
+        schemas
+    }
+
+    fn names(&self, place: &[String]) -> Vec<&'static str> {
+        let properties =
+            self.forms_at(place).into_iter().filter_map(|it| it["properties"].as_object());
+        properties.flat_map(Map::keys).map(String::as_str).collect()
+    }
+
+    /// Returns another request about the same thing that takes the field, or is named after it. A request that creates
+    /// a thing may contain fields that belong to later requests. All other requests are only checked for ids.
+    fn elsewhere(&self, name: &str, around: &[String]) -> Option<(&'static str, &'static str)> {
+        let subject = self.path.split('/').nth(1)?;
+        let (all, one) = (format!("/{subject}"), format!("/{subject}/{{"));
+        let is_id = name.ends_with("Id") || name.ends_with("Ids");
+        let is_said = name == CALLER || self.path.contains(&format!("{{{name}}}"));
+        if !around.is_empty() || is_said || !(self.path == all || is_id) {
+            return None;
+        }
+        let paths = self.document["paths"].as_object()?.iter();
+        let others = paths
+            .filter(|(path, _)| (**path == all || path.starts_with(&one)) && **path != self.path);
+        let mut taking = None;
+        for (path, item) in others {
+            for method in item.as_object()?.keys().filter(|method| *method != "get") {
+                if camel(path.rsplit('/').next()?) == name {
+                    return Some((method, path));
+                }
+                let body = forms(self.document, &self.content(method, path)["schema"]);
+                if taking.is_none() && body.iter().any(|it| it["properties"].get(name).is_some()) {
+                    taking = Some((method.as_str(), path.as_str()));
+                }
+            }
+        }
+        taking
+    }
+}
+
+/// Returns the schema itself, or the schemas that it combines.
+fn forms(document: &'static Value, schema: &'static Value) -> Vec<&'static Value> {
+    if let Some(path) = schema["$ref"].as_str() {
+        let named = document.pointer(path.trim_start_matches('#'));
+        return named.map_or_else(Vec::new, |named| forms(document, named));
+    }
+    let parts = ["allOf", "oneOf", "anyOf"].into_iter().filter_map(|kind| schema[kind].as_array());
+    let parts = parts.flatten().flat_map(|part| forms(document, part));
+    std::iter::once(schema).chain(parts).collect()
+}
+
+/// `refundPolicy` for `refund-policy`.
+fn camel(segment: &str) -> String {
+    let mut words = segment.split('-');
+    let mut name = words.next().unwrap_or_default().to_owned();
+    for word in words {
+        let (first, rest) = word.split_at(word.len().min(1));
+        name.push_str(&first.to_uppercase());
+        name.push_str(rest);
+    }
+    name
+}
+
+/// The known name that `name` is most likely meant to be.
+fn resembled<'a>(name: &str, known: &[&'a str]) -> Option<&'a str> {
+    let name = plain(name);
+    let nearest = known.iter().map(|&other| (osa_distance(&name, &plain(other)), other)).min()?;
+    // In short names, one different letter most likely makes another word.
+    let most = match name.len() {
+        0..5 => 0,
+        5..12 => 1,
+        _ => 2,
+    };
+    Some(nearest.1).filter(|_| nearest.0 <= most)
+}
+
+/// Without case, marks between words, and plural: `seat_id` is `seatIds`.
+fn plain(name: &str) -> String {
+    let letters = name.chars().filter(|letter| letter.is_ascii_alphanumeric());
+    let letters: String = letters.take(NAME_CHARS_MAX).collect();
+    let letters = letters.to_ascii_lowercase();
+    match (letters.strip_suffix("ies"), letters.strip_suffix('s')) {
+        (Some(stem), _) => format!("{stem}y"),
+        (None, Some(stem)) => stem.to_owned(),
+        (None, None) => letters,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_that_look_alike_are_found() {
+        let known = ["eventId", "seatIds", "categories", "maxSeatsPerUser", "name", "sections"];
+        for (name, right) in [
+            ("event_id", Some("eventId")),
+            ("seatId", Some("seatIds")),
+            ("category", Some("categories")),
+            ("maxSeatPerUser", Some("maxSeatsPerUser")),
+            ("maxSaetsPerUser", Some("maxSeatsPerUser")),
+            ("Name", Some("name")),
+            ("names", Some("name")),
+            ("same", None),
+            ("note", None),
+            ("", None),
+            ("saleEndDate", None),
+        ] {
+            assert_eq!(resembled(name, &known), right, "{name}");
+        }
+        assert_eq!(resembled("name", &[]), None);
+    }
+
+    #[test]
+    fn places_are_shown_as_programs_write_them() {
+        let place = ["areas", "[0]", "quantity"].map(str::to_owned);
+        assert_eq!(shown(&place), "areas[0].quantity");
+        assert_eq!(camel("refund-policy"), "refundPolicy");
+    }
+}

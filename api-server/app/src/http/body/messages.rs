@@ -1,0 +1,102 @@
+//! Error messages for wrong values of fields, in words that need no knowledge of Rust.
+
+use api_base::problem::Problem;
+use serde_json::Error;
+use serde_path_to_error::Segment;
+
+use super::fields::{Described, Place, shown};
+
+/// Serde's names for kinds of values, and the usual ones.
+const KINDS: &[(&str, &str)] = &[
+    ("a sequence", "an array"),
+    ("a map", "an object"),
+    ("a boolean", "true or false"),
+    ("string or map", "a string"),
+    ("a JSON number", "a number"),
+    ("f64", "a number"),
+    ("u8", "a whole number of 0 or more"),
+    ("u16", "a whole number of 0 or more"),
+    ("u32", "a whole number of 0 or more"),
+    ("u64", "a whole number of 0 or more"),
+    ("usize", "a whole number of 0 or more"),
+    ("i64", "a whole number"),
+    ("map", "an object"),
+    ("sequence", "an array"),
+];
+
+pub(super) fn problem(
+    error: serde_path_to_error::Error<Error>,
+    described: Option<&Described>,
+) -> Problem {
+    let place: Place = error.path().iter().filter_map(step).collect();
+    let error = error.into_inner();
+    let told = error.to_string();
+    if !error.is_data() {
+        return Problem::malformed(told);
+    }
+    // The position in the text is dropped, since the field is named.
+    let told = told.rsplit_once(" at line ").map_or(told.as_str(), |(told, _)| told);
+    if told.starts_with("unknown field")
+        && let Some(problem) = described.and_then(|it| it.refuse(&place, true))
+    {
+        return problem;
+    }
+    let told = in_words(told, || {
+        described.map_or_else(|| "an object".to_owned(), |described| described.object(&place))
+    });
+    if place.is_empty() {
+        return Problem::malformed(told);
+    }
+    let place = shown(&place);
+    Problem::malformed(format!("{place}: {told}")).with("field", place.into())
+}
+
+fn step(segment: &Segment) -> Option<String> {
+    match segment {
+        Segment::Map { key } => Some(key.clone()),
+        Segment::Seq { index } => Some(format!("[{index}]")),
+        Segment::Enum { .. } | Segment::Unknown => None,
+    }
+}
+
+/// `invalid type: map, expected a string` is `expected a string, not an object`.
+fn in_words(told: &str, object: impl Fn() -> String) -> String {
+    let kind = |name: &str| {
+        KINDS.iter().find(|(its, _)| *its == name).map_or(name, |(_, word)| word).to_owned()
+    };
+    let wrong =
+        told.strip_prefix("invalid type: ").or_else(|| told.strip_prefix("invalid value: "));
+    if let Some((found, expected)) = wrong.and_then(|wrong| wrong.rsplit_once(", expected ")) {
+        let expected = if expected.starts_with("struct ") { object() } else { kind(expected) };
+        return format!("expected {expected}, not {}", kind(found));
+    }
+    told.replace("unknown variant", "unknown value")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nobody_is_told_of_types_of_rust() {
+        let object = || "an object such as {\"quantity\":2}".to_owned();
+        for (told, words) in [
+            (
+                "invalid type: integer `2`, expected struct BestAvailable",
+                "expected an object such as {\"quantity\":2}, not integer `2`",
+            ),
+            ("invalid type: map, expected a string", "expected a string, not an object"),
+            (
+                "invalid value: integer `-1`, expected u32",
+                "expected a whole number of 0 or more, not integer `-1`",
+            ),
+            (
+                "unknown variant `near`, expected `preferred` or `adjacent`",
+                "unknown value `near`, expected `preferred` or `adjacent`",
+            ),
+            ("missing field `seatIds`", "missing field `seatIds`"),
+        ] {
+            assert_eq!(in_words(told, object), words);
+        }
+    }
+}

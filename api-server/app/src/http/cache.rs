@@ -1,0 +1,93 @@
+//! HTTP caching between server and browser: an entity tag for each reply, and how long it is valid without asking.
+
+use axum::body::Body;
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::response::Response;
+use sha2::{Digest as _, Sha256};
+
+/// For how long a reply is good.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Keep {
+    /// Lists and details: places that are left may be wrong by seconds, as they are on any screen.
+    Moments,
+    /// Replies that hardly ever change.
+    Minutes,
+    /// Replies that are named by their content.
+    Forever,
+    /// Only for this caller, who has to revalidate the reply each time.
+    Private,
+    /// Replies that must be current: seats as they are this moment.
+    Never,
+}
+
+impl Keep {
+    const fn control(self) -> &'static str {
+        match self {
+            Self::Moments => "public, max-age=5, stale-while-revalidate=30",
+            Self::Minutes => "public, max-age=300, stale-while-revalidate=3600",
+            Self::Forever => "public, max-age=31536000, immutable",
+            Self::Private => "private, no-cache",
+            Self::Never => "no-store",
+        }
+    }
+
+    /// Returns `Private` for known callers, since organisers see more, and `self` for all others.
+    pub const fn unless_private(self, is_private: bool) -> Self {
+        if is_private { Self::Private } else { self }
+    }
+}
+
+/// Returns the entity tag of a body.
+pub(crate) fn tag(body: &[u8]) -> String {
+    let hash = Sha256::digest(body);
+    let (head, _) = hash.split_at(16);
+    format!("\"{}\"", hex::encode(head))
+}
+
+/// Returns true if the caller has the version that `tag` names.
+pub fn has(request: &HeaderMap, tag: &str) -> bool {
+    let values = request.get_all(header::IF_NONE_MATCH).iter();
+    values.filter_map(|value| value.to_str().ok()).flat_map(|value| value.split(',')).any(|given| {
+        let given = given.trim();
+        given == "*" || given.strip_prefix("W/").unwrap_or(given) == tag
+    })
+}
+
+/// Makes `response` cacheable, with this entity tag, or without a body if the caller has it already.
+pub fn keep(request: &HeaderMap, mut response: Response, tag: &str, keep: Keep) -> Response {
+    let headers = response.headers_mut();
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static(keep.control()));
+    // A reply for an organiser must not be served to others.
+    headers.insert(header::VARY, HeaderValue::from_static("authorization, accept"));
+    if keep == Keep::Never {
+        return response;
+    }
+    if let Ok(tag) = HeaderValue::from_str(tag) {
+        headers.insert(header::ETAG, tag);
+    }
+    if has(request, tag) {
+        headers.remove(header::CONTENT_TYPE);
+        *response.status_mut() = StatusCode::NOT_MODIFIED;
+        *response.body_mut() = Body::empty();
+    }
+    response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_tag_is_found_among_others_and_weak_or_not() {
+        let tag = tag(b"text");
+        let asks = |value: &str| {
+            let mut headers = HeaderMap::new();
+            headers.insert(header::IF_NONE_MATCH, HeaderValue::from_str(value).unwrap());
+            has(&headers, &tag)
+        };
+        assert!(asks(&tag) && asks("*") && asks(&format!("W/{tag}")));
+        assert!(asks(&format!("\"other\", {tag}")));
+        assert!(!asks("\"other\"") && !asks("text"));
+        assert!(!has(&HeaderMap::new(), &tag));
+    }
+}

@@ -1,0 +1,167 @@
+//! The caller of a request. A layer has read the token (`bearer`); routes ask for a [`Caller`] or a
+//! [`MaybeCaller`].
+
+use api_base::problem::Problem;
+use axum::extract::FromRequestParts;
+use axum::http::request::Parts;
+use rowlock_client::organisations::MemberRole;
+use rowlock_client::types::Booking;
+use rowlock_client::{Principal, subject};
+use rowlock_proto::{BookingId, ErrorCode, OrganisationId, UserId};
+use serde_json::json;
+
+use super::scopes::Scope;
+use crate::tokens::oidc::{Outsider, Profile};
+use crate::tokens::{Claims, Role};
+
+/// Someone with a valid token.
+#[derive(Clone, Debug)]
+pub struct Caller {
+    pub subject: String,
+    pub user: UserId,
+    pub role: Role,
+    /// Time at which the token was issued, in seconds since 1970. `None`: the token is not one of ours.
+    pub(crate) token_issued_s: Option<u64>,
+    /// The session that the token belongs to.
+    pub session: Option<u128>,
+    /// Scopes of a program; `None`: people, who may do all that their role may.
+    pub scopes: Option<Vec<Scope>>,
+    /// The organisation of a program that belongs to no user, and the program's role there.
+    pub(crate) works_for: Option<(OrganisationId, MemberRole)>,
+    /// The user's profile, from the token of an outside issuer.
+    pub profile: Option<Box<Profile>>,
+    /// The one booking that the caller has access to: they came by its secret link, and have no account here.
+    pub order: Option<BookingId>,
+}
+
+impl Caller {
+    /// Returns the caller who has the secret link of a booking.
+    pub(crate) fn of_order(booking: BookingId, user: UserId) -> Self {
+        Self { order: Some(booking), ..Self::guest(user) }
+    }
+
+    /// Somebody without an account.
+    pub fn guest(user: UserId) -> Self {
+        Self {
+            subject: user.to_string(),
+            user,
+            role: Role::Customer,
+            token_issued_s: None,
+            session: None,
+            scopes: None,
+            works_for: None,
+            profile: None,
+            order: None,
+        }
+    }
+
+    /// True if the booking is the caller's.
+    pub fn has(&self, booking: &Booking) -> bool {
+        booking.user == self.user && self.order.is_none_or(|order| order == booking.id)
+    }
+
+    pub fn of(claims: Claims) -> Self {
+        let user = subject::user_id(&claims.sub);
+        let session = claims.session();
+        let (role, token_issued_s) = (claims.role, Some(claims.issued_s()));
+        Self {
+            subject: claims.sub,
+            user,
+            role,
+            token_issued_s,
+            session,
+            scopes: None,
+            works_for: None,
+            profile: None,
+            order: None,
+        }
+    }
+
+    /// Users of other issuers are customers here, whatever role they have there.
+    pub(crate) fn from_outside(outsider: Outsider) -> Self {
+        let Outsider { subject, profile } = outsider;
+        let user = subject::user_id(&subject);
+        let (role, profile) = (Role::Customer, Some(Box::new(profile)));
+        Self {
+            subject,
+            user,
+            role,
+            token_issued_s: None,
+            session: None,
+            scopes: None,
+            works_for: None,
+            profile,
+            order: None,
+        }
+    }
+
+    /// Returns the principal for a request. If `sells`, it acts as a seller: with the cluster's rights, and by name.
+    pub fn principal(&self, sells: bool) -> Principal {
+        if sells { Principal::seller(self.user) } else { self.user.into() }
+    }
+
+    /// Refuses a `userId` in a body that names another user: callers can't act for others.
+    pub fn must_be(&self, id: Option<&str>) -> Result<(), Problem> {
+        if id.is_none_or(|id| id == self.subject || id == self.user.to_string()) {
+            return Ok(());
+        }
+        let what = "userId is not the user of the token";
+        Err(Problem::new(ErrorCode::NotAllowed, what).with("field", json!("userId")))
+    }
+}
+
+/// The caller, if there is one: for public requests.
+#[derive(Clone, Debug)]
+pub struct MaybeCaller(pub Option<Caller>);
+
+/// The caller, or `None` without a token: for requests that need no account. An invalid token is refused.
+#[derive(Clone, Debug)]
+pub struct CallerOrGuest(pub Option<Caller>);
+
+/// Credentials that the layer found in the request.
+#[derive(Clone, Debug)]
+pub enum Presented {
+    Nothing,
+    Invalid(&'static str),
+    /// A valid key that may not make this request, and the reason.
+    Outside(String),
+    Valid(Caller),
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for Caller {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Problem> {
+        let words = match parts.extensions.get::<Presented>() {
+            Some(Presented::Valid(caller)) => return Ok(caller.clone()),
+            Some(Presented::Outside(words)) => {
+                return Err(Problem::new(ErrorCode::NotAllowed, words.clone()));
+            }
+            Some(Presented::Invalid(words)) => words,
+            Some(Presented::Nothing) | None => "send a token as Authorization: Bearer",
+        };
+        Err(Problem::new(ErrorCode::NotSignedIn, words))
+    }
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for CallerOrGuest {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Problem> {
+        match parts.extensions.get::<Presented>() {
+            Some(Presented::Nothing) | None => Ok(Self(None)),
+            Some(_) => Ok(Self(Some(Caller::from_request_parts(parts, state).await?))),
+        }
+    }
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for MaybeCaller {
+    type Rejection = std::convert::Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Self::Rejection> {
+        Ok(Self(match parts.extensions.get::<Presented>() {
+            Some(Presented::Valid(caller)) => Some(caller.clone()),
+            Some(Presented::Invalid(_) | Presented::Outside(_) | Presented::Nothing) | None => None,
+        }))
+    }
+}

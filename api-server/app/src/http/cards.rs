@@ -1,0 +1,123 @@
+//! Card numbers: none may reach us. What looks like one is refused before anything reads it.
+
+/// Digits of a card number.
+const DIGITS_MIN: usize = 13;
+const DIGITS_MAX: usize = 19;
+/// Digits between two spaces or hyphens of a card number. The parts of a UUID have more.
+const GROUP_DIGITS_MAX: usize = 6;
+
+/// True if `text` has a card number in it: 13 to 19 digits, perhaps in groups with single spaces or
+/// hyphens between, that pass Luhn's check and touch no other letter or digit. A number after a `+`
+/// is a telephone number.
+pub fn within(text: &str) -> bool {
+    let bytes = text.as_bytes();
+    let mut at = 0;
+    while at < bytes.len() {
+        if !bytes[at].is_ascii_digit() {
+            at += 1;
+            continue;
+        }
+        let start = at;
+        let mut digits = Vec::new();
+        while at < bytes.len() {
+            match bytes[at] {
+                digit if digit.is_ascii_digit() => digits.push(digit - b'0'),
+                b' ' | b'-' if bytes.get(at + 1).is_some_and(u8::is_ascii_digit) => {}
+                _ => break,
+            }
+            at += 1;
+        }
+        let before = start.checked_sub(1).map(|index| bytes[index]);
+        let joined = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_' || byte >= 0x80;
+        let free = before.is_none_or(|byte| byte != b'+' && byte != b'.' && !joined(byte))
+            && bytes.get(at).is_none_or(|&byte| !joined(byte));
+        if free && is_grouped(&bytes[start..at]) && is_number(&digits) {
+            return true;
+        }
+    }
+    false
+}
+
+/// True if a card number could be written like this. One UUID in 17,000 has a run of digits that passes
+/// Luhn's check, and a request can have a thousand of them.
+fn is_grouped(written: &[u8]) -> bool {
+    let mut groups = written.split(|byte| !byte.is_ascii_digit());
+    written.iter().all(u8::is_ascii_digit) || groups.all(|group| group.len() <= GROUP_DIGITS_MAX)
+}
+
+/// True if all of `text` is a card number: the narrower check, for texts that are full of ids.
+pub(super) fn whole(text: &str) -> bool {
+    let mut digits = Vec::new();
+    for byte in text.trim().bytes() {
+        match byte {
+            digit if digit.is_ascii_digit() => digits.push(digit - b'0'),
+            b' ' | b'-' => {}
+            _ => return false,
+        }
+    }
+    is_number(&digits)
+}
+
+/// True if any field of a form contains a card number.
+pub fn in_form(fields: &[(String, String)]) -> bool {
+    fields.iter().any(|(_, value)| within(value))
+}
+
+/// No card number begins with 0. Telephone numbers that are dialled abroad do.
+fn is_number(digits: &[u8]) -> bool {
+    (DIGITS_MIN..=DIGITS_MAX).contains(&digits.len())
+        && digits.first().is_some_and(|&digit| digit != 0)
+        && luhn(digits)
+}
+
+fn luhn(digits: &[u8]) -> bool {
+    let sum: u32 = digits
+        .iter()
+        .rev()
+        .enumerate()
+        .map(|(place, &digit)| match (place % 2, u32::from(digit)) {
+            (0, digit) => digit,
+            (_, digit) if digit > 4 => digit * 2 - 9,
+            (_, digit) => digit * 2,
+        })
+        .sum();
+    sum.is_multiple_of(10)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn card_numbers_are_found() {
+        for text in [
+            "4242424242424242",
+            "4242 4242 4242 4242",
+            "my card is 4242-4242-4242-4242, thanks",
+            "378282246310005",
+            "3782 822463 10005",
+            "6011111111111117",
+        ] {
+            assert!(within(text), "{text}");
+        }
+    }
+
+    #[test]
+    fn other_numbers_are_not() {
+        for text in [
+            "4242424242424241",
+            "pm_4242424242424242",
+            "+4242424242424242",
+            "2026-11-24T19:30:00Z",
+            "00000000-0000-0000-0000-000000000000",
+            "seat-4242424242424242zz",
+            "424242424242",
+            "42424242-4242-4242-a7f0-9c1d2e3f4a5b",
+            "0049 170 123 45 60",
+        ] {
+            assert!(!within(text), "{text}");
+        }
+        assert!(whole("4242 4242 4242 4242"));
+        assert!(!whole("x4242424242424242"));
+    }
+}

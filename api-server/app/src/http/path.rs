@@ -1,0 +1,24 @@
+//! Paths of the API: their common beginning, and the parameters of a route. An unreadable parameter is a problem like
+//! any other.
+
+use api_base::problem::Problem;
+use axum::extract::FromRequestParts;
+use axum::http::request::Parts;
+use serde::de::DeserializeOwned;
+
+/// Base path of the API.
+pub const BASE: &str = "/api/v1";
+
+#[derive(Debug)]
+pub struct Path<T>(pub T);
+
+impl<T: DeserializeOwned + Send, S: Send + Sync> FromRequestParts<S> for Path<T> {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Problem> {
+        let read = axum::extract::Path::<T>::from_request_parts(parts, state).await;
+        let axum::extract::Path(value) =
+            read.map_err(|_| Problem::malformed("the path is not text in UTF-8"))?;
+        Ok(Self(value))
+    }
+}

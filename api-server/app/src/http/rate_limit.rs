@@ -1,0 +1,346 @@
+//! Rate limits: by user, by address, and for guesses at passwords by route and by account. Replies say what is left,
+//! in the fields of draft-ietf-httpapi-ratelimit-headers.
+//!
+//! A request takes from all buckets that apply to it, and is refused if one of them is empty. Servers count
+//! separately: with N of them a caller has up to N times as much.
+
+use std::sync::{Arc, Mutex, Once, PoisonError};
+use std::time::{Duration, Instant};
+
+use api_base::problem::Problem;
+use axum::extract::{MatchedPath, Request, State};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use rowlock_proto::{ErrorCode, UserId};
+use serde_json::json;
+use sha2::{Digest, Sha256};
+
+use super::address::{self, Network};
+use super::buckets::{Buckets, Quota, Taken};
+use super::caller::Presented;
+use super::path::BASE;
+
+pub(crate) const RATE_LIMIT: HeaderName = HeaderName::from_static("ratelimit");
+pub(crate) const RATE_LIMIT_POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
+/// Buckets of one generation; two are kept. About ten megabytes in all.
+const BUCKETS_MAX: usize = 100_000;
+/// Route of signed webhooks, which have no limit: the provider sends many from one address, and is known by its
+/// signature.
+const SIGNED_NOTICES: &str = "/webhooks/stripe";
+/// Route of unsigned webhooks, by which anybody can make us ask a provider.
+const UNSIGNED_NOTICES: &str = "/webhooks/paypal";
+
+/// A quota by name. Each has buckets of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Policy {
+    /// One user.
+    User,
+    /// One user's requests from doors. All phones of an event's helpers may share one key, and so one user.
+    Door,
+    /// One address, all users behind it together.
+    Address,
+    /// Requests from one address without a token.
+    Anonymous,
+    /// Signing in from one address, and into one account.
+    SignIn,
+    SignInAccount,
+    /// Codes that are entered for one account.
+    CodeAccount,
+    /// Codes by text message to all users of this server together: each costs money.
+    PhoneCode,
+    /// Access and promotion codes that do not exist, from one user.
+    WrongCode,
+    /// New accounts from one address.
+    Register,
+    /// Holds, and codes for them, without an account: from one address, and with one email address.
+    Guest,
+    GuestAccount,
+    /// Letters and codes that one address asks for, and that go to one account or telephone.
+    Mail,
+    MailAccount,
+    /// Letters that tell one account of changes.
+    ChangeAccount,
+    /// API keys that one address sends.
+    Key,
+    /// Unsigned webhooks from one address.
+    Notice,
+}
+
+impl Policy {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::User => "user",
+            Self::Door => "door",
+            Self::Address => "address",
+            Self::Anonymous => "anonymous",
+            Self::SignIn => "sign-in",
+            Self::SignInAccount => "sign-in-account",
+            Self::CodeAccount => "code-account",
+            Self::PhoneCode => "phone-code",
+            Self::WrongCode => "wrong-code",
+            Self::Register => "register",
+            Self::Guest => "guest",
+            Self::GuestAccount => "guest-account",
+            Self::Mail => "mail",
+            Self::MailAccount => "mail-account",
+            Self::ChangeAccount => "change-account",
+            Self::Key => "key",
+            Self::Notice => "notice",
+        }
+    }
+
+    const fn quota(self) -> Quota {
+        match self {
+            // The reference's.
+            Self::User | Self::Anonymous => Quota::new(100, 60),
+            // All users in a school or an office may share one address, as all phones at the doors may.
+            Self::Address | Self::Door | Self::Key => Quota::new(1_000, 60),
+            Self::Notice => Quota::new(600, 60),
+            Self::SignIn | Self::CodeAccount | Self::WrongCode => Quota::new(20, 10 * 60),
+            // More than one address gets, so that guesses from there can't lock the user out.
+            Self::SignInAccount => Quota::new(100, 10 * 60),
+            Self::Register | Self::Mail | Self::ChangeAccount => Quota::new(20, 60 * 60),
+            Self::PhoneCode => Quota::new(1_000, 24 * 60 * 60),
+            Self::MailAccount => Quota::new(5, 60 * 60),
+            // Enough for a family behind one address on the day of a sale, but not for holding a whole hall.
+            Self::Guest => Quota::new(60, 10 * 60),
+            Self::GuestAccount => Quota::new(20, 60 * 60),
+        }
+    }
+
+    /// Returns the general policy for a user on this route.
+    fn of_user(route: &str) -> Self {
+        match route {
+            "/tickets/redeem"
+            | "/tickets/leave"
+            | "/tickets/{ticketId}/unredeem"
+            | "/events/{eventId}/scans"
+            | "/events/{eventId}/admissions"
+            | "/events/{eventId}/door-list" => Self::Door,
+            _ => Self::User,
+        }
+    }
+
+    /// Returns the policy of a route that has a limit of its own, beside the general ones.
+    fn of_route(method: &Method, route: &str) -> Option<Self> {
+        if *method != Method::POST {
+            return None;
+        }
+        match route {
+            "/auth/login" | "/sign-in" | "/users/me/password" => Some(Self::SignIn),
+            // Each request costs as much as a sign-in, even if the link is invalid.
+            "/auth/password-reset/confirm" | "/reset-password" => Some(Self::SignIn),
+            "/auth/register" | "/register" => Some(Self::Register),
+            "/auth/password-reset"
+            | "/forgotten-password"
+            | "/users/me/verification"
+            | "/users/me/phone-code" => Some(Self::Mail),
+            "/organisations/{organisationId}/invitations" => Some(Self::Mail),
+            "/auth/booking-links" | "/find-booking" => Some(Self::Mail),
+            // A guest is a new user each time, so their guesses at codes are also counted by address.
+            "/bookings" | "/events/{eventId}/hold" | "/bookings/{bookingId}/promotion" => {
+                Some(Self::Guest)
+            }
+            _ => None,
+        }
+    }
+}
+
+/// Returns the route as the router names it, without the API's base; empty if there is none.
+fn route_of(request: &Request) -> &str {
+    let route = request.extensions().get::<MatchedPath>().map_or("", MatchedPath::as_str);
+    route.strip_prefix(BASE).unwrap_or(route)
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+enum Who {
+    User(UserId),
+    Household(u128),
+    Account([u8; 16]),
+    /// The address is unknown: only in tests, which have no sockets.
+    Unknown,
+}
+
+impl Who {
+    fn account(name: &str) -> Self {
+        let digest = Sha256::digest(name);
+        let mut name = [0; 16];
+        name.copy_from_slice(&digest[..16]);
+        Self::Account(name)
+    }
+}
+
+#[derive(Debug)]
+pub struct Limiter {
+    started: Instant,
+    /// Trusted proxies. `None`: only accounts have limits, not users and addresses.
+    proxies: Option<Vec<Network>>,
+    unnamed_proxy: Once,
+    buckets: Mutex<Buckets<(Policy, Who)>>,
+}
+
+impl Limiter {
+    pub fn new(proxies: Option<Vec<Network>>) -> Self {
+        let buckets = Mutex::new(Buckets::new(BUCKETS_MAX));
+        Self { started: Instant::now(), proxies, unnamed_proxy: Once::new(), buckets }
+    }
+
+    fn take(&self, policy: Policy, who: Who) -> Taken {
+        let now_us = u64::try_from(self.started.elapsed().as_micros()).unwrap_or(u64::MAX);
+        let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        buckets.take((policy, who), policy.quota(), now_us)
+    }
+
+    /// Returns the address that a request comes from. `None` if addresses have no limits, or if the request comes
+    /// through a proxy that is not in `--trusted-proxies`: all users would share its address, and lock one another
+    /// out.
+    fn source(&self, request: &Request) -> Option<Who> {
+        let proxies = self.proxies.as_ref()?;
+        if proxies.is_empty() && address::is_from_a_proxy(request) {
+            self.unnamed_proxy.call_once(|| {
+                tracing::warn!("a proxy sends requests; limits by address need --trusted-proxies");
+            });
+            return None;
+        }
+        let from = address::of(request, proxies);
+        Some(from.map_or(Who::Unknown, |from| Who::Household(address::household(from))))
+    }
+
+    /// The household that a request comes from, as far as that is known.
+    pub(crate) fn household(&self, request: &Request) -> Option<u128> {
+        match self.source(request) {
+            Some(Who::Household(household)) => Some(household),
+            Some(Who::User(_) | Who::Account(_) | Who::Unknown) | None => None,
+        }
+    }
+
+    /// Returns the buckets that a request takes from.
+    fn meant(&self, request: &Request) -> Vec<(Policy, Who)> {
+        let (from, route) = (self.source(request), route_of(request));
+        let by_address = |policy| from.clone().map(|from| (policy, from));
+        if route == UNSIGNED_NOTICES {
+            return by_address(Policy::Notice).into_iter().collect();
+        }
+        let mut has_account = false;
+        let (user, address) = match request.extensions().get::<Presented>() {
+            Some(Presented::Valid(caller)) => {
+                has_account = caller.order.is_none();
+                (Some((Policy::of_user(route), Who::User(caller.user))), Policy::Address)
+            }
+            Some(Presented::Invalid(_) | Presented::Outside(_) | Presented::Nothing) | None => {
+                (None, Policy::Anonymous)
+            }
+        };
+        let special = match Policy::of_route(request.method(), route) {
+            Some(Policy::Guest) if has_account => None,
+            special => special.and_then(by_address),
+        };
+        user.into_iter().chain(by_address(address)).chain(special).collect()
+    }
+}
+
+/// Refuses one guess too many at an account, or one letter too many to it, whatever address the request comes from.
+/// The account is named by its email address, its id or its telephone number. The answer doesn't reveal whether it
+/// exists.
+pub fn of_account(limiter: &Limiter, policy: Policy, account: &str) -> Result<(), Problem> {
+    match limiter.take(policy, Who::account(account)).wait_s {
+        Some(wait_s) => Err(refusal(policy, wait_s)),
+        None => Ok(()),
+    }
+}
+
+/// Undoes `of_account`, for a request that had no effect.
+pub fn give_back(limiter: &Limiter, policy: Policy, account: &str) {
+    let mut buckets = limiter.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+    buckets.give_back(&(policy, Who::account(account)), policy.quota());
+}
+
+/// Does `work` with an access or promotion code that `user` has entered. Users who have entered too many unknown codes
+/// have to wait: codes are words that people can remember, and so can be guessed.
+pub async fn with_code<T>(
+    limiter: &Limiter,
+    user: UserId,
+    work: impl Future<Output = Result<T, Problem>>,
+) -> Result<T, Problem> {
+    let (policy, who) = (Policy::WrongCode, Who::User(user));
+    // Taken before the answer is known: otherwise a thousand concurrent guesses would all be allowed.
+    if let Some(wait_s) = limiter.take(policy, who.clone()).wait_s {
+        return Err(refusal(policy, wait_s));
+    }
+    let done = work.await;
+    let is_unknown = done.as_ref().is_err_and(|problem| {
+        matches!(problem.code(), ErrorCode::AccessCodeUnknown | ErrorCode::PromotionUnknown)
+    });
+    if !is_unknown {
+        let mut buckets = limiter.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        buckets.give_back(&(policy, who), policy.quota());
+    }
+    done
+}
+
+/// Refuses one API key too many from an address. The key has to be looked up in the cluster before the caller is
+/// known, even if it is invented.
+pub(crate) fn of_key(limiter: &Limiter, request: &Request) -> Result<(), Problem> {
+    let Some(from) = limiter.source(request) else { return Ok(()) };
+    match limiter.take(Policy::Key, from).wait_s {
+        Some(wait_s) => Err(refusal(Policy::Key, wait_s)),
+        None => Ok(()),
+    }
+}
+
+fn refusal(policy: Policy, wait_s: u64) -> Problem {
+    let Quota { requests, window } = policy.quota();
+    let what = match window {
+        Duration::ZERO => String::new(),
+        window => format!("{requests} such requests are allowed in {} seconds", window.as_secs()),
+    };
+    Problem::new(ErrorCode::RateLimited, what)
+        .with("violatedPolicies", json!([policy.name()]))
+        .retry_after(wait_s)
+}
+
+/// Refuses requests beyond the limits of their user or address.
+pub async fn layer(State(limiter): State<Arc<Limiter>>, request: Request, next: Next) -> Response {
+    if limiter.proxies.is_none() || route_of(&request) == SIGNED_NOTICES {
+        return next.run(request).await;
+    }
+    let (mut taken, mut refused) = (Vec::new(), None);
+    for (policy, who) in limiter.meant(&request) {
+        let one = limiter.take(policy, who);
+        taken.push((policy, one));
+        if let Some(wait_s) = one.wait_s {
+            refused = Some(refusal(policy, wait_s));
+            break;
+        }
+    }
+    let mut response = match refused {
+        Some(problem) => problem.into_response(),
+        None => next.run(request).await,
+    };
+    tell(response.headers_mut(), &taken);
+    response
+}
+
+/// `RateLimit-Policy: "user";q=100;w=60` and `RateLimit: "user";r=99;t=1`.
+fn tell(headers: &mut HeaderMap, taken: &[(Policy, Taken)]) {
+    let policies: Vec<_> = taken
+        .iter()
+        .map(|(policy, _)| {
+            let Quota { requests, window } = policy.quota();
+            format!("\"{}\";q={requests};w={}", policy.name(), window.as_secs())
+        })
+        .collect();
+    let left: Vec<_> = taken
+        .iter()
+        .map(|(policy, taken)| {
+            let t = taken.wait_s.unwrap_or(taken.full_in_s);
+            format!("\"{}\";r={};t={t}", policy.name(), taken.left)
+        })
+        .collect();
+    for (name, values) in [(RATE_LIMIT_POLICY, policies), (RATE_LIMIT, left)] {
+        if let Ok(value) = HeaderValue::from_str(&values.join(", ")) {
+            headers.insert(name, value);
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! Tables for spreadsheets, as RFC 4180 writes them: a line of names, then one a row.
+
+use api_base::problem::Problem;
+use api_base::query::Query;
+use axum::body::Body;
+use axum::http::{HeaderValue, header};
+use axum::response::Response;
+
+/// Characters that begin a formula in spreadsheets. The last four are the full-width forms for Chinese and Japanese.
+const FORMULAS: [char; 11] =
+    ['=', '+', '-', '@', '\t', '\r', '\n', '\u{ff1d}', '\u{ff0b}', '\u{ff0d}', '\u{ff20}'];
+
+/// Separators that can be asked for.
+pub const SEPARATORS: [&str; 2] = [",", ";"];
+
+/// The dialect of a CSV file: one for programs, or one that Excel opens correctly.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Csv {
+    separator: &'static str,
+    is_for_excel: bool,
+}
+
+impl Csv {
+    /// The dialect for programs.
+    #[cfg(test)]
+    pub(crate) const PLAIN: Self = Self { separator: ",", is_for_excel: false };
+
+    /// Returns the dialect that the query asks for; `None` means JSON.
+    pub fn wanted(query: &Query) -> Result<Option<Self>, Problem> {
+        let separator = query.get("separator").map(|wanted| {
+            let known = SEPARATORS.into_iter().find(|known| *known == wanted);
+            known.ok_or_else(|| Problem::field("separator", "must be , or ;"))
+        });
+        let separator = separator.transpose()?;
+        match query.get("format") {
+            None | Some("json") if separator.is_some() => {
+                Err(Problem::field("separator", "requires format=csv"))
+            }
+            None | Some("json") => Ok(None),
+            Some("csv") => Ok(Some(Self {
+                separator: separator.unwrap_or(","),
+                is_for_excel: separator.is_some(),
+            })),
+            Some(_) => Err(Problem::field("format", "must be json or csv")),
+        }
+    }
+
+    /// Returns the header line. Excel recognises UTF-8 by the byte order mark before it.
+    pub fn head(self, names: &[&str]) -> String {
+        let mark = if self.is_for_excel { "\u{feff}" } else { "" };
+        format!("{mark}{}\r\n", names.join(self.separator))
+    }
+
+    /// Joins cells from [`Csv::text`] and [`Csv::amount`], or others that can't contain a separator.
+    pub fn line(self, cells: &[String]) -> String {
+        cells.join(self.separator) + "\r\n"
+    }
+
+    /// Writes an amount: countries whose Excel separates cells by semicolons use decimal commas.
+    pub fn amount(self, decimal: String) -> String {
+        if self.separator == ";" { decimal.replace('.', ",") } else { decimal }
+    }
+
+    /// Writes text from users as one cell that no spreadsheet takes for a formula.
+    pub fn text(self, text: &str) -> String {
+        let marked = marked(text);
+        if marked.contains(['"', '\n', '\r']) || marked.contains(self.separator) {
+            format!("\"{}\"", marked.replace('"', "\"\""))
+        } else {
+            marked
+        }
+    }
+}
+
+/// Marks formulas as text, also after a semicolon: some spreadsheets begin a new cell there, even inside quotes.
+fn marked(text: &str) -> String {
+    let mut marked = String::with_capacity(text.len() + 1);
+    let mut begins = true;
+    for letter in text.chars() {
+        // A line break may be two characters, which stay together.
+        let breaks = letter.is_control() && !marked.is_empty();
+        if begins && !breaks && FORMULAS.contains(&letter) {
+            marked.push('\'');
+        }
+        begins = matches!(letter, ';' | '\t' | '\n' | '\r') || (begins && letter == '"');
+        marked.push(letter);
+    }
+    marked
+}
+
+/// Returns a reply that browsers save as a file and caches don't keep.
+pub fn as_file(table: impl Into<Body>, name: &str) -> Response {
+    let mut response = Response::new(table.into());
+    let headers = response.headers_mut();
+    let kind = HeaderValue::from_static("text/csv; charset=utf-8; header=present");
+    headers.insert(header::CONTENT_TYPE, kind);
+    if let Ok(kept_as) = HeaderValue::from_str(&format!("attachment; filename=\"{name}\"")) {
+        headers.insert(header::CONTENT_DISPOSITION, kept_as);
+    }
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("private, no-store"));
+    response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_stay_one_cell_and_are_never_formulas() {
+        let cell = |text| Csv::PLAIN.text(text);
+        assert_eq!(cell("Ariadne"), "Ariadne");
+        assert_eq!(cell("Ariadne, \"live\""), "\"Ariadne, \"\"live\"\"\"");
+        assert_eq!(cell("=HYPERLINK(1)"), "'=HYPERLINK(1)");
+        assert_eq!(cell("\u{ff1d}1"), "'\u{ff1d}1");
+        assert_eq!(cell("-1,2"), "\"'-1,2\"");
+        assert_eq!(cell("a\nb"), "\"a\nb\"");
+        assert_eq!(cell("a\r\n=b"), "\"a\r\n'=b\"");
+        // In half of Europe, Excel separates cells by semicolons.
+        assert_eq!(cell("Ek;=1+1;"), "Ek;'=1+1;");
+        assert_eq!(cell("Ek;\"=1+1"), "\"Ek;\"\"'=1+1\"");
+        assert_eq!(cell("Ann-Marie; A-1"), "Ann-Marie; A-1");
+    }
+
+    #[test]
+    fn excel_gets_the_letters_and_columns_of_its_country() {
+        let wanted = |query| Csv::wanted(&Query::parse(query).unwrap());
+        let german = wanted("format=csv&separator=;").unwrap().unwrap();
+        assert_eq!(german.head(&["name", "gross"]), "\u{feff}name;gross\r\n");
+        let cells = [german.text("Müller; Zoë"), german.amount("-12.05".to_owned())];
+        assert_eq!(german.line(&cells), "\"Müller; Zoë\";-12,05\r\n");
+        let british = wanted("format=csv&separator=,").unwrap().unwrap();
+        assert_eq!(british.head(&["a", "b"]), "\u{feff}a,b\r\n");
+        assert_eq!(british.amount("12.05".to_owned()), "12.05");
+        // Programs would take the byte order mark for a part of the first column's name.
+        assert_eq!(wanted("format=csv").unwrap(), Some(Csv::PLAIN));
+        assert_eq!(Csv::PLAIN.head(&["a", "b"]), "a,b\r\n");
+        for odd in ["format=csv&separator=x", "separator=;", "format=json&separator=;"] {
+            assert!(wanted(odd).is_err(), "{odd}");
+        }
+    }
+}

@@ -1,0 +1,301 @@
+//! Keeps the index up to date: reads each shard once, then follows its changes.
+//!
+//! Most changes of seats are counted from the feed alone. After others (a changed event, a sale whose seats may have
+//! been taken back late), the event is read again, a few at a time. Duplicate deliveries are recognised by their
+//! revision.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use api_base::place_counts::places;
+use rowlock_client::WatchError;
+use rowlock_client::terms::TermsChange;
+use rowlock_client::types::{BookingState, Change, ChangeKind, EventId, SeatsReturned, ShardId};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use super::pending::Pending;
+use crate::app::App;
+use crate::payment::reconcile::Reconciler;
+
+const PAGE_EVENTS: u32 = 200;
+/// Changes of a shard from before this server's start that are read for the requests in them.
+const READ_BACK_MAX: u64 = 10_000;
+const READ_BACK_TIME_MAX: Duration = Duration::from_secs(2);
+const PAUSE: Duration = Duration::from_millis(500);
+/// Interval at which events that were sold are read again, and the most at a time.
+const REFRESH_EVERY: Duration = Duration::from_secs(2);
+const REFRESH_MAX: usize = 20;
+
+/// Follows one shard until `stop`. After a panic, the shard is read `anew`: the list of events to read again is lost,
+/// and the change that caused the panic may still be the next.
+pub(crate) async fn follow(
+    app: App,
+    shard: ShardId,
+    reconciler: Reconciler,
+    stop: CancellationToken,
+    anew: bool,
+) {
+    let endless = async {
+        // An index on disk continues from its revision of the feed.
+        if let Some(revision) = app.index.position(shard).filter(|_| !anew) {
+            tracing::debug!(shard = shard.0, revision, "goes on with the changes of a shard");
+            app.index.shard_is_read(shard);
+            read_back(&app, shard, revision).await;
+            follow_from(&app, shard, revision, &reconciler).await;
+        }
+        loop {
+            match read_all(&app, shard, &reconciler).await {
+                Ok(revision) => {
+                    read_back(&app, shard, revision).await;
+                    app.index.shard_is_read(shard);
+                    app.index.is_at(shard, revision);
+                    app.boards.touch_all();
+                    follow_from(&app, shard, revision, &reconciler).await;
+                }
+                Err(error) => tracing::warn!(shard = shard.0, %error, "read events of a shard"),
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+    };
+    if stop.run_until_cancelled(endless).await.is_none() {
+        tracing::debug!(shard = shard.0, "no longer follows a shard");
+    }
+}
+
+/// Reads every event of the shard. Returns the revision from which the feed has to continue.
+async fn read_all(
+    app: &App,
+    shard: ShardId,
+    reconciler: &Reconciler,
+) -> Result<u64, rowlock_client::Error> {
+    let mut after = None;
+    let mut from = u64::MAX;
+    loop {
+        app.index.room().await;
+        let page = app.replicas.events_of(shard, after, PAGE_EVENTS).await?;
+        // The first page is the oldest: the feed goes on from there, and counts what is newer.
+        from = from.min(page.at.revision);
+        after = page.value.items.last().map(|event| event.id);
+        for event in page.value.items {
+            if places(&event).held > 0 {
+                reconciler.look_through(event.id);
+            }
+            app.events.renew(&event);
+            app.index.put(event, page.at.revision);
+        }
+        if !page.value.more || after.is_none() {
+            return Ok(from);
+        }
+    }
+}
+
+/// Reads the last changes before `revision` for the requests in them: a client that asked another server a moment ago
+/// may come here next.
+async fn read_back(app: &App, shard: ShardId, revision: u64) {
+    let after = revision.saturating_sub(READ_BACK_MAX);
+    let mut feed = app.inventory.watch(shard, after);
+    let reading = async {
+        let mut read = after;
+        while read < revision
+            && let Ok(batch) = feed.next().await
+        {
+            let before = batch.changes.iter().take_while(|change| change.revision <= revision);
+            before.for_each(|change| app.effects.see(change));
+            // A batch without changes proves nothing: its sender may lag behind.
+            read = batch.changes.last().map_or(read, |change| change.revision);
+        }
+    };
+    if tokio::time::timeout(READ_BACK_TIME_MAX, reading).await.is_err() {
+        tracing::debug!(shard = shard.0, "the last changes of a shard take too long to read");
+    }
+    app.effects.is_at(shard, revision);
+}
+
+/// Follows the feed until it has a gap.
+async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reconciler) {
+    // Debts from before `revision` are in no index.
+    reconciler.look_through_all(shard);
+    let mut feed = app.inventory.watch(shard, revision);
+    let mut pending = Pending::new(app.index.is_kept());
+    let mut seen = revision;
+    let mut next_refresh = Instant::now() + REFRESH_EVERY;
+    loop {
+        match tokio::time::timeout_at(next_refresh, feed.next()).await {
+            Ok(Ok(batch)) => {
+                app.index.heard(shard);
+                let mut changed = BTreeSet::new();
+                for change in &batch.changes {
+                    take(app, change, &mut changed, &mut pending);
+                    app.boards.see(&change.kind);
+                    reconciler.see(change);
+                    app.effects.see(change);
+                    app.metrics.lapsed(app.lapses.see(&change.kind));
+                    app.risk.watch.see(change);
+                    seen = seen.max(change.revision);
+                }
+                app.effects.is_at(shard, seen);
+                for event in changed {
+                    // Seats may have changed hands in the same batch, before the event was known here.
+                    let is_sold = pending.is_stale(event);
+                    read_one(app, event, &mut pending, Why::Changed).await;
+                    if is_sold {
+                        app.index.adjust(event, 0, |_| {});
+                    }
+                }
+                let changes = batch.changes.iter();
+                let events =
+                    changes.filter(|it| matches!(it.kind, ChangeKind::EventChanged { .. }));
+                events.for_each(|change| app.index.made(change.time_ms));
+                app.index.is_at(shard, pending.position(seen));
+            }
+            Ok(Err(WatchError::Compacted { .. })) => {
+                tracing::info!(shard = shard.0, "the feed was compacted; reads the shard again");
+                return;
+            }
+            Ok(Err(error)) => {
+                tracing::warn!(shard = shard.0, %error, "follow the changes of a shard");
+                return;
+            }
+            Err(_) => {}
+        }
+        if Instant::now() >= next_refresh {
+            for event in pending.next(REFRESH_MAX) {
+                read_one(app, event, &mut pending, Why::Counts).await;
+            }
+            app.index.is_at(shard, pending.position(seen));
+            next_refresh = Instant::now() + REFRESH_EVERY;
+        }
+    }
+}
+
+/// Applies a change to the index. Events in `changed` are read again at once, stale ones when there is time.
+fn take(app: &App, change: &Change, changed: &mut BTreeSet<EventId>, pending: &mut Pending) {
+    let revision = change.revision;
+    let returned = |back: &SeatsReturned, pending: &mut Pending| {
+        let count = seats(&back.seats);
+        let known = app.index.adjust(back.event, revision, |counts| {
+            counts.held = counts.held.saturating_sub(count);
+            counts.free = counts.free.saturating_add(count).min(counts.total);
+        });
+        pending.changed(back.event, revision);
+        if !known {
+            pending.stale(back.event);
+        }
+    };
+    match &change.kind {
+        ChangeKind::EventChanged { event, .. } => {
+            pending.changed(*event, revision);
+            changed.insert(*event);
+        }
+        ChangeKind::SeatsHeld { event, seats: held, .. } => {
+            let count = seats(held);
+            let known = app.index.adjust(*event, revision, |counts| {
+                counts.free = counts.free.saturating_sub(count);
+                counts.held = counts.held.saturating_add(count);
+            });
+            pending.changed(*event, revision);
+            if !known {
+                pending.stale(*event);
+            }
+        }
+        ChangeKind::SeatsReturned(back) if back.state == BookingState::Refunded => {
+            pending.changed(back.event, revision);
+            pending.stale(back.event);
+        }
+        ChangeKind::SeatsReturned(back) => returned(back, pending),
+        ChangeKind::HoldsExpired(holds) => {
+            // One change ends many holds. Their seats are added up by event, since an event counts each revision only
+            // once.
+            let mut events: Vec<SeatsReturned> = Vec::new();
+            for hold in holds {
+                match events.iter_mut().find(|known| known.event == hold.event) {
+                    Some(known) => known.seats.extend(&hold.seats),
+                    None => events.push(hold.clone()),
+                }
+            }
+            for back in &events {
+                returned(back, pending);
+            }
+        }
+        ChangeKind::SeatsSold { event, .. } => {
+            // The seats were held, or free if the payment came late: the event is read again to know.
+            app.index.adjust(*event, 0, |_| {});
+            pending.changed(*event, revision);
+            pending.stale(*event);
+        }
+        // Sold seats came back, free ones were taken out of sale, or other places are on public sale: the event is
+        // read again to know.
+        ChangeKind::SeatsBlocked { event, .. }
+        | ChangeKind::SeatsUnblocked { event, .. }
+        | ChangeKind::PlacesBlocked { event, .. }
+        | ChangeKind::PlacesChanged { event, .. }
+        | ChangeKind::Terms {
+            event,
+            change:
+                TermsChange::ChannelPut(_)
+                | TermsChange::SeatsKept { .. }
+                | TermsChange::SeatsFreed(_)
+                | TermsChange::ChannelReleased(_),
+        } => {
+            app.index.adjust(*event, 0, |_| {});
+            pending.changed(*event, revision);
+            pending.stale(*event);
+        }
+        ChangeKind::PaymentStarted { .. }
+        | ChangeKind::Terms { .. }
+        | ChangeKind::IntentAttached { .. }
+        | ChangeKind::PaymentFailed { .. }
+        | ChangeKind::RefundOwed { .. }
+        | ChangeKind::VenuePut { .. }
+        | ChangeKind::UserChanged { .. }
+        | ChangeKind::Organisation(_)
+        | ChangeKind::SeatMapSealed { .. }
+        | ChangeKind::HoldExtended { .. }
+        | ChangeKind::PlacesRefunded { .. }
+        | ChangeKind::RefundSettled { .. }
+        | ChangeKind::TicketTransferred { .. }
+        | ChangeKind::TicketRedeemed { .. }
+        | ChangeKind::TicketUnredeemed { .. }
+        | ChangeKind::Queue { .. }
+        | ChangeKind::Money { .. }
+        | ChangeKind::Waitlist { .. }
+        | ChangeKind::TicketVoided { .. }
+        | ChangeKind::ScanConflict { .. }
+        | ChangeKind::Consumer { .. }
+        | ChangeKind::Other => {}
+    }
+}
+
+fn seats(seats: &[u32]) -> u32 {
+    u32::try_from(seats.len()).unwrap_or(u32::MAX)
+}
+
+/// Why an event is read again.
+#[derive(Clone, Copy)]
+enum Why {
+    /// Its data has changed.
+    Changed,
+    /// Only its seats have changed hands.
+    Counts,
+}
+
+async fn read_one(app: &App, event: EventId, pending: &mut Pending, why: Why) {
+    match app.replicas.event(event).await {
+        Ok(found) => {
+            app.events.renew(&found.value);
+            match why {
+                // On disk the document needs the new counts too, or the stored position could not advance.
+                Why::Counts if !app.index.is_kept() => {
+                    app.index.count(found.value, found.at.revision)
+                }
+                Why::Changed | Why::Counts => app.index.put(found.value, found.at.revision),
+            }
+            pending.written(event);
+        }
+        Err(error) => {
+            tracing::debug!(%event, %error, "read an event that changed");
+            pending.stale(event);
+        }
+    }
+}

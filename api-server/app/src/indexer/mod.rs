@@ -1,0 +1,34 @@
+//! The loops that keep the search index in step with the shards: `feed` follows each shard, and `committer` commits in
+//! batches. The feed also hands each change to the server's caches and broadcasters, and to the reconciler.
+//!
+//! Invariant: a position on disk is never past a change that no document has (`pending`).
+
+mod committer;
+mod feed;
+mod pending;
+
+use futures_util::FutureExt as _;
+use rowlock_client::types::ShardId;
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
+
+use crate::app::App;
+use crate::payment::reconcile::Reconciler;
+use crate::supervisor::supervise;
+
+/// Follows every shard until `stop`; the handle ends when the last commit is done.
+pub fn start(app: &App, reconciler: &Reconciler, stop: &CancellationToken) -> JoinHandle<()> {
+    for event in app.index.held() {
+        reconciler.look_through(event);
+    }
+    for shard in (0..app.inventory.shard_count()).map(ShardId) {
+        let (of, reconciler, stop) = (app.clone(), reconciler.clone(), stop.clone());
+        tokio::spawn(supervise(app.clone(), "search", move |again| {
+            feed::follow(of.clone(), shard, reconciler.clone(), stop.clone(), again).boxed()
+        }));
+    }
+    let (of, stop) = (app.clone(), stop.clone());
+    tokio::spawn(supervise(app.clone(), "search-commits", move |_| {
+        committer::keep(of.clone(), stop.clone()).boxed()
+    }))
+}

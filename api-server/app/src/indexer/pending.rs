@@ -1,0 +1,95 @@
+//! Events of a shard that have to be read again, and the revision up to which the index on disk can be trusted.
+//!
+//! Counts are kept in memory and change with every hold; the document on disk has the counts of the time when it was
+//! written. So the feed position that is stored with the documents is one before the oldest change of seats that no
+//! document has: from there on the feed delivers all missing changes, and duplicates are recognised by their revision.
+//! Events whose seats changed are written again bit by bit, so that the position advances.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rowlock_client::types::EventId;
+
+#[derive(Debug, Default)]
+pub(crate) struct Pending {
+    /// Events whose counts can't be kept by the feed alone.
+    stale: BTreeSet<EventId>,
+    /// For each event, the revision of the first change that its document lacks; not used by an index in memory.
+    unwritten: BTreeMap<EventId, u64>,
+    is_kept: bool,
+}
+
+impl Pending {
+    pub(crate) fn new(is_kept: bool) -> Self {
+        Self { is_kept, ..Self::default() }
+    }
+
+    /// Records that the seats of an event changed.
+    pub(crate) fn changed(&mut self, event: EventId, revision: u64) {
+        if self.is_kept {
+            self.unwritten.entry(event).or_insert(revision);
+        }
+    }
+
+    /// Records that the event has to be read again.
+    pub(crate) fn stale(&mut self, event: EventId) {
+        self.stale.insert(event);
+    }
+
+    pub(crate) fn is_stale(&self, event: EventId) -> bool {
+        self.stale.contains(&event)
+    }
+
+    /// Returns up to `most` events to read next: those that may be wrong before those that are not written.
+    pub(crate) fn next(&self, most: usize) -> Vec<EventId> {
+        let mut next: Vec<EventId> = self.stale.iter().copied().take(most).collect();
+        let mut oldest: Vec<_> =
+            self.unwritten.iter().filter(|(event, _)| !self.stale.contains(event)).collect();
+        oldest.sort_unstable_by_key(|(_, revision)| **revision);
+        next.extend(oldest.into_iter().map(|(event, _)| *event).take(most - next.len()));
+        next
+    }
+
+    /// Records that the event was read after every change so far, and that its document will be written.
+    pub(crate) fn written(&mut self, event: EventId) {
+        self.stale.remove(&event);
+        self.unwritten.remove(&event);
+    }
+
+    /// Returns the revision up to which documents have every change, if all up to `revision` were seen.
+    pub(crate) fn position(&self, revision: u64) -> u64 {
+        self.unwritten.values().min().map_or(revision, |oldest| oldest.saturating_sub(1))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ONE: EventId = EventId(1);
+    const TWO: EventId = EventId(2);
+
+    #[test]
+    fn the_position_waits_for_the_oldest_change_that_is_not_written() {
+        let mut pending = Pending::new(true);
+        assert_eq!(pending.position(9), 9);
+        pending.changed(TWO, 10);
+        pending.changed(ONE, 11);
+        pending.changed(TWO, 12);
+        assert_eq!(pending.position(12), 9);
+        // The event with the oldest change comes first, unless another is stale.
+        assert_eq!(pending.next(1), [TWO]);
+        pending.stale(ONE);
+        assert_eq!(pending.next(5), [ONE, TWO]);
+        pending.written(TWO);
+        assert_eq!(pending.position(12), 10);
+        pending.written(ONE);
+        assert_eq!((pending.position(13), pending.next(5)), (13, vec![]));
+    }
+
+    #[test]
+    fn an_index_in_memory_writes_nothing_for_its_position() {
+        let mut pending = Pending::new(false);
+        pending.changed(ONE, 3);
+        assert_eq!((pending.position(3), pending.next(5)), (3, vec![]));
+    }
+}

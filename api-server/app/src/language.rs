@@ -1,0 +1,28 @@
+//! Chooses the language of emails and printed tickets for an event.
+
+use std::time::Duration;
+
+use api_base::i18n::Language;
+use rowlock_client::types::Event;
+
+use crate::app::App;
+
+/// Timeout for reading the language that an organisation has chosen, before letters and papers do without it.
+const CHOICE_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// Returns the language that the event's organisation has chosen. `None`: it has chosen none, or can't be asked now.
+async fn chosen_language(app: &App, event: &Event) -> Option<Language> {
+    let asked = app.members.of(&app.inventory, event.spec.organisation?);
+    let found = tokio::time::timeout(CHOICE_TIME_MAX, asked).await;
+    Language::parse(&found.ok()?.ok()??.language)
+}
+
+/// Returns the language of letters about an event, since their readers can't be asked.
+pub async fn language_of(app: &App, event: &Event) -> Language {
+    chosen_language(app, event).await.unwrap_or_else(|| Language::of_place(event))
+}
+
+/// Returns the language of tickets to print: that of the user who prints them, unless the organisation has chosen one.
+pub async fn language_on_paper(app: &App, event: &Event) -> Language {
+    chosen_language(app, event).await.unwrap_or_else(Language::now)
+}

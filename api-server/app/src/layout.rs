@@ -1,0 +1,206 @@
+//! Cache of seat maps: decoded once, and named by hash, so never stale.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::{Arc, PoisonError, RwLock};
+
+use api_base::i18n::t;
+use api_base::places::PlaceKind;
+use rowlock_client::types::{SeatMapHash, Slot};
+use rowlock_client::{Client, Error};
+use rowlock_proto::seat_map::{Row, Seat, SeatMap, Section, flag};
+use serde::Serialize;
+use tokio::sync::OnceCell;
+use utoipa::ToSchema;
+
+/// Size of the cache. Beyond it all layouts are evicted, and read again when they are needed.
+const LAYOUTS_MAX: usize = 256;
+
+/// A seat map in which a seat is found by its index.
+#[derive(Debug)]
+pub struct Layout {
+    pub map: SeatMap,
+    /// Indexes of each seat's section, its row, and its place in the row.
+    places: Vec<(u32, u32, u32)>,
+}
+
+/// One seat, with its section and row.
+#[derive(Clone, Copy, Debug)]
+pub struct Place<'a> {
+    pub section: &'a Section,
+    pub row: &'a Row,
+    pub seat: &'a Seat,
+}
+
+impl Place<'_> {
+    pub const fn has(self, mark: u8) -> bool {
+        self.seat.flags & mark != 0
+    }
+
+    /// The seat's number and its marks, for people: `12 (restricted view)`.
+    pub fn marked_number(self) -> String {
+        let words = [
+            (flag::WHEELCHAIR, t!("wheelchair space")),
+            (flag::COMPANION, t!("wheelchair companion")),
+            (flag::RESTRICTED_VIEW, t!("restricted view")),
+        ];
+        let marks: Vec<_> =
+            words.iter().filter(|(mark, _)| self.has(*mark)).map(|(_, word)| *word).collect();
+        match marks.as_slice() {
+            [] => self.seat.label.clone(),
+            marks => format!("{} ({})", self.seat.label, marks.join(", ")),
+        }
+    }
+}
+
+impl Layout {
+    pub fn new(map: SeatMap) -> Self {
+        let mut places = Vec::with_capacity(map.seat_count());
+        for (s, section) in (0..).zip(&map.sections) {
+            for (r, row) in (0..).zip(&section.rows) {
+                places.extend((0..).zip(&row.seats).map(|(seat, _)| (s, r, seat)));
+            }
+        }
+        Self { map, places }
+    }
+
+    pub fn place(&self, index: u32) -> Option<Place<'_>> {
+        let &(s, r, seat) = self.places.get(usize::try_from(index).ok()?)?;
+        let section = self.map.sections.get(usize::try_from(s).ok()?)?;
+        let row = section.rows.get(usize::try_from(r).ok()?)?;
+        Some(Place { section, row, seat: row.seats.get(usize::try_from(seat).ok()?)? })
+    }
+
+    /// Returns the indexes of the categories that have places.
+    pub fn categories_with_places(&self) -> BTreeSet<u8> {
+        let rows = self.map.sections.iter().flat_map(|section| &section.rows);
+        let seats = rows.flat_map(|row| &row.seats).map(|seat| seat.category);
+        seats.chain(self.map.areas.iter().map(|area| area.category)).collect()
+    }
+
+    /// Returns the index of a place's category.
+    pub fn category_of(&self, kind: PlaceKind) -> Option<u32> {
+        let category = match kind {
+            PlaceKind::Seat(seat) => self.place(seat)?.seat.category,
+            PlaceKind::Area(area) => self.map.areas.get(usize::try_from(area).ok()?)?.category,
+        };
+        Some(u32::from(category))
+    }
+
+    /// Returns the name of an area; empty if there is none.
+    pub fn area_name(&self, index: u32) -> &str {
+        let area = usize::try_from(index).ok().and_then(|index| self.map.areas.get(index));
+        area.map_or("", |area| area.name.as_str())
+    }
+
+    /// Returns the name of a category; empty if there is none.
+    pub fn category_name(&self, index: u32) -> &str {
+        let category = usize::try_from(index).ok().and_then(|it| self.map.categories.get(it));
+        category.map_or("", |category| category.name.as_str())
+    }
+
+    /// Every seat with its index.
+    pub fn seats(&self) -> impl Iterator<Item = (u32, Place<'_>)> {
+        let seats = self.map.seats();
+        seats.map(|(index, section, row, seat)| (index, Place { section, row, seat }))
+    }
+}
+
+/// Section, row and number of a seat.
+#[derive(Clone, Debug, Default, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SeatLabel {
+    pub section: String,
+    pub row: String,
+    pub seat_number: String,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    wheelchair: bool,
+    /// For somebody who accompanies a wheelchair user.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    companion: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    restricted_view: bool,
+    /// The number with these marks, for people.
+    #[serde(skip)]
+    pub marked_number: String,
+}
+
+impl SeatLabel {
+    /// Returns the label of a place. One in an area has the area's name and nothing else.
+    pub fn of_place(layout: &Layout, kind: PlaceKind) -> Self {
+        match kind {
+            PlaceKind::Seat(seat) => Self::of(layout, seat),
+            PlaceKind::Area(area) => {
+                let section = layout.area_name(area).to_owned();
+                Self { section, ..Self::default() }
+            }
+        }
+    }
+
+    /// For people: `row A, seat 1`, or an area's name.
+    pub fn words(&self) -> String {
+        if self.row.is_empty() {
+            self.section.clone()
+        } else {
+            t!("row {0}, seat {1}", self.row, self.seat_number)
+        }
+    }
+
+    /// The same with the seat's marks, such as a restricted view.
+    pub(crate) fn marked_words(&self) -> String {
+        t!("row {0}, seat {1}", self.row, self.marked_number)
+    }
+
+    pub fn of(layout: &Layout, seat: u32) -> Self {
+        match layout.place(seat) {
+            Some(place) => Self {
+                section: place.section.name.clone(),
+                row: place.row.label.clone(),
+                seat_number: place.seat.label.clone(),
+                wheelchair: place.has(flag::WHEELCHAIR),
+                companion: place.has(flag::COMPANION),
+                restricted_view: place.has(flag::RESTRICTED_VIEW),
+                marked_number: place.marked_number(),
+            },
+            None => {
+                let number = seat.to_string();
+                Self { seat_number: number.clone(), marked_number: number, ..Self::default() }
+            }
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct Layouts(RwLock<HashMap<SeatMapHash, Cell>>);
+
+/// Filled by the first request that needs the layout; concurrent requests wait for it.
+type Cell = Arc<OnceCell<Arc<Layout>>>;
+
+impl Layouts {
+    /// Returns the layout named `map`, from the cache or from the shard of `slot`.
+    pub async fn get(
+        &self,
+        inventory: &Client,
+        slot: Slot,
+        map: SeatMapHash,
+    ) -> Result<Arc<Layout>, Error> {
+        let known = self.0.read().unwrap_or_else(PoisonError::into_inner).get(&map).cloned();
+        let cell = known.unwrap_or_else(|| self.insert(map));
+        let read = async || {
+            let bytes = inventory.seat_map(slot, map).await?;
+            let decoded = SeatMap::decode(&bytes).map_err(|error| Error::Unavailable {
+                reason: format!("seat map {map}: {error}"),
+            })?;
+            Ok(Arc::new(Layout::new(decoded)))
+        };
+        cell.get_or_try_init(read).await.cloned()
+    }
+
+    fn insert(&self, map: SeatMapHash) -> Cell {
+        let mut layouts = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        if layouts.len() >= LAYOUTS_MAX {
+            layouts.clear();
+        }
+        // Another request may have added the layout meanwhile.
+        Arc::clone(layouts.entry(map).or_default())
+    }
+}

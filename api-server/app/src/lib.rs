@@ -1,0 +1,58 @@
+//! The state that all routes share ([`app::App`]), and the work that is done with it, for a request or in a background
+//! loop.
+//!
+//! Owns: accounts and tokens, permissions, payments in progress, receipts, notifications, webhooks, live seat maps,
+//! caches, and the HTTP code that all routes use. Must not: keep anything that another server would need.
+//!
+//! Invariants:
+//! - Only [`access`] decides whether a caller may act for an organiser.
+//! - Background loops are started through [`supervisor`], which restarts them after a panic.
+//! - Imports point down, and a part of the state never takes `App`:
+//!
+//! ```text
+//!   bearer, layers, accounts, api_keys, organisations, access, auth, find …     work for a request
+//!   payment, indexer, notify, webhooks, live, user_lists …                      work in a loop
+//!   app                                                                         the state
+//!   caches, broadcasters, risk, payment_state, webhook_sender, metrics …        its parts
+//!   http, tokens, layout, bill                                                  what requests and replies are made of
+//! ```
+
+pub mod access;
+pub mod accounts;
+pub mod api_keys;
+pub mod app;
+pub mod auth;
+pub mod bearer;
+pub mod bill;
+pub mod broadcasters;
+pub mod caches;
+mod expiry_tracker;
+pub mod find;
+pub mod http;
+pub mod indexer;
+pub mod language;
+pub mod layers;
+pub mod layout;
+pub mod live;
+pub mod max_age;
+pub mod metrics;
+pub mod notify;
+pub mod organisations;
+mod overload;
+mod passwords;
+pub mod payment;
+mod payment_state;
+pub mod proof_of_work;
+mod quorum;
+pub mod receipts;
+pub mod risk;
+pub mod risk_checks;
+pub mod sales;
+pub mod seller;
+pub mod supervisor;
+pub mod tokens;
+pub mod traces;
+pub mod user_lists;
+pub mod visits;
+pub mod webhook_sender;
+pub mod webhooks;

@@ -1,0 +1,166 @@
+//! Reads for visitors who only browse: followers answer them, from their own state (P9).
+//!
+//! `Rowlock-Age-Ms` says how old an answer may be; an answer without it is current. For callers who sell, buy, or are
+//! known by a token or a booking, leaders are asked, unless they give a `maxAge`. Other callers may see the following:
+//!
+//! - A page offers a seat that is gone. Its hold is refused, as whenever somebody was quicker.
+//! - Somebody changed a thing by this server, and looks at it as a stranger: no answer is older than the last change.
+//! - An event was published a moment ago: that there is none is not taken from an old answer.
+//! - Another replica answers than before, and is behind it: the client asks again (`Client::from_replicas`).
+//! - A follower is cut off: it knows its age by its own questions to the leader (`node/src/group/current.rs`).
+//! - No follower answers: the leader does. Nobody leads: older answers will do, up to `BROWSING`.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+use api_base::position::with_age;
+use api_base::problem::Problem;
+use api_base::query::Query;
+use axum::response::Response;
+use rowlock_client::types::{Event, EventId};
+use rowlock_client::{Answered, Client, Error};
+
+use crate::access;
+use crate::app::App;
+use crate::caches::seats::Reading;
+use crate::http::Caller;
+
+/// Greatest age of an answer while nothing fails, whatever the caller allows.
+const USUAL: Duration = Duration::from_secs(1);
+/// Timeout for such a current answer. After it an older one will do.
+const USUAL_TIME_MAX: Duration = Duration::from_secs(1);
+/// Greatest age of an answer for anonymous visitors.
+const BROWSING: Duration = Duration::from_secs(10);
+const SECONDS_MAX: u32 = 3_600;
+
+/// The greatest age of an answer.
+#[derive(Clone, Copy, Debug)]
+pub struct MaxAge(Duration);
+
+impl MaxAge {
+    /// The answer may not miss any change.
+    pub const CURRENT: Self = Self(Duration::ZERO);
+
+    /// Returns the greatest age for callers that don't give one. Known callers may look for something that they have
+    /// just changed, on any server.
+    pub const fn usual(is_known: bool) -> Self {
+        if is_known { Self::CURRENT } else { Self(BROWSING) }
+    }
+
+    /// Returns the caller's `maxAge`, if there is one.
+    pub fn of(query: &Query) -> Result<Option<Self>, Problem> {
+        let Some(seconds) = query.number::<u32>("maxAge")? else { return Ok(None) };
+        if seconds > SECONDS_MAX {
+            return Err(Problem::field("maxAge", format!("must be 0 to {SECONDS_MAX} seconds")));
+        }
+        Ok(Some(Self(Duration::from_secs(seconds.into()))))
+    }
+
+    pub const fn reads(self, app: &App, event: EventId) -> Reads<'_> {
+        Reads { app, event, age_max: self.0, oldest_ms: AtomicU32::new(0) }
+    }
+}
+
+/// Everything that one answer reads about an event.
+#[derive(Debug)]
+pub struct Reads<'a> {
+    pub app: &'a App,
+    pub event: EventId,
+    age_max: Duration,
+    /// Age of the oldest part of the answer.
+    oldest_ms: AtomicU32,
+}
+
+impl Reads<'_> {
+    pub const fn are_current(&self) -> bool {
+        self.age_max.is_zero()
+    }
+
+    /// Calls `read` with a client that may ask followers, and perhaps again with one that accepts older answers.
+    pub async fn read<T, F>(&self, read: impl Fn(Client) -> F) -> Result<Answered<T>, Error>
+    where
+        F: Future<Output = Result<Answered<T>, Error>>,
+    {
+        let inventory = &self.app.inventory;
+        if self.are_current() {
+            return read(inventory.clone()).await;
+        }
+        let since_write = inventory.since_write(self.event.slot());
+        let usual = since_write.map_or(USUAL, |since| since.min(USUAL));
+        let usual = inventory.from_replicas(usual).with_call_timeout(USUAL_TIME_MAX);
+        let mut found = read(usual).await;
+        if self.age_max > USUAL && matches!(found, Err(Error::Unavailable { .. })) {
+            found = read(inventory.from_replicas(self.age_max)).await;
+        }
+        match &mut found {
+            Ok(found) => self.note(*found.at.age_ms.get_or_insert(0)),
+            Err(Error::Refused(refusal)) => {
+                self.note(refusal.at.as_ref().and_then(|at| at.age_ms).unwrap_or(0));
+            }
+            Err(_) => {}
+        }
+        found
+    }
+
+    /// Like `read`, for something that the caller names: if an old answer doesn't have it, asks for a current one.
+    pub async fn find<T, F>(&self, read: impl Fn(Client) -> F) -> Result<Answered<T>, Error>
+    where
+        F: Future<Output = Result<Answered<T>, Error>>,
+    {
+        match self.read(&read).await {
+            Err(Error::Refused(_)) if !self.are_current() => read(self.app.replicas.clone()).await,
+            found => found,
+        }
+    }
+
+    fn note(&self, age_ms: u32) {
+        self.oldest_ms.fetch_max(age_ms, Ordering::Relaxed);
+    }
+
+    /// Returns the seats, with one read for all concurrent requests.
+    pub async fn seats(&self) -> Result<Arc<Reading>, Error> {
+        if self.are_current() {
+            return self.app.readings.get(&self.app.replicas, self.event).await;
+        }
+        let event = self.event;
+        let read = || self.read(move |client| async move { client.seats(event).await });
+        let found = self.app.old_readings.shared(event, read).await?;
+        let age_ms = found.seats.at.age_ms.unwrap_or(0);
+        if Duration::from_millis(age_ms.into()) > self.age_max {
+            // These seats were read for callers that accept older ones.
+            return Err(Error::Unavailable {
+                reason: "there are only older answers now".to_owned(),
+            });
+        }
+        self.note(age_ms);
+        Ok(found)
+    }
+
+    /// The event, if the caller may see it.
+    pub async fn event_to_see(&self, caller: Option<&Caller>) -> Result<Answered<Event>, Problem> {
+        let id = self.event;
+        if !self.are_current() {
+            match self.read(|client| async move { client.event(id).await }).await {
+                Ok(found) => {
+                    if access::must_see(self.app, caller, &found.value).await.is_ok() {
+                        return Ok(found);
+                    }
+                }
+                Err(Error::Refused(_)) => {}
+                Err(error) => return Err(error.into()),
+            }
+            // It may have been published since.
+        }
+        access::event_to_see(self.app, &id.to_string(), caller).await
+    }
+
+    /// Adds the header that says how old an answer may be.
+    pub fn told(&self, response: Response) -> Response {
+        if self.are_current() {
+            return response;
+        }
+        let oldest_ms = self.oldest_ms.load(Ordering::Relaxed);
+        with_age(response, Duration::from_millis(oldest_ms.into()))
+    }
+}

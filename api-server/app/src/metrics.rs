@@ -1,0 +1,301 @@
+//! Metrics of this server. Names are the reference's, so that its dashboards and alerts work.
+
+use std::sync::atomic::AtomicU64;
+use std::time::Duration;
+
+use api_search::lag::LagNow;
+use prometheus_client::encoding::text::encode;
+use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
+use prometheus_client::registry::Registry;
+use rowlock_client::tls::Expiry;
+use rowlock_client::types::EventId;
+
+/// Stands for all methods that no route has.
+pub(crate) const UNKNOWN: &str = "other";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
+#[expect(non_camel_case_types, reason = "the labels are written as they are named here")]
+pub enum BookingStatus {
+    attempt,
+    success,
+    /// Seats taken, sale closed and the like: an answer, not a failure.
+    refused,
+    failed,
+    /// The hold lapsed: nobody paid in time.
+    expired,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct BookingLabels {
+    status: BookingStatus,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct RequestLabels {
+    method: String,
+    route: String,
+    status: u16,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct EventLabels {
+    event_id: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct OutcomeLabels {
+    outcome: &'static str,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct ProviderLabels {
+    provider: &'static str,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct TaskLabels {
+    task: &'static str,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct CertificateLabels {
+    certificate: &'static str,
+}
+
+#[derive(Debug)]
+pub struct Metrics {
+    registry: Registry,
+    bookings: Family<BookingLabels, Counter>,
+    booking_seconds: Histogram,
+    lock_seconds: Histogram,
+    requests: Family<RequestLabels, Counter>,
+    request_seconds: Histogram,
+    available: Family<EventLabels, Gauge>,
+    payments: Family<OutcomeLabels, Counter>,
+    payment_seconds: Histogram,
+    provider_up: Family<ProviderLabels, Gauge>,
+    refunds_owed: Gauge,
+    task_panics: Family<TaskLabels, Counter>,
+    overloaded: Gauge,
+    streams: Gauge,
+    webhooks: Family<OutcomeLabels, Counter>,
+    certificates: Family<CertificateLabels, Gauge>,
+    search: SearchMetrics,
+}
+
+impl Default for Metrics {
+    fn default() -> Self {
+        let mut registry = Registry::default();
+        let bookings = Family::default();
+        let booking_seconds = Histogram::new(exponential_buckets(0.001, 2.0, 14));
+        let lock_seconds = Histogram::new(exponential_buckets(0.001, 2.0, 14));
+        let requests = Family::default();
+        let request_seconds = Histogram::new(exponential_buckets(0.001, 2.0, 14));
+        let available = Family::default();
+        let payments = Family::default();
+        let payment_seconds = Histogram::new(exponential_buckets(0.01, 2.0, 12));
+        let provider_up = Family::default();
+        let refunds_owed = Gauge::default();
+        let task_panics = Family::default();
+        let webhooks = Family::default();
+        registry.register("bookings", "Booking attempts by outcome", bookings.clone());
+        registry.register(
+            "booking_duration_seconds",
+            "Time taken to hold seats",
+            booking_seconds.clone(),
+        );
+        registry.register(
+            "lock_acquisition_duration_seconds",
+            "Time until the cluster gave the seats of a hold to its caller",
+            lock_seconds.clone(),
+        );
+        registry.register("http_requests", "Requests answered", requests.clone());
+        registry.register(
+            "http_request_duration_seconds",
+            "Time taken to answer",
+            request_seconds.clone(),
+        );
+        registry.register("available_seats", "Seats left of hot events", available.clone());
+        registry.register("payments", "Payments by outcome", payments.clone());
+        registry.register(
+            "payment_duration_seconds",
+            "Time taken to answer who pays, with what the payment provider took",
+            payment_seconds.clone(),
+        );
+        registry.register(
+            "payment_provider_up",
+            "0 while the payment provider is silent and not asked",
+            provider_up.clone(),
+        );
+        registry.register(
+            "refunds_owed",
+            "Bookings that money has to go back for, as far as this server knows",
+            refunds_owed.clone(),
+        );
+        let what = "Panics of tasks that work beside requests; each began again";
+        registry.register("rowlock_task_panics", what, task_panics.clone());
+        let overloaded = Gauge::default();
+        let what =
+            "1 while new requests are refused, because those at work wait too long for a processor";
+        registry.register("rowlock_overloaded", what, overloaded.clone());
+        let streams = Gauge::default();
+        let what = "Open streams of seats and of places in waiting rooms; a server takes 8,000";
+        registry.register("rowlock_streams", what, streams.clone());
+        let what = "Calls to webhooks by outcome";
+        registry.register("webhook_deliveries", what, webhooks.clone());
+        let certificates = Family::default();
+        registry.register(
+            "rowlock_certificate_expiration_timestamp_seconds",
+            "When the certificate that nodes are shown (own) and that of their CA (ca) end, in seconds since 1970",
+            certificates.clone(),
+        );
+        let search = SearchMetrics::new(&mut registry);
+        Self {
+            registry,
+            bookings,
+            booking_seconds,
+            lock_seconds,
+            requests,
+            request_seconds,
+            available,
+            payments,
+            payment_seconds,
+            provider_up,
+            refunds_owed,
+            task_panics,
+            overloaded,
+            streams,
+            webhooks,
+            certificates,
+            search,
+        }
+    }
+}
+
+impl Metrics {
+    pub fn booking(&self, status: BookingStatus) {
+        self.bookings.get_or_create(&BookingLabels { status }).inc();
+    }
+
+    /// Counts holds that were made here and have lapsed.
+    pub(crate) fn lapsed(&self, holds: u64) {
+        if holds > 0 {
+            self.bookings
+                .get_or_create(&BookingLabels { status: BookingStatus::expired })
+                .inc_by(holds);
+        }
+    }
+
+    pub fn booking_took(&self, took: Duration) {
+        self.booking_seconds.observe(took.as_secs_f64());
+    }
+
+    pub fn seats_took(&self, took: Duration) {
+        self.lock_seconds.observe(took.as_secs_f64());
+    }
+
+    pub fn payment(&self, outcome: &'static str) {
+        self.payments.get_or_create(&OutcomeLabels { outcome }).inc();
+    }
+
+    pub(crate) fn payment_took(&self, took: Duration) {
+        self.payment_seconds.observe(took.as_secs_f64());
+    }
+
+    pub fn request(&self, method: &'static str, route: &str, status: u16, took: Duration) {
+        let labels = RequestLabels { method: method.to_owned(), route: route.to_owned(), status };
+        self.requests.get_or_create(&labels).inc();
+        self.request_seconds.observe(took.as_secs_f64());
+    }
+
+    pub(crate) fn refunds_owed(&self, bookings: usize) {
+        self.refunds_owed.set(i64::try_from(bookings).unwrap_or(i64::MAX));
+    }
+
+    /// Counts further panics of a background task.
+    pub fn panicked(&self, task: &'static str, times: u64) {
+        self.task_panics.get_or_create(&TaskLabels { task }).inc_by(times);
+    }
+
+    pub(crate) fn overloaded(&self, is_overloaded: bool) {
+        self.overloaded.set(i64::from(is_overloaded));
+    }
+
+    pub fn streams(&self, open: usize) {
+        self.streams.set(i64::try_from(open).unwrap_or(i64::MAX));
+    }
+
+    /// Counts a call of a webhook, or lost messages to one.
+    pub fn webhook(&self, outcome: &'static str) {
+        self.webhooks.get_or_create(&OutcomeLabels { outcome }).inc();
+    }
+
+    pub fn provider(&self, provider: &'static str, up: bool) {
+        self.provider_up.get_or_create(&ProviderLabels { provider }).set(i64::from(up));
+    }
+
+    pub fn certificates(&self, expiry: Option<Expiry>) {
+        let Some(Expiry { own_unix_s, ca_unix_s }) = expiry else { return };
+        for (certificate, at) in [("own", own_unix_s), ("ca", ca_unix_s)] {
+            let gauge = self.certificates.get_or_create(&CertificateLabels { certificate });
+            gauge.set(i64::try_from(at).unwrap_or(i64::MAX));
+        }
+    }
+
+    /// The text that a scrape gets; `hot` are the events to show.
+    pub fn text(&self, hot: &[(EventId, u32)], search: &LagNow) -> String {
+        self.search.set(search);
+        self.available.clear();
+        for &(event, available) in hot {
+            let labels = EventLabels { event_id: event.to_string() };
+            self.available.get_or_create(&labels).set(i64::from(available));
+        }
+        let mut text = String::new();
+        if let Err(error) = encode(&mut text, &self.registry) {
+            tracing::error!(%error, "encode metrics");
+        }
+        text
+    }
+}
+
+/// Metrics of the search index, such as how far it is behind the cluster.
+#[derive(Debug)]
+struct SearchMetrics {
+    lag: Gauge<f64, AtomicU64>,
+    silence: Gauge<f64, AtomicU64>,
+    visible: Histogram,
+    documents: Gauge,
+}
+
+impl SearchMetrics {
+    fn new(registry: &mut Registry) -> Self {
+        let (lag, silence): (Gauge<f64, AtomicU64>, Gauge<f64, AtomicU64>) = Default::default();
+        let visible = Histogram::new(exponential_buckets(0.01, 2.0, 12));
+        let documents = Gauge::default();
+        let what = "Age of the oldest change of an event that searches don't show yet";
+        registry.register("rowlock_search_lag_seconds", what, lag.clone());
+        let what = "Time since the last sign of life from the most silent shard";
+        registry.register("rowlock_search_silence_seconds", what, silence.clone());
+        let what = "From a change of an event to the moment when searches showed it";
+        registry.register("rowlock_search_visible_seconds", what, visible.clone());
+        registry.register(
+            "rowlock_search_documents",
+            "Events that can be found",
+            documents.clone(),
+        );
+        Self { lag, silence, visible, documents }
+    }
+
+    fn set(&self, now: &LagNow) {
+        self.lag.set(now.behind.as_secs_f64());
+        self.silence.set(now.silent.as_secs_f64());
+        for took in &now.took {
+            self.visible.observe(took.as_secs_f64());
+        }
+        self.documents.set(i64::try_from(now.documents).unwrap_or(i64::MAX));
+    }
+}

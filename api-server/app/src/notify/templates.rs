@@ -1,0 +1,290 @@
+//! Texts about bookings for users, as letters and as text messages.
+
+use api_base::email::Letter;
+use api_base::i18n::t;
+use api_base::places::{BookedPlace, item, places};
+use api_base::sms::Text;
+use api_base::{money, time};
+use rowlock_client::terms::Fee;
+use rowlock_client::types::{Booking, BookingState, Event, EventState, UserId};
+
+use super::trigger::{Move, Occasion, Turn, paid_back};
+use crate::bill;
+use crate::layout::{Layout, SeatLabel};
+use crate::receipts::Subject;
+
+/// Letters of an event's name in a text message. Carriers charge by the length.
+const NAME_CHARS_MAX: usize = 60;
+
+/// Content of a message, and its reader.
+pub(super) struct Story<'a> {
+    pub(super) occasion: Occasion,
+    pub(super) booking: &'a Booking,
+    pub(super) event: &'a Event,
+    pub(super) reader: UserId,
+    pub(super) public_url: &'a str,
+    /// The secret link of a buyer who may have no account.
+    pub(super) order: Option<String>,
+    /// Payments and refunds with a receipt or a credit note.
+    pub(super) receipts: Vec<Subject>,
+}
+
+impl Story<'_> {
+    fn is_buyer(&self) -> bool {
+        self.reader == self.booking.user
+    }
+
+    fn is_cancelled(&self) -> bool {
+        self.event.state == EventState::Cancelled
+    }
+
+    /// Returns the places that the message is about: a buyer's, or those that the reader has tickets for.
+    fn places(&self) -> impl Iterator<Item = BookedPlace<'_>> {
+        places(self.booking).filter(move |place| match self.occasion {
+            Occasion::Received { place: number, .. } => place.number == number,
+            Occasion::Sold
+            | Occasion::Offered
+            | Occasion::Refunded { .. }
+            | Occasion::PaidBack { .. }
+            | Occasion::TooLate
+            | Occasion::Moved(_) => self.is_buyer() || place.holder(self.booking) == self.reader,
+        })
+    }
+
+    /// Returns the link to more information. No two text messages to one number have the same.
+    fn link(&self) -> String {
+        let base = self.public_url;
+        let ticket = self.places().next().map(|place| self.booking.id.ticket(item(place.number)));
+        let page = match ticket {
+            // Only the buyer has access to the page of a booking.
+            Some(_) if self.is_cancelled() && !self.is_buyer() => {
+                format!("{base}/events/{}", self.event.id)
+            }
+            Some(ticket) if !self.is_buyer() => format!("{base}/tickets/{ticket}"),
+            Some(_) | None => match &self.order {
+                Some(order) => order.clone(),
+                None => format!("{base}/bookings/{}", self.booking.id),
+            },
+        };
+        match self.occasion {
+            Occasion::Offered => format!("{page}?offer"),
+            // Tickets that are passed back to the buyer all lead to one page.
+            Occasion::Received { place, version } => format!("{page}?passed={place}-{version}"),
+            Occasion::Refunded { .. } if self.is_cancelled() => format!("{page}?cancelled"),
+            Occasion::Moved(Move { revision, .. }) => format!("{page}?moved={revision}"),
+            Occasion::Sold
+            | Occasion::Refunded { .. }
+            | Occasion::PaidBack { .. }
+            | Occasion::TooLate => page,
+        }
+    }
+
+    /// Link to the receipt or credit note for the money in this letter. Empty: there is none.
+    fn receipt(&self) -> String {
+        let (name, wanted) = match self.occasion {
+            Occasion::Sold => (t!("Your receipt:"), Some(Subject::Sale)),
+            Occasion::PaidBack { refund } => {
+                (t!("Your credit note:"), u16::try_from(refund).ok().map(Subject::Refund))
+            }
+            Occasion::Offered
+            | Occasion::Received { .. }
+            | Occasion::Refunded { .. }
+            | Occasion::TooLate
+            | Occasion::Moved(_) => return String::new(),
+        };
+        let known = wanted.filter(|it| self.is_buyer() && self.receipts.contains(it));
+        let Some(subject) = known else { return String::new() };
+        let (base, booking) = (self.public_url, self.booking.id);
+        format!("\n{name}\n{base}/bookings/{booking}/{}\n", subject.file())
+    }
+
+    /// True if the letter names the booking's total, and so everything that adds up to it.
+    fn has_bill(&self) -> bool {
+        match self.occasion {
+            Occasion::Sold | Occasion::Offered | Occasion::TooLate => true,
+            Occasion::Moved(_) => self.is_buyer(),
+            Occasion::Received { .. } | Occasion::Refunded { .. } | Occasion::PaidBack { .. } => {
+                false
+            }
+        }
+    }
+
+    /// Writes the letter. The event's `fees` provide the names of fees.
+    pub(super) fn letter(&self, to: &str, layout: &Layout, fees: &[Fee]) -> Letter {
+        let Self { booking, event, .. } = self;
+        let spec = &event.spec;
+        let date = time::in_words(spec.date_ms, &spec.time_zone);
+        let places = self.places().map(|place| {
+            let label = SeatLabel::of_place(layout, place.kind);
+            let seat = if label.row.is_empty() { String::new() } else { label.marked_words() };
+            let words = format!("  {} {seat}", label.section).trim_end().to_owned();
+            if self.has_bill() {
+                format!("{words} · {}", money::for_people(place.price, &booking.currency))
+            } else {
+                words
+            }
+        });
+        let bill = if self.has_bill() { bill::lines(booking, layout, fees) } else { Vec::new() };
+        let bill =
+            bill.iter().map(|it| format!("  {} · {}", it.name, it.amount(&booking.currency)));
+        let places = places.chain(bill).collect::<Vec<_>>().join("\n");
+        let (subject, before, after) = self.words();
+        let before = if before.is_empty() { before } else { format!("{before}\n\n") };
+        let (name, venue, city, link) = (&spec.name, &spec.venue_name, &spec.city, self.link());
+        let receipt = self.receipt();
+        Letter {
+            name: Some(self.occasion.name(booking, self.reader)),
+            to: to.to_owned(),
+            subject: format!("{subject}: {name}"),
+            text: format!(
+                "{name}\n{date}\n{venue}, {city}\n\n{before}{places}\n\n{after}\n{link}\n{receipt}"
+            ),
+        }
+    }
+
+    /// Returns the letter's subject, and the text before and after the places.
+    fn words(&self) -> (&'static str, String, String) {
+        let Self { booking, event, .. } = self;
+        let money = |amount| money::for_people(amount, &booking.currency);
+        let (reference, total) = (booking.id.reference(), money(booking.total));
+        match self.occasion {
+            Occasion::Sold => (
+                t!("Your tickets"),
+                String::new(),
+                t!(
+                    "Booking {0}, {1}\n\nYour tickets are here, to print or to show:",
+                    reference,
+                    total
+                ),
+            ),
+            Occasion::Offered => (
+                t!("Places for you"),
+                t!("You waited for places, and these came free:").to_owned(),
+                t!(
+                    "They are yours until {0}, for {1}; then the next in line is asked. Take them here:",
+                    time::in_words(booking.expires_ms, &event.spec.time_zone),
+                    total
+                ),
+            ),
+            Occasion::Received { .. } => (
+                t!("A ticket for you"),
+                t!("This ticket was passed on to you:").to_owned(),
+                t!("It is here, to print or to show:").to_owned(),
+            ),
+            Occasion::Refunded { amount, .. } if self.is_cancelled() => (
+                t!("Cancelled"),
+                t!("This event was cancelled. These tickets are no longer valid:").to_owned(),
+                match amount {
+                    _ if !self.is_buyer() => t!("The buyer gets the money back.").to_owned(),
+                    0 => t!("Booking {0}", reference),
+                    amount => t!(
+                        "Booking {0}\n\nYou get {1} back, the way you paid.",
+                        reference,
+                        money(amount)
+                    ),
+                },
+            ),
+            Occasion::Refunded { amount, .. } => (
+                t!("Given back"),
+                self.given_back(),
+                match amount {
+                    0 => t!("Booking {0}", reference),
+                    amount => t!(
+                        "Booking {0}\n\nYou get {1} back, the way you paid. We write again once it is on its way.",
+                        reference,
+                        money(amount)
+                    ),
+                },
+            ),
+            Occasion::PaidBack { refund } => (
+                t!("Your money is on its way"),
+                self.given_back(),
+                t!(
+                    "Booking {0}\n\n{1} was paid back, the way you paid. Banks may take some days to show it.",
+                    reference,
+                    money(paid_back(booking, refund))
+                ),
+            ),
+            Occasion::TooLate => (
+                t!("Your payment came too late"),
+                t!("Your payment came when the time for these places was over, and others have them:")
+                    .to_owned(),
+                t!(
+                    "Booking {0}\n\nYou get all of it back, the way you paid: {1}.",
+                    reference,
+                    total
+                ),
+            ),
+            Occasion::Moved(Move { from_ms, .. }) => (
+                t!("Another date"),
+                t!(
+                    "This event was to be on {0}. It is on {1} now, and these tickets are valid for it:",
+                    time::in_words(from_ms, &event.spec.time_zone),
+                    time::in_words(event.spec.date_ms, &event.spec.time_zone)
+                ),
+                if self.is_buyer() {
+                    t!("Booking {0}, {1}", reference, total)
+                } else {
+                    t!("Your ticket:").to_owned()
+                },
+            ),
+        }
+    }
+
+    /// Returns the sentence that introduces the places which a refund leaves on record.
+    fn given_back(&self) -> String {
+        let words = if self.booking.state == BookingState::Refunded {
+            t!("These places were returned:")
+        } else if self.booking.state == BookingState::RefundDue {
+            t!("Your payment for these places came too late:")
+        } else {
+            t!("Some of your places were returned. These are still yours:")
+        };
+        words.to_owned()
+    }
+
+    /// Writes the text message. Only for what can't wait: users on their way to the event must know.
+    pub(super) fn text(&self, to: String) -> Option<Text> {
+        let name: String = self.event.spec.name.chars().take(NAME_CHARS_MAX).collect();
+        let zone = &self.event.spec.time_zone;
+        let date = time::for_people(self.event.spec.date_ms, zone);
+        let words = match self.occasion {
+            Occasion::Sold => t!("Your tickets for {0}:", name),
+            Occasion::Offered => {
+                let until = time::for_people(self.booking.expires_ms, zone);
+                t!("Places for {0} are yours until {1}:", name, until)
+            }
+            Occasion::Received { .. } => t!("A ticket for {0} was passed on to you:", name),
+            Occasion::Refunded { .. } if self.is_cancelled() => {
+                t!("{0}, {1}, is cancelled:", name, date)
+            }
+            Occasion::Moved(_) => t!("{0} is on another date, {1}:", name, date),
+            Occasion::Refunded { .. } | Occasion::PaidBack { .. } | Occasion::TooLate => {
+                return None;
+            }
+        };
+        Some(Text { to, words, link: self.link() })
+    }
+}
+
+/// Writes to a user who may not have the places that they waited for.
+pub(super) fn passed_over(turn: Turn, event: &Event, to: &str, public_url: &str) -> Letter {
+    let spec = &event.spec;
+    let (name, venue, city, id) = (&spec.name, &spec.venue_name, &spec.city, event.id);
+    let date = time::in_words(spec.date_ms, &spec.time_zone);
+    Letter {
+        name: Some(turn.name()),
+        to: to.to_owned(),
+        subject: t!("Places that you can't have: {0}", name),
+        text: format!(
+            "{name}\n{date}\n{venue}, {city}\n\n{}\n{public_url}/events/{id}\n",
+            t!(
+                "Places came free, but you have reached the limit per person. So the next in line was asked, and \
+                you are no longer on the waitlist. If fewer places will do, you can join it again here:"
+            )
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,253 @@
+//! Organisations: founded, changed by their owners, joined by letters, left. Routes and pages both come here.
+//!
+//! Users who are in no organisation, or in another one, are told that there is no such organisation. Administrators
+//! may do what owners may, in the cluster's name.
+
+use api_base::i18n::Language;
+use api_base::problem::Problem;
+use rowlock_client::organisations::{Invitation, MemberRole, Organisation, OrganisationOrder};
+use rowlock_client::types::{OrganisationId, Position, RequestKey, UserId};
+use rowlock_client::{Answered, Error, Principal, key};
+use rowlock_proto::ErrorCode;
+use serde_json::json;
+
+use crate::app::App;
+use crate::auth::person::check_email;
+use crate::auth::secrets::{InvitationToken, hash};
+use crate::auth::{emails, sessions};
+use crate::http::idempotency::Request;
+use crate::http::rate_limit::{self, Policy};
+use crate::http::{Caller, IdempotencyKey};
+use crate::tokens::Role;
+use crate::{access, find};
+
+const INVITATION_MS: u64 = 7 * 24 * 60 * 60 * 1_000;
+
+pub const fn word(role: MemberRole) -> &'static str {
+    match role {
+        MemberRole::Owner => "owner",
+        MemberRole::Manager => "manager",
+        MemberRole::Seller => "seller",
+        MemberRole::Door => "door",
+    }
+}
+
+pub fn role(text: &str) -> Result<MemberRole, Problem> {
+    let all = [MemberRole::Owner, MemberRole::Manager, MemberRole::Seller, MemberRole::Door];
+    let known = all.into_iter().find(|role| word(*role) == text);
+    known.ok_or_else(|| Problem::field("role", "must be owner, manager, seller or door"))
+}
+
+/// Returns the organisation to its members and to administrators.
+pub async fn find(app: &App, caller: &Caller, id: &str) -> Result<Answered<Organisation>, Problem> {
+    let found =
+        find::organisation(app, id.parse().map_err(|_| Problem::organisation_not_found())?).await?;
+    let sees = caller.role == Role::Admin || found.value.role_of(caller.user).is_some();
+    if sees { Ok(found) } else { Err(Problem::organisation_not_found()) }
+}
+
+/// Returns the organisation to callers that may change it, with the principal in whose name they do.
+pub async fn find_to_lead(
+    app: &App,
+    caller: &Caller,
+    id: &str,
+) -> Result<(Answered<Organisation>, Principal), Problem> {
+    let found = find(app, caller, id).await?;
+    let principal: Principal = match found.value.role_of(caller.user) {
+        Some(MemberRole::Owner) => caller.user.into(),
+        Some(_) | None if caller.role == Role::Admin => Principal::seller(caller.user),
+        Some(_) | None => {
+            let what = "only owners of the organisation can do this";
+            return Err(Problem::new(ErrorCode::NotAllowed, what));
+        }
+    };
+    // Members that they add and keys that they create outlast the session.
+    sessions::must_live(app, caller).await?;
+    Ok((found, principal))
+}
+
+/// Like `find_to_lead`, but for managers too. The core only knows owners, so managers act in the cluster's name.
+pub async fn find_to_manage(
+    app: &App,
+    caller: &Caller,
+    id: &str,
+) -> Result<(Answered<Organisation>, Principal), Problem> {
+    let found = find(app, caller, id).await?;
+    let is_manager =
+        matches!(found.value.role_of(caller.user), Some(MemberRole::Owner | MemberRole::Manager));
+    if !is_manager && caller.role != Role::Admin {
+        let what = "only owners and managers of the organisation can do this";
+        return Err(Problem::new(ErrorCode::NotAllowed, what));
+    }
+    // Webhooks that they set up outlast the session.
+    sessions::must_live(app, caller).await?;
+    Ok((found, Principal::seller(caller.user)))
+}
+
+/// Creates an organisation with the caller as its first owner.
+pub async fn create(
+    app: &App,
+    caller: &Caller,
+    name: String,
+    request: &Request,
+) -> Result<Answered<Organisation>, Problem> {
+    if !access::may_found(caller) {
+        let what = "this needs the role founder; whoever runs this server lets you in with \
+                    `rowctl token --role founder`";
+        return Err(Problem::new(ErrorCode::NotAllowed, what));
+    }
+    // A founder's token makes one organisation: its id comes from the token, so a second one is refused.
+    let request = match (caller.role, caller.token_issued_s) {
+        (Role::Founder, Some(issued_s)) => {
+            let token = IdempotencyKey(Some(issued_s.to_string()));
+            &token.request(&caller.subject, "found an organisation")
+        }
+        _ => request,
+    };
+    let id = OrganisationId(request.id());
+    let made =
+        app.inventory.create_organisation(id, &name, caller.user, caller.user, request.key());
+    let made = made.await.map_err(|error| match error {
+        Error::Refused(refusal)
+            if caller.role == Role::Founder && refusal.code == ErrorCode::IdempotencyKeyReused =>
+        {
+            let what = "this token has created an organisation already; ask whoever runs this server for \
+                        another one";
+            Problem::new(ErrorCode::NotAllowed, what)
+        }
+        error => error.into(),
+    })?;
+    // It may be cached as missing, if it was asked for before it was created.
+    app.members.forget(id);
+    tell(app, caller.user, id, made.at, true).await;
+    find::organisation(app, id).await.map_err(Problem::once_done)
+}
+
+pub async fn change(
+    app: &App,
+    id: OrganisationId,
+    order: OrganisationOrder,
+    principal: Principal,
+    key: RequestKey,
+) -> Result<Position, Problem> {
+    let changed = app.inventory.change_organisation(id, order, principal, key).await;
+    // The cached organisation is out of date, whatever is known of the outcome.
+    app.members.forget(id);
+    Ok(changed?.at)
+}
+
+/// Records the membership in the user's own shard, where the search for it begins. If that fails, the keeper of the
+/// users' lists does it.
+async fn tell(app: &App, user: UserId, id: OrganisationId, at: Position, member: bool) {
+    if let Err(error) = app.inventory.note_membership(user, id, at.revision, member).await {
+        tracing::debug!(%error, "note a membership");
+    }
+}
+
+/// Removes a member. `principal` is the user, an owner, or the cluster.
+pub async fn remove(
+    app: &App,
+    id: OrganisationId,
+    user: UserId,
+    principal: Principal,
+) -> Result<Position, Problem> {
+    let order = OrganisationOrder::Remove(user);
+    let at = change(app, id, order, principal, key::request_key()).await?;
+    tell(app, user, id, at, false).await;
+    Ok(at)
+}
+
+/// Invites somebody by a letter. The same request again sends the letter again.
+pub async fn invite(
+    app: &App,
+    caller: &Caller,
+    id: &str,
+    (email, role): (&str, MemberRole),
+    request: &Request,
+) -> Result<(Invitation, Position), Problem> {
+    let (found, principal) = find_to_lead(app, caller, id).await?;
+    emails::must_carry(app)?;
+    let email = key::normal_email(email);
+    check_email(&email)?;
+    rate_limit::of_account(&app.limiter, Policy::MailAccount, &email)?;
+    let Organisation { id: organisation, name, language, .. } = found.value;
+    let invitation = request.id();
+    // Derived from the whole request, so that another request with the same key is detected.
+    let parts: [&[u8]; 4] =
+        [&organisation.to_bytes(), &request.seed(), email.as_bytes(), word(role).as_bytes()];
+    let secret = app.tokens.derived("invitation", &parts);
+    let order = OrganisationOrder::Invite {
+        invitation,
+        email: email.clone(),
+        role,
+        secret: hash(&secret),
+        ttl_ms: INVITATION_MS,
+    };
+    let at = change(app, organisation, order, principal, request.key()).await?;
+    let token = InvitationToken { organisation, invitation, secret }.text();
+    let language = Language::parse(&language).unwrap_or_else(Language::now);
+    let sent = emails::send_invitation(app, email.clone(), &name, word(role), &token);
+    language.spoken_by(sent).await.map_err(Problem::once_done)?;
+    let until_ms = at.log_time_ms.saturating_add(INVITATION_MS);
+    Ok((Invitation { id: invitation, email, role, until_ms }, at))
+}
+
+fn used_up() -> Problem {
+    let what =
+        "the invitation was used or withdrawn, has expired, or went to another email address";
+    Problem::new(ErrorCode::InvitationUnknown, what)
+}
+
+/// Lets the caller join with the letter that went to the address of their account.
+pub async fn accept(
+    app: &App,
+    caller: &Caller,
+    token: &str,
+) -> Result<Answered<Organisation>, Problem> {
+    let token = InvitationToken::parse(token.trim()).ok_or_else(used_up)?;
+    let InvitationToken { organisation: id, invitation, secret } = token;
+    let user = match app.inventory.user(caller.user).await {
+        Ok(found) => found.value.user,
+        Err(Error::Refused(_)) => return Err(used_up()),
+        Err(error) => return Err(error.into()),
+    };
+    let found = find::organisation(app, id).await.map_err(|problem| {
+        if problem.code() == ErrorCode::OrganisationNotFound { used_up() } else { problem }
+    })?;
+    let open = found.value.invitations.iter().find(|it| it.id == invitation);
+    if open.is_some_and(|open| open.email != user.email) {
+        return Err(used_up());
+    }
+    // An invitation that is no longer open may have been accepted by this same request.
+    let order = OrganisationOrder::Accept { invitation, secret: hash(&secret), user: caller.user };
+    let at = change(app, id, order, caller.user.into(), key::request_key()).await;
+    let at = at.map_err(|problem| {
+        if problem.code() == ErrorCode::InvitationUnknown { used_up() } else { problem }
+    })?;
+    tell(app, caller.user, id, at, true).await;
+    find::organisation(app, id).await.map_err(Problem::once_done)
+}
+
+/// Takes a user out of all organisations when the account ends. Refused if others would be left without an owner: then
+/// the user leaves none of them.
+pub(crate) async fn leave_all(app: &App, user: UserId) -> Result<(), Problem> {
+    let all = find::organisations_of(app, user).await?;
+    let last_owner = |id: OrganisationId, problem: Problem| {
+        let is_last = problem.code() == ErrorCode::LastOwner;
+        if is_last { problem.with("organisationId", json!(id.to_string())) } else { problem }
+    };
+    if let Some(led) = all.iter().find(|organisation| organisation.needs(user)) {
+        let what = "the last owner can't leave or change role; make another member an owner first";
+        return Err(last_owner(led.id, Problem::new(ErrorCode::LastOwner, what)));
+    }
+    for (before, Organisation { id, .. }) in all.into_iter().enumerate() {
+        let left = remove(app, id, user, Principal::seller(user)).await;
+        left.map_err(|problem| {
+            // Another owner may have left since the check.
+            let problem = last_owner(id, problem);
+            // The user may have left other organisations already.
+            if before == 0 { problem } else { problem.once_done() }
+        })?;
+    }
+    Ok(())
+}

@@ -1,0 +1,133 @@
+//! Passwords: Argon2id hashes, made on threads that may block, a few at a time.
+
+use std::sync::Arc;
+
+use api_base::problem::Problem;
+use argon2::Argon2;
+use argon2::password_hash::phc::PasswordHash;
+use argon2::password_hash::{PasswordHasher, PasswordVerifier};
+use rowlock_proto::ErrorCode;
+use tokio::sync::Semaphore;
+
+/// Hashes at once: each takes 19 MiB and tens of milliseconds of a core.
+const AT_ONCE: usize = 2;
+/// Limit of waiting callers; any others are told to come back.
+const WAITING_MAX: usize = 64;
+const CHARS_MIN: usize = 8;
+pub(crate) const BYTES_MAX: usize = 256;
+
+#[derive(Debug)]
+pub(crate) struct Passwords {
+    running: Arc<Semaphore>,
+    waiting: Arc<Semaphore>,
+    /// Hash to check if there is no such account, so that the answer takes as long.
+    decoy: tokio::sync::OnceCell<String>,
+}
+
+impl Default for Passwords {
+    fn default() -> Self {
+        Self {
+            running: Arc::new(Semaphore::new(AT_ONCE)),
+            waiting: Arc::new(Semaphore::new(WAITING_MAX)),
+            decoy: tokio::sync::OnceCell::new(),
+        }
+    }
+}
+
+impl Passwords {
+    pub(crate) async fn hash(&self, password: String, salt: [u8; 16]) -> Result<String, Problem> {
+        self.work(move || {
+            let hash: Result<PasswordHash, _> =
+                Argon2::default().hash_password_with_salt(password.as_bytes(), &salt);
+            hash.ok().map(|hash| hash.to_string())
+        })
+        .await?
+        .ok_or_else(Problem::internal)
+    }
+
+    pub(crate) async fn verify(
+        &self,
+        password: String,
+        hash: Option<String>,
+    ) -> Result<bool, Problem> {
+        let known = hash.is_some();
+        let hash = match hash {
+            Some(hash) => hash,
+            None => {
+                let fresh = || self.hash("decoy".to_owned(), rand::random());
+                self.decoy.get_or_try_init(fresh).await?.clone()
+            }
+        };
+        let right = self
+            .work(move || {
+                PasswordHash::new(&hash).is_ok_and(|parsed| {
+                    Argon2::default().verify_password(password.as_bytes(), &parsed).is_ok()
+                })
+            })
+            .await?;
+        Ok(right && known)
+    }
+
+    async fn work<T: Send + 'static>(
+        &self,
+        job: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Problem> {
+        let place = Arc::clone(&self.waiting).try_acquire_owned().map_err(|_| {
+            Problem::new(ErrorCode::Overloaded, "too many users are signing in at the moment")
+        })?;
+        let running = Arc::clone(&self.running).acquire_owned().await;
+        let running = running.map_err(|_| Problem::internal())?;
+        // The work goes on if the caller goes away, and keeps its permits until it is done.
+        let work = move || {
+            let done = job();
+            drop((running, place));
+            done
+        };
+        tokio::task::spawn_blocking(work).await.map_err(|_| Problem::internal())
+    }
+}
+
+/// Refuses passwords that are too short or too long.
+pub(crate) fn check(password: &str) -> Result<(), Problem> {
+    if password.chars().count() < CHARS_MIN {
+        return Err(Problem::field("password", format!("needs at least {CHARS_MIN} characters")));
+    }
+    if password.len() > BYTES_MAX {
+        return Err(Problem::field("password", format!("may have {BYTES_MAX} bytes")));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc;
+
+    use tokio::sync::oneshot;
+
+    use super::*;
+
+    /// Otherwise a client that asks and disconnects, again and again, could have as many hashes made at once as there
+    /// are threads.
+    #[tokio::test]
+    async fn who_goes_away_makes_no_room_for_another() {
+        let passwords = Passwords::default();
+        let mut running = Vec::new();
+        for _ in 0..AT_ONCE {
+            let (begin, begun) = oneshot::channel();
+            let (end, ended) = mpsc::channel::<()>();
+            let job = move || {
+                begin.send(()).unwrap();
+                assert!(ended.recv().is_err());
+            };
+            tokio::select! {
+                _ = passwords.work(job) => panic!("it ended by itself"),
+                begun = begun => begun.unwrap(),
+            }
+            running.push(end);
+        }
+        assert_eq!(passwords.running.available_permits(), 0);
+        drop(running);
+        let all = u32::try_from(AT_ONCE).unwrap();
+        drop(passwords.running.acquire_many(all).await.unwrap());
+    }
+}

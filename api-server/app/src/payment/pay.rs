@@ -1,0 +1,488 @@
+//! One request to pay: begins an attempt, or joins the one that is running.
+
+use std::time::Duration;
+
+use api_base::money::{self, Decimal};
+use api_base::problem::Problem;
+use api_base::trace;
+use api_payments::provider::{Action, Intent, IntentState, in_time};
+use api_payments::saga::{
+    ABANDONED, CANCELED, Look, METHOD_UNKNOWN, NOT_AUTHENTICATED, NOT_CHARGEABLE, OVERTAKEN,
+    Outcome, PROVIDER_DOWN, Step, attached,
+};
+use rowlock_client::types::{Booking, BookingId, BookingState, DirectSale, Tender};
+use rowlock_client::{Answered, Error, key};
+use rowlock_proto::{ErrorCode, UserId};
+use serde_json::json;
+use tokio::time::Instant;
+
+use super::drive::{Attempt, Ended, drive};
+use super::reconcile::go_on;
+use crate::app::App;
+use crate::http::idempotency::Request;
+use crate::risk_checks;
+
+/// Timeout for waiting on an attempt that another request began.
+const JOIN_TIME_MAX: Duration = Duration::from_secs(15);
+const JOIN_PAUSE_MIN: Duration = Duration::from_millis(20);
+const JOIN_PAUSE_MAX: Duration = Duration::from_millis(250);
+/// Interval at which a waiting request asks the provider for news.
+const NEWS_EVERY: Duration = Duration::from_secs(1);
+
+/// Reasons of attempts that ended without a refusal: another attempt may begin.
+const INTERRUPTED: [&str; 3] = [ABANDONED, CANCELED, OVERTAKEN];
+
+/// A customer's request to pay.
+#[derive(Clone, Debug)]
+pub struct Payment {
+    pub booking: BookingId,
+    pub user: UserId,
+    pub method: String,
+    /// `None`: whatever the booking costs.
+    pub amount: Option<Decimal>,
+    pub request: Request,
+    pub fingerprint: [u8; 32],
+}
+
+/// Result of a payment that was not refused.
+#[derive(Debug)]
+pub enum Paid {
+    /// The booking is confirmed.
+    Done(Answered<Booking>),
+    /// It is the customer's turn; the booking stays in payment.
+    Action { booking: Answered<Booking>, action: Action },
+}
+
+/// Pays, and returns the booking. The work goes on if the caller disconnects.
+pub async fn pay(app: &App, payment: Payment) -> Result<Paid, Problem> {
+    let (app, trace) = (app.clone(), trace::current());
+    let work = async move {
+        let started = Instant::now();
+        let paid = match pay_here(&app, payment).await {
+            Ok(Paid::Done(paid)) => Ok(Paid::Done(risk_checks::after_payment(&app, paid).await)),
+            paid => paid,
+        };
+        app.metrics.payment_took(started.elapsed());
+        paid
+    };
+    let work = tokio::spawn(trace::within(trace, work));
+    work.await.unwrap_or_else(|error| {
+        tracing::error!(%error, "a payment stopped in the middle");
+        Err(Problem::internal())
+    })
+}
+
+pub async fn pay_here(app: &App, payment: Payment) -> Result<Paid, Problem> {
+    let found = own(app, payment.booking, payment.user).await?;
+    check_amount(&payment, &found.value)?;
+    match (found.value.total, found.value.state) {
+        (0, BookingState::Held) => return take(app, &payment, &found.value).await,
+        (0, _) => {}
+        (_, _) => check_method(app, &payment.method, &found.value)?,
+    }
+    if payment.request.repeatable
+        && let Some(earlier) = recall(app, &payment, &found.value).await?
+        && let Some(reason) = how_it_ended(&earlier, &found.value)
+    {
+        return Err(declined(&reason, &found.value));
+    }
+    // Checked before any money moves, but after repeated requests have got their earlier answer.
+    risk_checks::before_payment(app, &found.value).await?;
+    let deadline = Instant::now() + JOIN_TIME_MAX;
+    let mut begin_key = key::request_key();
+    let mut found = found;
+    let mut may_have_begun = false;
+    loop {
+        let booking = &found.value;
+        match booking.state {
+            BookingState::Confirmed => return Ok(Paid::Done(found)),
+            BookingState::Expired => return Err(expired(app)),
+            BookingState::Released | BookingState::RefundDue | BookingState::Refunded => {
+                let what = "the booking was released and can't be paid";
+                return Err(Problem::new(ErrorCode::BookingStateConflict, what));
+            }
+            BookingState::Paying | BookingState::Capturing => {
+                match join(app, &payment, booking.attempt, deadline).await? {
+                    Some(paid) => return Ok(paid),
+                    None => {
+                        found = own_in_payment(app, &payment).await?;
+                        continue;
+                    }
+                }
+            }
+            BookingState::Held => {}
+        }
+        // Refused before the hold is changed: its price and its time stay as they are.
+        if let Some(wait) = app.provider.down_for(&payment.method) {
+            return Err(provider_down(wait));
+        }
+        let _work = app.running.enter(booking.id);
+        let previous = attached(&booking.intent).unwrap_or_default().to_owned();
+        let amount = booking.total;
+        match app.inventory.begin_payment(booking.id, amount, payment.user, begin_key).await {
+            // Another request was quicker, and has paid: nothing may be charged again.
+            Ok(begun) if begun.value.booking.state == BookingState::Confirmed => {
+                return Ok(Paid::Done(begun.map(|begun| begun.booking)));
+            }
+            // The attempt began without our knowledge, and is over: another one needs another key.
+            Ok(begun) if begun.value.booking.state == BookingState::Held => {
+                begin_key = key::request_key();
+            }
+            Ok(begun) => {
+                let attempt = Attempt {
+                    booking: begun.value.booking,
+                    number: begun.value.attempt,
+                    method: payment.method.clone(),
+                    request: request_name(&payment),
+                    fingerprint: hex::encode(payment.fingerprint),
+                    previous,
+                };
+                let ended = drive(app, &attempt, Step::Create).await;
+                return finish(app, &payment, attempt, ended, deadline).await;
+            }
+            Err(Error::Refused(refusal)) if refusal.code == ErrorCode::PaymentInProgress => {}
+            Err(Error::Refused(refusal)) if refusal.code == ErrorCode::BookingExpired => {
+                return Err(expired(app));
+            }
+            // The next read shows if it has begun; the same key finds the same attempt again.
+            Err(Error::Unknown) if Instant::now() < deadline => may_have_begun = true,
+            Err(Error::Unavailable { .. }) if may_have_begun => return Err(Error::Unknown.into()),
+            Err(error) => return Err(error.into()),
+        }
+        if Instant::now() >= deadline {
+            return Err(in_progress());
+        }
+        found = own_in_payment(app, &payment).await?;
+        if found.value.state == BookingState::Held {
+            tokio::time::sleep(JOIN_PAUSE_MIN).await;
+        }
+    }
+}
+
+/// Confirms what costs nothing: no provider is asked, since none takes such a payment.
+async fn take(app: &App, payment: &Payment, booking: &Booking) -> Result<Paid, Problem> {
+    let (reference, reason) = (String::new(), String::new());
+    let free = DirectSale { tender: Tender::Free, amount: 0, reference, reason };
+    let key = payment.request.with_body(&payment.fingerprint).key();
+    let taken = app.inventory.confirm_direct(booking.id, free, payment.user, key).await;
+    taken.map(Paid::Done).map_err(|error| Problem::of_booking(error, booking))
+}
+
+async fn finish(
+    app: &App,
+    payment: &Payment,
+    attempt: Attempt,
+    ended: Ended,
+    deadline: Instant,
+) -> Result<Paid, Problem> {
+    match (ended.outcome, ended.booking) {
+        (Outcome::Paid, Some(booking)) => Ok(Paid::Done(booking)),
+        (Outcome::Action { action, .. }, _) => {
+            let booking = own_in_payment(app, payment).await?;
+            Ok(Paid::Action { booking, action })
+        }
+        (Outcome::Declined { reason }, booking) => {
+            let booking = booking.map_or(attempt.booking, |answered| answered.value);
+            Err(declined(&reason, &booking))
+        }
+        (Outcome::Refunded, _) => Err(Problem::new(
+            ErrorCode::BookingExpired,
+            "the payment came after the hold had expired, and was refunded",
+        )),
+        (Outcome::Overtaken | Outcome::Paid, _) => {
+            match join(app, payment, attempt.number, deadline).await? {
+                Some(paid) => Ok(paid),
+                None => Err(interrupted()),
+            }
+        }
+        (Outcome::Open, _) => Err(not_known_yet()),
+    }
+}
+
+/// Waits for the end of an attempt that another request is working on, and returns the same answer. If nobody works on
+/// the attempt, continues it with what the provider has decided since. `None` if nothing was charged, and another
+/// attempt may begin.
+async fn join(
+    app: &App,
+    payment: &Payment,
+    attempt: u32,
+    deadline: Instant,
+) -> Result<Option<Paid>, Problem> {
+    let mut pause = JOIN_PAUSE_MIN;
+    let mut news_at = Instant::now();
+    loop {
+        let found = own_in_payment(app, payment).await?;
+        let booking = &found.value;
+        match booking.state {
+            BookingState::Confirmed => return Ok(Some(Paid::Done(found))),
+            BookingState::Held
+                if booking.attempt >= attempt
+                    && INTERRUPTED.contains(&booking.decline_reason.as_str()) =>
+            {
+                return Ok(None);
+            }
+            BookingState::Held | BookingState::Expired
+                if booking.attempt >= attempt && !booking.decline_reason.is_empty() =>
+            {
+                return Err(declined(&booking.decline_reason, booking));
+            }
+            BookingState::Expired => return Err(expired(app)),
+            BookingState::Released | BookingState::RefundDue | BookingState::Refunded => {
+                let what = "the booking was released and can't be paid";
+                return Err(Problem::new(ErrorCode::BookingStateConflict, what));
+            }
+            BookingState::Paying | BookingState::Capturing | BookingState::Held => {}
+        }
+        let in_payment = booking.state != BookingState::Held && attached(&booking.intent).is_some();
+        if in_payment && !app.running.has(booking.id) && Instant::now() >= news_at {
+            news_at = Instant::now() + NEWS_EVERY;
+            match ask_for_news(app, payment, booking).await {
+                News::None => {}
+                News::Moved => continue,
+                News::Action(action) => return Ok(Some(Paid::Action { booking: found, action })),
+            }
+        }
+        if Instant::now() + pause >= deadline {
+            return Err(in_progress());
+        }
+        tokio::time::sleep(pause).await;
+        pause = (pause * 2).min(JOIN_PAUSE_MAX);
+    }
+}
+
+enum News {
+    None,
+    /// The booking has changed its state.
+    Moved,
+    Action(Action),
+}
+
+async fn ask_for_news(app: &App, payment: &Payment, booking: &Booking) -> News {
+    let Some((step, method)) = go_on(app, booking, Look::News).await else { return News::None };
+    let step = match step {
+        Step::End(Outcome::Action { action, .. }) if method == payment.method => {
+            return News::Action(action);
+        }
+        // The customer has chosen another method, so the waiting attempt is given up.
+        Step::End(Outcome::Action { intent, .. }) => {
+            Step::Cancel { intent, reason: CANCELED.to_owned() }
+        }
+        Step::End(_) => return News::None,
+        step => step,
+    };
+    let _work = app.running.enter(booking.id);
+    match drive(app, &Attempt::found(booking.clone()), step).await.outcome {
+        Outcome::Open | Outcome::Action { .. } => News::None,
+        Outcome::Paid | Outcome::Declined { .. } | Outcome::Overtaken | Outcome::Refunded => {
+            News::Moved
+        }
+    }
+}
+
+/// The booking, if it is the user's own.
+pub(crate) async fn own(
+    app: &App,
+    id: BookingId,
+    user: UserId,
+) -> Result<Answered<Booking>, Problem> {
+    let found = app.inventory.booking(id).await?;
+    if found.value.user == user { Ok(found) } else { Err(Problem::booking_not_found()) }
+}
+
+/// Like `own`, once a payment of the booking may have begun: if the cluster can't be reached now, something may have
+/// been done all the same.
+async fn own_in_payment(app: &App, payment: &Payment) -> Result<Answered<Booking>, Problem> {
+    own(app, payment.booking, payment.user).await.map_err(|problem| match problem.code() {
+        ErrorCode::Unavailable | ErrorCode::Overloaded => Error::Unknown.into(),
+        _ => problem,
+    })
+}
+
+/// Checks the method, before the hold is changed, and before another method is given up for this one.
+fn check_method(app: &App, method: &str, booking: &Booking) -> Result<(), Problem> {
+    if !app.provider.knows_method(method) {
+        return Err(Problem::new(
+            ErrorCode::PaymentMethodUnknown,
+            "the payment provider has no payment method with this id",
+        )
+        .with("field", json!("paymentMethodId")));
+    }
+    // The rest of a paid booking may cost an amount that the method could not charge.
+    let is_unpaid = matches!(
+        booking.state,
+        BookingState::Held | BookingState::Paying | BookingState::Capturing
+    );
+    if is_unpaid && !app.provider.can_charge(method, booking.total, &booking.currency) {
+        let least = app.provider.least_charge(method, &booking.currency);
+        return Err(if booking.total < least {
+            too_little(booking, least)
+        } else {
+            not_chargeable(booking)
+        });
+    }
+    Ok(())
+}
+
+fn check_amount(payment: &Payment, booking: &Booking) -> Result<(), Problem> {
+    let Some(amount) = &payment.amount else { return Ok(()) };
+    let minor = amount
+        .minor(&booking.currency)
+        .map_err(|error| Problem::field("amount", error).with("code", json!("amount-mismatch")))?;
+    if minor == booking.total {
+        return Ok(());
+    }
+    let total = money::decimal(booking.total, &booking.currency);
+    let what = format!("the booking costs {total} {}", booking.currency);
+    let expected = money::Amount::new(booking.total, &booking.currency);
+    Err(Problem::new(ErrorCode::AmountMismatch, what)
+        .with("totalAmount", serde_json::to_value(expected).unwrap_or_default())
+        .with("currency", json!(booking.currency)))
+}
+
+/// Returns the last intent that this same request has created, on any server.
+async fn recall(
+    app: &App,
+    payment: &Payment,
+    booking: &Booking,
+) -> Result<Option<Intent>, Problem> {
+    let name = request_name(payment);
+    let last = attached(&booking.intent).unwrap_or_default();
+    let earlier = match in_time(app.provider.find(&name, last)).await {
+        Ok(earlier) => earlier,
+        // A paid booking can be answered without the provider.
+        Err(_) if booking.state == BookingState::Confirmed => return Ok(None),
+        // This same request may have begun the payment, and may have been charged.
+        Err(_) if matches!(booking.state, BookingState::Paying | BookingState::Capturing) => {
+            return Err(not_known_yet());
+        }
+        Err(api_payments::provider::Error::Down(wait)) => return Err(provider_down(wait)),
+        Err(error) => {
+            tracing::error!(%error, "ask the payment provider about an earlier request");
+            let what = "the payment provider does not answer; nothing was charged by this request";
+            return Err(Problem::new(ErrorCode::PaymentProviderDown, what));
+        }
+    };
+    let body = hex::encode(payment.fingerprint);
+    if earlier.iter().any(|intent| intent.fingerprint != body) {
+        return Err(Problem::key_reused());
+    }
+    Ok(earlier.into_iter().next_back())
+}
+
+/// Returns why an earlier attempt was declined, if it was. The log knows that of the last attempt, and the provider of
+/// all others.
+fn how_it_ended(earlier: &Intent, booking: &Booking) -> Option<String> {
+    if booking.state == BookingState::Confirmed {
+        return None;
+    }
+    let logged = booking.decline_reason.as_str();
+    if booking.intent == earlier.id && !logged.is_empty() && !INTERRUPTED.contains(&logged) {
+        return Some(logged.to_owned());
+    }
+    match &earlier.state {
+        IntentState::Declined(reason) => Some(reason.clone()),
+        IntentState::RequiresConfirmation
+        | IntentState::RequiresAction(_)
+        | IntentState::Approved
+        | IntentState::Processing
+        | IntentState::Refused(_)
+        | IntentState::Authorized
+        | IntentState::Succeeded
+        | IntentState::Canceled => None,
+    }
+}
+
+fn request_name(payment: &Payment) -> String {
+    if payment.request.repeatable { payment.request.key().to_string() } else { String::new() }
+}
+
+/// Returns the problem for a customer whose payment failed for this reason.
+pub fn declined(reason: &str, booking: &Booking) -> Problem {
+    match reason {
+        ABANDONED | CANCELED | OVERTAKEN => interrupted(),
+        PROVIDER_DOWN => Problem::new(
+            ErrorCode::PaymentProviderDown,
+            "the payment provider did not answer; nothing was charged and the seats are still held",
+        ),
+        METHOD_UNKNOWN => Problem::new(
+            ErrorCode::PaymentMethodUnknown,
+            "the payment provider does not know this payment method; nothing was charged",
+        )
+        .with("field", json!("paymentMethodId")),
+        NOT_CHARGEABLE | "amount_too_small" | "amount_too_large" => not_chargeable(booking),
+        NOT_AUTHENTICATED => Problem::new(
+            ErrorCode::PaymentActionRequired,
+            "the bank wants the customer to confirm this payment, and that was not done; \
+             nothing was charged",
+        )
+        .with("declineCode", json!(reason)),
+        reason => {
+            let kept = match booking.state {
+                BookingState::Expired => "the hold's time is over",
+                _ => "the seats are still held: try another card",
+            };
+            // These codes of the bank say nothing more.
+            let why = match reason {
+                "generic_decline" | "card_declined" => String::new(),
+                reason => format!(" ({})", reason.replace('_', " ")),
+            };
+            let what = format!("the card was declined{why}; nothing was charged, and {kept}");
+            Problem::new(ErrorCode::CardDeclined, what)
+                .with("declineCode", json!(reason))
+                .with("expiresAt", json!(api_base::time::rfc3339(booking.expires_ms)))
+        }
+    }
+}
+
+fn not_chargeable(booking: &Booking) -> Problem {
+    let price = money::for_people(booking.total, &booking.currency);
+    Problem::invalid(format!("this way of paying can't take exactly {price}; choose another"))
+        .with("field", json!("paymentMethodId"))
+}
+
+fn too_little(booking: &Booking, least: u64) -> Problem {
+    let price = money::for_people(booking.total, &booking.currency);
+    let from = money::for_people(least, &booking.currency);
+    let least = money::Amount::new(least, &booking.currency);
+    Problem::invalid(format!(
+        "this way of paying takes {from} or more, and this is {price}; choose another"
+    ))
+    .with("field", json!("paymentMethodId"))
+    .with("leastAmount", serde_json::to_value(least).unwrap_or_default())
+}
+
+fn provider_down(wait: Duration) -> Problem {
+    Problem::new(
+        ErrorCode::PaymentProviderDown,
+        "the payment provider does not answer; nothing was charged and the seats are still held",
+    )
+    .retry_after(wait.as_secs() + 1)
+}
+
+fn expired(app: &App) -> Problem {
+    app.metrics.payment("too_late");
+    Problem::new(ErrorCode::BookingExpired, "the hold's time is over; nothing was charged")
+}
+
+fn not_known_yet() -> Problem {
+    Problem::new(
+        ErrorCode::UnknownOutcome,
+        "the payment was begun and its outcome is not known yet; the seats are kept; \
+         send the same request again to learn it",
+    )
+}
+
+fn interrupted() -> Problem {
+    Problem::new(
+        ErrorCode::Unavailable,
+        "the payment was interrupted; nothing was charged and the seats are still held; send it again",
+    )
+}
+
+fn in_progress() -> Problem {
+    Problem::new(
+        ErrorCode::PaymentInProgress,
+        "a payment of this booking is running; ask again in a moment",
+    )
+    .retry_after(2)
+}

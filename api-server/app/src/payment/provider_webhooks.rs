@@ -1,0 +1,220 @@
+//! Webhooks of payment providers. They say where to look, and are never believed: money is read from the provider, and
+//! bookings from the cluster. So a webhook may come twice, late, in any order, or not at all; but for what only the
+//! provider knows, such as a chargeback, it is asked to send it again until the cluster has it.
+
+use api_base::problem::Problem;
+use api_payments::provider::{Dispute, DisputeState, Error, Intent, IntentState, Notice, in_time};
+use api_payments::saga::{Look, Outcome, Step};
+use rowlock_client::key::request_key;
+use rowlock_client::types::{Booking, BookingId, BookingState, ChargebackOrder};
+use rowlock_client::{Answered, CLUSTER, Error as ClusterError};
+use rowlock_proto::ErrorCode;
+
+use super::drive::{Attempt, drive};
+use super::reconcile::settle;
+use super::refunds::{before, owes};
+use crate::app::App;
+
+/// Acts on a notice. After an error the provider sends it again.
+pub async fn take(app: &App, notice: Notice) -> Result<(), Problem> {
+    match notice {
+        Notice::Intent { id, booking } => {
+            // Providers report each step of a payment, but allow few calls a second.
+            if is_over(app, &id, &booking).await? {
+                return Ok(());
+            }
+            match known(app, &id).await? {
+                Some((intent, booking)) => look_at(app, intent, booking).await,
+                None => Ok(()),
+            }
+        }
+        Notice::Dispute(id) => match told(in_time(app.provider.dispute(&id)).await)? {
+            Some(dispute) => disputed(app, dispute).await,
+            None => Ok(()),
+        },
+        Notice::PaidBack(id) => match known(app, &id).await? {
+            Some((intent, booking)) => paid_back(app, &intent, &booking.value).await,
+            None => Ok(()),
+        },
+        Notice::Other => Ok(()),
+    }
+}
+
+/// Returns the provider's answer; `None` if it knows no such thing, which is then not ours.
+fn told<T>(answer: Result<T, Error>) -> Result<Option<T>, Problem> {
+    match answer {
+        Ok(value) => Ok(Some(value)),
+        Err(Error::NoIntent(_) | Error::Refused(_) | Error::Pending(_)) => Ok(None),
+        Err(error @ (Error::Silent(_) | Error::Down(_))) => {
+            tracing::warn!(%error, "look at what the payment provider told");
+            let what = "the payment provider does not answer; send it again";
+            Err(Problem::new(ErrorCode::PaymentProviderDown, what))
+        }
+    }
+}
+
+/// Returns true if the booking was paid with this intent: then nothing about it needs a look.
+async fn is_over(app: &App, intent: &str, booking: &str) -> Result<bool, Problem> {
+    let Ok(booking) = booking.parse::<BookingId>() else { return Ok(false) };
+    match app.inventory.booking(booking).await {
+        Ok(found) => Ok(found.value.intent == intent && is_paid(&found.value)),
+        Err(ClusterError::Refused(_)) => Ok(false),
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn is_paid(booking: &Booking) -> bool {
+    match booking.state {
+        BookingState::Confirmed | BookingState::Refunded | BookingState::RefundDue => true,
+        BookingState::Held
+        | BookingState::Paying
+        | BookingState::Capturing
+        | BookingState::Released
+        | BookingState::Expired => false,
+    }
+}
+
+/// An intent and its booking, if it is one of ours.
+async fn known(app: &App, id: &str) -> Result<Option<(Intent, Answered<Booking>)>, Problem> {
+    let Some(intent) = told(in_time(app.provider.retrieve(id)).await)? else { return Ok(None) };
+    let Ok(booking) = intent.booking.parse::<BookingId>() else { return Ok(None) };
+    match app.inventory.booking(booking).await {
+        Ok(found) => Ok(Some((intent, found))),
+        // The account is shared with another cluster.
+        Err(ClusterError::Refused(_)) => Ok(None),
+        Err(error) => Err(error.into()),
+    }
+}
+
+async fn look_at(app: &App, intent: Intent, found: Answered<Booking>) -> Result<(), Problem> {
+    let booking = found.value;
+    let its_own = booking.intent == intent.id;
+    let in_payment = matches!(booking.state, BookingState::Paying | BookingState::Capturing);
+    let paid = is_paid(&booking);
+    if its_own && in_payment {
+        if !app.running.has(booking.id) {
+            settle(app, booking.id, |_| Look::News).await;
+        }
+        return Ok(());
+    }
+    match intent.state {
+        // P6: nobody here asked for this charge. It pays for the seats if the booking may still have them and they are
+        // free; otherwise it is refunded.
+        IntentState::Succeeded if !(its_own && paid) => {
+            tracing::error!(booking = %booking.id, intent = intent.id, "charged out of turn");
+            let step = Step::Record { intent: intent.id };
+            // If no booking records what is owed, only this notice does.
+            if drive(app, &Attempt::found(booking), step).await.outcome == Outcome::Open {
+                let what = "what was charged out of turn is not settled yet; send it again";
+                return Err(Problem::new(ErrorCode::PaymentProviderDown, what));
+            }
+        }
+        // Not for the intent of a paid booking, which was captured since the provider was asked.
+        IntentState::Authorized if !(its_own && paid) => {
+            tracing::error!(booking = %booking.id, intent = intent.id, "authorised out of turn");
+            told(in_time(app.provider.cancel(&intent.id)).await)?;
+        }
+        IntentState::Succeeded
+        | IntentState::Authorized
+        | IntentState::RequiresConfirmation
+        | IntentState::RequiresAction(_)
+        | IntentState::Approved
+        | IntentState::Processing
+        | IntentState::Refused(_)
+        | IntentState::Declined(_)
+        | IntentState::Canceled => {}
+    }
+    Ok(())
+}
+
+async fn disputed(app: &App, dispute: Dispute) -> Result<(), Problem> {
+    let Some((_, found)) = known(app, &dispute.intent).await? else { return Ok(()) };
+    let booking = found.value;
+    if booking.intent != dispute.intent {
+        tracing::error!(booking = %booking.id, dispute = dispute.id, "a dispute of another charge");
+        return Ok(());
+    }
+    if dispute.state == DisputeState::Inquiry {
+        return Ok(());
+    }
+    let mut order = ChargebackOrder {
+        reference: dispute.id.clone(),
+        amount: dispute.amount,
+        reason: dispute.reason,
+        void: false,
+    };
+    loop {
+        let marked =
+            app.inventory.mark_chargeback(booking.id, order.clone(), CLUSTER, request_key());
+        match marked.await {
+            Ok(_) => break,
+            Err(ClusterError::Refused(refusal)) => match refusal.code {
+                // Recorded already, with another amount: it was reduced below.
+                ErrorCode::IdempotencyKeyReused => break,
+                // A part was refunded before, so only the rest can be charged back.
+                ErrorCode::ChargebackTooMuch
+                    if refusal.limit != 0 && refusal.limit < order.amount =>
+                {
+                    order.amount = refusal.limit;
+                }
+                _ => {
+                    tracing::error!(booking = %booking.id, dispute = dispute.id, %refusal,
+                        "a chargeback is not on record");
+                    return Ok(());
+                }
+            },
+            Err(error) => return Err(error.into()),
+        }
+    }
+    app.metrics.payment("charged_back");
+    if dispute.state == DisputeState::Won {
+        let reversed =
+            app.inventory.reverse_chargeback(booking.id, &dispute.id, CLUSTER, request_key());
+        match reversed.await {
+            Ok(_) => {}
+            Err(ClusterError::Refused(refusal)) => {
+                tracing::error!(booking = %booking.id, dispute = dispute.id, %refusal,
+                    "a won chargeback is not on record");
+            }
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(())
+}
+
+/// Refunds that were not made by this shop, and those that the provider could not carry out, need a person.
+async fn paid_back(app: &App, intent: &Intent, booking: &Booking) -> Result<(), Problem> {
+    let Some(back) = told(in_time(app.provider.paid_back(&intent.id)).await)? else {
+        return Ok(());
+    };
+    let decided: u64 = match booking.state {
+        // Charged out of turn: all of it is refunded, and no booking records that.
+        _ if booking.intent != intent.id => intent.amount,
+        // Charged too late: all of it is refunded.
+        BookingState::RefundDue => booking.total,
+        BookingState::Held
+        | BookingState::Paying
+        | BookingState::Capturing
+        | BookingState::Confirmed
+        | BookingState::Released
+        | BookingState::Expired
+        | BookingState::Refunded => {
+            let all = before(booking, u32::MAX);
+            all.refunded + if back.lists_chargebacks { all.charged_back } else { 0 }
+        }
+    };
+    if back.amount > decided {
+        let (amount, booking) = (back.amount, booking.id);
+        tracing::error!(%booking, amount, decided, "more was refunded than was decided here");
+        app.metrics.payment("refunded_elsewhere");
+    }
+    if !back.failed.is_empty() {
+        tracing::error!(booking = %booking.id, refunds = ?back.failed, "refunds failed");
+        app.metrics.payment("refund_failed");
+    }
+    // A refund that was pending at the provider may be paid by now, or has to be paid again.
+    if owes(booking) && !app.running.has(booking.id) {
+        settle(app, booking.id, |_| Look::News).await;
+    }
+    Ok(())
+}

@@ -1,0 +1,414 @@
+//! Finishes what other servers left behind: payments that nobody works on any more, and refunds that are owed.
+//!
+//! The change feed says when a payment begins and ends. If one is open for too long, the provider is asked about it,
+//! and the same saga brings it to its end. Any number of servers may do this at once: the fence in the log lets one of
+//! them win, and every step can be repeated.
+//!
+//! Payments that a server has not seen in the feed (all from before its start, and any that a gap has swallowed) are
+//! searched for: it asks event by event, a page of each shard a round.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use api_base::place_counts::places;
+use api_payments::provider::in_time;
+use api_payments::saga::{self, Look, Outcome, Step};
+use futures_util::FutureExt as _;
+use futures_util::future::try_join_all;
+use rowlock_client::types::{
+    Booking, BookingId, BookingState, Change, ChangeKind, Event, EventId, EventState, MoneyChange,
+    ShardId,
+};
+use rowlock_client::{Answered, Error, exchange};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use super::drive::{Attempt, drive};
+use super::refunds;
+use crate::app::App;
+use crate::supervisor::supervise;
+
+const EVERY: Duration = Duration::from_secs(2);
+/// Age at which an open payment counts as left behind.
+const STALE_AFTER: Duration = Duration::from_secs(30);
+/// Pause after a check that could not end a payment.
+const AGAIN_AFTER: Duration = Duration::from_secs(10);
+/// Pause after the provider has accepted a refund without paying it. The provider sends a notice once it has.
+const ACCEPTED_AFTER: Duration = Duration::from_secs(3_600);
+/// Longest time that a customer has to authenticate, from when a server first saw the need, whatever the log's clock
+/// says.
+const AUTHENTICATE_TIME_MAX: Duration = Duration::from_secs(3_600);
+/// Bookings that are settled in one round, and events that are searched.
+const SETTLED_MAX: usize = 50;
+const EVENTS_MAX: usize = 20;
+const PAGE_BOOKINGS: u32 = 500;
+/// Events of a shard that are checked in one round.
+const PAGE_EVENTS: u32 = 200;
+
+/// Open payments and refunds, shared with the loops that read the feeds.
+#[derive(Clone, Debug, Default)]
+pub struct Reconciler(Arc<Mutex<Open>>);
+
+#[derive(Debug, Default)]
+struct Open {
+    /// Open payments, and the time of the next check of each.
+    payments: BTreeMap<BookingId, Instant>,
+    /// Payments that wait for their customer to authenticate, and the end of the time for that.
+    customers: BTreeMap<BookingId, Instant>,
+    /// Bookings that money has to go back for.
+    owing: BTreeSet<BookingId>,
+    /// Bookings whose refunds the provider had all accepted when it was last asked. Nobody can do more about them now,
+    /// so they are no alarm, but a refund may still fail.
+    accepted: BTreeSet<BookingId>,
+    /// Events with bookings from before this server followed them.
+    events: VecDeque<EventId>,
+    /// Shards whose events still have to be checked, and the last event that was.
+    shards: BTreeMap<ShardId, Option<EventId>>,
+}
+
+impl Reconciler {
+    fn open(&self) -> MutexGuard<'_, Open> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Adds an event to search, since some of its bookings are from before this server followed it, and may be in
+    /// payment.
+    pub fn look_through(&self, event: EventId) {
+        let mut open = self.open();
+        if !open.events.contains(&event) {
+            open.events.push_back(event);
+        }
+    }
+
+    /// Adds all events of a shard that had changes unseen by this server: any of them may owe money, or have open
+    /// payments.
+    pub(crate) fn look_through_all(&self, shard: ShardId) {
+        self.open().shards.insert(shard, None);
+    }
+
+    pub(crate) fn see(&self, change: &Change) {
+        match &change.kind {
+            // The new places of an exchange are paid for, but a refund of the old ones may still be owed.
+            ChangeKind::SeatsSold { .. } if change.command == exchange::COMMAND => {}
+            ChangeKind::PaymentStarted { booking, .. } => self.look_at(*booking, STALE_AFTER),
+            ChangeKind::Money { booking, change: MoneyChange::PaymentCommitted { .. } } => {
+                self.look_at(*booking, STALE_AFTER);
+            }
+            ChangeKind::RefundOwed { booking, .. } | ChangeKind::PlacesRefunded { booking, .. } => {
+                self.look_at(*booking, EVERY);
+                self.open().owing.insert(*booking);
+            }
+            ChangeKind::PaymentFailed { booking, .. } | ChangeKind::SeatsSold { booking, .. } => {
+                self.forget(*booking);
+            }
+            ChangeKind::EventChanged { .. }
+            | ChangeKind::SeatsHeld { .. }
+            | ChangeKind::SeatsReturned(_)
+            | ChangeKind::HoldsExpired(_)
+            | ChangeKind::IntentAttached { .. }
+            | ChangeKind::VenuePut { .. }
+            | ChangeKind::UserChanged { .. }
+            | ChangeKind::Organisation(_)
+            | ChangeKind::SeatMapSealed { .. }
+            | ChangeKind::PlacesChanged { .. }
+            | ChangeKind::HoldExtended { .. }
+            | ChangeKind::SeatsBlocked { .. }
+            | ChangeKind::SeatsUnblocked { .. }
+            | ChangeKind::PlacesBlocked { .. }
+            | ChangeKind::RefundSettled { .. }
+            | ChangeKind::TicketTransferred { .. }
+            | ChangeKind::TicketRedeemed { .. }
+            | ChangeKind::TicketUnredeemed { .. }
+            | ChangeKind::Queue { .. }
+            | ChangeKind::Money { .. }
+            | ChangeKind::Waitlist { .. }
+            | ChangeKind::Terms { .. }
+            | ChangeKind::TicketVoided { .. }
+            | ChangeKind::ScanConflict { .. }
+            | ChangeKind::Consumer { .. }
+            | ChangeKind::Other => {}
+        }
+    }
+
+    fn look_at(&self, booking: BookingId, after: Duration) {
+        self.open().payments.insert(booking, Instant::now() + after);
+    }
+
+    fn forget(&self, booking: BookingId) {
+        let mut open = self.open();
+        open.payments.remove(&booking);
+        open.customers.remove(&booking);
+        open.owing.remove(&booking);
+        open.accepted.remove(&booking);
+    }
+
+    /// Returns the number of bookings with refunds that somebody may have to look after.
+    fn owed(&self) -> usize {
+        let open = self.open();
+        open.owing.difference(&open.accepted).count()
+    }
+
+    /// Records that the last check found nothing left to do. Anything that was decided since has a check of its own,
+    /// and is owed until then.
+    fn is_settled(&self, booking: BookingId) {
+        let mut open = self.open();
+        open.customers.remove(&booking);
+        if !open.payments.contains_key(&booking) {
+            open.owing.remove(&booking);
+        }
+    }
+
+    /// Returns true if the booking's customer may no longer authenticate. An idle shard's clock stands still, so the
+    /// time that is left by it is measured here.
+    fn is_overdue(&self, found: &Answered<Booking>, now: Instant) -> bool {
+        let left = found.value.payment_deadline_ms.saturating_sub(found.at.log_time_ms);
+        let left = Duration::from_millis(left).min(AUTHENTICATE_TIME_MAX);
+        let mut open = self.open();
+        left.is_zero() || *open.customers.entry(found.value.id).or_insert(now + left) <= now
+    }
+
+    /// Like `look_at`, but an earlier check that is due already stays.
+    fn look_at_least(&self, booking: BookingId, after: Duration) {
+        let at = Instant::now() + after;
+        let mut open = self.open();
+        let due = open.payments.entry(booking).or_insert(at);
+        *due = at.min(*due);
+    }
+
+    fn owes(&self, booking: BookingId) {
+        self.look_at_least(booking, EVERY);
+        self.open().owing.insert(booking);
+    }
+
+    /// Returns the bookings that are due, the longest waiting first: one that can't be settled is due again and again,
+    /// and must not keep the others from their turn.
+    fn due(&self, now: Instant) -> Vec<BookingId> {
+        let open = self.open();
+        let due = open.payments.iter().filter(|(_, at)| **at <= now);
+        let mut due: Vec<(Instant, BookingId)> = due.map(|(&booking, &at)| (at, booking)).collect();
+        due.sort_unstable();
+        due.into_iter().take(SETTLED_MAX).map(|(_, booking)| booking).collect()
+    }
+
+    /// Works until `stop`.
+    pub async fn run(self, app: App, stop: CancellationToken) {
+        supervise(app.clone(), "payments", move |again| {
+            self.clone().work(app.clone(), stop.clone(), again).boxed()
+        })
+        .await;
+    }
+
+    async fn work(self, app: App, stop: CancellationToken, again: bool) {
+        if again {
+            // Work that the failed round had in hand is on no list any more.
+            (0..app.inventory.shard_count()).for_each(|it| self.look_through_all(ShardId(it)));
+        }
+        let endless = async {
+            loop {
+                tokio::time::sleep(EVERY).await;
+                self.round(&app, Instant::now()).await;
+            }
+        };
+        if Box::pin(stop.run_until_cancelled(endless)).await.is_none() {
+            tracing::debug!("no longer reconciles payments");
+        }
+    }
+
+    pub async fn round(&self, app: &App, now: Instant) {
+        let shards = std::mem::take(&mut self.open().shards);
+        for (shard, after) in shards {
+            let next = match self.ask_around(app, shard, after).await {
+                Ok(None) => continue,
+                Ok(last) => last,
+                Err(error) => {
+                    tracing::debug!(shard = shard.0, %error, "ask which events owe money");
+                    after
+                }
+            };
+            // Unless the shard has to be searched from the start again.
+            self.open().shards.entry(shard).or_insert(next);
+        }
+        for _ in 0..EVENTS_MAX {
+            let Some(event) = self.open().events.pop_front() else { break };
+            if let Err(error) = self.look_for_open(app, event).await {
+                tracing::debug!(%event, %error, "look for open payments");
+                self.look_through(event);
+                break;
+            }
+        }
+        for booking in self.due(now) {
+            if app.running.has(booking) {
+                continue;
+            }
+            let look = |found: &Answered<Booking>| match self.is_overdue(found, now) {
+                true => Look::Overdue,
+                false => Look::Stale,
+            };
+            // Removed first, so that a payment that begins during the check gets a check of its own.
+            self.open().payments.remove(&booking);
+            // Only the answers to this check count, not those to an earlier request or notice.
+            app.waiting_refunds.take(booking);
+            let is_settled = settle(app, booking, look).await;
+            if !is_settled && app.waiting_refunds.take(booking) {
+                self.open().accepted.insert(booking);
+                self.look_at_least(booking, ACCEPTED_AFTER);
+                continue;
+            }
+            self.open().accepted.remove(&booking);
+            if is_settled {
+                self.is_settled(booking);
+            } else {
+                self.look_at_least(booking, AGAIN_AFTER);
+            }
+        }
+        app.metrics.refunds_owed(self.owed());
+    }
+
+    /// Checks a page of a shard's events. Returns the last of them, if there are more.
+    async fn ask_around(
+        &self,
+        app: &App,
+        shard: ShardId,
+        after: Option<EventId>,
+    ) -> Result<Option<EventId>, Error> {
+        let page = app.inventory.events_of(shard, after, PAGE_EVENTS).await?.value;
+        let mut asked = Vec::with_capacity(page.items.len());
+        for event in &page.items {
+            asked.push(has_open(app, event));
+        }
+        let open = try_join_all(asked).await?;
+        for (event, _) in page.items.iter().zip(open).filter(|(_, is_open)| *is_open) {
+            self.look_through(event.id);
+        }
+        Ok(page.items.last().filter(|_| page.more).map(|last| last.id))
+    }
+
+    async fn look_for_open(&self, app: &App, event: EventId) -> Result<(), Error> {
+        let mut after = 0;
+        loop {
+            let page = app.inventory.bookings(event, after, PAGE_BOOKINGS).await?.value;
+            for booking in &page.items {
+                match booking.state {
+                    BookingState::Paying | BookingState::Capturing => {
+                        self.look_at_least(booking.id, STALE_AFTER)
+                    }
+                    BookingState::Confirmed | BookingState::Refunded | BookingState::RefundDue => {
+                        if refunds::owes(booking) {
+                            self.owes(booking.id);
+                        }
+                    }
+                    BookingState::Held | BookingState::Released | BookingState::Expired => {}
+                }
+            }
+            match page.items.last() {
+                Some(last) if page.more => after = last.id.locator().seq(),
+                Some(_) | None => return Ok(()),
+            }
+        }
+    }
+}
+
+/// Returns true if an event may have bookings in payment, or owes money.
+async fn has_open(app: &App, event: &Event) -> Result<bool, Error> {
+    if event.state == EventState::Draft || event.life.archived_ms != 0 {
+        return Ok(false);
+    }
+    if places(event).held > 0 {
+        return Ok(true);
+    }
+    match app.inventory.event_money(event.id).await {
+        Ok(money) => Ok(money.value.owed > 0),
+        Err(Error::Refused(_)) => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+/// Brings one booking's payment as far as possible. Returns true if it has ended.
+pub async fn settle(
+    app: &App,
+    id: BookingId,
+    look: impl FnOnce(&Answered<Booking>) -> Look + Send,
+) -> bool {
+    let found = match app.inventory.booking(id).await {
+        Ok(found) => found,
+        Err(Error::Refused(_)) => return true,
+        Err(_) => return false,
+    };
+    let step = match found.value.state {
+        BookingState::Held | BookingState::Released | BookingState::Expired => return true,
+        BookingState::Confirmed | BookingState::Refunded => {
+            let _work = app.running.enter(id);
+            return refunds::pay_owed(app, &found.value).await.is_some();
+        }
+        BookingState::RefundDue if !refunds::owes(&found.value) => return true,
+        BookingState::RefundDue => Step::Refund { intent: found.value.intent.clone() },
+        BookingState::Paying | BookingState::Capturing => {
+            match go_on(app, &found.value, look(&found)).await {
+                Some((step, _)) => step,
+                None => return false,
+            }
+        }
+    };
+    if let Step::End(_) = step {
+        return false;
+    }
+    tracing::info!(booking = %id, ?step, "goes on with a payment that another began");
+    let _work = app.running.enter(id);
+    let ended = drive(app, &Attempt::found(found.value), step).await;
+    match ended.outcome {
+        Outcome::Open | Outcome::Action { .. } => false,
+        Outcome::Paid | Outcome::Declined { .. } | Outcome::Overtaken | Outcome::Refunded => true,
+    }
+}
+
+/// Returns the step at which a booking in payment goes on, and the method that it is paid with; `None` while the
+/// provider is silent (its seats are kept, and this is an alarm).
+pub(crate) async fn go_on(app: &App, booking: &Booking, look: Look) -> Option<(Step, String)> {
+    let Some(attached) = saga::attached(&booking.intent) else {
+        return Some((saga::resume(None, look), String::new()));
+    };
+    // Without a timeout, one call that never ends would hold up everybody's payments.
+    let told = in_time(app.provider.retrieve(attached)).await;
+    if let Err(api_payments::provider::Error::NoIntent(_)) = told
+        && app.provider.forgets(attached)
+        && let Some(step) = saga::forgotten(booking.state == BookingState::Capturing, look)
+    {
+        return Some((step, String::new()));
+    }
+    match told {
+        Ok(intent) => {
+            let method = intent.method.clone();
+            Some((saga::resume(Some(intent), look), method))
+        }
+        Err(error) => {
+            tracing::error!(booking = %booking.id, %error, "ask about a payment that is open");
+            None
+        }
+    }
+}
+
+/// Runs one round as if `ahead` had passed, for tests: everything that would be due by then is done at once.
+#[doc(hidden)]
+pub async fn run_round_ahead(reconciler: &Reconciler, app: &App, ahead: Duration) {
+    reconciler.round(app, Instant::now() + ahead).await;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn who_waits_longest_is_looked_at_first() {
+        let (reconciler, start) = (Reconciler::default(), Instant::now());
+        let late = start + EVERY;
+        let last = BookingId(u128::MAX);
+        reconciler.open().payments.insert(last, start);
+        for id in (0..).take(2 * SETTLED_MAX) {
+            reconciler.open().payments.insert(BookingId(id), late);
+        }
+        let due = reconciler.due(late);
+        assert_eq!((due.len(), due.first()), (SETTLED_MAX, Some(&last)));
+        assert_eq!(reconciler.due(start), [last]);
+    }
+}

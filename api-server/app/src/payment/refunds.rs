@@ -1,0 +1,138 @@
+//! Paying back what bookings owe.
+//!
+//! The log decides a refund first; from then on it is owed, and stands in its booking until it is
+//! settled. The code handles these failures:
+//! - The server dies before the provider is asked: whoever reconciles sees the refund in the booking.
+//! - It dies before the refund is settled: it is asked for again under the same key, and the provider
+//!   answers with the same refund.
+//! - Two servers pay at once: the same key, the same refund, and settling twice is settling once.
+//! - A payment came when its seats were gone: `drive` gives all of it back, and the booking owes it until that
+//!   is in the log as well.
+//! - The provider accepts it and has no money to pay it with: it stays owed, and is asked about once an hour, or when
+//!   the provider tells.
+//! - The provider is silent or refuses: the refund stays owed, the alarm is raised, and it is tried
+//!   again.
+//! - Somebody has given money back by hand, or the provider pays no fractions of this currency: `refund_plan` says
+//!   how much is asked for.
+
+use api_payments::provider::{Before, Error, NewRefund, in_time};
+use api_payments::refund_plan::NOTHING_TO_PAY;
+use rowlock_client::CLUSTER;
+use rowlock_client::key::request_key;
+use rowlock_client::life::LATE_REFUND;
+use rowlock_client::types::{Booking, Refund};
+
+use crate::app::App;
+
+/// Returns the refunds of a booking that a provider pays, with their numbers. Payments at the desk are refunded there.
+fn by_provider(booking: &Booking) -> impl Iterator<Item = (u32, &Refund)> {
+    let money = booking.extras.money.as_deref();
+    let at_desk = move |number: &u32| money.is_some_and(|it| it.desk_refunds.contains(number));
+    (0..).zip(&booking.extras.refunds).filter(move |(number, _)| !at_desk(number))
+}
+
+/// Returns the refunds that are not paid yet.
+fn owed(booking: &Booking) -> impl Iterator<Item = (u32, &Refund)> {
+    by_provider(booking).filter(|(_, refund)| refund.reference.is_empty())
+}
+
+/// Returns true if a provider has to pay anything back.
+pub(crate) fn owes(booking: &Booking) -> bool {
+    booking.owes_late() || owed(booking).next().is_some()
+}
+
+/// Records in the log that the charge of `intent` was refunded, if its booking owes that. Returns false if the log may
+/// not have it.
+pub(crate) async fn settle_late(
+    app: &App,
+    booking: &Booking,
+    intent: &str,
+    reference: &str,
+) -> bool {
+    // Charges that nobody asked for are in no booking.
+    if !booking.owes_late() || booking.intent != intent {
+        return true;
+    }
+    let key = request_key();
+    let told = app.inventory.settle_refund(booking.id, LATE_REFUND, reference, CLUSTER, key);
+    match told.await {
+        Ok(_) => true,
+        Err(error) => {
+            tracing::warn!(booking = %booking.id, %error, "settle a refund of a late payment");
+            false
+        }
+    }
+}
+
+/// Returns what a provider was to pay back before the refund `number` was decided.
+pub(crate) fn before(booking: &Booking, number: u32) -> Before {
+    let earlier = by_provider(booking).take_while(|(other, _)| *other < number);
+    let chargebacks = booking.extras.money.iter().flat_map(|money| &money.chargebacks);
+    let standing = chargebacks.filter(|it| it.reversed_ms.is_none());
+    Before {
+        refunded: earlier.map(|(_, refund)| refund.amount).sum(),
+        charged_back: standing.map(|it| it.order.amount).sum(),
+    }
+}
+
+/// Asks the provider to pay a refund. Returns the provider's name for the refund, once it is paid.
+async fn ask(app: &App, booking: &Booking, number: u32, refund: &Refund) -> Result<String, Error> {
+    let new = NewRefund {
+        key: format!("{}:refund:{number}", booking.id),
+        intent: booking.intent.clone(),
+        amount: Some(refund.amount),
+        before: before(booking, number),
+    };
+    in_time(app.provider.refund(new)).await
+}
+
+/// True if a refund that the provider has not paid for a day may be settled in another way. Only the provider can say
+/// that it will never pay; without that answer the customer could get the money twice. Asked again, it may pay after
+/// all.
+pub async fn is_refused(app: &App, booking: &Booking, number: u32) -> bool {
+    let found = owed(booking).find(|(of, _)| *of == number);
+    let Some((_, refund)) = found else { return false };
+    matches!(ask(app, booking, number, refund).await, Err(Error::Refused(_) | Error::NoIntent(_)))
+}
+
+/// Pays what a booking owes. Returns the booking without its debts; `None` while some are left.
+pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
+    let (mut settled, mut is_pending, mut is_refused) = (booking.clone(), false, false);
+    for (number, refund) in owed(booking) {
+        let reference = if refund.amount == 0 {
+            NOTHING_TO_PAY.to_owned()
+        } else {
+            match ask(app, booking, number, refund).await {
+                Ok(reference) => reference,
+                Err(error @ Error::Pending(_)) => {
+                    tracing::info!(booking = %booking.id, number, %error, "pay a refund");
+                    is_pending = true;
+                    continue;
+                }
+                Err(error) => {
+                    tracing::error!(booking = %booking.id, number, %error, "pay a refund");
+                    // A silent provider is silent about all refunds; a refused refund must not hold up the others.
+                    if let Error::Refused(_) = error {
+                        is_refused = true;
+                        continue;
+                    }
+                    return None;
+                }
+            }
+        };
+        let told =
+            app.inventory.settle_refund(booking.id, number, &reference, CLUSTER, request_key());
+        match told.await {
+            Ok(answered) => settled = answered.value,
+            Err(error) => {
+                tracing::warn!(booking = %booking.id, number, %error, "settle a refund");
+                return None;
+            }
+        }
+        app.metrics.payment("paid_back");
+    }
+    if is_pending && !is_refused {
+        app.waiting_refunds.insert(booking.id);
+    }
+    (!is_pending && !is_refused).then_some(settled)
+}

@@ -1,0 +1,58 @@
+//! What this server remembers of payments: those that it is working on, and refunds that a provider has not paid yet.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use rowlock_client::types::BookingId;
+
+/// The bookings whose payment this server is working on, each with the number of tasks that do.
+#[derive(Clone, Debug, Default)]
+pub struct Running(Arc<Mutex<BTreeMap<BookingId, u32>>>);
+
+impl Running {
+    pub fn enter(&self, booking: BookingId) -> Work {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(booking).or_default() += 1;
+        Work { running: self.clone(), booking }
+    }
+    pub fn has(&self, booking: BookingId) -> bool {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).contains_key(&booking)
+    }
+}
+
+#[derive(Debug)]
+pub struct Work {
+    running: Running,
+    booking: BookingId,
+}
+
+impl Drop for Work {
+    fn drop(&mut self) {
+        let mut running = self.running.0.lock().unwrap_or_else(PoisonError::into_inner);
+        match running.get_mut(&self.booking) {
+            Some(count) if *count > 1 => *count -= 1,
+            Some(_) | None => {
+                running.remove(&self.booking);
+            }
+        }
+    }
+}
+
+/// Bookings with a refund that the provider had accepted, but not paid, when it was last asked, and none that it had
+/// refused.
+#[derive(Debug, Default)]
+pub(crate) struct Waiting(Mutex<BTreeSet<BookingId>>);
+
+impl Waiting {
+    fn all(&self) -> MutexGuard<'_, BTreeSet<BookingId>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn insert(&self, booking: BookingId) {
+        self.all().insert(booking);
+    }
+
+    /// Removes a booking. Returns true if it was there.
+    pub(crate) fn take(&self, booking: BookingId) -> bool {
+        self.all().remove(&booking)
+    }
+}

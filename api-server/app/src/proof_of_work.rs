@@ -1,0 +1,196 @@
+//! Proof of work for entering a waiting room while many users do: it costs a person's device a second, and a robot
+//! with ten thousand accounts hours.
+//!
+//! The protocol is ALTCHA's, so its widget works as well as our own script:
+//!
+//! ```text
+//! server --> {"algorithm": "SHA-256", "salt", "challenge", "maxnumber", "signature"}
+//! client     finds the number from 0 to `maxnumber` for which SHA-256(salt, then the number in digits) is `challenge`
+//! client --> base64 of {"algorithm", "salt", "challenge", "number", "signature"}
+//! ```
+//!
+//! The server stores no challenges: the signature proves that a challenge is ours, for this user and event. The salt
+//! contains the expiry, and ends with `&`, so that no digit of the number can be taken for one of the time. It lets
+//! honest families through:
+//! - They use a screen reader: there is nothing to see, hear or click.
+//! - Their telephone is old: on average it computes 50,000 hashes, which takes it a few seconds, and has ten minutes.
+//! - Their browser runs no scripts: they may wait a minute instead ([`patience`]).
+//! - Their request comes twice: the same answer is good again for the same user.
+
+use std::sync::{Mutex, PoisonError};
+
+use api_base::problem::Problem;
+use api_base::time;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use rowlock_proto::{ErrorCode, EventId, UserId};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use sha2::{Digest as _, Sha256};
+
+use crate::tokens::Tokens;
+
+const ALGORITHM: &str = "SHA-256";
+const NUMBER_MAX: u32 = 100_000;
+const VALID_MS: u64 = 10 * 60 * 1_000;
+/// Waiting time for people whose browsers can't compute a proof.
+pub const PATIENCE_S: u64 = 60;
+const MINUTE_MS: u64 = 60_000;
+
+/// A challenge for a browser to solve.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Challenge {
+    algorithm: &'static str,
+    challenge: String,
+    maxnumber: u32,
+    salt: String,
+    signature: String,
+}
+
+/// A solved challenge, as a client sends it back.
+#[derive(Debug, Deserialize)]
+struct Solution {
+    algorithm: String,
+    challenge: String,
+    number: u32,
+    salt: String,
+    signature: String,
+}
+
+fn hash(salt: &str, number: u32) -> String {
+    hex::encode(Sha256::digest(format!("{salt}{number}")))
+}
+
+fn sign(tokens: &Tokens, (user, event): (UserId, EventId), what: &str) -> String {
+    let parts = [&user.to_bytes()[..], &event.to_bytes()[..], what.as_bytes()];
+    hex::encode(tokens.derived("proof of work", &parts))
+}
+
+fn challenge(tokens: &Tokens, whose: (UserId, EventId), now_ms: u64) -> Challenge {
+    let expires_s = (now_ms + VALID_MS) / 1_000;
+    let salt = format!("{}?expires={expires_s}&", hex::encode(rand::random::<[u8; 12]>()));
+    let challenge = hash(&salt, rand::random_range(0..=NUMBER_MAX));
+    let signature = sign(tokens, whose, &challenge);
+    Challenge { algorithm: ALGORITHM, challenge, maxnumber: NUMBER_MAX, salt, signature }
+}
+
+/// Returns a token for browsers that can't compute a proof. It is accepted instead of one after [`PATIENCE_S`]
+/// seconds.
+pub fn patience(tokens: &Tokens, whose: (UserId, EventId), now_ms: u64) -> String {
+    let signature = sign(tokens, whose, &format!("from {now_ms}"));
+    // In hexadecimal digits: forms with a number that looks like a card's are refused.
+    format!("{now_ms:x}.{signature}")
+}
+
+fn is_patient(tokens: &Tokens, whose: (UserId, EventId), proof: &str, now_ms: u64) -> bool {
+    let Some((from, signature)) = proof.split_once('.') else { return false };
+    let Ok(from_ms) = u64::from_str_radix(from, 16) else { return false };
+    let good = from_ms + PATIENCE_S * 1_000..=from_ms + VALID_MS;
+    good.contains(&now_ms) && sign(tokens, whose, &format!("from {from_ms}")) == signature
+}
+
+fn is_solved(tokens: &Tokens, whose: (UserId, EventId), proof: &str, now_ms: u64) -> bool {
+    let Ok(bytes) = STANDARD.decode(proof) else { return false };
+    let Ok(it) = serde_json::from_slice::<Solution>(&bytes) else { return false };
+    let expires = it.salt.split_once("?expires=").and_then(|(_, rest)| rest.strip_suffix('&'));
+    let expires_s = expires.and_then(|seconds| seconds.parse::<u64>().ok());
+    it.algorithm == ALGORITHM
+        && expires_s.is_some_and(|expires_s| expires_s >= now_ms / 1_000)
+        && hash(&it.salt, it.number) == it.challenge
+        && sign(tokens, whose, &it.challenge) == it.signature
+}
+
+/// Decides when a proof is required.
+#[derive(Debug)]
+pub struct Gate {
+    /// Entries per minute above which a proof is required; `None`: never.
+    from: Option<u32>,
+    /// The latest minute with entries, and their number.
+    minute: Mutex<(u64, u32)>,
+}
+
+impl Gate {
+    pub fn new(from: Option<u32>) -> Self {
+        Self { from, minute: Mutex::default() }
+    }
+
+    fn is_peak(&self, now_ms: u64) -> bool {
+        let Some(from) = self.from else { return false };
+        let mut minute = self.minute.lock().unwrap_or_else(PoisonError::into_inner);
+        if minute.0 != now_ms / MINUTE_MS {
+            *minute = (now_ms / MINUTE_MS, 0);
+        }
+        minute.1 = minute.1.saturating_add(1);
+        minute.1 > from
+    }
+
+    /// Lets a user into a waiting room with a valid proof, or without one if none is required.
+    pub fn pass(
+        &self,
+        tokens: &Tokens,
+        whose: (UserId, EventId),
+        proof: Option<&str>,
+    ) -> Result<(), Problem> {
+        let now_ms = time::now_ms();
+        let is_good = |proof: &str| {
+            is_solved(tokens, whose, proof, now_ms) || is_patient(tokens, whose, proof, now_ms)
+        };
+        if !self.is_peak(now_ms) || proof.is_some_and(is_good) {
+            return Ok(());
+        }
+        let what =
+            "many people are entering now; solve `challenge`, and send the answer as `proof`";
+        let challenge = json!(challenge(tokens, whose, now_ms));
+        Err(Problem::new(ErrorCode::ProofNeeded, what).with("challenge", challenge))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ed25519_dalek::SigningKey;
+
+    use super::*;
+
+    const WHOSE: (UserId, EventId) = (UserId(1), EventId(2));
+
+    fn solve(it: &Challenge) -> String {
+        let number = (0..=it.maxnumber).find(|number| hash(&it.salt, *number) == it.challenge);
+        let solution = json!({
+            "algorithm": it.algorithm, "challenge": it.challenge, "number": number, "salt": it.salt,
+            "signature": it.signature,
+        });
+        STANDARD.encode(solution.to_string())
+    }
+
+    #[test]
+    fn a_solution_is_good_for_its_user_and_time() {
+        let tokens = Tokens::with_older(&SigningKey::from_bytes(&[1; 32]), &[]);
+        let now_ms = 1_800_000_000_000;
+        let proof = solve(&challenge(&tokens, WHOSE, now_ms));
+        assert!(is_solved(&tokens, WHOSE, &proof, now_ms));
+        assert!(!is_solved(&tokens, (UserId(3), EventId(2)), &proof, now_ms));
+        assert!(!is_solved(&tokens, WHOSE, &proof, now_ms + VALID_MS + 1_000));
+        assert!(
+            !is_solved(&tokens, WHOSE, "e30=", now_ms) && !is_solved(&tokens, WHOSE, "", now_ms)
+        );
+    }
+
+    #[test]
+    fn people_without_scripts_wait_instead() {
+        let tokens = Tokens::with_older(&SigningKey::from_bytes(&[1; 32]), &[]);
+        let proof = patience(&tokens, WHOSE, 5_000);
+        let good = |now_ms| is_patient(&tokens, WHOSE, &proof, now_ms);
+        assert!(!good(5_000 + PATIENCE_S * 1_000 - 1));
+        assert!(good(5_000 + PATIENCE_S * 1_000) && !good(5_001 + VALID_MS));
+        assert!(!is_patient(&tokens, (UserId(3), EventId(2)), &proof, 100_000));
+    }
+
+    #[test]
+    fn only_a_crowd_is_asked() {
+        let tokens = Tokens::with_older(&SigningKey::from_bytes(&[1; 32]), &[]);
+        assert!((0..9).all(|_| Gate::new(None).pass(&tokens, WHOSE, None).is_ok()));
+        let gate = Gate::new(Some(0));
+        let problem = gate.pass(&tokens, WHOSE, None).unwrap_err();
+        assert_eq!(problem.code(), ErrorCode::ProofNeeded);
+    }
+}

@@ -1,0 +1,37 @@
+//! Checks that the cluster answers, for readiness probes: feeds go on without a majority, sales don't.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use rowlock_client::Client;
+use rowlock_client::types::ShardId;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+/// Time for which the result is cached: anybody may ask, any number of times.
+const KNOWN_FOR: Duration = Duration::from_secs(1);
+/// Timeout of the check: an election takes about a second.
+const ANSWER_WAIT: Duration = Duration::from_secs(2);
+
+/// Time and result of the last check.
+#[derive(Debug, Default)]
+pub struct Quorums(Mutex<Option<(Instant, Vec<ShardId>)>>);
+
+impl Quorums {
+    /// Returns the shards that can't serve current data: no majority of their replicas is up, or this server can't
+    /// reach it.
+    pub async fn silent(&self, inventory: &Client) -> Vec<ShardId> {
+        let mut known = self.0.lock().await;
+        if let Some((asked, silent)) = &*known
+            && asked.elapsed() < KNOWN_FOR
+        {
+            return silent.clone();
+        }
+        let client = inventory.with_call_timeout(ANSWER_WAIT);
+        let ask = async |shard| client.event_ids_of(shard, None, 1).await.is_err().then_some(shard);
+        let asked = (0..client.shard_count()).map(ShardId).map(ask);
+        let silent: Vec<_> = join_all(asked).await.into_iter().flatten().collect();
+        *known = Some((Instant::now(), silent.clone()));
+        silent
+    }
+}

@@ -1,0 +1,325 @@
+//! The content of a paper (a receipt or credit note) as it is stored. New fields need a default: older papers lack
+//! them.
+
+use api_base::i18n::{Language, t};
+use api_base::places::places;
+use api_base::problem::Problem;
+use api_base::time;
+use api_payments::test_mode::is_play_money;
+use rowlock_client::Error;
+use rowlock_client::organisations::Organisation;
+use rowlock_client::terms::Fee;
+use rowlock_client::types::{Booking, BookingState, Event, TaxLine, Tender};
+use serde::{Deserialize, Serialize};
+
+use crate::app::App;
+use crate::layout::{Layout, SeatLabel};
+use crate::{bill, find};
+
+/// Subject of a paper. There is one paper for each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Subject {
+    Sale,
+    /// Payment at the desk for dearer places, by its number among the booking's payments there.
+    Payment(u16),
+    /// By its number among the booking's refunds.
+    Refund(u16),
+}
+
+impl Subject {
+    /// Returns the place of the paper among those of its booking.
+    pub fn place(self) -> u32 {
+        match self {
+            Self::Sale => 0,
+            Self::Payment(number) => 1 << 16 | u32::from(number),
+            Self::Refund(number) => 2 << 16 | u32::from(number),
+        }
+    }
+
+    /// Returns the URL of the paper's PDF, relative to the booking's.
+    pub fn file(self) -> String {
+        match self {
+            Self::Sale => "receipt.pdf".to_owned(),
+            Self::Payment(number) => format!("receipt.pdf?payment={number}"),
+            Self::Refund(number) => format!("receipt.pdf?refund={number}"),
+        }
+    }
+
+    pub fn at(place: u32) -> Option<Self> {
+        let number = u16::try_from(place & 0xffff).ok()?;
+        let all = [Self::Sale, Self::Payment(number), Self::Refund(number)];
+        all.into_iter().find(|it| it.place() == place)
+    }
+}
+
+/// A paper that a booking has to have, for a payment or a refund.
+pub(super) struct Due {
+    pub(super) subject: Subject,
+    amount: u64,
+    at_ms: u64,
+    /// Means of payment at the desk; `None`: a payment provider.
+    tender: Option<Tender>,
+    reason: String,
+}
+
+/// Returns the papers that a booking has to have, in the order of their places.
+pub(super) fn due(booking: &Booking) -> Vec<Due> {
+    if !booking.state.was_sold() {
+        return Vec::new();
+    }
+    let money = booking.extras.money.as_deref();
+    let is_direct = money.is_some_and(|money| money.direct);
+    let mut all = Vec::new();
+    if !is_direct {
+        let (subject, amount, at_ms) =
+            (Subject::Sale, booking.extras.charged, booking.confirmed_ms);
+        all.push(Due { subject, amount, at_ms, tender: None, reason: String::new() });
+    }
+    let payments = money.map_or(&[][..], |money| &money.receipts);
+    all.extend((0..).zip(payments).map(|(number, it)| {
+        let is_sale = is_direct && number == 0;
+        let subject = if is_sale { Subject::Sale } else { Subject::Payment(number) };
+        let (amount, at_ms, reason) = (it.amount, it.at_ms, String::new());
+        Due { subject, amount, at_ms, tender: Some(it.tender), reason }
+    }));
+    let at_desk = money.map_or(&[][..], |money| &money.desk_refunds);
+    all.extend((0..).zip(&booking.extras.refunds).map(|(number, it)| {
+        let subject = Subject::Refund(number);
+        let tender = at_desk.contains(&number.into()).then_some(Tender::Cash);
+        let (amount, at_ms, reason) = (it.amount, it.decided_ms, it.reason.clone());
+        Due { subject, amount, at_ms, tender, reason }
+    }));
+    all.retain(|due| due.amount != 0);
+    all
+}
+
+/// A line of a paper. Amounts are in minor units, and negative if they are deducted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Line {
+    pub description: String,
+    pub quantity: u32,
+    pub amount: i64,
+}
+
+/// Amount that was paid at one rate of tax.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Tax {
+    pub name: String,
+    /// Thousandths of a percent.
+    pub rate: u32,
+    /// With the tax.
+    pub gross: i64,
+    pub tax: i64,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Content {
+    pub issued_ms: u64,
+    /// This and the next three fields are the event's.
+    time_zone: String,
+    pub event: String,
+    pub date: String,
+    pub venue: String,
+    /// Name, address and more, line by line.
+    pub seller: Vec<String>,
+    pub buyer: Vec<String>,
+    /// `BKG-…`
+    pub booking: String,
+    pub currency: String,
+    pub lines: Vec<Line>,
+    pub taxes: Vec<Tax>,
+    pub total: i64,
+    /// Method and time of the payment.
+    pub payment: String,
+    /// Play money.
+    pub test: bool,
+    /// Language of all texts. Older papers have none, and are in English.
+    pub language: String,
+}
+
+impl Content {
+    /// The day of issue where the event is: `2026-11-24`.
+    pub fn day(&self) -> String {
+        time::day(self.issued_ms, &self.time_zone)
+    }
+
+    pub(super) fn year(&self) -> u32 {
+        self.day().split('-').next().and_then(|year| year.parse().ok()).unwrap_or(0)
+    }
+}
+
+/// Input for new papers of a booking.
+pub(super) struct Words<'a> {
+    pub(super) event: &'a Event,
+    pub(super) layout: &'a Layout,
+    pub(super) fees: &'a [Fee],
+    pub(super) seller: Vec<String>,
+    pub(super) buyer: Vec<String>,
+    pub(super) language: Language,
+    pub(super) now_ms: u64,
+}
+
+impl Words<'_> {
+    /// Returns the content of a paper that is `due`. `before` are the taxes on the papers of all other payments of the
+    /// booking; `None`: several have no paper yet.
+    pub(super) fn of(&self, booking: &Booking, due: &Due, before: Option<&[Tax]>) -> Content {
+        let (spec, amount) = (&self.event.spec, signed(due.amount));
+        let language = self.language;
+        let lines = language.say(|| match due.subject {
+            Subject::Sale => self.sold(booking, amount),
+            Subject::Payment(_) => vec![line(t!("Difference to dearer places"), 1, amount)],
+            Subject::Refund(_) if due.reason.is_empty() => {
+                vec![line(t!("Refunded amount"), 1, amount)]
+            }
+            Subject::Refund(_) => vec![line(&t!("Refund: {0}", due.reason), 1, amount)],
+        });
+        let payment = language.say(|| {
+            let way = match (due.subject, due.tender) {
+                (Subject::Refund(_), None) => t!("Refunded the way it was paid"),
+                (Subject::Refund(_), Some(_)) => t!("Refunded at the desk"),
+                (_, None) => t!("Paid online"),
+                (_, Some(Tender::Cash)) => t!("Paid in cash"),
+                (_, Some(Tender::Card)) => t!("Paid by card"),
+                (_, Some(Tender::Invoice)) => t!("Paid on invoice"),
+                (_, Some(Tender::Free | Tender::Complimentary)) => t!("Paid with a free ticket"),
+            };
+            format!("{way}, {}", time::date_in_words(due.at_ms, &spec.time_zone))
+        });
+        Content {
+            issued_ms: self.now_ms,
+            time_zone: spec.time_zone.clone(),
+            event: spec.name.clone(),
+            date: language.say(|| time::in_words(spec.date_ms, &spec.time_zone)),
+            venue: format!("{}, {}", spec.venue_name, spec.city),
+            seller: self.seller.clone(),
+            buyer: self.buyer.clone(),
+            booking: booking.id.reference().to_string(),
+            currency: booking.currency.clone(),
+            lines,
+            taxes: taxes(booking, due.subject, amount, before),
+            total: amount,
+            payment,
+            test: is_play_money(&booking.intent),
+            language: language.tag().to_owned(),
+        }
+    }
+
+    /// Returns lines for the places, discounts and fees that make up the price. Places that the booking lost before
+    /// anybody asked for its receipt are one line without their names.
+    fn sold(&self, booking: &Booking, paid: i64) -> Vec<Line> {
+        let mut lines: Vec<Line> = Vec::new();
+        for place in places(booking) {
+            let label = SeatLabel::of_place(self.layout, place.kind);
+            // Isolates each name, so that a right-to-left one doesn't reorder the text around it.
+            let name = |name: &str| format!("\u{2068}{name}\u{2069}");
+            let (section, row, seat) =
+                (name(&label.section), name(&label.row), name(&label.seat_number));
+            let words = if label.row.is_empty() {
+                label.section
+            } else {
+                t!("{0}, row {1}, seat {2}", section, row, seat)
+            };
+            let words = match place.ticket_type {
+                "" => words,
+                it => format!("{words}, {}", name(it)),
+            };
+            let amount = signed(place.price);
+            match lines.last_mut().filter(|it| it.description == words) {
+                Some(line) => {
+                    line.quantity += 1;
+                    line.amount += amount;
+                }
+                None => lines.push(line(&words, 1, amount)),
+            }
+        }
+        let rest = bill::lines(booking, self.layout, self.fees);
+        lines.extend(rest.into_iter().map(|it| {
+            let amount = i64::try_from(it.minor).unwrap_or(0);
+            line(&it.name, 1, amount)
+        }));
+        let gone = paid - lines.iter().map(|line| line.amount).sum::<i64>();
+        if gone != 0 {
+            lines.push(line(t!("Places that were returned or exchanged since"), 1, gone));
+        }
+        lines
+    }
+}
+
+/// Returns the taxes in an amount. The taxes of all payments together are those that the booking pays now and those
+/// that were refunded; without the taxes on other papers, those of this payment are left. The list is empty if they
+/// are unknown.
+fn taxes(booking: &Booking, subject: Subject, amount: i64, before: Option<&[Tax]>) -> Vec<Tax> {
+    let refunds = &booking.extras.refunds;
+    let mut taxes: Vec<Tax> = Vec::new();
+    let mut add = |name: &str, rate: u32, gross: i64, tax: i64| match taxes
+        .iter_mut()
+        .find(|it| (it.name.as_str(), it.rate) == (name, rate))
+    {
+        Some(known) => (known.gross, known.tax) = (known.gross + gross, known.tax + tax),
+        None => taxes.push(Tax { name: name.to_owned(), rate, gross, tax }),
+    };
+    let mut line = |it: &TaxLine| add(&it.name, it.rate, it.gross, it.tax);
+    if let Subject::Refund(number) = subject {
+        refunds.iter().skip(number.into()).take(1).flat_map(|it| &it.taxes).for_each(line);
+        return taxes;
+    }
+    let has_places = booking.state == BookingState::Confirmed;
+    booking.extras.taxes.iter().filter(|_| has_places).for_each(&mut line);
+    refunds.iter().flat_map(|it| &it.taxes).for_each(&mut line);
+    let Some(before) = before else { return Vec::new() };
+    before.iter().for_each(|it| add(&it.name, it.rate, -it.gross, -it.tax));
+    taxes.retain(|it| (it.gross, it.tax) != (0, 0));
+    let is_known = taxes.iter().map(|it| it.gross).sum::<i64>() <= amount;
+    if is_known { taxes } else { Vec::new() }
+}
+
+fn line(description: &str, quantity: u32, amount: i64) -> Line {
+    Line { description: description.to_owned(), quantity, amount }
+}
+
+fn signed(minor: u64) -> i64 {
+    i64::try_from(minor).unwrap_or(i64::MAX)
+}
+
+fn filled<'a>(lines: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+    let lines = lines.into_iter().map(str::trim).filter(|line| !line.is_empty());
+    lines.map(str::to_owned).collect()
+}
+
+/// Returns the event's seller (its organisation, or the operator of this server), and the language of its receipts.
+pub(super) async fn seller(app: &App, event: &Event) -> Result<(Vec<String>, Language), Problem> {
+    let of_place = Language::of_place(event);
+    let Some(id) = event.spec.organisation else {
+        return Ok((filled(app.seller.lines()), of_place));
+    };
+    let Organisation { name, legal, language, .. } = find::organisation(app, id).await?.value;
+    let language = Language::parse(&language).unwrap_or(of_place);
+    let tax_id = if legal.tax_id.is_empty() {
+        legal.tax_id
+    } else {
+        language.say(|| t!("Tax ID {0}", legal.tax_id))
+    };
+    let name = if legal.name.is_empty() { name } else { legal.name };
+    let rest = [tax_id.as_str(), &legal.email];
+    let lines = std::iter::once(name.as_str()).chain(legal.address.lines()).chain(rest);
+    Ok((filled(lines), language))
+}
+
+/// The buyer. A booking from the desk belongs to the clerk's account, so that is not theirs.
+pub(super) async fn buyer(app: &App, booking: &Booking) -> Result<Vec<String>, Problem> {
+    if booking.extras.money.as_ref().is_some_and(|money| money.direct) {
+        return Ok(Vec::new());
+    }
+    match app.inventory.user(booking.user).await {
+        Ok(found) => {
+            let user = found.value.user;
+            let name = format!("{} {}", user.first_name, user.last_name);
+            Ok(filled([name.as_str(), &user.email]))
+        }
+        Err(Error::Refused(_)) => Ok(Vec::new()),
+        Err(error) => Err(error.into()),
+    }
+}

@@ -1,0 +1,159 @@
+//! Receipts and credit notes: what was sold, by whom, to whom, and what was paid.
+//!
+//! ```text
+//!   booking --content.rs--> the paper's words --kept--> the event's shard: the first of each stays
+//!                                            '--numbered--> the seller's shard --pdf.rs--> PDF
+//! ```
+//!
+//! A paper is issued when somebody first asks for the papers of its booking. The code handles these failures:
+//! - The server dies between the two shards: the paper is kept first, so no number is ever without a paper, and whoever
+//!   asks next goes on.
+//! - Two servers issue the same paper, or a request comes again: the first one stays, and has one number.
+//! - The event is moved, the organisation renamed, places given back: the words were kept, not where they came from.
+
+mod content;
+mod pdf;
+
+use rowlock_client::Answered;
+use rowlock_client::money::Paper;
+use rowlock_client::organisations::PaperNumber;
+use rowlock_client::types::{Booking, Event, OrganisationId};
+use rowlock_proto::ErrorCode;
+
+use api_base::problem::Problem;
+use api_base::time;
+
+pub(crate) use self::content::Content;
+pub use self::content::Subject;
+use crate::app::App;
+use crate::{bill, find};
+
+/// A paper that has its number.
+#[derive(Debug)]
+pub struct Issued {
+    pub subject: Subject,
+    /// `2026-00017`.
+    pub number: String,
+    /// Number of the receipt that a credit note is for.
+    pub corrects: Option<String>,
+    pub content: Content,
+}
+
+impl Issued {
+    pub fn pdf(&self) -> Vec<u8> {
+        pdf::pdf(self)
+    }
+}
+
+/// Returns the organisation that numbers the event's papers. 0 stands for the operator of this server.
+fn seller_of(event: &Event) -> OrganisationId {
+    event.spec.organisation.unwrap_or(OrganisationId(0))
+}
+
+/// Returns true if the event's seller is known.
+fn has_seller(app: &App, event: &Event) -> bool {
+    event.spec.organisation.is_some() || !app.seller.is_empty()
+}
+
+/// Payments and refunds of a booking that have a paper.
+pub fn subjects(app: &App, booking: &Booking, event: &Event) -> Vec<Subject> {
+    let due = if has_seller(app, event) { content::due(booking) } else { Vec::new() };
+    due.into_iter().map(|due| due.subject).collect()
+}
+
+fn number(PaperNumber { year, number, .. }: &PaperNumber) -> String {
+    format!("{year}-{number:05}")
+}
+
+/// Returns all papers of a booking, in the order of their subjects. Issues those that are due.
+pub async fn of_booking(app: &App, found: &Answered<Booking>) -> Result<Vec<Issued>, Problem> {
+    let booking = &found.value;
+    let event = app.inventory.event(booking.event).await?.value;
+    if !has_seller(app, &event) {
+        let what = "there are no receipts, since this server does not know who sells; whoever runs it names them in \
+                    the setting `seller`";
+        return Err(Problem::new(ErrorCode::BookingStateConflict, what));
+    }
+    let due = content::due(booking);
+    if due.is_empty() {
+        let what = "there is no receipt, since nothing was paid";
+        return Err(Problem::new(ErrorCode::BookingStateConflict, what));
+    }
+    let papers = keep(app, found, &event, &due).await?;
+    let seller = seller_of(&event);
+    let mut numbers = app.inventory.paper_numbers(seller, booking.id).await?.value;
+    let has_number = |place| numbers.iter().any(|it| it.place == place);
+    let rest: Vec<_> = papers.iter().filter(|(it, _)| !has_number(it.place())).collect();
+    if !rest.is_empty() {
+        for (subject, content) in rest {
+            let paper = (booking.id, subject.place());
+            app.inventory.number_paper(seller, paper, content.year()).await?;
+        }
+        numbers = app.inventory.paper_numbers(seller, booking.id).await?.value;
+    }
+    let number_of =
+        |subject: Subject| numbers.iter().find(|it| it.place == subject.place()).map(number);
+    let issued = papers.into_iter().filter_map(|(subject, content)| {
+        let corrects = matches!(subject, Subject::Refund(_)).then(|| number_of(Subject::Sale));
+        Some(Issued { subject, number: number_of(subject)?, corrects: corrects.flatten(), content })
+    });
+    Ok(issued.collect())
+}
+
+/// Stores the papers that are due for a paid booking, before its places are exchanged for dearer ones: afterwards the
+/// taxes of its payments can't be told apart.
+pub async fn keep_due(app: &App, found: &Answered<Booking>) -> Result<(), Problem> {
+    let event = app.inventory.event(found.value.event).await?.value;
+    let due = if has_seller(app, &event) { content::due(&found.value) } else { Vec::new() };
+    if due.is_empty() { Ok(()) } else { keep(app, found, &event, &due).await.map(drop) }
+}
+
+/// Stores the papers that are due, and returns all papers of the booking in the order of their places.
+async fn keep(
+    app: &App,
+    found: &Answered<Booking>,
+    event: &Event,
+    due: &[content::Due],
+) -> Result<Vec<(Subject, Content)>, Problem> {
+    let booking = &found.value;
+    let papers = read(app.inventory.papers(booking.id).await?.value)?;
+    let is_new = |subject| !papers.iter().any(|(known, _)| *known == subject);
+    let new: Vec<_> = due.iter().filter(|due| is_new(due.subject)).collect();
+    if new.is_empty() {
+        return Ok(papers);
+    }
+    let layout = find::layout_of(app, booking.event).await?;
+    let fees = bill::fees_of(&app.inventory, booking).await;
+    let (seller, language) = content::seller(app, event).await?;
+    let buyer = content::buyer(app, booking).await?;
+    let now_ms = found.at.log_time_ms.max(time::now_ms());
+    let (layout, fees) = (&layout, &fees);
+    let words = content::Words { event, layout, fees, seller, buyer, language, now_ms };
+    let is_payment = |subject| !matches!(subject, Subject::Refund(_));
+    let payments = papers.iter().filter(|(subject, _)| is_payment(*subject));
+    let before: Vec<_> = payments.flat_map(|(_, content)| content.taxes.clone()).collect();
+    let is_alone = new.iter().filter(|due| is_payment(due.subject)).count() == 1;
+    for due in new {
+        let content = words.of(booking, due, is_alone.then_some(before.as_slice()));
+        let content = serde_json::to_vec(&content).map_err(|error| unreadable(&error))?;
+        let paper = Paper { place: due.subject.place(), content };
+        app.inventory.keep_paper(booking.id, paper).await?;
+    }
+    // Another request may have stored one first.
+    read(app.inventory.papers(booking.id).await?.value)
+}
+
+fn read(kept: Vec<Paper>) -> Result<Vec<(Subject, Content)>, Problem> {
+    let mut papers = Vec::with_capacity(kept.len());
+    for Paper { place, content } in kept {
+        let content: Content = serde_json::from_slice(&content).map_err(|it| unreadable(&it))?;
+        papers.extend(Subject::at(place).map(|subject| (subject, content)));
+    }
+    papers.sort_by_key(|(subject, _)| subject.place());
+    Ok(papers)
+}
+
+fn unreadable(error: &serde_json::Error) -> Problem {
+    tracing::error!(%error, "read a receipt");
+    Problem::internal()
+}

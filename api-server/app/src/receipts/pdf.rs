@@ -1,0 +1,172 @@
+//! Receipts and credit notes on A4. A long one has several pages.
+
+use api_base::i18n::{Language, decimal, t};
+use api_base::money::{self, rate};
+use api_documents::pdf::{Document, Line};
+
+use super::{Issued, Subject};
+
+const WIDTH: f32 = 595.0;
+const HEIGHT: f32 = 842.0;
+const LEFT: f32 = 56.0;
+const RIGHT: f32 = WIDTH - LEFT;
+const TOP: f32 = HEIGHT - 56.0;
+const BOTTOM: f32 = 64.0;
+const MEASURE: f32 = RIGHT - LEFT;
+/// Right edge of quantities, and width of descriptions.
+const QUANTITY: f32 = RIGHT - 120.0;
+const DESCRIPTION: f32 = MEASURE - 180.0;
+const TEXT: (f32, bool) = (10.5, false);
+const STRONG: (f32, bool) = (10.5, true);
+const SMALL: (f32, bool) = (9.0, false);
+const INK: f32 = 0.1;
+const PALE: f32 = 0.4;
+const LINES_MAX: usize = 12;
+
+pub(super) fn pdf(issued: &Issued) -> Vec<u8> {
+    let language = Language::parse(&issued.content.language).unwrap_or_default();
+    language.say(|| drawn(issued))
+}
+
+fn drawn(issued: &Issued) -> Vec<u8> {
+    let (kind, content) = (kind(issued.subject), &issued.content);
+    let title = format!("{kind} {}", issued.number);
+    let mut page = Page { document: Document::new(WIDTH, HEIGHT), y: TOP };
+    if content.test {
+        page.text(t!("TEST - paid with play money"), STRONG, INK);
+        page.y -= 6.0;
+    }
+    page.text(&title, (20.0, true), INK);
+    if let Some(corrects) = &issued.corrects {
+        page.text(&t!("For receipt {0}", corrects), TEXT, INK);
+    }
+    page.text(&t!("Date: {0}", content.day()), TEXT, INK);
+    page.y -= 14.0;
+    page.sides((t!("Seller"), &content.seller), (t!("Buyer"), &content.buyer));
+    page.y -= 14.0;
+    page.text(&content.event, (13.0, true), INK);
+    page.text(&content.date, TEXT, INK);
+    page.text(&content.venue, TEXT, INK);
+    page.text(&t!("Booking {0}", content.booking), TEXT, INK);
+    page.y -= 14.0;
+    let amount = |minor: i64| money::for_people(minor, &content.currency);
+    page.row(t!("Description"), t!("Quantity"), t!("Amount"), SMALL, PALE);
+    page.rule();
+    for line in &content.lines {
+        let quantity = line.quantity.to_string();
+        page.row(&line.description, &quantity, &amount(line.amount), TEXT, INK);
+    }
+    page.rule();
+    page.row(
+        if issued.corrects.is_some() { t!("Refunded") } else { t!("Total") },
+        "",
+        &amount(content.total),
+        (12.0, true),
+        INK,
+    );
+    for tax in &content.taxes {
+        let words = t!("{0} {1} % in {2}", tax.name, decimal(&rate(tax.rate)), amount(tax.gross));
+        page.row(&words, "", &amount(tax.tax), SMALL, PALE);
+    }
+    page.y -= 14.0;
+    page.text(&content.payment, TEXT, INK);
+    page.document.finish(&title)
+}
+
+fn kind(subject: Subject) -> &'static str {
+    match subject {
+        Subject::Sale | Subject::Payment(_) => t!("Receipt"),
+        Subject::Refund(_) => t!("Credit note"),
+    }
+}
+
+struct Page {
+    document: Document,
+    /// Top of the next line.
+    y: f32,
+}
+
+impl Page {
+    /// Begins the next page if this one has less than `height` points left.
+    fn need(&mut self, height: f32) {
+        if self.y - height < BOTTOM {
+            self.document.turn();
+            self.y = TOP;
+        }
+    }
+
+    fn text(&mut self, text: &str, style: (f32, bool), grey: f32) {
+        let lines = self.document.lines(text, style, MEASURE, LINES_MAX);
+        self.need(height(lines.len(), style));
+        let top = self.y;
+        self.document.paragraph(|document| column(document, &lines, style, grey, (LEFT, top)));
+        self.y -= height(lines.len(), style);
+    }
+
+    /// Writes two blocks side by side, each under its heading.
+    fn sides(&mut self, left: (&str, &[String]), right: (&str, &[String])) {
+        let half = MEASURE / 2.0 - 12.0;
+        let (top, mut bottom) = (self.y, self.y);
+        for ((name, words), x) in [(left, LEFT), (right, LEFT + MEASURE / 2.0)] {
+            if words.is_empty() {
+                continue;
+            }
+            let name = self.document.lines(name, SMALL, half, 1);
+            let lines: Vec<Line> = words
+                .iter()
+                .flat_map(|it| self.document.lines(it, TEXT, half, LINES_MAX))
+                .collect();
+            let below = top - height(name.len(), SMALL);
+            self.document.paragraph(|document| {
+                column(document, &name, SMALL, PALE, (x, top));
+                column(document, &lines, TEXT, INK, (x, below));
+            });
+            bottom = f32::min(bottom, below - height(lines.len(), TEXT));
+        }
+        self.y = bottom;
+    }
+
+    fn row(&mut self, words: &str, quantity: &str, amount: &str, style: (f32, bool), grey: f32) {
+        let words = self.document.lines(words, style, DESCRIPTION, LINES_MAX);
+        let rest = [(quantity, QUANTITY), (amount, RIGHT)]
+            .map(|(text, end)| (self.document.lines(text, style, MEASURE, 1), end));
+        self.need(height(words.len().max(1), style));
+        let top = self.y;
+        self.document.paragraph(|document| {
+            column(document, &words, style, grey, (LEFT, top));
+            for (lines, end) in &rest {
+                let width = lines.iter().map(|line| line.width * style.0).fold(0.0, f32::max);
+                column(document, lines, style, grey, (end - width, top));
+            }
+        });
+        self.y -= height(words.len().max(1), style);
+    }
+
+    fn rule(&mut self) {
+        self.need(8.0);
+        let y = self.y - 3.0;
+        self.document.ornament(|content| {
+            content.set_line_width(0.6).set_stroke_gray(PALE);
+            content.move_to(LEFT, y).line_to(RIGHT, y).stroke();
+        });
+        self.y -= 8.0;
+    }
+}
+
+fn height(lines: usize, (size, _): (f32, bool)) -> f32 {
+    f32::from(u16::try_from(lines).unwrap_or(u16::MAX)) * size * 1.4
+}
+
+fn column(
+    document: &mut Document,
+    lines: &[Line],
+    style: (f32, bool),
+    grey: f32,
+    (x, top): (f32, f32),
+) {
+    let size = style.0;
+    for (place, line) in lines.iter().enumerate() {
+        let y = top - height(place, style) - size * 1.05;
+        document.write(line, size, grey, (x, y));
+    }
+}

@@ -1,0 +1,178 @@
+//! The rules by which an order gets points, all of them. docs/FRAUD.md explains them to organisers.
+//!
+//! Cases in which an honest family could be refused, and what answers them:
+//! - They choose seats, talk, choose others, and let two holds lapse while they look for the card: nothing counts below
+//!   five.
+//! - They buy four times, for friends too: what is paid for speaks against nobody.
+//! - A school, an office or a mobile network has one address for thousands: an address gives points only where hardly
+//!   anything that is held is paid for, and never enough to refuse: one robot must not shut out a whole dormitory.
+//! - The browser fills in the form and the card: paying within seconds gives a few points, and alone never enough.
+//! - Their address is at a service that is taken for one of throwaway addresses: that alone is never enough either.
+//! - The parents pay for their grown children: up to three accounts may share a card.
+//! - One rule is wrong about somebody: with the limits that docs/FRAUD.md advises no single rule refuses, but that for
+//!   holds, from twenty on within an hour.
+
+use rowlock_client::risk::Reason;
+
+/// Facts that are known of an order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Signals {
+    /// Holds for this event that the buyer did not pay for, within the hour.
+    pub(crate) unpaid: u32,
+    /// Holds from the same address that ended within the hour, by any user: unpaid and paid ones.
+    pub(crate) address_unpaid: u32,
+    pub(crate) address_paid: u32,
+    /// From the hold to the payment.
+    pub(crate) paid_after_ms: Option<u64>,
+    pub(crate) throwaway_email: bool,
+    /// Accounts that paid with the same card within the hour.
+    pub(crate) same_card: u32,
+    /// The payment provider's risk score, 0 to 100.
+    pub(crate) provider: Option<u32>,
+}
+
+pub struct Rule {
+    pub name: &'static str,
+    /// For organisers.
+    pub words: &'static str,
+    points: fn(&Signals) -> u32,
+}
+
+impl std::fmt::Debug for Rule {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.name)
+    }
+}
+
+const SAME_CARD: &str = "same-card";
+const PROVIDER: &str = "payment-provider";
+
+/// Returns true if a rule uses data that the payment provider only has after the payment.
+pub(crate) fn is_of_provider(rule: &str) -> bool {
+    [SAME_CARD, PROVIDER].contains(&rule)
+}
+
+pub const RULES: &[Rule] = &[
+    Rule {
+        name: "unpaid-holds",
+        words: "The buyer held places for this event again and again within an hour, and did not pay for them",
+        points: |it| match it.unpaid {
+            0..5 => 0,
+            5..10 => 20,
+            10..20 => 50,
+            20.. => 100,
+        },
+    },
+    Rule {
+        name: "unpaid-holds-at-address",
+        words: "Hardly any of the places that were held from the buyer's internet address within an hour were paid for",
+        points: |it| {
+            let hardly_any = it.address_paid.saturating_mul(20) < it.address_unpaid;
+            match it.address_unpaid {
+                30..100 if hardly_any => 40,
+                100.. if hardly_any => 70,
+                _ => 0,
+            }
+        },
+    },
+    Rule {
+        name: "speed",
+        words: "The places were paid for within two seconds",
+        points: |it| if it.paid_after_ms.is_some_and(|ms| ms < 2_000) { 10 } else { 0 },
+    },
+    Rule {
+        name: "throwaway-email",
+        words: "The email address is at a service for addresses that are used once",
+        points: |it| if it.throwaway_email { 30 } else { 0 },
+    },
+    Rule {
+        name: SAME_CARD,
+        words: "Several accounts paid with the same card within an hour",
+        points: |it| match it.same_card {
+            0..4 => 0,
+            4..8 => 40,
+            8.. => 80,
+        },
+    },
+    Rule {
+        name: PROVIDER,
+        words: "The payment provider reckons with fraud",
+        points: |it| match it.provider {
+            None | Some(0..65) => 0,
+            Some(65..75) => 40,
+            Some(75..) => 80,
+        },
+    },
+];
+
+/// Returns the reasons against an order: the rules that apply, with their points.
+pub(crate) fn reasons(signals: &Signals) -> Vec<Reason> {
+    let reason = |rule: &Rule| {
+        let points = (rule.points)(signals);
+        (points > 0).then(|| Reason { rule: rule.name.to_owned(), points })
+    };
+    RULES.iter().filter_map(reason).collect()
+}
+
+/// Domains of throwaway email addresses, which last minutes. Subdomains count too.
+const THROWAWAY: &[&str] = &[
+    "10minutemail.com",
+    "discard.email",
+    "dispostable.com",
+    "fakeinbox.com",
+    "getnada.com",
+    "guerrillamail.com",
+    "guerrillamail.net",
+    "mail-temp.com",
+    "mailcatch.com",
+    "maildrop.cc",
+    "mailinator.com",
+    "mailnesia.com",
+    "mintemail.com",
+    "mohmal.com",
+    "sharklasers.com",
+    "spamgourmet.com",
+    "temp-mail.org",
+    "tempmail.dev",
+    "throwawaymail.com",
+    "trashmail.com",
+    "yopmail.com",
+];
+
+pub(crate) fn is_throwaway(email: &str) -> bool {
+    let domain = email.rsplit('@').next().unwrap_or("").to_ascii_lowercase();
+    THROWAWAY.iter().any(|known| {
+        domain.strip_suffix(known).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn score(signals: Signals) -> u32 {
+        reasons(&signals).iter().map(|reason| reason.points).sum()
+    }
+
+    #[test]
+    fn an_honest_family_gets_no_points_and_those_behind_a_shared_address_are_not_refused() {
+        let family = Signals { unpaid: 4, address_unpaid: 6, ..Signals::default() };
+        assert_eq!(score(family), 0);
+        let network = Signals { address_unpaid: 4_000, address_paid: 1_000, ..Signals::default() };
+        assert_eq!(score(network), 0);
+        let dormitory = Signals { address_unpaid: 9_000, address_paid: 40, ..Signals::default() };
+        assert_eq!(score(dormitory), 70, "not enough to refuse alone");
+    }
+
+    #[test]
+    fn no_guess_about_a_person_refuses_alone() {
+        let quick = Signals {
+            paid_after_ms: Some(800),
+            throwaway_email: is_throwaway("me@eu.Mailinator.com"),
+            ..Signals::default()
+        };
+        assert_eq!(score(quick), 40);
+        assert!(!is_throwaway("me@notmailinator.com") && !is_throwaway("me@example.org"));
+        assert_eq!(score(Signals { unpaid: 20, ..Signals::default() }), 100);
+    }
+}

@@ -1,0 +1,304 @@
+//! Sales reports by event, day, category of seats, ticket type, or rate of tax.
+//!
+//! Money is what was really moved, as the cluster records it for each booking: charges by providers and payments at
+//! the desk, refunds that were decided, and chargebacks. So the sums are those of the event (`GET
+//! /events/{id}/money`). Tickets are those that are valid now. By day, a booking counts on the day of its sale, a
+//! refund or chargeback on the day on which it came, by the clock of the venue. By category and by ticket type, money
+//! is the price of the places that are sold now, and nothing for those that were given away; amounts that belong to no
+//! place (fees, discounts, refunds) are only in the totals. By rate of tax, money is the price of the bookings that
+//! are sold now; untaxed amounts, and fees for returned places, have a line without a name.
+
+use std::collections::BTreeMap;
+
+use api_base::money::{decimal, signed};
+use api_base::places::{PlaceKind, places};
+use api_base::time;
+use rowlock_client::types::{Booking, BookingState, Chargeback, Event, Tender};
+
+use crate::http::table::Csv;
+use crate::layout::Layout;
+
+/// Grouping of a report's rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum By {
+    Event,
+    Day,
+    Category,
+    TicketType,
+    Tax,
+}
+
+/// A rate of tax: its name, thousandths of a percent, and whether prices include it.
+pub type Rate = (String, u32, bool);
+
+/// Amount paid at a rate, including the tax, and the tax.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Taxed {
+    pub gross: i128,
+    pub tax: i128,
+}
+
+/// Amounts in minor units.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Sums {
+    /// Bookings that were sold, whatever became of them.
+    pub bookings: u64,
+    pub complimentary: u64,
+    pub tickets: u64,
+    /// All income.
+    pub gross: u64,
+    pub refunded: u64,
+    /// Chargebacks that stand.
+    pub charged_back: u64,
+    /// Fees that were kept of the price of returned places. They are part of `net`.
+    pub return_fees: u64,
+}
+
+impl Sums {
+    fn add(&mut self, other: Self) {
+        self.bookings += other.bookings;
+        self.complimentary += other.complimentary;
+        self.tickets += other.tickets;
+        self.gross += other.gross;
+        self.refunded += other.refunded;
+        self.charged_back += other.charged_back;
+        self.return_fees += other.return_fees;
+    }
+
+    /// Returns the net revenue. A refund of a day may be of what was sold on another.
+    pub fn net(&self) -> i128 {
+        i128::from(self.gross) - i128::from(self.refunded) - i128::from(self.charged_back)
+    }
+}
+
+/// Of one event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Report {
+    pub event: String,
+    pub name: String,
+    pub currency: String,
+    /// Sums by name, in order; a report by event or tax has one row, with the event's id.
+    pub rows: Vec<(String, Sums)>,
+    pub total: Sums,
+    pub taxes: Vec<(Rate, Taxed)>,
+}
+
+/// Adds up bookings as they come.
+#[derive(Debug)]
+pub struct Counter<'a> {
+    event: &'a Event,
+    layout: &'a Layout,
+    by: By,
+    rows: BTreeMap<String, Sums>,
+    total: Sums,
+    taxes: BTreeMap<Rate, Taxed>,
+}
+
+impl<'a> Counter<'a> {
+    pub fn new(event: &'a Event, layout: &'a Layout, by: By) -> Self {
+        let (rows, taxes) = (BTreeMap::new(), BTreeMap::new());
+        Self { event, layout, by, rows, total: Sums::default(), taxes }
+    }
+
+    pub fn take(&mut self, booking: &Booking) {
+        let its = sums(booking);
+        if its == Sums::default() {
+            return;
+        }
+        self.total.add(its);
+        self.take_taxes(booking, its);
+        match self.by {
+            By::Event | By::Tax => {}
+            // The booking was charged but never sold: its income and refund count on the same day, and cancel out.
+            By::Day if its.bookings == 0 => self.row(self.day(booking.created_ms)).add(its),
+            By::Day => {
+                let sold = Sums { refunded: 0, charged_back: 0, ..its };
+                self.row(self.day(booking.confirmed_ms)).add(sold);
+                for refund in &booking.extras.refunds {
+                    self.row(self.day(refund.decided_ms)).refunded += refund.amount;
+                }
+                for taken in chargebacks(booking) {
+                    self.row(self.day(taken.at_ms)).charged_back += taken.order.amount;
+                }
+            }
+            By::Category | By::TicketType if booking.state == BookingState::Confirmed => {
+                for place in places(booking) {
+                    // Nobody paid for the place, whatever it costs others.
+                    let price = if its.gross == 0 { 0 } else { place.price };
+                    let name = if self.by == By::Category {
+                        self.category(place.kind)
+                    } else {
+                        place.ticket_type.to_owned()
+                    };
+                    let row = self.row(name);
+                    (row.tickets, row.gross) = (row.tickets + 1, row.gross + price);
+                }
+            }
+            By::Category | By::TicketType => {}
+        }
+    }
+
+    /// Adds the amounts at each rate that the booking pays for the places it still has.
+    fn take_taxes(&mut self, booking: &Booking, its: Sums) {
+        let mut rest = i128::from(its.return_fees);
+        if booking.state == BookingState::Confirmed {
+            rest += i128::from(booking.total);
+            for line in &booking.extras.taxes {
+                let rate = (line.name.clone(), line.rate, line.included);
+                let sums = self.taxes.entry(rate).or_default();
+                sums.gross += i128::from(line.gross);
+                sums.tax += i128::from(line.tax);
+                rest -= i128::from(line.gross);
+            }
+        }
+        if rest != 0 {
+            self.taxes.entry((String::new(), 0, true)).or_default().gross += rest;
+        }
+    }
+
+    /// The day by the clock of the event's venue.
+    fn day(&self, ms: u64) -> String {
+        time::day(ms, &self.event.spec.time_zone)
+    }
+
+    fn row(&mut self, name: String) -> &mut Sums {
+        self.rows.entry(name).or_default()
+    }
+
+    fn category(&self, place: PlaceKind) -> String {
+        let category = match place {
+            PlaceKind::Seat(seat) => self.layout.place(seat).map(|place| place.seat.category),
+            PlaceKind::Area(area) => {
+                let area = usize::try_from(area).ok();
+                area.and_then(|area| self.layout.map.areas.get(area)).map(|area| area.category)
+            }
+        };
+        category.map_or("", |it| self.layout.category_name(u32::from(it))).to_owned()
+    }
+
+    pub fn report(self) -> Report {
+        let (event, spec) = (self.event.id.to_string(), &self.event.spec);
+        let rows = match self.by {
+            By::Event | By::Tax => vec![(event.clone(), self.total)],
+            By::Day | By::Category | By::TicketType => self.rows.into_iter().collect(),
+        };
+        let (name, currency) = (spec.name.clone(), spec.currency.clone());
+        let taxes = self.taxes.into_iter().collect();
+        Report { event, name, currency, rows, total: self.total, taxes }
+    }
+}
+
+/// Returns the sums of one booking.
+fn sums(booking: &Booking) -> Sums {
+    let charged = booking.extras.charged;
+    match booking.state {
+        BookingState::Confirmed | BookingState::Refunded => {}
+        // The payment came after the places were gone.
+        BookingState::RefundDue => {
+            return Sums { gross: charged, refunded: charged, ..Sums::default() };
+        }
+        BookingState::Held
+        | BookingState::Paying
+        | BookingState::Capturing
+        | BookingState::Released
+        | BookingState::Expired => return Sums::default(),
+    }
+    let money = booking.extras.money.as_deref();
+    let receipts = money.map_or(&[][..], |money| &money.receipts);
+    let at_desk: u64 = receipts.iter().map(|receipt| receipt.amount).sum();
+    let given_away = receipts.iter().any(|receipt| receipt.tender == Tender::Complimentary);
+    let valid = booking.state == BookingState::Confirmed;
+    let tickets = if valid { places(booking).count() } else { 0 };
+    Sums {
+        bookings: 1,
+        complimentary: u64::from(given_away),
+        tickets: u64::try_from(tickets).unwrap_or(u64::MAX),
+        gross: charged + at_desk,
+        refunded: booking.extras.refunds.iter().map(|refund| refund.amount).sum(),
+        charged_back: chargebacks(booking).map(|taken| taken.order.amount).sum(),
+        return_fees: money.map_or(0, |money| money.return_fees),
+    }
+}
+
+/// Returns the chargebacks that were not reversed.
+fn chargebacks(booking: &Booking) -> impl Iterator<Item = &Chargeback> {
+    let all = booking.extras.money.iter().flat_map(|money| &money.chargebacks);
+    all.filter(|taken| taken.reversed_ms.is_none())
+}
+
+/// Returns a table with a line for each rate of tax.
+fn taxes_as_table(csv: Csv, reports: &[Report]) -> String {
+    let mut out =
+        csv.head(&["event", "name", "tax_name", "percent", "included", "currency", "gross", "tax"]);
+    for report in reports {
+        for ((name, rate, included), sums) in &report.taxes {
+            let money = |minor| csv.amount(signed(minor, &report.currency));
+            out.push_str(&csv.line(&[
+                csv.text(&report.event),
+                csv.text(&report.name),
+                csv.text(name),
+                csv.amount(api_base::money::rate(*rate)),
+                included.to_string(),
+                report.currency.clone(),
+                money(sums.gross),
+                money(sums.tax),
+            ]));
+        }
+    }
+    out
+}
+
+/// Returns all reports as one table, with a header line.
+pub fn as_table(csv: Csv, reports: &[Report], by: By) -> String {
+    let by_place = matches!(by, By::Category | By::TicketType);
+    let mut names = vec!["event", "name"];
+    match by {
+        By::Event => {}
+        By::Day => names.push("day"),
+        By::Category => names.push("category"),
+        By::TicketType => names.push("ticket_type"),
+        By::Tax => return taxes_as_table(csv, reports),
+    }
+    names.push("currency");
+    match by {
+        By::Category | By::TicketType => names.extend(["tickets", "gross"]),
+        By::Event | By::Day | By::Tax => {
+            names.extend(["bookings", "complimentary", "tickets", "gross", "refunded"]);
+            names.extend(["charged_back", "net", "return_fees"]);
+        }
+    }
+    let mut out = csv.head(&names);
+    for report in reports {
+        for (name, sums) in &report.rows {
+            let money = |minor| csv.amount(decimal(minor, &report.currency));
+            let mut cells = vec![csv.text(&report.event), csv.text(&report.name)];
+            if by != By::Event {
+                cells.push(csv.text(name));
+            }
+            cells.push(report.currency.clone());
+            if !by_place {
+                cells.extend([sums.bookings.to_string(), sums.complimentary.to_string()]);
+            }
+            cells.extend([sums.tickets.to_string(), money(sums.gross)]);
+            if !by_place {
+                cells.extend([money(sums.refunded), money(sums.charged_back)]);
+                let net = csv.amount(signed(sums.net(), &report.currency));
+                cells.extend([net, money(sums.return_fees)]);
+            }
+            out.push_str(&csv.line(&cells));
+        }
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_day_may_end_below_zero() {
+        let sums = Sums { refunded: 100, charged_back: 50, ..Sums::default() };
+        assert_eq!(signed(sums.net(), "EUR"), "-1.50");
+        assert_eq!(signed(150, "JPY"), "150");
+    }
+}

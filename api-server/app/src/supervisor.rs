@@ -1,0 +1,77 @@
+//! Supervises background tasks: restarts one that panics, after a pause that grows.
+
+use std::panic::AssertUnwindSafe;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use tokio::time::Instant;
+
+use crate::app::App;
+
+/// The first pause after a panic; each further one is twice as long.
+const PAUSE_MIN: Duration = Duration::from_millis(200);
+const PAUSE_MAX: Duration = Duration::from_secs(60);
+
+/// Runs `work` until it ends by itself, and never panics. `work` gets true if it is a restart: unfinished work of the
+/// last run may be lost.
+pub fn supervise(
+    app: App,
+    task: &'static str,
+    work: impl Fn(bool) -> BoxFuture<'static, ()> + Send + 'static,
+) -> BoxFuture<'static, ()> {
+    // Tokio's task code is compiled for each type of future, so all background tasks get the same type.
+    run(app, task, Box::new(work)).boxed()
+}
+
+async fn run(
+    app: App,
+    task: &'static str,
+    work: Box<dyn Fn(bool) -> BoxFuture<'static, ()> + Send>,
+) {
+    // The counter starts at 0, so that the first panic shows as an increase.
+    app.metrics.panicked(task, 0);
+    let (mut again, mut pause) = (false, Duration::ZERO);
+    loop {
+        // While the server stops, one more try may finish the work properly, but no further ones.
+        let (began, is_last) = (Instant::now(), app.is_stopping());
+        let working = work(again);
+        if AssertUnwindSafe(working).catch_unwind().await.is_ok() {
+            return;
+        }
+        app.metrics.panicked(task, 1);
+        // Without the panic's message, which may contain a user's data.
+        tracing::error!(task, "a background task panicked");
+        if is_last {
+            return;
+        }
+        pause = next_pause(pause, began.elapsed());
+        tokio::select! {
+            () = tokio::time::sleep(pause) => {}
+            () = app.stopped() => {}
+        }
+        again = true;
+    }
+}
+
+/// Returns the pause after a task that ran for `worked`. `last` is the previous pause.
+fn next_pause(last: Duration, worked: Duration) -> Duration {
+    let last = if worked < PAUSE_MAX { last } else { Duration::ZERO };
+    (last * 2).clamp(PAUSE_MIN, PAUSE_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pauses_grow_up_to_a_bound_until_a_task_has_worked_for_a_while() {
+        let mut pauses = vec![next_pause(Duration::ZERO, Duration::ZERO)];
+        for _ in 0..10 {
+            pauses.push(next_pause(pauses[pauses.len() - 1], Duration::from_secs(1)));
+        }
+        assert_eq!(pauses[..3], [PAUSE_MIN, PAUSE_MIN * 2, PAUSE_MIN * 4]);
+        assert_eq!(pauses[10], PAUSE_MAX);
+        assert_eq!(next_pause(PAUSE_MAX, PAUSE_MAX), PAUSE_MIN);
+    }
+}

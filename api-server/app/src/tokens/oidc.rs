@@ -1,0 +1,475 @@
+//! Tokens of outside issuers: OpenID Connect, by the keys that an issuer publishes.
+//!
+//! An issuer is trusted because it is configured, never because a token names it. Its users are customers here, under
+//! names that begin with the issuer's, so that users of two issuers are never taken for one another, nor for our own.
+//!
+//! A token may choose a known issuer and one of its keys, but not how it is checked. Symmetric algorithms and `none`
+//! are not on the list, so that a public key is never taken for a secret; a key is good for the algorithms of its own
+//! kind only.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError, RwLock};
+use std::time::{Duration, Instant};
+
+use api_base::outbound::Outbound;
+use axum::http::{Request, header};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use futures_util::future::BoxFuture;
+use http_body_util::Full;
+use jsonwebtoken::errors::ErrorKind;
+use jsonwebtoken::jwk::{Jwk, JwkSet, PublicKeyUse};
+use jsonwebtoken::{Algorithm, DecodingKey, Validation};
+use serde::Deserialize;
+use serde_json::{Map, Value};
+
+use super::{Invalid, SUBJECT_CHARS_MAX, TOKEN_CHARS_MAX};
+
+const ALGORITHMS: [Algorithm; 7] = [
+    Algorithm::RS256,
+    Algorithm::RS384,
+    Algorithm::RS512,
+    Algorithm::PS256,
+    Algorithm::ES256,
+    Algorithm::ES384,
+    Algorithm::EdDSA,
+];
+/// Tolerance for the clocks of issuers.
+const LEEWAY_S: u64 = 30;
+/// Age at which the keys are fetched again, so that a withdrawn key is forgotten.
+const KEYS_AGE_MAX: Duration = Duration::from_secs(10 * 60);
+/// Shortest time between two fetches, so that tokens with unknown keys can't make us ask all the time.
+const ASK_EVERY: Duration = Duration::from_secs(30);
+const KEYS_MAX: usize = 64;
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(4);
+const ISSUER_CHARS_MAX: usize = 128;
+
+/// Fetches documents of issuers.
+pub trait Documents: Send + Sync + std::fmt::Debug {
+    fn get<'a>(&'a self, url: &'a str) -> BoxFuture<'a, Result<Vec<u8>, String>>;
+}
+
+impl Documents for Outbound {
+    fn get<'a>(&'a self, url: &'a str) -> BoxFuture<'a, Result<Vec<u8>, String>> {
+        Box::pin(async move {
+            let request = Request::get(url).header(header::ACCEPT, "application/json");
+            let request = request.body(Full::default()).map_err(|error| error.to_string())?;
+            let answer = self.send(request, ANSWER_TIME_MAX).await;
+            let (status, body) = answer.map_err(|error| error.to_string())?;
+            if status.is_success() { Ok(body.to_vec()) } else { Err(format!("answered {status}")) }
+        })
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error(
+        "{0:?} is no address of an issuer: https:// and at most 128 characters, without a query"
+    )]
+    Address(String),
+    #[error("issuers need an audience, which their tokens are for")]
+    NoAudience,
+}
+
+/// The issuers that this server trusts.
+#[derive(Debug)]
+pub struct Issuers {
+    known: Vec<Known>,
+    audiences: Vec<String>,
+    documents: Arc<dyn Documents>,
+}
+
+#[derive(Debug)]
+struct Known {
+    issuer: String,
+    keys: RwLock<Arc<Keys>>,
+    /// Held while the issuer is asked; all others wait for the result.
+    asking: tokio::sync::Mutex<Option<Instant>>,
+}
+
+#[derive(Default)]
+struct Keys {
+    by_kid: BTreeMap<String, (Option<Algorithm>, DecodingKey)>,
+    read: Option<Instant>,
+}
+
+impl Keys {
+    /// Returns the key with this name. Issuers with a single key need not name it.
+    fn find(&self, kid: &str) -> Option<&(Option<Algorithm>, DecodingKey)> {
+        let only = self.by_kid.values().next().filter(|_| kid.is_empty() && self.by_kid.len() == 1);
+        only.or_else(|| self.by_kid.get(kid))
+    }
+}
+
+impl std::fmt::Debug for Keys {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_list().entries(self.by_kid.keys()).finish()
+    }
+}
+
+#[derive(Deserialize)]
+struct Configuration {
+    issuer: String,
+    jwks_uri: String,
+}
+
+#[derive(Clone, Deserialize)]
+struct Named {
+    iss: String,
+}
+
+#[derive(Clone, Deserialize)]
+struct Subject {
+    sub: String,
+    #[serde(flatten)]
+    more: Map<String, Value>,
+}
+
+/// User of an outside issuer, as described by the token.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Outsider {
+    /// The issuer, and its name for the user.
+    pub subject: String,
+    pub profile: Profile,
+}
+
+/// Other claims about the user: standard claims of OpenID Connect Core 1.0, section 5.1.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Profile {
+    pub first_name: String,
+    pub last_name: String,
+    pub phone: String,
+    pub email: Option<String>,
+    pub email_verified: Option<bool>,
+}
+
+impl Profile {
+    /// Reads the claims. Those of another type than the standard's count as missing: nothing depends on them.
+    fn of(claims: &Map<String, Value>) -> Self {
+        let text = |name| claims.get(name).and_then(Value::as_str).map(str::to_owned);
+        Self {
+            first_name: text("given_name").unwrap_or_default(),
+            last_name: text("family_name").unwrap_or_default(),
+            phone: text("phone_number").unwrap_or_default(),
+            email: text("email"),
+            email_verified: claims.get("email_verified").and_then(Value::as_bool),
+        }
+    }
+}
+
+/// Returns true for an address with https. Unencrypted http is only for tests, on this machine.
+fn is_address(url: &str) -> bool {
+    let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://127.0.0.1:"));
+    rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('?'))
+        && url.len() <= ISSUER_CHARS_MAX
+        && url.bytes().all(|byte| byte.is_ascii_graphic() && !b"#\"\\".contains(&byte))
+}
+
+/// An issuer is named without a query. The address of its keys may have one.
+fn is_issuer(url: &str) -> bool {
+    is_address(url) && !url.contains('?')
+}
+
+impl Issuers {
+    pub fn new(
+        issuers: &[String],
+        audiences: Vec<String>,
+        documents: Arc<dyn Documents>,
+    ) -> Result<Self, Error> {
+        if audiences.is_empty() {
+            return Err(Error::NoAudience);
+        }
+        let known = issuers.iter().map(|issuer| {
+            if !is_issuer(issuer) {
+                return Err(Error::Address(issuer.clone()));
+            }
+            let keys = RwLock::new(Arc::new(Keys::default()));
+            Ok(Known { issuer: issuer.clone(), keys, asking: tokio::sync::Mutex::new(None) })
+        });
+        Ok(Self { known: known.collect::<Result<_, _>>()?, audiences, documents })
+    }
+
+    /// The user whose token this is.
+    pub async fn verify(&self, token: &str) -> Result<Outsider, Invalid> {
+        if token.len() > TOKEN_CHARS_MAX {
+            return Err(Invalid::Forged);
+        }
+        let header = jsonwebtoken::decode_header(token).map_err(|_| Invalid::Forged)?;
+        let kid = header.kid.as_deref().unwrap_or_default();
+        if !ALGORITHMS.contains(&header.alg) || header.crit.is_some() {
+            return Err(Invalid::Forged);
+        }
+        let named: Named = unchecked(token).ok_or(Invalid::Forged)?;
+        let known = self.known.iter().find(|it| it.issuer == named.iss).ok_or(Invalid::Forged)?;
+        let keys = self.keys_with(known, kid).await;
+        let (only, key) = keys.find(kid).ok_or(Invalid::Forged)?;
+        if only.is_some_and(|only| only != header.alg) {
+            return Err(Invalid::Forged);
+        }
+        let mut validation = Validation::new(header.alg);
+        validation.leeway = LEEWAY_S;
+        validation.validate_nbf = true;
+        validation.set_issuer(&[&known.issuer]);
+        validation.set_audience(&self.audiences);
+        validation.set_required_spec_claims(&["exp", "iss", "aud", "sub"]);
+        let Subject { sub, more } = match jsonwebtoken::decode(token, key, &validation) {
+            Ok(data) => data.claims,
+            Err(error) => {
+                return Err(match error.kind() {
+                    ErrorKind::ExpiredSignature => Invalid::Expired,
+                    _ => Invalid::Forged,
+                });
+            }
+        };
+        let subject = format!("{}#{sub}", known.issuer);
+        if sub.is_empty() || subject.len() > SUBJECT_CHARS_MAX {
+            return Err(Invalid::Forged);
+        }
+        Ok(Outsider { subject, profile: Profile::of(&more) })
+    }
+
+    /// The issuer's keys, asked for again if they are old or lack this one.
+    async fn keys_with(&self, known: &Known, kid: &str) -> Arc<Keys> {
+        let now = || Arc::clone(&known.keys.read().unwrap_or_else(PoisonError::into_inner));
+        let good = |keys: &Keys| {
+            let fresh = keys.read.is_some_and(|read| read.elapsed() < KEYS_AGE_MAX);
+            fresh && keys.find(kid).is_some()
+        };
+        if good(&now()) {
+            return now();
+        }
+        let mut asked = known.asking.lock().await;
+        if good(&now()) || asked.is_some_and(|asked| asked.elapsed() < ASK_EVERY) {
+            return now();
+        }
+        *asked = Some(Instant::now());
+        match self.read(&known.issuer).await {
+            Ok(keys) => {
+                let mut place = known.keys.write().unwrap_or_else(PoisonError::into_inner);
+                *place = Arc::new(keys);
+            }
+            // Known keys remain trusted: an issuer that is down must not shut its users out.
+            Err(error) => tracing::warn!(issuer = known.issuer, error, "read an issuer's keys"),
+        }
+        now()
+    }
+
+    async fn read(&self, issuer: &str) -> Result<Keys, String> {
+        let base = issuer.trim_end_matches('/');
+        let url = format!("{base}/.well-known/openid-configuration");
+        let document = self.documents.get(&url).await?;
+        let configuration: Configuration =
+            serde_json::from_slice(&document).map_err(|error| error.to_string())?;
+        if configuration.issuer != issuer {
+            return Err("the configuration is another issuer's".to_owned());
+        }
+        if !is_address(&configuration.jwks_uri) {
+            return Err("the address of the keys is none".to_owned());
+        }
+        let document = self.documents.get(&configuration.jwks_uri).await?;
+        let set: JwkSet = serde_json::from_slice(&document).map_err(|error| error.to_string())?;
+        let mut by_kid = BTreeMap::new();
+        for jwk in set.keys.iter().take(KEYS_MAX) {
+            if let Some((kid, key)) = usable(jwk) {
+                by_kid.insert(kid, key);
+            }
+        }
+        Ok(Keys { by_kid, read: Some(Instant::now()) })
+    }
+}
+
+/// A key that signs, of a kind that we know.
+fn usable(jwk: &Jwk) -> Option<(String, (Option<Algorithm>, DecodingKey))> {
+    let signs = jwk.common.public_key_use.as_ref().is_none_or(|of| *of == PublicKeyUse::Signature);
+    let kid = Some(jwk.common.key_id.clone().unwrap_or_default()).filter(|_| signs)?;
+    let only = match jwk.common.key_algorithm {
+        Some(named) => Some(named.to_string().parse().ok()?),
+        None => None,
+    };
+    Some((kid, (only, DecodingKey::from_jwk(jwk).ok()?)))
+}
+
+/// Returns the claims of a token before any of them is trusted.
+fn unchecked<T: serde::de::DeserializeOwned>(token: &str) -> Option<T> {
+    let payload = URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
+    serde_json::from_slice(&payload).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Mutex;
+    use std::sync::atomic::{AtomicU32, Ordering};
+
+    use ed25519_dalek::SigningKey;
+    use jsonwebtoken::{EncodingKey, Header};
+    use serde_json::json;
+
+    use super::*;
+    use crate::tokens::PKCS8_HEAD;
+
+    const ISSUER: &str = "https://id.example/realm";
+
+    #[derive(Debug, Default)]
+    struct Web {
+        documents: Mutex<BTreeMap<String, Value>>,
+        asked: AtomicU32,
+    }
+
+    impl Documents for Web {
+        fn get<'a>(&'a self, url: &'a str) -> BoxFuture<'a, Result<Vec<u8>, String>> {
+            self.asked.fetch_add(1, Ordering::Relaxed);
+            let found = self.documents.lock().unwrap().get(url).map(ToString::to_string);
+            Box::pin(async move { found.map(String::into_bytes).ok_or("404".to_owned()) })
+        }
+    }
+
+    fn key(seed: u8) -> SigningKey {
+        SigningKey::from_bytes(&[seed; 32])
+    }
+
+    fn jwk(kid: &str, seed: u8) -> Value {
+        let x = URL_SAFE_NO_PAD.encode(key(seed).verifying_key().as_bytes());
+        json!({"kty": "OKP", "crv": "Ed25519", "use": "sig", "alg": "EdDSA", "kid": kid, "x": x})
+    }
+
+    fn web(keys: &Value) -> Arc<Web> {
+        let web = Web::default();
+        let configuration = format!("{ISSUER}/.well-known/openid-configuration");
+        // Azure AD B2C has a query in the address of its keys.
+        let jwks = "https://id.example/keys?p=b2c_1_sign_in";
+        web.documents
+            .lock()
+            .unwrap()
+            .insert(configuration, json!({"issuer": ISSUER, "jwks_uri": jwks}));
+        web.documents.lock().unwrap().insert(jwks.to_owned(), json!({"keys": keys}));
+        Arc::new(web)
+    }
+
+    fn issuers(web: &Arc<Web>) -> Issuers {
+        let documents: Arc<dyn Documents> = Arc::<Web>::clone(web);
+        Issuers::new(&[ISSUER.to_owned()], vec!["shop".to_owned()], documents).unwrap()
+    }
+
+    fn token(kid: &str, seed: u8, changes: &Value) -> String {
+        let now = api_base::time::now_ms() / 1_000;
+        let mut claims = json!({"iss": ISSUER, "aud": "shop", "sub": "ann", "exp": now + 60});
+        for (name, value) in changes.as_object().unwrap() {
+            claims[name] = value.clone();
+        }
+        let mut header = Header::new(Algorithm::EdDSA);
+        header.kid = Some(kid.to_owned()).filter(|kid| !kid.is_empty());
+        let mut der = PKCS8_HEAD.to_vec();
+        der.extend_from_slice(key(seed).as_bytes());
+        jsonwebtoken::encode(&header, &claims, &EncodingKey::from_ed_der(&der)).unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_token_of_a_known_issuer_names_its_user() {
+        let web = web(&json!([jwk("a", 1)]));
+        let issuers = issuers(&web);
+        for _ in 0..3 {
+            let user = issuers.verify(&token("a", 1, &json!({}))).await.unwrap();
+            assert_eq!(user.subject, "https://id.example/realm#ann");
+            assert_eq!(user.profile, Profile::default());
+        }
+        let said = json!({"given_name": "Ann", "family_name": 7, "email": "ann@id.example", "email_verified": true});
+        let Profile { first_name, last_name, email, email_verified, .. } =
+            issuers.verify(&token("a", 1, &said)).await.unwrap().profile;
+        assert_eq!((first_name.as_str(), last_name.as_str()), ("Ann", ""));
+        assert_eq!((email.as_deref(), email_verified), (Some("ann@id.example"), Some(true)));
+        assert_eq!(web.asked.load(Ordering::Relaxed), 2, "keys are kept");
+    }
+
+    #[tokio::test]
+    async fn an_issuer_s_only_key_needs_no_name() {
+        let mut nameless = jwk("", 1);
+        nameless.as_object_mut().unwrap().remove("kid");
+        let two = json!([jwk("a", 1), jwk("b", 2)]);
+        for (keys, good) in [(json!([nameless]), true), (json!([jwk("a", 1)]), true), (two, false)]
+        {
+            let issuers = issuers(&web(&keys));
+            assert_eq!(issuers.verify(&token("", 1, &json!({}))).await.is_ok(), good, "{keys}");
+            assert_eq!(issuers.verify(&token("", 3, &json!({}))).await, Err(Invalid::Forged));
+        }
+    }
+
+    #[tokio::test]
+    async fn what_is_not_for_us_is_no_token() {
+        let web = web(&json!([jwk("a", 1), {"kty": "oct", "k": "c2VjcmV0", "kid": "s"}]));
+        let issuers = issuers(&web);
+        let now = api_base::time::now_ms() / 1_000;
+        let long = "x".repeat(300);
+        for changes in [
+            json!({"aud": "another"}),
+            json!({"aud": null}),
+            json!({"iss": "https://evil.example"}),
+            json!({"iss": format!("{ISSUER}/")}),
+            json!({"sub": ""}),
+            json!({"sub": long}),
+            json!({"sub": null}),
+            json!({"exp": null}),
+            json!({"nbf": now + 600}),
+        ] {
+            let verdict = issuers.verify(&token("a", 1, &changes)).await;
+            assert_eq!(verdict, Err(Invalid::Forged), "{changes}");
+        }
+        let expired = issuers.verify(&token("a", 1, &json!({"exp": now - 60}))).await;
+        assert_eq!(expired, Err(Invalid::Expired));
+        assert_eq!(issuers.verify(&token("a", 2, &json!({}))).await, Err(Invalid::Forged));
+        assert_eq!(issuers.verify(&token("b", 1, &json!({}))).await, Err(Invalid::Forged));
+    }
+
+    /// A public key must not be accepted as a secret, nor a missing signature as a valid one.
+    #[tokio::test]
+    async fn a_token_does_not_choose_how_it_is_checked() {
+        let issuers =
+            issuers(&web(&json!([jwk("a", 1), {"kty": "oct", "k": "c2VjcmV0", "kid": "s"}])));
+        let good = token("a", 1, &json!({}));
+        let payload = good.split('.').nth(1).unwrap();
+        let claims: Value = unchecked(&good).unwrap();
+        let public = key(1).verifying_key().to_bytes();
+        for (kid, secret) in [("a", public.as_slice()), ("s", b"secret")] {
+            let mut header = Header::new(Algorithm::HS256);
+            header.kid = Some(kid.to_owned());
+            let key = EncodingKey::from_secret(secret).unwrap();
+            let forged = jsonwebtoken::encode(&header, &claims, &key);
+            assert_eq!(issuers.verify(&forged.unwrap()).await, Err(Invalid::Forged), "{kid}");
+        }
+        let none = URL_SAFE_NO_PAD.encode(r#"{"alg":"none","kid":"a"}"#);
+        let verdict = issuers.verify(&format!("{none}.{payload}.")).await;
+        assert_eq!(verdict, Err(Invalid::Forged));
+        let critical = URL_SAFE_NO_PAD.encode(r#"{"alg":"EdDSA","kid":"a","crit":["b64"]}"#);
+        let signature = good.rsplit('.').next().unwrap();
+        let verdict = issuers.verify(&format!("{critical}.{payload}.{signature}")).await;
+        assert_eq!(verdict, Err(Invalid::Forged));
+    }
+
+    #[tokio::test]
+    async fn keys_that_nobody_knows_are_asked_for_seldom() {
+        let web = web(&json!([jwk("a", 1)]));
+        let issuers = issuers(&web);
+        for number in 0..50 {
+            let strange = token(&format!("k{number}"), 1, &json!({}));
+            assert_eq!(issuers.verify(&strange).await, Err(Invalid::Forged));
+        }
+        assert_eq!(web.asked.load(Ordering::Relaxed), 2);
+        // An issuer that is down isn't asked often either, and its known keys stay valid.
+        web.documents.lock().unwrap().clear();
+        assert!(issuers.verify(&token("a", 1, &json!({}))).await.is_ok());
+    }
+
+    #[test]
+    fn issuers_have_addresses_and_an_audience() {
+        let documents: Arc<dyn Documents> = Arc::new(Web::default());
+        let make = |issuer: &str, audiences: Vec<String>| {
+            Issuers::new(&[issuer.to_owned()], audiences, Arc::clone(&documents))
+        };
+        let shop = || vec!["shop".to_owned()];
+        assert!(make("https://id.example", shop()).is_ok());
+        assert!(make("http://127.0.0.1:9000/realm", shop()).is_ok());
+        assert!(matches!(make("https://id.example", Vec::new()), Err(Error::NoAudience)));
+        for wrong in ["", "id.example", "http://id.example", "https://", "https://id.example?x"] {
+            assert!(matches!(make(wrong, shop()), Err(Error::Address(_))), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! Tokens of a waiting room, signed with the keys of access tokens, so that anybody can check them by the published
+//! keys: a queue token, which shows whose place is asked for where no other token can be sent, and a pass, which says
+//! that its user was admitted.
+//!
+//! Neither token decides anything: only the cluster knows who may hold, and until when.
+
+use api_base::time;
+use rowlock_proto::{EventId, UserId};
+use serde::{Deserialize, Serialize};
+
+use super::{ISSUER, Invalid, Purpose, Tokens};
+
+const QUEUE: Purpose = Purpose { typ: "queue+jwt", audience: "rowlock-queue", ends: true };
+/// A pass expires by the cluster's clock, not by this server's.
+const PASS: Purpose = Purpose { typ: "pass+jwt", audience: "rowlock-pass", ends: false };
+
+#[derive(Serialize, Deserialize)]
+struct Claims {
+    sub: String,
+    event: String,
+    iss: String,
+    aud: String,
+    iat: u64,
+    exp: u64,
+}
+
+impl Tokens {
+    /// Returns a token that proves, until `until_ms`, which user asks for their place in the queue of `event`.
+    pub fn queue_token(&self, event: EventId, user: UserId, until_ms: u64) -> String {
+        self.give(QUEUE, event, user, until_ms)
+    }
+
+    /// Returns a token that says that `user` may hold in `event` until `until_ms`.
+    pub fn pass(&self, event: EventId, user: UserId, until_ms: u64) -> String {
+        self.give(PASS, event, user, until_ms)
+    }
+
+    /// Returns the user of a queue token.
+    pub fn queue_user(&self, event: EventId, token: &str) -> Result<UserId, Invalid> {
+        self.user_of(QUEUE, event, token)
+    }
+
+    /// Returns true if this is a pass that `user` was given for `event`, now or before.
+    pub fn is_pass_of(&self, user: UserId, event: EventId, pass: &str) -> bool {
+        self.user_of(PASS, event, pass) == Ok(user)
+    }
+
+    fn give(&self, purpose: Purpose, event: EventId, user: UserId, until_ms: u64) -> String {
+        let claims = Claims {
+            sub: user.to_string(),
+            event: event.to_string(),
+            iss: ISSUER.to_owned(),
+            aud: purpose.audience.to_owned(),
+            iat: time::now_ms() / 1_000,
+            exp: until_ms / 1_000,
+        };
+        self.sign(purpose, &claims)
+    }
+
+    fn user_of(&self, purpose: Purpose, event: EventId, token: &str) -> Result<UserId, Invalid> {
+        let claims: Claims = self.read(purpose, token)?;
+        if claims.event != event.to_string() {
+            return Err(Invalid::Forged);
+        }
+        claims.sub.parse().map_err(|_| Invalid::Forged)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ed25519_dalek::SigningKey;
+
+    use super::*;
+    use crate::tokens::Role;
+
+    #[test]
+    fn each_is_good_for_its_user_its_event_and_its_purpose() {
+        let ours = Tokens::new(&SigningKey::from_bytes(&[1; 32]));
+        let theirs = Tokens::new(&SigningKey::from_bytes(&[2; 32]));
+        let (event, other) = (EventId(7), EventId(8));
+        let (alice, bob) = (UserId(1), UserId(2));
+        let later = time::now_ms() + 60_000;
+        let (token, pass) = (ours.queue_token(event, alice, later), ours.pass(event, alice, later));
+        assert_eq!(ours.queue_user(event, &token), Ok(alice));
+        assert!(ours.is_pass_of(alice, event, &pass));
+        assert!(!ours.is_pass_of(bob, event, &pass) && !ours.is_pass_of(alice, other, &pass));
+        assert_eq!(ours.queue_user(other, &token), Err(Invalid::Forged));
+        assert_eq!(theirs.queue_user(event, &token), Err(Invalid::Forged));
+        // Queue tokens and passes are not interchangeable, and neither signs anybody in.
+        assert_eq!(ours.queue_user(event, &pass), Err(Invalid::Forged));
+        assert!(!ours.is_pass_of(alice, event, &token));
+        for text in [&token, &pass] {
+            assert_eq!(ours.verify(text).unwrap_err(), Invalid::Forged);
+        }
+        let access = ours.access(&alice.to_string(), Role::Admin);
+        assert!(
+            ours.queue_user(event, &access).is_err() && !ours.is_pass_of(alice, event, &access)
+        );
+    }
+
+    #[test]
+    fn a_queue_token_ends_here_and_a_pass_by_the_clusters_clock() {
+        let ours = Tokens::new(&SigningKey::from_bytes(&[1; 32]));
+        let (event, alice) = (EventId(7), UserId(1));
+        let before = time::now_ms() - 5_000;
+        let token = ours.queue_token(event, alice, before);
+        assert_eq!(ours.queue_user(event, &token), Err(Invalid::Expired));
+        assert!(ours.is_pass_of(alice, event, &ours.pass(event, alice, before)));
+    }
+}

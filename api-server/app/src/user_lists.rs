@@ -1,0 +1,30 @@
+//! Keeps the lists of users' bookings up to date: one consumer per shard, shared by all API servers, of which one
+//! works at a time.
+
+use futures_util::FutureExt as _;
+use rowlock_client::Client;
+use rowlock_client::types::ShardId;
+use rowlock_client::user_lists::CONSUMER;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use crate::app::App;
+use crate::supervisor::supervise;
+
+/// Starts one loop per shard; each gives its lease back once it is told to stop.
+pub fn start(app: &App, stop: &CancellationToken) -> JoinSet<()> {
+    let mut loops = JoinSet::new();
+    // Unique to this run of this process.
+    let holder = format!("api-{}-{:016x}", std::process::id(), rand::random::<u64>());
+    for shard in (0..app.inventory.shard_count()).map(ShardId) {
+        let (client, holder, stop) = (app.inventory.clone(), holder.clone(), stop.clone());
+        loops.spawn(supervise(app.clone(), CONSUMER, move |_| {
+            keep(client.clone(), shard, holder.clone(), stop.clone()).boxed()
+        }));
+    }
+    loops
+}
+
+async fn keep(client: Client, shard: ShardId, holder: String, stop: CancellationToken) {
+    Box::pin(client.keep_user_lists(shard, &holder, stop.cancelled())).await;
+}

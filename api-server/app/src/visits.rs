@@ -1,0 +1,164 @@
+//! Counts searches and views of events by hour: the start of the sales funnel, which the cluster does not see.
+//!
+//! Nothing is stored about the visitors, and no cookie is set. Requests that a cache answered are not counted.
+//! `rowctl feed export --visits` adds the files to its data.
+
+use std::collections::BTreeMap;
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write as _};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use api_base::query::Query;
+use api_base::time;
+use axum::http::{StatusCode, Uri};
+use rowlock_client::types::EventId;
+use serde::Serialize;
+use tokio_util::sync::CancellationToken;
+
+const HOUR_MS: u64 = 60 * 60 * 1_000;
+/// Interval between writes: a server that dies loses its counts since the last one.
+const WRITE_EVERY: Duration = Duration::from_secs(60);
+/// Limit of counters, so that made-up campaigns don't fill the memory: beyond it campaigns are no longer told apart.
+const KEYS_MAX: usize = 20_000;
+const CAMPAIGN_CHARS_MAX: usize = 64;
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+struct Visit {
+    hour_ms: u64,
+    what: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    event: Option<String>,
+    /// `utm_campaign` of the link.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    campaign: String,
+}
+
+#[derive(Serialize)]
+struct Line<'a> {
+    #[serde(flatten)]
+    visit: &'a Visit,
+    count: u64,
+}
+
+/// Counts visits, and writes them to a directory.
+#[derive(Debug)]
+pub struct Visits {
+    dir: PathBuf,
+    /// Name of this process's files.
+    name: String,
+    counts: Mutex<BTreeMap<Visit, u64>>,
+}
+
+impl Visits {
+    pub fn open(dir: PathBuf) -> io::Result<Self> {
+        fs::create_dir_all(&dir)?;
+        let name = format!("api-{:016x}.jsonl", rand::random::<u64>());
+        Ok(Self { dir, name, counts: Mutex::default() })
+    }
+
+    /// Returns the visit that a request to `route` counts as, before it is answered.
+    pub fn of(route: &str, uri: &Uri) -> Option<Looked> {
+        let (what, event) = match route {
+            "/" | "/api/v1/events/search" => ("searched", None),
+            "/events/{eventId}" | "/api/v1/events/{eventId}" => {
+                let id: EventId = uri.path().rsplit('/').next()?.parse().ok()?;
+                ("looked at", Some(id))
+            }
+            _ => return None,
+        };
+        let query = Query::parse(uri.query().unwrap_or("")).unwrap_or_default();
+        let campaign = query.get("utm_campaign").unwrap_or("");
+        let campaign = campaign.chars().filter(|it| !it.is_control()).take(CAMPAIGN_CHARS_MAX);
+        Some(Looked { what, event, campaign: campaign.collect() })
+    }
+
+    /// Counts a request that was answered with `status` at `now_ms`.
+    pub fn count(&self, looked: Looked, status: StatusCode, now_ms: u64) {
+        if status != StatusCode::OK && status != StatusCode::NOT_MODIFIED {
+            return;
+        }
+        let Looked { what, event, campaign } = looked;
+        let (hour_ms, event) = (now_ms - now_ms % HOUR_MS, event.map(|id| id.to_string()));
+        let mut visit = Visit { hour_ms, what, event, campaign };
+        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        if counts.len() >= KEYS_MAX && !counts.contains_key(&visit) {
+            visit.campaign.clear();
+        }
+        *counts.entry(visit).or_default() += 1;
+    }
+
+    /// Adds the counts since the last write to the files.
+    pub fn write(&self) -> io::Result<()> {
+        let counts =
+            std::mem::take(&mut *self.counts.lock().unwrap_or_else(PoisonError::into_inner));
+        let mut days: BTreeMap<String, Vec<u8>> = BTreeMap::new();
+        for (visit, &count) in &counts {
+            let lines = days.entry(time::day(visit.hour_ms, "")).or_default();
+            serde_json::to_writer(&mut *lines, &Line { visit, count })?;
+            lines.push(b'\n');
+        }
+        for (day, lines) in days {
+            let dir = self.dir.join(day);
+            fs::create_dir_all(&dir)?;
+            let mut file =
+                OpenOptions::new().append(true).create(true).open(dir.join(&self.name))?;
+            file.write_all(&lines)?;
+        }
+        Ok(())
+    }
+}
+
+/// A search, or a look at an event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Looked {
+    what: &'static str,
+    event: Option<EventId>,
+    campaign: String,
+}
+
+/// Writes every minute, and once more at the end.
+pub async fn keep(visits: Arc<Visits>, stop: CancellationToken) {
+    loop {
+        let stopped = tokio::time::timeout(WRITE_EVERY, stop.cancelled()).await.is_ok();
+        if let Err(error) = visits.write() {
+            tracing::warn!(%error, "visits are not counted: write to --visits-dir");
+        }
+        if stopped {
+            return;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn visits_are_added_up_by_hour_and_campaign() {
+        let dir = tempfile::tempdir().unwrap();
+        let visits = Visits::open(dir.path().to_owned()).unwrap();
+        let event = EventId(7);
+        let look = |route: &str, uri: String, status, hour: u64| {
+            let looked = Visits::of(route, &uri.parse().unwrap()).unwrap();
+            visits.count(looked, status, hour * HOUR_MS + 5);
+        };
+        let page = format!("/events/{event}?utm_campaign=spring%20sale");
+        look("/events/{eventId}", page.clone(), StatusCode::OK, 1);
+        look("/events/{eventId}", page.clone(), StatusCode::NOT_MODIFIED, 1);
+        look("/events/{eventId}", page.clone(), StatusCode::NOT_FOUND, 1);
+        look("/events/{eventId}", page, StatusCode::OK, 25);
+        look("/api/v1/events/search", "/api/v1/events/search?q=x".to_owned(), StatusCode::OK, 1);
+        assert_eq!(Visits::of("/events/{eventId}", &"/events/nothing".parse().unwrap()), None);
+        visits.write().unwrap();
+        visits.write().unwrap();
+        let read = |day| fs::read_to_string(dir.path().join(day).join(&visits.name)).unwrap();
+        let expected = format!(
+            "{{\"hour_ms\":3600000,\"what\":\"looked at\",\"event\":\"{event}\",\"campaign\":\"spring sale\",\
+             \"count\":2}}\n{{\"hour_ms\":3600000,\"what\":\"searched\",\"count\":1}}\n"
+        );
+        assert_eq!(read("1970-01-01"), expected);
+        assert!(read("1970-01-02").ends_with("\"count\":1}\n"));
+    }
+}

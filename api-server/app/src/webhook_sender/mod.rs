@@ -1,0 +1,260 @@
+//! Calls endpoints and signs the messages, as Standard Webhooks 1.0 says:
+//!
+//! ```text
+//! webhook-id: msg_3_70001
+//! webhook-timestamp: 1800000000
+//! webhook-signature: v1,<base64 of HMAC-SHA256(secret, "msg_3_70001.1800000000." + body)> v1,…
+//! ```
+//!
+//! No secret is stored: each is derived from a key of the servers, the endpoint and a number. A message has a
+//! signature for each valid secret, so a receiver needs to know only one of them.
+
+pub mod message;
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use api_base::outbound::Outbound;
+use api_base::problem::Problem;
+use api_base::time;
+use axum::http::{HeaderMap, Request, Uri, header};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use ed25519_dalek::SigningKey;
+use hmac::{Hmac, KeyInit as _, Mac as _};
+use http_body_util::Full;
+use rowlock_client::types::OrganisationId;
+use rowlock_client::webhooks::Endpoint;
+use sha2::Sha256;
+
+use self::message::Message;
+
+const CALL_TIME_MAX: Duration = Duration::from_secs(20);
+/// The longest pause that an endpoint can ask for.
+const RETRY_AFTER_S_MAX: u64 = 24 * 60 * 60;
+/// Largest number of endpoints whose `Retry-After` is remembered.
+const PAUSES_MAX: usize = 4_096;
+const URL_BYTES_MAX: usize = 1_024;
+const SECRET_PREFIX: &str = "whsec_";
+
+/// An organisation's endpoint.
+#[derive(Clone, Debug)]
+pub struct Target {
+    pub organisation: OrganisationId,
+    pub webhook: u128,
+    pub endpoint: Endpoint,
+}
+
+/// Calls endpoints.
+pub struct Sender {
+    keys: Vec<[u8; 32]>,
+    outbound: Outbound,
+    clear: bool,
+    /// Times before which endpoints have asked not to be called (`Retry-After`), by organisation and number. Each
+    /// server finds them out by itself.
+    pauses: Mutex<BTreeMap<(OrganisationId, u128), u64>>,
+}
+
+impl std::fmt::Debug for Sender {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Sender").field("clear", &self.clear).finish_non_exhaustive()
+    }
+}
+
+fn mac(key: &[u8], parts: &[&[u8]]) -> [u8; 32] {
+    let mut mac = Hmac::<Sha256>::new_from_slice(key).expect("a key may have any length");
+    parts.iter().for_each(|part| mac.update(part));
+    mac.finalize().into_bytes().into()
+}
+
+impl Sender {
+    /// Secrets are derived from the first of the `keys`; those derived from the others are valid too. With `clear`,
+    /// endpoints without TLS are called too.
+    pub fn new(keys: &[SigningKey], outbound: Outbound, clear: bool) -> Self {
+        let keys = keys.iter().map(SigningKey::to_bytes).collect();
+        Self { keys, outbound, clear, pauses: Mutex::default() }
+    }
+
+    /// Refuses addresses that can't be endpoints. The host name is looked up when it is called.
+    pub fn check(&self, url: &str) -> Result<(), Problem> {
+        let refused = |what: &str| Err(Problem::field("url", what));
+        if url.len() > URL_BYTES_MAX {
+            return refused("may have 1024 bytes");
+        }
+        let Ok(uri) = url.parse::<Uri>() else { return refused("is no address") };
+        let (scheme, host) = (uri.scheme_str().unwrap_or(""), uri.host().unwrap_or(""));
+        if scheme != "https" && !(self.clear && scheme == "http") {
+            return refused("must begin with https://");
+        }
+        // The caller is authenticated by the signature, not by a password.
+        if host.is_empty() || uri.authority().is_some_and(|it| it.as_str().contains('@')) {
+            return refused("must name a host, and no user");
+        }
+        if self.outbound.may_call(host) { Ok(()) } else { refused("must be a public address") }
+    }
+
+    fn secret(key: &[u8; 32], target: &Target, number: u128) -> [u8; 32] {
+        let (organisation, webhook) =
+            (target.organisation.to_bytes(), target.webhook.to_be_bytes());
+        mac(key, &[b"rowlock webhook:", &organisation, &webhook, &number.to_be_bytes()])
+    }
+
+    /// Returns the newest secret in the format that its owner needs.
+    pub fn secret_text(&self, target: &Target) -> Option<String> {
+        let (number, _) = target.endpoint.secrets.last()?;
+        let secret = Self::secret(self.keys.first()?, target, *number);
+        Some(format!("{SECRET_PREFIX}{}", STANDARD.encode(secret)))
+    }
+
+    fn signatures(&self, target: &Target, message: &Message, at_s: u64) -> String {
+        let at = at_s.to_string();
+        let good = |(_, until_ms): &&(u128, u64)| *until_ms == 0 || *until_ms > at_s * 1_000;
+        let mut signatures = Vec::new();
+        for (number, _) in target.endpoint.secrets.iter().rev().filter(good) {
+            for key in &self.keys {
+                let secret = Self::secret(key, target, *number);
+                let parts = [message.id.as_str(), ".", &at, ".", &message.body].map(str::as_bytes);
+                signatures.push(format!("v1,{}", STANDARD.encode(mac(&secret, &parts))));
+            }
+        }
+        signatures.join(" ")
+    }
+
+    fn pauses(&self) -> MutexGuard<'_, BTreeMap<(OrganisationId, u128), u64>> {
+        self.pauses.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn note_pause(&self, target: &Target, pause_s: Option<u64>) {
+        let (name, mut pauses) = ((target.organisation, target.webhook), self.pauses());
+        match pause_s {
+            Some(pause_s) => {
+                if pauses.len() >= PAUSES_MAX {
+                    pauses.clear();
+                }
+                pauses.insert(name, time::now_ms().saturating_add(pause_s * 1_000));
+            }
+            None => drop(pauses.remove(&name)),
+        }
+    }
+
+    /// Until when the endpoint has asked not to be called; 0: it has not.
+    pub(crate) fn paused_until_ms(&self, target: &Target) -> u64 {
+        self.pauses().get(&(target.organisation, target.webhook)).copied().unwrap_or(0)
+    }
+
+    /// The status of the answer; 0: there was none.
+    pub async fn send(&self, target: &Target, message: &Message) -> u32 {
+        let at_s = time::now_ms() / 1_000;
+        let request = Request::post(&target.endpoint.url)
+            .header(header::CONTENT_TYPE, "application/json")
+            .header(header::USER_AGENT, "Rowlock")
+            .header("webhook-id", &message.id)
+            .header("webhook-timestamp", at_s)
+            .header("webhook-signature", self.signatures(target, message, at_s))
+            .body(Full::from(message.body.clone()));
+        let Ok(request) = request else { return 0 };
+        match self.outbound.exchange(request, CALL_TIME_MAX).await {
+            Ok(answer) => {
+                self.note_pause(target, pause_s(answer.headers(), at_s));
+                answer.status().as_u16().into()
+            }
+            Err(error) => {
+                tracing::debug!(organisation = %target.organisation, %error, "call a webhook");
+                0
+            }
+        }
+    }
+}
+
+/// Returns the pause that `Retry-After` asks for, as seconds or a date.
+fn pause_s(headers: &HeaderMap, now_s: u64) -> Option<u64> {
+    let text = headers.get(header::RETRY_AFTER)?.to_str().ok()?.trim();
+    let date = || jiff::fmt::rfc2822::parse(text).ok();
+    let until = || u64::try_from(date()?.timestamp().as_second()).ok();
+    let pause_s = text.parse().ok().or_else(|| Some(until()?.saturating_sub(now_s)))?;
+    Some(pause_s.min(RETRY_AFTER_S_MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn sender(seeds: &[u8], outbound: Outbound, clear: bool) -> Sender {
+        let keys: Vec<_> = seeds.iter().map(|seed| SigningKey::from_bytes(&[*seed; 32])).collect();
+        Sender::new(&keys, outbound, clear)
+    }
+
+    fn target(secrets: Vec<(u128, u64)>) -> Target {
+        let url = "https://example.org/hook".to_owned();
+        let endpoint = Endpoint { edition: 1, url, kinds: Vec::new(), enabled: true, secrets };
+        Target { organisation: OrganisationId(7), webhook: 8, endpoint }
+    }
+
+    /// Taken from the specification.
+    #[test]
+    fn a_signature_is_that_of_standard_webhooks() {
+        let secret = STANDARD.decode("MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();
+        let body = br#"{"test": 2432232314}"#;
+        let parts: [&[u8]; 5] = [b"msg_p5jXN8AQM9LWM0D4loKWxJek", b".", b"1614265330", b".", body];
+        let expected = "g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=";
+        assert_eq!(STANDARD.encode(mac(&secret, &parts)), expected);
+    }
+
+    #[test]
+    fn a_pause_is_asked_for_in_seconds_or_until_a_date() {
+        let pause = |text: &str| {
+            let mut headers = HeaderMap::new();
+            headers.insert(header::RETRY_AFTER, text.parse().unwrap());
+            pause_s(&headers, 1_445_412_480 - 90)
+        };
+        assert_eq!(pause("120"), Some(120));
+        assert_eq!(pause("Wed, 21 Oct 2015 07:28:00 GMT"), Some(90));
+        assert_eq!(pause("Wed, 21 Oct 2009 07:28:00 GMT"), Some(0));
+        assert_eq!(pause("99999999999"), Some(RETRY_AFTER_S_MAX));
+        assert_eq!(pause("soon"), None);
+        assert_eq!(pause_s(&HeaderMap::new(), 0), None);
+    }
+
+    #[test]
+    fn each_secret_that_is_good_has_a_signature_by_each_key() {
+        let message = Message::test(0);
+        let outbound = Outbound::new(false).unwrap();
+        let (one, both) = (sender(&[1], outbound.clone(), true), sender(&[2, 1], outbound, true));
+        let signed = |by: &Sender, secrets| {
+            let signatures = by.signatures(&target(secrets), &message, 10);
+            signatures.split(' ').map(str::to_owned).collect::<Vec<_>>()
+        };
+        let old = signed(&one, vec![(1, 0)]);
+        let during = signed(&one, vec![(1, 10_001), (2, 0)]);
+        assert_eq!((old.len(), during.len()), (1, 2));
+        assert_eq!(during[1], old[0]);
+        assert_eq!(signed(&one, vec![(1, 10_000), (2, 0)]), during[..1]);
+        assert_eq!(signed(&both, vec![(1, 0)])[1], old[0]);
+        let secrets = [&one, &both].map(|by| by.secret_text(&target(vec![(1, 0)])));
+        assert_ne!(secrets[0], secrets[1]);
+    }
+
+    #[test]
+    fn only_public_addresses_with_tls_are_endpoints() {
+        let strict = sender(&[1], Outbound::to_public(false).unwrap(), false);
+        assert!(strict.check("https://example.org/hook?key=1").is_ok());
+        for wrong in [
+            "",
+            "example.org",
+            "/hook",
+            "http://example.org",
+            "ftp://example.org",
+            "https://",
+            "https://user:word@example.org",
+            "https://127.0.0.1/",
+            "https://[::1]:8443/",
+            "https://169.254.169.254/latest",
+            "https://exa mple.org",
+        ] {
+            assert!(strict.check(wrong).is_err(), "{wrong}");
+        }
+        let open = sender(&[1], Outbound::new(false).unwrap(), true);
+        assert!(open.check("http://127.0.0.1:9/").is_ok());
+    }
+}

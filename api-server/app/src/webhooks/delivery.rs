@@ -1,0 +1,136 @@
+//! Sends messages to one endpoint, in order, and records the outcomes.
+
+use std::sync::Arc;
+
+use api_base::time;
+use rowlock_client::organisations::OrganisationOrder;
+use rowlock_client::types::ShardId;
+use rowlock_client::webhooks::{DELIVERIES_MAX, Delivery, Endpoint, Progress, Report};
+use rowlock_client::{CLUSTER, Error, key};
+use tokio::time::Instant;
+
+use crate::app::App;
+use crate::auth::emails;
+use crate::webhook_sender::Target;
+use crate::webhook_sender::message::Message;
+
+/// `410 Gone`: in Standard Webhooks, the answer of an endpoint that wants no more messages.
+const GONE: u32 = 410;
+
+/// Returns true if an endpoint that asked for `kinds` gets messages of this `kind`.
+pub(super) fn is_wanted(kinds: &[String], kind: &str) -> bool {
+    kinds.is_empty() || kinds.iter().any(|it| it == kind)
+}
+
+/// Results of messages that were sent one after another.
+#[derive(Debug, Default)]
+pub(super) struct Sent {
+    pub(super) deliveries: Vec<Delivery>,
+    /// Revision of the first message that was not accepted.
+    pub(super) left: Option<u64>,
+    /// The endpoint wants no more messages.
+    pub(super) is_gone: bool,
+}
+
+/// Sends messages in order until one is not accepted or time is up; then returns false. With `may_fail` one failed
+/// message is skipped if the endpoint accepts the next, which may be among the messages of the next call.
+pub(super) async fn send_all(
+    app: &App,
+    (target, shard): (&Target, ShardId),
+    messages: &[Arc<Message>],
+    (until, may_fail): (Instant, bool),
+    sent: &mut Sent,
+) -> bool {
+    let Some(sender) = &app.webhooks else { return false };
+    for message in messages {
+        if Instant::now() >= until {
+            sent.left = sent.left.or(Some(message.revision));
+            return false;
+        }
+        let status = sender.send(target, message).await;
+        let (revision, kind) = (message.revision, message.kind.to_owned());
+        let delivery = Delivery { shard: shard.0, revision, kind, at_ms: time::now_ms(), status };
+        let was_taken = delivery.was_taken();
+        app.metrics.webhook(match status {
+            _ if was_taken => "taken",
+            0 => "unanswered",
+            _ => "refused",
+        });
+        sent.deliveries.push(delivery);
+        if was_taken {
+            sent.left = None;
+            continue;
+        }
+        let is_second = sent.left.is_some();
+        sent.left = sent.left.or(Some(revision));
+        sent.is_gone = status == GONE;
+        if is_second || !may_fail || sent.is_gone {
+            return false;
+        }
+    }
+    true
+}
+
+/// Disables an endpoint that wants no more messages, and records what it was sent. Returns false if its owner has
+/// changed it meanwhile: what the old address refused is then for the new one.
+pub(super) async fn disable(
+    app: &App,
+    target: &Target,
+    shard: ShardId,
+    deliveries: Vec<Delivery>,
+) -> Result<bool, Error> {
+    report(app, target, shard, Progress::Taken, deliveries).await?;
+    let edition = target.endpoint.edition.saturating_add(1);
+    let endpoint = Endpoint { enabled: false, edition, ..target.endpoint.clone() };
+    let order = OrganisationOrder::SetWebhook(target.webhook, Some(endpoint));
+    let (id, key) = (target.organisation, key::request_key());
+    match app.inventory.change_organisation(id, order, CLUSTER, key).await {
+        Ok(_) => {
+            app.members.forget(id);
+            tell_if_disabled(app, target).await?;
+            Ok(true)
+        }
+        Err(Error::Refused(_)) => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+/// Sends a letter to the owners if an endpoint that was enabled is now disabled.
+async fn tell_if_disabled(app: &App, target: &Target) -> Result<(), Error> {
+    let Some(organisation) = app.members.of(&app.inventory, target.organisation).await? else {
+        return Ok(());
+    };
+    let known = organisation.webhooks.iter().find(|(webhook, _)| *webhook == target.webhook);
+    if target.endpoint.enabled && known.is_some_and(|(_, it)| !it.endpoint.enabled) {
+        emails::send_webhook_disabled(app, &organisation, &target.endpoint.url);
+    }
+    Ok(())
+}
+
+/// Records the outcomes of messages.
+pub(super) async fn report(
+    app: &App,
+    target: &Target,
+    shard: ShardId,
+    progress: Progress,
+    mut deliveries: Vec<Delivery>,
+) -> Result<(), Error> {
+    let old = deliveries.len().saturating_sub(DELIVERIES_MAX);
+    deliveries.drain(..old);
+    let report = Report { shard: shard.0, progress, deliveries };
+    let order = OrganisationOrder::ReportWebhook(target.webhook, report);
+    let (id, key) = (target.organisation, key::request_key());
+    let told = app.inventory.change_organisation(id, order, CLUSTER, key).await;
+    let is_in_step = progress == Progress::Taken;
+    if !is_in_step {
+        // The cached organisation says if the endpoint is late.
+        app.members.forget(id);
+        tell_if_disabled(app, target).await?;
+    }
+    match told {
+        Ok(_) | Err(Error::Refused(_)) => Ok(()),
+        // Only the list of accepted messages is incomplete.
+        Err(_) if is_in_step => Ok(()),
+        Err(error) => Err(error),
+    }
+}

@@ -1,0 +1,149 @@
+//! Follows the feed of a shard and calls all endpoints that are up to date, concurrently. An endpoint that does not
+//! accept its messages in time is late from then on.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use futures_util::{FutureExt as _, StreamExt as _, stream};
+use rowlock_client::Error;
+use rowlock_client::consume::Handle;
+use rowlock_client::types::{Change, OrganisationId, ShardId};
+use rowlock_client::webhooks::Progress;
+use tokio::time::{Instant, timeout_at};
+
+use super::delivery::{Sent, disable, is_wanted, report, send_all};
+use super::reader::Reader;
+use crate::app::App;
+use crate::webhook_sender::Target;
+use crate::webhook_sender::message::Message;
+
+/// Name of the consumer, in every shard.
+pub(super) const CONSUMER: &str = "webhooks";
+/// Largest number of changes that are handled together. They may come again when a server dies.
+const STEP_MAX: usize = 256;
+/// Timeout of a step: endpoints that have not taken all of these by then are late.
+const STEP_TIME_MAX: Duration = Duration::from_secs(3);
+/// Endpoints that need so long for a step are slow, and not waited for again until [`SLOW_FOR`] is over.
+const SLOW_TIME: Duration = Duration::from_secs(1);
+const SLOW_FOR: Duration = Duration::from_secs(10 * 60);
+/// Largest number of endpoints that are called concurrently.
+const AT_ONCE: usize = 64;
+
+/// An endpoint: its organisation, and its number there.
+type Name = (OrganisationId, u128);
+type Telling = BoxFuture<'static, Result<Option<Name>, Error>>;
+
+/// Sends new messages to one endpoint. If it `is_late`, only records that it has missed these too. Returns the
+/// endpoint's name if it was slow.
+async fn tell(
+    app: App,
+    (target, shard): (Target, ShardId),
+    messages: Vec<Arc<Message>>,
+    is_late: bool,
+    until: Instant,
+) -> Result<Option<Name>, Error> {
+    let (Some(first), Some(last)) = (messages.first(), messages.last()) else { return Ok(None) };
+    let (began, mut sent) = (Instant::now(), Sent::default());
+    if is_late {
+        sent.left = Some(first.revision);
+    } else {
+        // `left` has the first message that was not taken.
+        let sending = send_all(&app, (&target, shard), &messages, (until, false), &mut sent);
+        if timeout_at(until, sending).await.is_err() {
+            // A call was cut off. Its outcome is unknown, so that message is sent again.
+            sent.left = messages.get(sent.deliveries.len()).map(|it| it.revision);
+        }
+    }
+    if sent.is_gone {
+        let told = std::mem::take(&mut sent.deliveries);
+        if disable(&app, &target, shard, told).await? {
+            return Ok(None);
+        }
+        // This server knew an old endpoint. The new one has missed the messages.
+    }
+    let is_slow = began.elapsed() >= SLOW_TIME;
+    let progress = match sent.left {
+        Some(left) => Progress::Missed { after: left.saturating_sub(1), until: last.revision },
+        None => Progress::Taken,
+    };
+    report(&app, &target, shard, progress, sent.deliveries).await?;
+    Ok(is_slow.then_some((target.organisation, target.webhook)))
+}
+
+/// Sends the changes of one shard's events to the endpoints of all organisations.
+#[derive(Debug)]
+pub struct Herald {
+    app: App,
+    reader: Reader,
+    /// Slow endpoints, and until when nobody waits for them.
+    slow: BTreeMap<Name, Instant>,
+}
+
+impl Herald {
+    pub fn new(app: App) -> Self {
+        Self { reader: Reader::new(app.clone()), app, slow: BTreeMap::new() }
+    }
+
+    /// Returns the deliveries to make to the endpoints of one organisation.
+    async fn telling(
+        &self,
+        id: OrganisationId,
+        shard: ShardId,
+        messages: &[Arc<Message>],
+        until: Instant,
+    ) -> Result<Vec<Telling>, Error> {
+        let organisation = self.app.members.of(&self.app.inventory, id).await?;
+        let mut telling = Vec::new();
+        for (webhook, known) in organisation.iter().flat_map(|it| &it.webhooks) {
+            let endpoint = &known.endpoint;
+            let wanted = messages.iter().filter(|it| is_wanted(&endpoint.kinds, it.kind));
+            let wanted: Vec<_> = wanted.cloned().collect();
+            if !endpoint.enabled || wanted.is_empty() {
+                continue;
+            }
+            let is_late = self.slow.contains_key(&(id, *webhook))
+                || known.late.iter().any(|(of, _)| *of == shard.0);
+            let target = Target { organisation: id, webhook: *webhook, endpoint: endpoint.clone() };
+            let told = tell(self.app.clone(), (target, shard), wanted, is_late, until);
+            telling.push(told.boxed());
+        }
+        Ok(telling)
+    }
+}
+
+impl Handle for Herald {
+    type Error = Error;
+
+    const STEP_MAX: usize = STEP_MAX;
+    /// Changes from before there were webhooks are not sent.
+    const BEGIN: Option<u64> = None;
+
+    async fn changes(&mut self, shard: ShardId, changes: &[Change]) -> Result<(), Error> {
+        let mut by_owner: BTreeMap<OrganisationId, Vec<Arc<Message>>> = BTreeMap::new();
+        for (owner, message) in self.reader.read(shard, changes).await? {
+            by_owner.entry(owner).or_default().push(message);
+        }
+        let now = Instant::now();
+        self.slow.retain(|_, until| *until > now);
+        let until = now + STEP_TIME_MAX;
+        let mut telling = Vec::new();
+        for (owner, messages) in by_owner {
+            telling.extend(self.telling(owner, shard, &messages, until).await?);
+        }
+        let told: Vec<_> = stream::iter(telling).buffer_unordered(AT_ONCE).collect().await;
+        let over = Instant::now() + SLOW_FOR;
+        self.slow.extend(told.iter().flatten().flatten().map(|slow| (*slow, over)));
+        told.into_iter().try_for_each(|told| told.map(drop))
+    }
+
+    /// Skips changes that the feed no longer has: they can't be sent.
+    async fn read_anew(&mut self, shard: ShardId, oldest: Option<u64>) -> Result<u64, Error> {
+        tracing::error!(shard = shard.0, "webhooks were not called");
+        match oldest {
+            Some(oldest) => Ok(oldest),
+            None => Ok(self.app.inventory.events_of(shard, None, 1).await?.at.revision),
+        }
+    }
+}

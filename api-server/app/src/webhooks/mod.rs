@@ -1,0 +1,76 @@
+//! Webhooks: telling the programs of organisations what happened to their events.
+//!
+//! ```text
+//!   change feed of a shard --> consumer `webhooks` --in order--> endpoints that are in step
+//!                                     '--Missed--> the organisation's record
+//!                                                        '--> `retries` --in order--> endpoints that are late
+//! ```
+//!
+//! Owns: which changes are sent (`reader`), immediate delivery (`dispatcher`), and retries (`retries`). The messages,
+//! calls and signatures are in `webhook_sender`. Must not: decide anything; an organisation without webhooks
+//! sells the same.
+//!
+//! Invariants:
+//! - A message has the same id and body however often it is sent, and whichever server sends it.
+//! - Messages that an endpoint has not accepted are recorded before the feed goes on without it: nothing is lost with
+//!   a server.
+//! - An endpoint that is slow or silent delays the others of a shard for a few seconds, and not again for a while:
+//!   meanwhile it counts as late at once, and follows the feed at its own pace.
+
+mod delivery;
+mod dispatcher;
+mod reader;
+mod retries;
+
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use rowlock_client::Client;
+use rowlock_client::consume::Consumer;
+use rowlock_client::types::ShardId;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use self::dispatcher::CONSUMER;
+pub use self::dispatcher::Herald;
+pub use self::retries::{Debts, Retries};
+use crate::app::App;
+use crate::supervisor::supervise;
+
+/// Duration of a lease: the others wait so long for a process that is gone.
+const LEASE: Duration = Duration::from_secs(20);
+
+/// Starts one loop per shard, and one for retries; each gives its leases back once it is told to stop.
+pub fn start(app: &App, stop: &CancellationToken) -> JoinSet<()> {
+    let mut loops = JoinSet::new();
+    if app.webhooks.is_none() {
+        return loops;
+    }
+    // Unique to this run of this process.
+    let holder = format!("api-{}-{:016x}", std::process::id(), rand::random::<u64>());
+    for shard in (0..app.inventory.shard_count()).map(ShardId) {
+        let (name, holder) = (CONSUMER.to_owned(), holder.clone());
+        let consumer = Consumer { name, holder, lease: LEASE };
+        let (client, its, stop) = (app.inventory.clone(), app.clone(), stop.clone());
+        loops.spawn(supervise(app.clone(), CONSUMER, move |_| {
+            let herald = Herald::new(its.clone());
+            follow(client.clone(), shard, consumer.clone(), herald, stop.clone()).boxed()
+        }));
+    }
+    let (client, its, stop) = (app.inventory.clone(), app.clone(), stop.clone());
+    loops.spawn(supervise(app.clone(), retries::CONSUMER, move |_| {
+        let retries = Retries::new(its.clone());
+        retries::keep(client.clone(), holder.clone(), retries, stop.clone()).boxed()
+    }));
+    loops
+}
+
+async fn follow(
+    client: Client,
+    shard: ShardId,
+    consumer: Consumer,
+    mut herald: Herald,
+    stop: CancellationToken,
+) {
+    Box::pin(client.consume(shard, &consumer, &mut herald, stop.cancelled())).await;
+}

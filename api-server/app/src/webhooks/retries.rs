@@ -1,0 +1,393 @@
+//! Retries messages that endpoints did not accept: with pauses that grow, each endpoint at its own pace, in the order
+//! of the feed.
+//!
+//! All state is in the organisations' records and in the feeds. One server at a time, of all, reads both, and another
+//! takes over where it stopped. The consumer [`CONSUMER`] of each shard keeps the feed for late endpoints, but not for
+//! ever. It stays behind the consumer of the herald, since endpoints may also miss messages that the herald has yet to
+//! send.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api_base::time;
+use futures_util::{FutureExt as _, StreamExt as _, stream};
+use rowlock_client::consumers::Consumer;
+use rowlock_client::types::ShardId;
+use rowlock_client::webhooks::{Late, Progress};
+use rowlock_client::{Client, Error, WatchError};
+use rowlock_proto::ErrorCode;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use super::delivery::{Sent, disable, is_wanted, report, send_all};
+use super::dispatcher;
+use super::reader::Reader;
+use crate::app::App;
+use crate::webhook_sender::Target;
+use crate::webhook_sender::message::Message;
+
+/// Name of the consumer, in every shard.
+pub(super) const CONSUMER: &str = "webhook-retries";
+/// The process with the lease of [`CONSUMER`] in this shard sends the retries.
+const FIRST: ShardId = ShardId(0);
+/// Lease timeout, which is longer than a turn.
+const LEASE: Duration = Duration::from_secs(60);
+/// Bounds of the pause between two turns, which otherwise ends when an endpoint is due: each turn reads all
+/// organisations.
+const REST_MIN: Duration = Duration::from_secs(5);
+const REST_MAX: Duration = Duration::from_secs(30);
+/// Time after which a turn calls no further endpoint.
+const TURN_TIME_MAX: Duration = Duration::from_secs(20);
+/// Largest number of endpoints that are called concurrently.
+const AT_ONCE: usize = 64;
+/// Organisations that are read together.
+const PAGE_ORGANISATIONS: u32 = 200;
+
+/// The first pause; each further one is four times as long. Standard Webhooks wants some days of tries.
+const PAUSE_MS_MIN: u64 = 5_000;
+const PAUSE_MS_MAX: u64 = 60 * 60 * 1_000;
+/// After so many failed tries, over some hours, an endpoint may miss one message if it takes the next.
+const TRIES_MAX: u32 = 8;
+/// For how long a feed is kept for an endpoint that takes nothing.
+const KEPT_MS_MAX: u64 = 5 * 24 * 60 * 60 * 1_000;
+
+/// The pause after so many tries.
+fn pause_ms(tries: u32) -> u64 {
+    PAUSE_MS_MIN.saturating_mul(4_u64.saturating_pow(tries)).min(PAUSE_MS_MAX)
+}
+
+/// Adds up to a quarter at random, so that endpoints that failed together are not retried together.
+fn jittered(pause_ms: u64, seed: u64) -> u64 {
+    let random = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
+    pause_ms + random % (pause_ms / 4 + 1)
+}
+
+/// An endpoint that has yet to accept messages of a shard's feed.
+#[derive(Clone, Debug)]
+struct Owed {
+    target: Target,
+    shard: ShardId,
+    late: Late,
+    /// The endpoint has asked not to be called before this time.
+    paused_until_ms: u64,
+}
+
+impl Owed {
+    /// When its pause is over.
+    fn due_ms(&self) -> u64 {
+        let Late { tried_ms, tries, .. } = self.late;
+        let seed = u64::try_from(self.target.webhook >> 64).unwrap_or(0);
+        let pause_ms = jittered(pause_ms(tries), seed ^ tried_ms);
+        tried_ms.saturating_add(pause_ms).max(self.paused_until_ms)
+    }
+}
+
+/// All late endpoints, and the time at which they were read.
+#[derive(Debug, Default)]
+pub struct Debts {
+    owed: Vec<Owed>,
+    now_ms: u64,
+}
+
+impl Debts {
+    /// Returns the revision up to which no endpoint needs a shard's feed any more, if the herald has sent everything
+    /// up to `told`.
+    fn done(&self, shard: ShardId, told: u64) -> u64 {
+        let is_kept = |it: &&Owed| {
+            it.shard == shard && self.now_ms.saturating_sub(it.late.since_ms) < KEPT_MS_MAX
+        };
+        self.owed.iter().filter(is_kept).map(|it| it.late.after).fold(told, u64::min)
+    }
+
+    /// Returns the time until the next check.
+    fn rest(&self) -> Duration {
+        let waits = self.owed.iter().map(|it| it.due_ms().saturating_sub(self.now_ms));
+        waits.min().map_or(REST_MAX, Duration::from_millis).clamp(REST_MIN, REST_MAX)
+    }
+
+    /// Returns the endpoints whose pause is over, the one that has waited longest first.
+    fn due(self) -> Vec<Owed> {
+        let now_ms = self.now_ms;
+        let mut due: Vec<_> = self.owed.into_iter().filter(|it| it.due_ms() <= now_ms).collect();
+        due.sort_by_key(|it| it.late.tried_ms);
+        due
+    }
+}
+
+/// Tries again.
+#[derive(Clone, Debug)]
+pub struct Retries {
+    app: App,
+}
+
+impl Retries {
+    pub const fn new(app: App) -> Self {
+        Self { app }
+    }
+
+    /// Finds the late endpoints of all organisations.
+    pub async fn debts(&self) -> Result<Debts, Error> {
+        let mut debts = Debts { owed: Vec::new(), now_ms: time::now_ms() };
+        for shard in (0..self.app.inventory.shard_count()).map(ShardId) {
+            let mut after = None;
+            loop {
+                let page = self.app.inventory.organisations_of(shard, after, PAGE_ORGANISATIONS);
+                let page = page.await?;
+                debts.now_ms = debts.now_ms.max(page.at.log_time_ms);
+                after = page.value.items.last().map(|last| last.id);
+                for organisation in page.value.items {
+                    for (webhook, known) in organisation.webhooks {
+                        let (organisation, endpoint) = (organisation.id, known.endpoint);
+                        let target = Target { organisation, webhook, endpoint };
+                        let sender = self.app.webhooks.as_ref();
+                        let paused_until_ms = sender.map_or(0, |it| it.paused_until_ms(&target));
+                        let owed = known.late.into_iter().map(|(shard, late)| Owed {
+                            target: target.clone(),
+                            shard: ShardId(shard),
+                            late,
+                            paused_until_ms,
+                        });
+                        debts.owed.extend(owed);
+                    }
+                }
+                if !page.value.more || after.is_none() {
+                    break;
+                }
+            }
+        }
+        Ok(debts)
+    }
+
+    /// Calls the endpoints that are due.
+    pub async fn pay(&self, debts: Debts) {
+        let until = Instant::now() + TURN_TIME_MAX;
+        let trying = debts.due().into_iter().map(|owed| {
+            let app = self.app.clone();
+            async move {
+                if let Err(error) = catch_up(&app, &owed, until).await {
+                    let shard = owed.shard.0;
+                    tracing::warn!(shard, %error, "try again to call a webhook");
+                }
+            }
+            .boxed()
+        });
+        let trying: Vec<_> = trying.collect();
+        stream::iter(trying).buffer_unordered(AT_ONCE).collect::<Vec<()>>().await;
+    }
+}
+
+/// Reads on where the endpoint stopped, and tells it what it missed.
+async fn catch_up(app: &App, owed: &Owed, until: Instant) -> Result<(), Error> {
+    let Owed { target, shard, late, .. } = owed;
+    let (mut to, mut sent) = (late.after, Sent::default());
+    let mut reader = Reader::new(app.clone());
+    let mut feed = app.inventory.watch(*shard, to);
+    while to < late.until {
+        let batch = match tokio::time::timeout_at(until, feed.next()).await {
+            Err(_) => break,
+            Ok(Ok(batch)) => batch,
+            Ok(Err(WatchError::Compacted { oldest: Some(oldest) })) if oldest > to => {
+                tracing::warn!(organisation = %target.organisation, "a webhook missed messages");
+                app.metrics.webhook("lost");
+                to = oldest;
+                feed = app.inventory.watch(*shard, to);
+                continue;
+            }
+            Ok(Err(error)) => return Err(Error::Unavailable { reason: error.to_string() }),
+        };
+        // Later changes are sent by the herald, which follows the feed.
+        let missed = batch.changes.partition_point(|change| change.revision <= late.until);
+        let changes = batch.changes.get(..missed).unwrap_or_default();
+        let messages = reader.read(*shard, changes).await?.into_iter();
+        let wanted: Vec<Arc<Message>> = messages
+            .filter(|(owner, it)| {
+                *owner == target.organisation && is_wanted(&target.endpoint.kinds, it.kind)
+            })
+            .map(|(_, message)| message)
+            .collect();
+        let how = (until, late.tries >= TRIES_MAX);
+        if !send_all(app, (target, *shard), &wanted, how, &mut sent).await {
+            break;
+        }
+        to = changes.last().map_or(to, |last| last.revision);
+    }
+    if sent.is_gone {
+        // If the endpoint was changed meanwhile it is still late, and the new one is tried next.
+        return disable(app, target, *shard, sent.deliveries).await.map(drop);
+    }
+    let to = sent.left.map_or(to, |left| left.saturating_sub(1));
+    if to == late.after && sent.deliveries.is_empty() {
+        // Other endpoints took all the time. An endpoint that was not called has not failed, and is the first next
+        // time.
+        return Ok(());
+    }
+    report(app, target, *shard, Progress::CaughtUp { to }, sent.deliveries).await
+}
+
+/// Works until `stop` whenever no other process does.
+pub(super) async fn keep(
+    client: Client,
+    holder: String,
+    retries: Retries,
+    stop: CancellationToken,
+) {
+    let keeper = Keeper { client, holder };
+    tokio::select! {
+        biased;
+        () = stop.cancelled() => {}
+        () = keeper.work(&retries) => {}
+    }
+    keeper.leave().await;
+}
+
+/// Manages the leases, and how much of the feeds is kept.
+struct Keeper {
+    client: Client,
+    holder: String,
+}
+
+impl Keeper {
+    async fn work(&self, retries: &Retries) {
+        loop {
+            let rest = self.turn(retries).await.unwrap_or_else(|error| {
+                tracing::warn!(%error, "look for webhooks that are late");
+                REST_MIN
+            });
+            tokio::time::sleep(rest).await;
+        }
+    }
+
+    /// Returns how long to rest.
+    async fn turn(&self, retries: &Retries) -> Result<Duration, Error> {
+        if self.lease(FIRST).await?.is_none() {
+            return Ok(REST_MAX);
+        }
+        // Read before the organisations: an endpoint that is recorded as late after that has missed only changes
+        // behind these positions.
+        let consumers = self.consumers().await;
+        let debts = retries.debts().await?;
+        for (shard, consumers) in consumers {
+            // A shard that can't answer now must not hold up the others.
+            if let Err(error) = self.let_go(shard, &consumers, &debts).await {
+                tracing::debug!(shard = shard.0, %error, "keep a feed for webhooks");
+            }
+        }
+        let rest = debts.rest();
+        retries.pay(debts).await;
+        Ok(rest)
+    }
+
+    /// Returns the consumers of each shard that answers.
+    async fn consumers(&self) -> Vec<(ShardId, Vec<Consumer>)> {
+        let mut consumers = Vec::new();
+        for shard in (0..self.client.shard_count()).map(ShardId) {
+            match self.client.consumers(shard).await {
+                Ok(found) => consumers.push((shard, found.value)),
+                Err(error) => {
+                    tracing::debug!(shard = shard.0, %error, "look how far a feed was told");
+                }
+            }
+        }
+        consumers
+    }
+
+    /// Number of the lease; `None`: another has it.
+    async fn lease(&self, shard: ShardId) -> Result<Option<u64>, Error> {
+        let ask = || self.client.lease_consumer(shard, CONSUMER, &self.holder, LEASE);
+        let mut leased = ask().await;
+        if leased.as_ref().is_err_and(|it| it.code() == Some(ErrorCode::ConsumerNotFound)) {
+            // Keeps all of the feed: only later is it known which part is needed.
+            self.client.register_consumer(shard, CONSUMER, Some(0)).await?;
+            leased = ask().await;
+        }
+        match leased {
+            Ok(found) => Ok(found.value.lease.map(|lease| lease.number)),
+            Err(error) if error.code() == Some(ErrorCode::ConsumerLeased) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Lets the shard delete the part of its feed that is no longer needed.
+    async fn let_go(
+        &self,
+        shard: ShardId,
+        consumers: &[Consumer],
+        debts: &Debts,
+    ) -> Result<(), Error> {
+        let at = |name: &str| consumers.iter().find(|it| it.name == name).map(|it| it.position);
+        let Some(told) = at(dispatcher::CONSUMER) else { return Ok(()) };
+        let done = debts.done(shard, told);
+        if at(CONSUMER) >= Some(done) {
+            return Ok(());
+        }
+        let Some(lease) = self.lease(shard).await? else { return Ok(()) };
+        self.client.acknowledge(shard, CONSUMER, &self.holder, lease, done).await?;
+        Ok(())
+    }
+
+    async fn leave(&self) {
+        for shard in (0..self.client.shard_count()).map(ShardId) {
+            let Ok(Some(lease)) = self.lease(shard).await else { continue };
+            let back = self.client.yield_consumer(shard, CONSUMER, &self.holder, lease).await;
+            if let Err(error) = back {
+                tracing::debug!(shard = shard.0, %error, "give a lease back");
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use rowlock_client::types::OrganisationId;
+    use rowlock_client::webhooks::Endpoint;
+
+    use super::*;
+
+    const NOW_MS: u64 = 10 * KEPT_MS_MAX;
+
+    /// An endpoint of shard 3 that was last tried `ago_ms` ago, and `tries` times in all.
+    fn owed(after: u64, ago_ms: u64, tries: u32) -> Owed {
+        let (url, kinds) = ("https://example.org/hook".to_owned(), Vec::new());
+        let endpoint = Endpoint { edition: 1, url, kinds, enabled: true, secrets: vec![(1, 0)] };
+        let target = Target { organisation: OrganisationId(7), webhook: 8, endpoint };
+        let at_ms = NOW_MS - ago_ms;
+        let late = Late { after, until: after + 1, since_ms: at_ms, tried_ms: at_ms, tries };
+        Owed { target, shard: ShardId(3), late, paused_until_ms: 0 }
+    }
+
+    #[test]
+    fn a_feed_is_kept_for_who_is_late_and_for_who_may_be_once_the_rest_is_told() {
+        let owed = vec![owed(60, 0, 0), owed(50, 0, 0), owed(40, KEPT_MS_MAX, 9)];
+        let debts = Debts { owed, now_ms: NOW_MS };
+        assert_eq!(debts.done(ShardId(3), 100), 50);
+        assert_eq!(debts.done(ShardId(3), 30), 30, "what comes behind this may be missed yet");
+        assert_eq!(debts.done(ShardId(4), 100), 100);
+    }
+
+    #[test]
+    fn nobody_looks_often_while_nothing_is_due() {
+        let rest = |owed| Debts { owed, now_ms: NOW_MS }.rest();
+        let hourly = || owed(60, 1_000, 7);
+        assert_eq!(rest(vec![]), REST_MAX);
+        assert_eq!(rest(vec![hourly()]), REST_MAX);
+        let soon = rest(vec![hourly(), owed(60, 8_000, 1)]).as_secs();
+        assert!((12..=17).contains(&soon), "{soon}");
+        let asked = Owed { paused_until_ms: NOW_MS + 25_000, ..owed(60, 20_000, 1) };
+        assert_eq!(rest(vec![asked]), Duration::from_secs(25));
+        assert_eq!(rest(vec![hourly(), owed(60, 26_000, 1)]), REST_MIN);
+    }
+
+    #[test]
+    fn pauses_grow_from_seconds_to_an_hour() {
+        let pauses: Vec<u64> = (0..8).map(|tries| pause_ms(tries) / 1_000).collect();
+        assert_eq!(pauses, [5, 20, 80, 320, 1_280, 3_600, 3_600, 3_600]);
+        assert_eq!(pause_ms(u32::MAX), PAUSE_MS_MAX);
+        let some: BTreeSet<u64> = (0..100).map(|seed| jittered(20_000, seed)).collect();
+        assert!(
+            some.len() > 50 && some.iter().all(|it| (20_000..=25_000).contains(it)),
+            "{some:?}"
+        );
+    }
+}

@@ -1,0 +1,186 @@
+//! Translates texts into the language of their reader.
+//!
+//! English texts are in the code, and are the keys of their translations: `t!("{0} of {1} left", left, total)`.
+//! Translations are in `german.json`; those that scripts need too are in `shop/web/shared/german.json`. Tests read the
+//! code, and fail if a text has no translation, or is in a page without `t!`.
+//!
+//! Owns: the choice of each reader's language. Must not: translate texts that users wrote.
+
+use std::collections::HashMap;
+use std::fmt::{Display, Write as _};
+use std::sync::LazyLock;
+
+use axum::http::{HeaderMap, header};
+use rowlock_client::types::Event;
+use rowlock_proto::ErrorCode;
+
+/// Cookie with the language that the user chose. Scripts read it too.
+pub const COOKIE: &str = "rowlock_language";
+
+tokio::task_local! {
+    static SPOKEN: Language;
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Language {
+    #[default]
+    English,
+    German,
+}
+
+/// German texts. Missing ones stay English.
+static GERMAN: LazyLock<HashMap<String, String>> = LazyLock::new(|| {
+    let files = [include_str!("german.json"), include_str!("../../../shop/web/shared/german.json")];
+    let tables = files.map(serde_json::from_str::<HashMap<_, _>>);
+    tables.into_iter().flat_map(|table| table.expect("a test reads the tables")).collect()
+});
+
+impl Language {
+    pub const ALL: [Self; 2] = [Self::English, Self::German];
+
+    /// Returns the language's tag in HTTP and HTML.
+    pub const fn tag(self) -> &'static str {
+        match self {
+            Self::English => "en",
+            Self::German => "de",
+        }
+    }
+
+    /// Returns the language's own name for itself.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::English => "English",
+            Self::German => "Deutsch",
+        }
+    }
+
+    /// `de-AT` is German.
+    pub fn parse(tag: &str) -> Option<Self> {
+        let main = tag.trim().split(['-', ';']).next()?;
+        Self::ALL.into_iter().find(|it| it.tag().eq_ignore_ascii_case(main))
+    }
+
+    /// Returns the language that was chosen in this browser, or else the one that the browser asks for.
+    pub fn wanted(headers: &HeaderMap) -> Self {
+        let lines = |name| headers.get_all(name).iter().filter_map(|value| value.to_str().ok());
+        let cookies = lines(header::COOKIE).flat_map(|line| line.split(';'));
+        let chosen = cookies.filter_map(|it| it.trim().strip_prefix(COOKIE)?.strip_prefix('='));
+        let asked = lines(header::ACCEPT_LANGUAGE).flat_map(|line| line.split(','));
+        chosen.chain(asked).find_map(Self::parse).unwrap_or_default()
+    }
+
+    /// Returns the language of the event's place. `api_app::language::language_of` decides when it is used.
+    pub fn of_place(event: &Event) -> Self {
+        const GERMAN: [&str; 5] =
+            ["Europe/Berlin", "Europe/Busingen", "Europe/Vaduz", "Europe/Vienna", "Europe/Zurich"];
+        if GERMAN.contains(&event.spec.time_zone.as_str()) { Self::German } else { Self::English }
+    }
+
+    /// Returns the language of the current task.
+    pub fn now() -> Self {
+        SPOKEN.try_with(|spoken| *spoken).unwrap_or_default()
+    }
+
+    /// Runs `work` in this language.
+    pub async fn spoken_by<F: Future>(self, work: F) -> F::Output {
+        SPOKEN.scope(self, work).await
+    }
+
+    /// Does the same as [`spoken_by`](Self::spoken_by) for synchronous `work`.
+    pub fn say<T>(self, work: impl FnOnce() -> T) -> T {
+        SPOKEN.sync_scope(self, work)
+    }
+}
+
+/// Returns the text in the reader's language.
+pub fn find(text: &'static str) -> &'static str {
+    known(text).unwrap_or(text)
+}
+
+fn known(text: &str) -> Option<&'static str> {
+    match Language::now() {
+        Language::English => None,
+        Language::German => GERMAN.get(text).map(String::as_str),
+    }
+}
+
+/// Puts values in the places `{0}`, `{1}` and so on. What is in a value stays as it is.
+pub fn fill(text: &str, values: &[&dyn Display]) -> String {
+    let mut out = String::with_capacity(text.len() + 16 * values.len());
+    let mut parts = text.split('{');
+    out.push_str(parts.next().unwrap_or(""));
+    for part in parts {
+        let place = part.split_once('}');
+        let value =
+            place.and_then(|(place, rest)| Some((values.get(place.parse::<usize>().ok()?)?, rest)));
+        match value {
+            Some((value, rest)) => {
+                write!(out, "{value}{rest}").expect("writing to memory does not fail");
+            }
+            None => {
+                out.push('{');
+                out.push_str(part);
+            }
+        }
+    }
+    out
+}
+
+/// Returns the reason for a refusal, for the reader of a page. Details are in English, and more exact than any
+/// translation; in other languages each code has one sentence.
+pub fn refusal(code: ErrorCode, detail: &str) -> String {
+    let sentence = || known(code.as_str()).map(|sentence| fill(sentence, &[&detail]));
+    known(detail).map(str::to_owned).or_else(sentence).unwrap_or_else(|| detail.to_owned())
+}
+
+/// `12,851` in English, `12.851` in German.
+pub fn number(value: impl Into<u64>) -> String {
+    let digits = value.into().to_string();
+    let mark = match Language::now() {
+        Language::English => ',',
+        Language::German => '.',
+    };
+    let mut out = String::new();
+    for (place, digit) in digits.char_indices() {
+        if place > 0 && (digits.len() - place) % 3 == 0 {
+            out.push(mark);
+        }
+        out.push(digit);
+    }
+    out
+}
+
+/// The digits `9.975` as they are, and `9,975` in German.
+pub fn decimal(digits: &str) -> String {
+    match Language::now() {
+        Language::English => digits.to_owned(),
+        Language::German => digits.replace('.', ","),
+    }
+}
+
+/// A text for people, with values in the places `{0}`, `{1}` and so on.
+#[macro_export]
+macro_rules! t {
+    ($text:literal) => {
+        $crate::i18n::find($text)
+    };
+    ($text:literal, $($value:expr),+ $(,)?) => {
+        $crate::i18n::fill($crate::i18n::find($text), &[$(&$value),+])
+    };
+}
+
+/// Does the same as `t!` for a count, with one text for the singular and one for the plural.
+#[macro_export]
+macro_rules! many {
+    ($count:expr, $one:literal, $others:literal) => {
+        match $count {
+            1 => $crate::i18n::t!($one, 1),
+            count => $crate::i18n::t!($others, count),
+        }
+    };
+}
+
+pub use {many, t};
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,22 @@
+//! The building blocks that all crates of the API server share.
+//!
+//! Owns: problem documents ([`problem`]), [`money`], [`time`], translations ([`i18n`]), calls to other services
+//! ([`outbound`], [`email`], [`sms`]), the current [`trace`], and the API's view of [`events`] and [`places`]. Must
+//! not: know the server's state, or a route.
+
+pub mod email;
+pub mod events;
+pub mod i18n;
+pub mod invisible;
+pub mod money;
+pub mod outbound;
+pub mod place_counts;
+pub mod places;
+pub mod position;
+pub mod problem;
+pub mod query;
+pub mod secret;
+pub mod signing_keys;
+pub mod sms;
+pub mod time;
+pub mod trace;

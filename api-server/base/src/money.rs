@@ -1,0 +1,314 @@
+//! Money: integers in the currency's minor unit inside, decimal numbers outside. Nothing is computed with floats; JSON
+//! numbers are read and written digit by digit.
+
+use rowlock_proto::currency::steps;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::value::RawValue;
+
+use crate::i18n::{self, Language};
+
+/// Currencies without a minor unit, and those with a thousandth; these lists are sorted.
+const WHOLE: &[&str] = &[
+    "BIF", "CLP", "DJF", "GNF", "ISK", "JPY", "KMF", "KRW", "PYG", "RWF", "UGX", "VND", "VUV",
+    "XAF", "XOF", "XPF",
+];
+const THOUSANDTHS: &[&str] = &["BHD", "IQD", "JOD", "KWD", "LYD", "OMR", "TND"];
+const HUNDREDTHS: &[&str] = &[
+    "AED", "AFN", "ALL", "AMD", "ANG", "AOA", "ARS", "AUD", "AWG", "AZN", "BAM", "BBD", "BDT",
+    "BGN", "BMD", "BND", "BOB", "BRL", "BSD", "BTN", "BWP", "BYN", "BZD", "CAD", "CDF", "CHF",
+    "CNY", "COP", "CRC", "CUP", "CVE", "CZK", "DKK", "DOP", "DZD", "EGP", "ERN", "ETB", "EUR",
+    "FJD", "FKP", "GBP", "GEL", "GHS", "GIP", "GMD", "GTQ", "GYD", "HKD", "HNL", "HTG", "HUF",
+    "IDR", "ILS", "INR", "IRR", "JMD", "KES", "KGS", "KHR", "KPW", "KYD", "KZT", "LAK", "LBP",
+    "LKR", "LRD", "LSL", "MAD", "MDL", "MGA", "MKD", "MMK", "MNT", "MOP", "MRU", "MUR", "MVR",
+    "MWK", "MXN", "MYR", "MZN", "NAD", "NGN", "NIO", "NOK", "NPR", "NZD", "PAB", "PEN", "PGK",
+    "PHP", "PKR", "PLN", "QAR", "RON", "RSD", "RUB", "SAR", "SBD", "SCR", "SDG", "SEK", "SGD",
+    "SHP", "SLE", "SOS", "SRD", "SSP", "STN", "SVC", "SYP", "SZL", "THB", "TJS", "TMT", "TOP",
+    "TRY", "TTD", "TWD", "TZS", "UAH", "USD", "UYU", "UZS", "VED", "VES", "WST", "XCD", "XCG",
+    "YER", "ZAR", "ZMW", "ZWG",
+];
+
+/// Decimal places of the currency, if there is such a currency.
+pub fn places(currency: &str) -> Option<u32> {
+    let among = |list: &[&str]| list.binary_search(&currency).is_ok();
+    if among(HUNDREDTHS) {
+        Some(2)
+    } else if among(WHOLE) {
+        Some(0)
+    } else if among(THOUSANDTHS) {
+        Some(3)
+    } else {
+        None
+    }
+}
+
+/// `1234` in a currency of two places is `12.34`.
+pub fn decimal(minor: u64, currency: &str) -> String {
+    let places = places(currency).unwrap_or(2);
+    let unit = 10_u64.pow(places);
+    match places {
+        0 => minor.to_string(),
+        places => {
+            let width = usize::try_from(places).unwrap_or(2);
+            format!("{}.{:0width$}", minor / unit, minor % unit)
+        }
+    }
+}
+
+/// Like `decimal`, for amounts with a sign.
+pub fn signed(minor: i128, currency: &str) -> String {
+    let digits = decimal(u64::try_from(minor.unsigned_abs()).unwrap_or(u64::MAX), currency);
+    if minor < 0 { format!("-{digits}") } else { digits }
+}
+
+/// Signs that English and German readers both know. All other currencies are named by their code.
+const SIGNS: &[(&str, &str)] = &[
+    ("BRL", "R$"),
+    ("CAD", "CA$"),
+    ("EUR", "€"),
+    ("GBP", "£"),
+    ("HKD", "HK$"),
+    ("ILS", "₪"),
+    ("INR", "₹"),
+    ("JPY", "¥"),
+    ("KRW", "₩"),
+    ("MXN", "MX$"),
+    ("NZD", "NZ$"),
+    ("PHP", "₱"),
+    ("TWD", "NT$"),
+    ("USD", "$"),
+    ("VND", "₫"),
+];
+
+/// `€1,234.50` for English readers, `1.234,50 €` for German ones. Scripts write it in the same way.
+pub fn for_people(minor: impl Into<i128>, currency: &str) -> String {
+    const SPACE: char = '\u{a0}';
+    let minor = minor.into();
+    let digits = decimal(u64::try_from(minor.unsigned_abs()).unwrap_or(u64::MAX), currency);
+    let (whole, fraction) = digits.split_once('.').unwrap_or((&digits, ""));
+    let whole = i18n::number(whole.parse::<u64>().unwrap_or(u64::MAX));
+    let sign = SIGNS.iter().find(|(code, _)| *code == currency).map(|(_, sign)| *sign);
+    let less = if minor < 0 { "-" } else { "" };
+    let after = |point: &str| match fraction {
+        "" => String::new(),
+        // The currency has no such coins.
+        "00" if steps(currency.as_bytes()).counted > 1 => String::new(),
+        fraction => format!("{point}{fraction}"),
+    };
+    match (Language::now(), sign) {
+        (Language::English, Some(sign)) => format!("{less}{sign}{whole}{}", after(".")),
+        (Language::English, None) => format!("{less}{currency}{SPACE}{whole}{}", after(".")),
+        (Language::German, sign) => {
+            format!("{less}{whole}{}{SPACE}{}", after(","), sign.unwrap_or(currency))
+        }
+    }
+}
+
+/// Like `for_people`, without cents if there are none: `€62`, `€62.50`. For prices in lists, where space is short.
+pub fn brief(minor: u64, currency: &str) -> String {
+    let whole = for_people(minor, currency);
+    let point = if Language::now() == Language::German { "," } else { "." };
+    match places(currency).unwrap_or(2) {
+        0 => whole,
+        3 => whole.replacen(&format!("{point}000"), "", 1),
+        _ => whole.replacen(&format!("{point}00"), "", 1),
+    }
+}
+
+/// Thousandths of a percent: `13` or `9.975`.
+pub fn rate(thousandths: u32) -> String {
+    let digits = format!("{}.{:03}", thousandths / 1_000, thousandths % 1_000);
+    digits.trim_end_matches('0').trim_end_matches('.').to_owned()
+}
+
+/// Hundredths of a percent: `5` or `7.25`.
+pub fn percentage(hundredths: u32) -> String {
+    let digits = format!("{}.{:02}", hundredths / 100, hundredths % 100);
+    digits.trim_end_matches('0').trim_end_matches('.').to_owned()
+}
+
+/// An amount as a JSON number, digit by digit.
+#[derive(Clone, Debug, Deserialize)]
+pub struct Amount(Box<RawValue>);
+
+impl Amount {
+    pub fn new(minor: u64, currency: &str) -> Self {
+        let digits = decimal(minor, currency);
+        Self::of_digits(digits)
+    }
+
+    /// An amount that may be negative.
+    pub fn signed(minor: i128, currency: &str) -> Self {
+        Self::of_digits(signed(minor, currency))
+    }
+
+    /// Hundredths of a percent as a percentage.
+    pub fn percent(hundredths: u32) -> Self {
+        Self::of_digits(format!("{}.{:02}", hundredths / 100, hundredths % 100))
+    }
+
+    /// Thousandths of a percent as a percentage.
+    pub fn rate(thousandths: u32) -> Self {
+        Self::of_digits(format!("{}.{:03}", thousandths / 1_000, thousandths % 1_000))
+    }
+
+    pub fn digits(&self) -> &str {
+        self.0.get()
+    }
+
+    fn of_digits(digits: String) -> Self {
+        Self(RawValue::from_string(digits).expect("digits and a point are a JSON number"))
+    }
+}
+
+impl Serialize for Amount {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.0.serialize(serializer)
+    }
+}
+
+/// A decimal number from a client, before its currency is known.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Decimal(String);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Error {
+    #[error("must not be negative")]
+    Negative,
+    #[error("has too many decimal places")]
+    TooPrecise,
+    #[error("is not a number")]
+    NotANumber,
+    #[error("is too large")]
+    TooGreat,
+}
+
+impl Decimal {
+    pub fn from_text(text: &str) -> Self {
+        Self(text.trim().to_owned())
+    }
+
+    pub fn minor(&self, currency: &str) -> Result<u64, Error> {
+        self.scaled(places(currency).unwrap_or(2))
+    }
+
+    /// A percentage in hundredths of a percent, 100 at most.
+    pub fn percent(&self) -> Result<u32, Error> {
+        let hundredths = u32::try_from(self.scaled(2)?).map_err(|_| Error::TooGreat)?;
+        if hundredths > 10_000 { Err(Error::TooGreat) } else { Ok(hundredths) }
+    }
+
+    /// A percentage in thousandths of a percent, 100 at most.
+    pub fn rate(&self) -> Result<u32, Error> {
+        let thousandths = u32::try_from(self.scaled(3)?).map_err(|_| Error::TooGreat)?;
+        if thousandths > 100_000 { Err(Error::TooGreat) } else { Ok(thousandths) }
+    }
+
+    /// Returns the number without its point, with so many decimal places.
+    fn scaled(&self, places: u32) -> Result<u64, Error> {
+        let text = self.0.as_str();
+        if let Some(rest) = text.strip_prefix('-') {
+            return Err(if digits(rest) { Error::Negative } else { Error::NotANumber });
+        }
+        if !digits(text) {
+            return Err(Error::NotANumber);
+        }
+        let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+        let fraction = fraction.trim_end_matches('0');
+        let width = usize::try_from(places).unwrap_or(2);
+        if fraction.len() > width {
+            return Err(Error::TooPrecise);
+        }
+        let minor = format!("{whole}{fraction:0<width$}");
+        minor.parse().map_err(|_| Error::TooGreat)
+    }
+}
+
+fn digits(text: &str) -> bool {
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
+    let all = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
+    all(whole) && all(fraction)
+}
+
+impl<'de> Deserialize<'de> for Decimal {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        // The shortest digits of a double are what was written, up to 15 of them; prices have 13.
+        serde_json::Number::deserialize(deserializer).map(|number| Self(number.to_string()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn minor(json: &str, currency: &str) -> Result<u64, Error> {
+        serde_json::from_str::<Decimal>(json).unwrap().minor(currency)
+    }
+
+    #[test]
+    fn amounts_are_exact_both_ways() {
+        assert_eq!(minor("500.00", "USD"), Ok(50_000));
+        assert_eq!(minor("0.29", "USD"), Ok(29));
+        assert_eq!(minor("80", "EUR"), Ok(8_000));
+        assert_eq!(minor("80.1", "EUR"), Ok(8_010));
+        assert_eq!(minor("5000", "JPY"), Ok(5_000));
+        assert_eq!(minor("1.234", "KWD"), Ok(1_234));
+        assert_eq!(minor("1.235", "USD"), Err(Error::TooPrecise));
+        assert_eq!(minor("-1", "USD"), Err(Error::Negative));
+        assert_eq!(minor("1e300", "USD"), Err(Error::NotANumber));
+        let shown = |minor, currency| serde_json::to_string(&Amount::new(minor, currency)).unwrap();
+        assert_eq!(shown(50_000, "USD"), "500.00");
+        assert_eq!(shown(5, "USD"), "0.05");
+        assert_eq!(shown(5, "JPY"), "5");
+    }
+
+    #[test]
+    fn amounts_are_written_as_their_reader_expects() {
+        let of = |minor: i128, currency| for_people(minor, currency).replace('\u{a0}', " ");
+        assert_eq!(of(123_450, "EUR"), "€1,234.50");
+        assert_eq!(of(-50, "USD"), "-$0.50");
+        assert_eq!(
+            (of(4_500, "JPY"), of(4_500, "CHF")),
+            ("¥4,500".to_owned(), "CHF 45.00".to_owned())
+        );
+        let briefly = [(100_000, "EUR"), (6_250, "EUR"), (4_500, "JPY")];
+        assert_eq!(briefly.map(|(minor, of)| brief(minor, of)), ["€1,000", "€62.50", "¥4,500"]);
+        assert_eq!((of(899_000, "HUF"), of(45_000, "TWD")), ("HUF 8,990".into(), "NT$450".into()));
+        assert_eq!(
+            (of(899_050, "HUF"), of(12_345, "KWD")),
+            ("HUF 8,990.50".into(), "KWD 12.345".into())
+        );
+        Language::German.say(|| {
+            assert_eq!(
+                (of(899_000, "HUF"), of(12_000, "KWD")),
+                ("8.990 HUF".into(), "12,000 KWD".into())
+            );
+            assert_eq!(of(123_450, "EUR"), "1.234,50 €");
+            assert_eq!(brief(100_000, "EUR"), "1.000\u{a0}€");
+            assert_eq!(
+                (of(4_500, "JPY"), of(4_500, "CHF")),
+                ("4.500 ¥".to_owned(), "45,00 CHF".to_owned())
+            );
+        });
+    }
+
+    #[test]
+    fn every_currency_is_found_in_its_list() {
+        assert!([WHOLE, THOUSANDTHS, HUNDREDTHS].iter().all(|list| list.is_sorted()));
+    }
+
+    #[test]
+    fn percentages_are_exact_both_ways() {
+        assert_eq!((rate(13_000), rate(9_975)), ("13".to_owned(), "9.975".to_owned()));
+        let read = |json: &str| serde_json::from_str::<Decimal>(json).unwrap().percent();
+        assert_eq!(read("12.5"), Ok(1_250));
+        assert_eq!(read("100"), Ok(10_000));
+        assert_eq!(read("100.01"), Err(Error::TooGreat));
+        assert_eq!(read("0.001"), Err(Error::TooPrecise));
+        assert_eq!(serde_json::to_string(&Amount::percent(1_205)).unwrap(), "12.05");
+    }
+
+    #[test]
+    fn strings_are_no_amounts() {
+        assert!(serde_json::from_str::<Decimal>("\"5\"").is_err());
+    }
+}

@@ -1,0 +1,135 @@
+//! HTTP calls to other services, with or without TLS, as the address says. Limited in time and size. Once something
+//! was sent, an error does not say whether the other side has acted on it.
+//!
+//! TLS is rustls with ring (no C++ to build) and the machine's own root certificates. Where users choose the address,
+//! only public ones are called ([`Outbound::to_public`]). Redirects are not followed.
+
+mod public;
+
+use std::time::Duration;
+
+use axum::http::{Request, Response, StatusCode};
+use bytes::Bytes;
+use http_body_util::{BodyExt, Full, Limited};
+use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+
+use self::public::{Resolver, may_be_public};
+use crate::trace;
+
+const CONNECT_TIME_MAX: Duration = Duration::from_secs(3);
+/// Limit of an answer's size.
+const ANSWER_BYTES_MAX: usize = 1 << 20;
+const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("no answer in {0:?}")]
+    Late(Duration),
+    /// Nothing was sent.
+    #[error("no connection: {0}")]
+    Unreached(String),
+    #[error("the connection broke: {0}")]
+    Broken(String),
+}
+
+/// A cheap handle; connections are kept and shared.
+#[derive(Clone, Debug)]
+pub struct Outbound {
+    client: Client<HttpsConnector<HttpConnector<Resolver>>, Full<Bytes>>,
+    public_only: bool,
+}
+
+impl Outbound {
+    /// Fails if TLS is wanted and this machine has no root certificates.
+    pub fn new(tls: bool) -> std::io::Result<Self> {
+        Self::build(tls, false)
+    }
+
+    /// Returns a client that calls no address of an internal network, whatever names resolve to one.
+    pub fn to_public(tls: bool) -> std::io::Result<Self> {
+        Self::build(tls, true)
+    }
+
+    fn build(tls: bool, public_only: bool) -> std::io::Result<Self> {
+        let mut http = HttpConnector::new_with_resolver(Resolver::new(public_only));
+        http.enforce_http(false);
+        http.set_nodelay(true);
+        http.set_connect_timeout(Some(CONNECT_TIME_MAX));
+        #[expect(deprecated, reason = "only for its lack of post-quantum key exchange")]
+        let provider = rustls::crypto::ring::default_provider();
+        let builder = HttpsConnectorBuilder::new();
+        let builder = if tls {
+            builder.with_provider_and_native_roots(provider)?
+        } else {
+            let roots = rustls::RootCertStore::empty();
+            let config = rustls::ClientConfig::builder_with_provider(provider.into())
+                .with_safe_default_protocol_versions()
+                .map_err(std::io::Error::other)?
+                .with_root_certificates(roots)
+                .with_no_client_auth();
+            builder.with_tls_config(config)
+        };
+        let connector = builder.https_or_http().enable_http1().wrap_connector(http);
+        let client = Client::builder(TokioExecutor::new())
+            .pool_timer(TokioTimer::new())
+            .pool_idle_timeout(IDLE_TIME_MAX)
+            .build(connector);
+        Ok(Self { client, public_only })
+    }
+
+    /// Returns true if it would call this host, as far as can be said without looking its name up.
+    pub fn may_call(&self, host: &str) -> bool {
+        !self.public_only || may_be_public(host)
+    }
+
+    /// Sends a request, and returns the status and body of the answer.
+    pub async fn send(
+        &self,
+        request: Request<Full<Bytes>>,
+        time: Duration,
+    ) -> Result<(StatusCode, Bytes), Error> {
+        let answer = self.exchange(request, time).await?;
+        Ok((answer.status(), answer.into_body()))
+    }
+
+    /// Returns the whole answer, with its headers.
+    pub async fn exchange(
+        &self,
+        request: Request<Full<Bytes>>,
+        time: Duration,
+    ) -> Result<Response<Bytes>, Error> {
+        if !self.may_call(request.uri().host().unwrap_or("")) {
+            return Err(Error::Unreached("the address is not public".to_owned()));
+        }
+        // Without path and query, since they may contain secrets.
+        let whom = format!("{} {}", request.method(), request.uri().host().unwrap_or(""));
+        let asking = async {
+            let answer = self.client.request(request).await;
+            let answer = answer.map_err(|error| match error.is_connect() {
+                true => Error::Unreached(words(&error)),
+                false => Error::Broken(words(&error)),
+            })?;
+            let (head, body) = answer.into_parts();
+            let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await;
+            let body = body.map_err(|error| Error::Broken(words(error.as_ref())))?;
+            Ok(Response::from_parts(head, body.to_bytes()))
+        };
+        let asking =
+            async { tokio::time::timeout(time, asking).await.unwrap_or(Err(Error::Late(time))) };
+        trace::asking(|| whom.into(), asking).await
+    }
+}
+
+/// Returns an error's text with those of its causes.
+fn words(error: &(dyn std::error::Error + 'static)) -> String {
+    let mut text = error.to_string();
+    let mut cause = error.source();
+    while let Some(error) = cause {
+        text = format!("{text}: {error}");
+        cause = error.source();
+    }
+    text
+}

@@ -1,0 +1,63 @@
+//! Number of places of an event, seats and those in areas together, and of those left for everybody.
+
+use rowlock_client::types::Event;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Places {
+    pub total: u32,
+    /// Places that are neither held, sold nor out of sale.
+    pub free: u32,
+    pub held: u32,
+    pub sold: u32,
+    /// Free places that are reserved for channels; `None`: no place is reserved, free or not.
+    pub kept: Option<u32>,
+}
+
+impl Places {
+    /// Returns the number of free places on public sale.
+    pub fn for_all(&self) -> u32 {
+        self.free.saturating_sub(self.kept.unwrap_or(0))
+    }
+
+    /// Returns the number of places left, as it is shown for an event whose sale opens at `sale_start_ms`. Before the
+    /// opening, nobody can buy without an access code, and reserved places may be released by then: so they are only
+    /// left out from the opening on.
+    pub fn left(&self, sale_start_ms: u64, now_ms: u64) -> u32 {
+        if now_ms < sale_start_ms { self.free } else { self.for_all() }
+    }
+}
+
+/// Returns the number of places left for everybody, as it is shown now.
+pub fn places_left(event: &Event, now_ms: u64) -> u32 {
+    places(event).left(event.spec.sale_start_ms, now_ms)
+}
+
+pub fn places(event: &Event) -> Places {
+    let seats = event.counts;
+    let mut places = Places {
+        total: seats.total,
+        free: seats.available,
+        held: seats.held,
+        sold: seats.sold,
+        kept: event.kept,
+    };
+    for area in &event.areas {
+        places.total = places.total.saturating_add(area.capacity);
+        places.free = places.free.saturating_add(area.free());
+        places.held = places.held.saturating_add(area.held);
+        places.sold = places.sold.saturating_add(area.sold);
+    }
+    places
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_kept_is_left_to_all_only_until_the_sale_opens() {
+        let places = Places { total: 9, free: 5, held: 1, sold: 3, kept: Some(4) };
+        assert_eq!([9, 10].map(|now_ms| places.left(10, now_ms)), [5, 1]);
+        assert_eq!(Places { kept: None, ..places }.left(10, 10), 5);
+    }
+}

@@ -1,0 +1,402 @@
+//! RFC 9457: problem documents, the bodies of all responses with a status of 400 or above.
+//!
+//! A problem is made from an [`ErrorCode`], a sentence for people, and the data that a program needs to handle the
+//! case. The cluster's three kinds of errors stay apart here too: a refusal has its own code, an unknown outcome says
+//! that it is unknown, and everything else is "not now".
+
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use rowlock_client::types::Booking;
+use rowlock_client::{Error, Position, Refusal};
+use rowlock_proto::{ErrorCode, EventId, SeatId};
+use serde_json::{Map, Value, json};
+
+use crate::money::{Amount, decimal};
+use crate::places::AreaId;
+use crate::position::with_position;
+use crate::time;
+
+pub const MEDIA_TYPE: &str = "application/problem+json";
+/// Largest number of seats that one problem names.
+const SEATS_NAMED_MAX: usize = 100;
+const RETRY_AFTER_S: u32 = 1;
+
+#[derive(Clone, Debug)]
+pub struct Problem {
+    pub code: ErrorCode,
+    pub detail: String,
+    extras: Map<String, Value>,
+    retry_after_s: Option<u32>,
+    /// Position in its shard's history at which the cluster refused, if it did.
+    at: Option<Box<Position>>,
+}
+
+impl Problem {
+    pub fn new(code: ErrorCode, detail: impl Into<String>) -> Self {
+        let retry_after_s = match code.http_status() {
+            429 | 503 => Some(RETRY_AFTER_S),
+            _ => None,
+        };
+        Self { code, detail: detail.into(), extras: Map::new(), retry_after_s, at: None }
+    }
+
+    pub const fn code(&self) -> ErrorCode {
+        self.code
+    }
+
+    pub fn invalid(detail: impl Into<String>) -> Self {
+        Self::new(ErrorCode::Invalid, detail)
+    }
+
+    /// Returns the problem for the field `name` of a request, whose value is not allowed.
+    pub fn field(name: &str, what: impl std::fmt::Display) -> Self {
+        Self::invalid(format!("{name} {what}")).with("field", json!(name))
+    }
+
+    pub fn malformed(detail: impl Into<String>) -> Self {
+        Self::new(ErrorCode::Malformed, detail)
+    }
+
+    pub fn nothing_here() -> Self {
+        Self::new(ErrorCode::NotFound, "page not found")
+    }
+
+    pub fn event_not_found() -> Self {
+        Self::new(ErrorCode::EventNotFound, "there is no event with this id")
+    }
+
+    pub fn booking_not_found() -> Self {
+        Self::new(ErrorCode::BookingNotFound, "you have no booking with this id")
+    }
+
+    pub fn venue_not_found() -> Self {
+        Self::new(ErrorCode::VenueNotFound, "there is no venue with this id")
+    }
+
+    pub fn ticket_not_found() -> Self {
+        Self::new(ErrorCode::TicketNotFound, "you have no ticket with this id")
+    }
+
+    pub fn organisation_not_found() -> Self {
+        let what = "you are in no organisation with this id";
+        Self::new(ErrorCode::OrganisationNotFound, what)
+    }
+
+    pub fn key_reused() -> Self {
+        Self::new(
+            ErrorCode::IdempotencyKeyReused,
+            "this Idempotency-Key was used for a request with another body",
+        )
+    }
+
+    pub fn internal() -> Self {
+        Self::new(ErrorCode::Internal, "an internal error occurred and was logged")
+    }
+
+    #[must_use]
+    pub fn with(mut self, name: &str, value: Value) -> Self {
+        self.extras.insert(name.to_owned(), value);
+        self
+    }
+
+    /// Returns an extra member, added by `with`, as JSON.
+    pub fn extra(&self, name: &str) -> String {
+        self.extras.get(name).map(Value::to_string).unwrap_or_default()
+    }
+
+    #[must_use]
+    pub fn retry_after(mut self, seconds: u64) -> Self {
+        self.retry_after_s = Some(u32::try_from(seconds).unwrap_or(u32::MAX));
+        self
+    }
+
+    /// Turns "not now" into "outcome unknown" after something was done: callers who are told "not now" would do it
+    /// once more.
+    #[must_use]
+    pub fn once_done(self) -> Self {
+        match self.code {
+            ErrorCode::Unavailable | ErrorCode::Overloaded => Self::new(
+                ErrorCode::UnknownOutcome,
+                "it was begun, and what came of it can't be read now; \
+                 send it again with the same Idempotency-Key to learn it",
+            ),
+            _ => self,
+        }
+    }
+
+    pub fn status(&self) -> StatusCode {
+        StatusCode::from_u16(self.code.http_status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
+    }
+
+    /// Returns the problem for an error about seats of `event`, with the seat ids of the API.
+    pub fn of_event(error: Error, event: EventId) -> Self {
+        match error {
+            Error::Refused(refusal) => Self::refused(refusal, Some(event)),
+            error => Self::from(error),
+        }
+    }
+
+    /// Returns the problem for an error about places of a booking.
+    pub fn of_booking(error: Error, booking: &Booking) -> Self {
+        let Error::Refused(mut refusal) = error else { return Self::from(error) };
+        let (code, limit, at) = (refusal.code, refusal.limit, refusal.at.take());
+        let problem = match code {
+            ErrorCode::ExchangeDearer => {
+                let difference = Amount::new(limit, &booking.currency);
+                Self::refused(refusal, Some(booking.event)).with("difference", json!(difference))
+            }
+            ErrorCode::AmountMismatch => {
+                let total = decimal(limit, &booking.currency);
+                let what = format!("the booking costs {total} {}", booking.currency);
+                let problem = Self::new(code, what).with("currency", json!(booking.currency));
+                problem.with("totalAmount", json!(Amount::new(limit, &booking.currency)))
+            }
+            // Here `limit` is the number of the place, not the time of the redemption.
+            ErrorCode::TicketRedeemed => {
+                Self::new(code, sentence(code, limit)).with("place", json!(limit))
+            }
+            ErrorCode::TicketVoid | ErrorCode::TicketPassedOn => {
+                Self::refused(refusal, Some(booking.event)).with("place", json!(limit))
+            }
+            _ => Self::refused(refusal, Some(booking.event)),
+        };
+        Self { at, ..problem }
+    }
+
+    fn refused(mut refusal: Refusal, event: Option<EventId>) -> Self {
+        let at = refusal.at.take();
+        Self { at, ..Self::told(refusal, event) }
+    }
+
+    fn told(refusal: Refusal, event: Option<EventId>) -> Self {
+        let Refusal { code, seats, limit, detail, .. } = refusal;
+        if code == ErrorCode::TicketRedeemed {
+            // `detail` is the name of the door.
+            let at = time::rfc3339(limit);
+            let told = format!("the ticket was used at {at}, at the door {detail:?}");
+            return Self::new(code, told).with("redeemedAt", json!(at)).with("door", json!(detail));
+        }
+        if names(code) && !detail.is_empty() {
+            let told = format!("{}: {detail:?}", sentence(code, limit));
+            let problem = Self::new(code, told).with("name", json!(detail));
+            return match code {
+                ErrorCode::PromotionDoesNotFit => problem.with("minPlaces", json!(limit)),
+                ErrorCode::TicketTypeLimit => problem.with("maxPerBooking", json!(limit)),
+                ErrorCode::CapacityReached => problem.with("available", json!(limit)),
+                ErrorCode::CapacityInUse => problem.with("minPlaces", json!(limit)),
+                _ => problem,
+            };
+        }
+        let shown = if detail.is_empty() { sentence(code, limit) } else { detail };
+        let mut problem = Self::new(code, shown);
+        if let (Some(event), false) = (event, seats.is_empty()) {
+            let named = seats.iter().take(SEATS_NAMED_MAX);
+            let ids: Vec<_> = named.map(|&seat| SeatId::new(event, seat).to_string()).collect();
+            problem = problem.with("seatIds", json!(ids));
+        }
+        match code {
+            ErrorCode::SaleNotOpen | ErrorCode::QueueNotOpen => {
+                problem.with("opensAt", json!(time::rfc3339(limit)))
+            }
+            ErrorCode::SaleClosed if limit != 0 => {
+                problem.with("closedAt", json!(time::rfc3339(limit)))
+            }
+            ErrorCode::ReturnTooLate => problem.with("until", json!(time::rfc3339(limit))),
+            ErrorCode::TicketNotToday if limit != 0 => {
+                problem.with("validFrom", json!(time::rfc3339(limit)))
+            }
+            ErrorCode::LimitExceeded => problem.with("maxSeatsPerUser", json!(limit)),
+            ErrorCode::NotEnoughSeats => problem.with("available", json!(limit)),
+            ErrorCode::PlaceUnknown => problem.with("place", json!(limit)),
+            ErrorCode::AreaUnknown => match event.zip(u32::try_from(limit).ok()) {
+                Some((event, area)) => {
+                    problem.with("areaId", json!(AreaId::new(event, area).to_string()))
+                }
+                None => problem,
+            },
+            ErrorCode::NotTogether => problem.with("sideBySide", json!(limit)),
+            ErrorCode::QuotaKept => problem.with("available", json!(limit)),
+            ErrorCode::OrganisationFull => problem.with("most", json!(limit)),
+            ErrorCode::OrderLimitExceeded => problem.with("maxPlacesPerOrder", json!(limit)),
+            ErrorCode::HeldLimitExceeded => problem.with("maxHeldPlaces", json!(limit)),
+            ErrorCode::TooManyLapsedHolds => problem.with("maxLapsedHolds", json!(limit)),
+            ErrorCode::ChannelFull => problem.with("maxPlaces", json!(limit)),
+            ErrorCode::AccessCodeUsedUp | ErrorCode::PromotionUsedUp => {
+                problem.with("maxUses", json!(limit))
+            }
+            _ => problem,
+        }
+    }
+}
+
+/// True if the text of a refusal is just a name, such as that of a channel or a code.
+const fn names(code: ErrorCode) -> bool {
+    matches!(
+        code,
+        ErrorCode::ChannelNotFound
+            | ErrorCode::ChannelExists
+            | ErrorCode::ChannelClosed
+            | ErrorCode::CodeExists
+            | ErrorCode::AccessCodeUnknown
+            | ErrorCode::PromotionUnknown
+            | ErrorCode::PromotionNotNow
+            | ErrorCode::PromotionDoesNotFit
+            | ErrorCode::TicketTypeUnknown
+            | ErrorCode::TicketTypeLimit
+            | ErrorCode::CapacityReached
+            | ErrorCode::CapacityInUse
+    )
+}
+
+/// Returns the text for a refusal that came without words.
+fn sentence(code: ErrorCode, limit: u64) -> String {
+    match code {
+        ErrorCode::SeatTaken => "the seats named in seatIds are held or sold".to_owned(),
+        ErrorCode::SeatUnknown => "the event has no seats with the ids in seatIds".to_owned(),
+        ErrorCode::SaleNotOpen => format!("the sale opens at {}", time::rfc3339(limit)),
+        ErrorCode::QueueNotOpen => format!("users may enter from {}", time::rfc3339(limit)),
+        ErrorCode::SaleClosed if limit != 0 => {
+            format!("the sale closed at {}", time::rfc3339(limit))
+        }
+        ErrorCode::ReturnTooLate => {
+            format!("places were taken back until {}", time::rfc3339(limit))
+        }
+        ErrorCode::LimitExceeded => {
+            format!("one person can have up to {limit} tickets for this event")
+        }
+        ErrorCode::NotEnoughSeats => format!("{limit} seats of the wanted kind are free"),
+        ErrorCode::PlaceUnknown => format!("the booking has no place {limit}"),
+        ErrorCode::ExchangeDearer => {
+            "the other places cost more than those that are given up, by `difference`".to_owned()
+        }
+        ErrorCode::TicketPassedOn => {
+            format!("another user has the ticket of place {limit}, and would be left without one")
+        }
+        ErrorCode::TicketRedeemed => format!("the ticket of place {limit} was used"),
+        ErrorCode::TicketNotToday if limit != 0 => {
+            format!("the ticket lets in from {}", time::rfc3339(limit))
+        }
+        ErrorCode::NotTogether => format!("{limit} seats can be had side by side"),
+        ErrorCode::SeatKept => "the seats named in seatIds are kept for others".to_owned(),
+        ErrorCode::SingleSeatLeft => {
+            "the seats named in seatIds would each be left alone".to_owned()
+        }
+        ErrorCode::QuotaKept => {
+            format!("{limit} places are left of those that are not kept for others")
+        }
+        ErrorCode::OrderLimitExceeded => format!("one order can have up to {limit} tickets"),
+        ErrorCode::HeldLimitExceeded => {
+            format!("one person can hold up to {limit} places at one time")
+        }
+        ErrorCode::TooManyLapsedHolds => format!("{limit} holds of one user may end unpaid"),
+        ErrorCode::OrganisationFull => format!("the organisation has {limit} of them already"),
+        ErrorCode::ChannelFull => format!("{limit} places may be sold with such a code"),
+        ErrorCode::AccessCodeUsedUp => format!("{limit} bookings may have the access code"),
+        ErrorCode::PromotionUsedUp => format!("{limit} bookings may have the promotion"),
+        ErrorCode::PromotionDoesNotFit => {
+            format!("a booking needs {limit} of the places that the promotion is for")
+        }
+        ErrorCode::TicketTypeLimit => {
+            format!("the booking can have up to {limit} tickets of this type")
+        }
+        ErrorCode::CapacityReached => match limit {
+            0 => "no tickets are left".to_owned(),
+            1 => "only one ticket is left".to_owned(),
+            _ => format!("only {limit} tickets are left"),
+        },
+        ErrorCode::CapacityInUse => format!("{limit} tickets are held or sold"),
+        ErrorCode::IdempotencyKeyReused => {
+            "this Idempotency-Key was used for a request with another body".to_owned()
+        }
+        code => {
+            let title = code.title();
+            let mut letters = title.chars();
+            let first = letters.next().map(|letter| letter.to_lowercase().to_string());
+            first.unwrap_or_default() + letters.as_str()
+        }
+    }
+}
+
+impl From<Error> for Problem {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Refused(refusal) => Self::refused(refusal, None),
+            Error::Unknown => Self::new(
+                ErrorCode::UnknownOutcome,
+                "the request was sent to the cluster and its outcome is not known; \
+                 send it again with the same Idempotency-Key to learn it",
+            ),
+            Error::Unavailable { reason } if reason.contains("overloaded") => {
+                Self::new(ErrorCode::Overloaded, "the cluster is too busy; nothing was changed")
+            }
+            Error::Unavailable { reason } => {
+                tracing::warn!(reason, "the cluster can't answer");
+                Self::new(
+                    ErrorCode::Unavailable,
+                    "the cluster can't answer now; nothing was changed",
+                )
+            }
+        }
+    }
+}
+
+impl Problem {
+    /// Returns the problem as an RFC 9457 document.
+    pub fn document(&self) -> Value {
+        let mut body = Map::new();
+        body.insert("type".to_owned(), json!(format!("urn:rowlock:problem:{}", self.code)));
+        body.insert("title".to_owned(), json!(self.code.title()));
+        body.insert("status".to_owned(), json!(self.status().as_u16()));
+        body.insert("detail".to_owned(), json!(self.detail));
+        body.insert("code".to_owned(), json!(self.code.as_str()));
+        body.extend(self.extras.clone());
+        Value::Object(body)
+    }
+}
+
+impl IntoResponse for Problem {
+    fn into_response(self) -> Response {
+        let status = self.status();
+        let mut response = (status, self.document().to_string()).into_response();
+        let headers = response.headers_mut();
+        headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(MEDIA_TYPE));
+        headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+        if let Some(seconds) = self.retry_after_s {
+            headers.insert(header::RETRY_AFTER, HeaderValue::from(seconds));
+        }
+        if status == StatusCode::UNAUTHORIZED {
+            headers.insert(
+                header::WWW_AUTHENTICATE,
+                HeaderValue::from_static("Bearer realm=\"rowlock\""),
+            );
+        }
+        match self.at {
+            Some(at) => with_position(response, *at),
+            None => response,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::position::position;
+
+    #[test]
+    fn a_refusal_says_where_it_was_made() {
+        let at = Position {
+            shard: 3,
+            term: 2,
+            index: 70,
+            offset: 0,
+            revision: 1_000,
+            log_time_ms: 1_790_000_000_123,
+            first_index: 0,
+            age_ms: None,
+        };
+        let (code, seats, detail) = (ErrorCode::SeatTaken, vec![4], String::new());
+        let refusal = Refusal { code, seats, limit: 0, detail, at: Some(Box::new(at)) };
+        let problem = Problem::of_event(Error::Refused(refusal), EventId(1));
+        assert_eq!(position(problem.into_response().headers()), Some(at));
+    }
+}

@@ -1,0 +1,94 @@
+//! The query string, by name. A parameter that is empty counts as left out.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::str::FromStr;
+
+use axum::extract::FromRequestParts;
+use axum::http::Uri;
+use axum::http::request::Parts;
+
+use crate::problem::Problem;
+
+#[derive(Debug, Default)]
+pub struct Query(BTreeMap<String, String>);
+
+impl Query {
+    /// Parses the text after the question mark.
+    pub fn parse(text: &str) -> Result<Self, Problem> {
+        let unreadable = || Problem::malformed("the query string can't be read");
+        let uri: Uri = format!("/?{text}").parse().map_err(|_| unreadable())?;
+        let pairs = axum::extract::Query::<Vec<(String, String)>>::try_from_uri(&uri);
+        let axum::extract::Query(pairs) = pairs.map_err(|_| unreadable())?;
+        let set = pairs.into_iter().map(|(name, value)| (name, value.trim().to_owned()));
+        Ok(Self(set.filter(|(_, value)| !value.is_empty()).collect()))
+    }
+
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.0.get(name).map(String::as_str)
+    }
+
+    pub fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>, Problem> {
+        self.get(name)
+            .map(|text| {
+                text.parse().map_err(|_| {
+                    if text.bytes().all(|byte| byte.is_ascii_digit()) {
+                        return Problem::field(name, "is too large");
+                    }
+                    Problem::malformed(format!("{name} is not a whole number"))
+                        .with("field", name.into())
+                })
+            })
+            .transpose()
+    }
+
+    /// Returns the size of a page: `usual` unless the request says otherwise, `most` at most.
+    pub fn limit<T>(&self, usual: T, most: T) -> Result<T, Problem>
+    where
+        T: FromStr + PartialOrd + Display + From<u8>,
+    {
+        let limit = self.number("limit")?.unwrap_or(usual);
+        if limit < T::from(1) || limit > most {
+            return Err(Problem::field("limit", format!("must be 1 to {most}")));
+        }
+        Ok(limit)
+    }
+
+    /// Returns a parameter that is `true` or `false`; false if it is missing.
+    pub fn flag(&self, name: &str) -> Result<bool, Problem> {
+        match self.get(name) {
+            None | Some("false") => Ok(false),
+            Some("true") => Ok(true),
+            Some(_) => Err(Problem::field(name, "must be true or false")),
+        }
+    }
+
+    /// Returns the query string with one parameter replaced.
+    pub fn with(&self, name: &str, value: &str) -> String {
+        let mut all = self.0.clone();
+        all.insert(name.to_owned(), value.to_owned());
+        let pairs = all.iter().map(|(name, value)| format!("{}={}", encode(name), encode(value)));
+        pairs.collect::<Vec<_>>().join("&")
+    }
+}
+
+/// Encodes `text` for a query string.
+pub fn encode(text: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    for byte in text.bytes() {
+        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
+            out.push(char::from(byte));
+        } else {
+            out.push_str(&format!("%{byte:02X}"));
+        }
+    }
+    out
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for Query {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
+        Self::parse(parts.uri.query().unwrap_or(""))
+    }
+}

@@ -1,0 +1,227 @@
+//! Parsing and formatting of times: milliseconds since 1970 inside, RFC 3339 in UTC outside, and for people the local
+//! time of the place that they go to, in their language.
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use jiff::civil::Date;
+use jiff::tz::TimeZone;
+use jiff::{Timestamp, ZonedDateTime};
+
+use crate::i18n::Language;
+
+const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+
+/// German weekdays from Monday on, and months with their abbreviations.
+const GERMAN_DAYS: [&str; 7] =
+    ["Montag", "Dienstag", "Mittwoch", "Donnerstag", "Freitag", "Samstag", "Sonntag"];
+const GERMAN_MONTHS: [(&str, &str); 12] = [
+    ("Januar", "Jan."),
+    ("Februar", "Feb."),
+    ("März", "März"),
+    ("April", "Apr."),
+    ("Mai", "Mai"),
+    ("Juni", "Juni"),
+    ("Juli", "Juli"),
+    ("August", "Aug."),
+    ("September", "Sept."),
+    ("Oktober", "Okt."),
+    ("November", "Nov."),
+    ("Dezember", "Dez."),
+];
+
+/// Reads this machine's clock. Good for display only, never for decisions.
+pub fn now_ms() -> u64 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
+}
+
+pub fn rfc3339(ms: u64) -> String {
+    timestamp(ms).to_string()
+}
+
+/// The time zone's name as the IANA database writes it; `None`: there is no such zone.
+pub fn zone(name: &str) -> Option<String> {
+    TimeZone::get(name).ok()?.iana_name().map(str::to_owned)
+}
+
+/// Converts `ms` to a time zone; to UTC if its name is empty, or not known to this machine yet.
+fn there(ms: u64, zone: &str) -> ZonedDateTime {
+    timestamp(ms).to_zoned_datetime(TimeZone::get(zone).unwrap_or(TimeZone::UTC))
+}
+
+/// Returns the name of a time zone as clients see it.
+pub fn zone_name(zone: &str) -> String {
+    if zone.is_empty() { "UTC".to_owned() } else { zone.to_owned() }
+}
+
+/// Formats a time in the current language.
+fn written(ms: u64, zone: &str, english: &str, german: &str) -> String {
+    let there = there(ms, zone);
+    if Language::now() == Language::English {
+        return there.strftime(english).to_string();
+    }
+    let at = |place: i8| usize::try_from(place).unwrap_or(0);
+    let day = GERMAN_DAYS[at(there.weekday().to_monday_zero_offset())];
+    let (month, short) = GERMAN_MONTHS[at(there.month() - 1)];
+    let named = german.replace("%A", day).replace("%a", &day[..2]);
+    let named = named.replace("%B", month).replace("%b", short);
+    // Readers of German expect the clock of Berlin and Vienna.
+    let is_usual = ["CET", "CEST"].contains(&there.strftime("%Z").to_string().as_str());
+    let named = if is_usual { named.replace(" %Z", "") } else { named };
+    there.strftime(&named).to_string()
+}
+
+/// `Tue 24 Nov 2026, 19:30 CET`.
+pub fn for_people(ms: u64, zone: &str) -> String {
+    written(ms, zone, "%a %-d %b %Y, %H:%M %Z", "%a, %-d. %b %Y, %H:%M Uhr %Z")
+}
+
+/// `Tue 24 Nov 2026, 19:30`, for what happens at the venue itself: visitors go by its local time.
+pub fn at_hall(ms: u64, zone: &str) -> String {
+    if zone.is_empty() {
+        return for_people(ms, zone);
+    }
+    written(ms, zone, "%a %-d %b %Y, %H:%M", "%a, %-d. %b %Y, %H:%M Uhr")
+}
+
+/// `19:30 CET`, for a time today or tonight.
+pub fn soon(ms: u64, zone: &str) -> String {
+    written(ms, zone, "%H:%M %Z", "%H:%M Uhr %Z")
+}
+
+/// `Tuesday, 24 November 2026, 19:30 CET`.
+pub fn in_words(ms: u64, zone: &str) -> String {
+    written(ms, zone, "%A, %-d %B %Y, %H:%M %Z", "%A, %-d. %B %Y, %H:%M Uhr %Z")
+}
+
+/// `24 November 2026`.
+pub fn date_in_words(ms: u64, zone: &str) -> String {
+    written(ms, zone, "%-d %B %Y", "%-d. %B %Y")
+}
+
+/// RFC 3339 by the clock of a time zone: `2026-11-24T19:30:00+01:00`.
+pub fn local(ms: u64, zone: &str) -> String {
+    there(ms, zone).strftime("%Y-%m-%dT%H:%M:%S%:z").to_string()
+}
+
+/// `24 Nov`.
+pub fn short_day(ms: u64, zone: &str) -> String {
+    written(ms, zone, "%-d %b", "%-d. %b")
+}
+
+/// Weekday, day and month, as a calendar shows them: `Tue`, `24`, `Nov`.
+pub fn leaf(ms: u64, zone: &str) -> [String; 3] {
+    ["%a", "%-d", "%b"].map(|part| written(ms, zone, part, part))
+}
+
+/// Returns the day in a time zone: `2026-11-24`.
+pub fn day(ms: u64, zone: &str) -> String {
+    there(ms, zone).date().to_string()
+}
+
+/// Returns when the ticket for a day starts and stops being valid: from six in the morning to six the next, since
+/// nights are long. `None`: `day` is not a date.
+pub fn door_day(day: &str, zone: &str) -> Option<(u64, u64)> {
+    let day: Date = day.parse().ok().filter(|_| is_day(day))?;
+    let zone = TimeZone::get(zone).unwrap_or(TimeZone::UTC);
+    let opens = |day: Date| {
+        let at = day.at(6, 0, 0, 0).to_zoned_datetime(zone.clone()).ok()?;
+        u64::try_from(at.timestamp().as_millisecond()).ok()
+    };
+    Some((opens(day)?, opens(day.tomorrow().ok()?)?))
+}
+
+/// Returns the UTC offset of a time zone then, in minutes.
+pub fn ahead_min(ms: u64, zone: &str) -> i32 {
+    if zone.is_empty() { 0 } else { there(ms, zone).offset().seconds() / 60 }
+}
+
+fn timestamp(ms: u64) -> Timestamp {
+    let ms = i64::try_from(ms).unwrap_or(i64::MAX);
+    Timestamp::from_millisecond(ms).unwrap_or(Timestamp::MAX)
+}
+
+/// An RFC 3339 time with an offset, not before 1970.
+pub fn parse(text: &str) -> Option<u64> {
+    let at: Timestamp = text.parse().ok()?;
+    u64::try_from(at.as_millisecond()).ok()
+}
+
+/// Parses the date format of mail and similar protocols: `Tue, 24 Nov 2026 19:30:00 +0000`.
+pub(crate) fn parse_rfc2822(text: &str) -> Option<u64> {
+    let at = jiff::fmt::rfc2822::DateTimeParser::new().parse_timestamp(text).ok()?;
+    u64::try_from(at.as_millisecond()).ok()
+}
+
+/// Returns true if the bound of a range is a day, by whichever clock, and not a time.
+pub const fn is_day(text: &str) -> bool {
+    text.len() <= 10
+}
+
+/// A day or a time. As the end of a range a day lasts until its last millisecond.
+pub fn parse_bound(text: &str, end: bool) -> Option<u64> {
+    if !is_day(text) {
+        return parse(text);
+    }
+    let day: Date = text.parse().ok()?;
+    let start = day.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp().as_millisecond();
+    let start = u64::try_from(start).ok()?;
+    Some(if end { start + DAY_MS - 1 } else { start })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn days_are_whole_and_times_need_an_offset() {
+        assert_eq!(parse("1970-01-02T00:00:00Z"), Some(DAY_MS));
+        assert_eq!(parse("1970-01-02T01:00:00+01:00"), Some(DAY_MS));
+        assert_eq!(parse("1970-01-02T00:00:00"), None);
+        assert_eq!(parse_bound("1970-01-02", false), Some(DAY_MS));
+        assert_eq!(parse_bound("1970-01-02", true), Some(2 * DAY_MS - 1));
+        assert_eq!(parse_bound("1970-13-02", true), None);
+        assert_eq!(rfc3339(DAY_MS), "1970-01-02T00:00:00Z");
+        assert_eq!(in_words(DAY_MS, ""), "Friday, 2 January 1970, 00:00 UTC");
+        assert_eq!(parse_rfc2822("Fri, 02 Jan 1970 00:00:00 +0000"), Some(DAY_MS));
+        assert_eq!(parse_rfc2822("yesterday"), None);
+    }
+
+    #[test]
+    fn a_night_at_the_door_belongs_to_the_day_before() {
+        let at = |text| parse(text).unwrap();
+        // The clocks change that night.
+        let (from_ms, until_ms) = door_day("2027-03-27", "Europe/Vienna").unwrap();
+        assert_eq!(from_ms, at("2027-03-27T06:00:00+01:00"));
+        assert_eq!(until_ms, at("2027-03-28T06:00:00+02:00"));
+        assert_eq!(day(from_ms, "Europe/Vienna"), "2027-03-27");
+        assert_eq!(door_day("2027-03-27T10:00:00Z", ""), None);
+        assert_eq!(door_day("2027-02-29", ""), None);
+    }
+
+    #[test]
+    fn people_are_told_the_time_of_the_place() {
+        let summer_ms = parse("2027-06-15T17:00:00Z").unwrap();
+        assert_eq!(for_people(summer_ms, "Europe/Stockholm"), "Tue 15 Jun 2027, 19:00 CEST");
+        assert_eq!(at_hall(summer_ms, "Europe/Stockholm"), "Tue 15 Jun 2027, 19:00");
+        assert_eq!(at_hall(summer_ms, ""), "Tue 15 Jun 2027, 17:00 UTC");
+        assert_eq!(soon(summer_ms, "Europe/Stockholm"), "19:00 CEST");
+        assert_eq!(local(summer_ms, "Europe/Stockholm"), "2027-06-15T19:00:00+02:00");
+        assert_eq!(local(summer_ms, ""), "2027-06-15T17:00:00+00:00");
+        let winter_ms = parse("2027-01-08T00:30:00Z").unwrap();
+        assert_eq!(day(winter_ms, "America/New_York"), "2027-01-07");
+        assert_eq!(day(winter_ms, ""), "2027-01-08");
+        assert_eq!(in_words(winter_ms, "America/New_York"), "Thursday, 7 January 2027, 19:30 EST");
+        assert_eq!(ahead_min(winter_ms, "America/New_York"), -5 * 60);
+        assert_eq!(ahead_min(winter_ms, "Asia/Kathmandu"), 5 * 60 + 45);
+        assert_eq!(for_people(winter_ms, "Atlantis/Centre"), "Fri 8 Jan 2027, 00:30 UTC");
+        assert_eq!(zone("europe/berlin").as_deref(), Some("Europe/Berlin"));
+        Language::German.say(|| {
+            assert_eq!(for_people(summer_ms, "Europe/Berlin"), "Di, 15. Juni 2027, 19:00 Uhr");
+            assert_eq!(for_people(winter_ms, ""), "Fr, 8. Jan. 2027, 00:30 Uhr UTC");
+            assert_eq!(in_words(summer_ms, "Europe/Vienna"), "Dienstag, 15. Juni 2027, 19:00 Uhr");
+            assert_eq!(leaf(winter_ms, "Europe/Berlin"), ["Fr", "8", "Jan."]);
+        });
+        assert_eq!(zone("Atlantis/Centre"), None);
+    }
+}

@@ -1,0 +1,361 @@
+//! Pages, and the PDF file that they become. Each font is embedded with only those glyphs that are used.
+
+use std::collections::BTreeMap;
+
+use api_base::i18n::Language;
+use pdf_writer::types::{
+    CidFontType, FontFlags, StructRole, SystemInfo, TextRenderingMode, UnicodeCmap,
+};
+use pdf_writer::writers::StructTreeRoot;
+use pdf_writer::{Content, Finish, Name, Pdf, Rect, Ref, Str, TextStr};
+use read_fonts::types::Tag;
+use read_fonts::{FontRef, TableProvider as _};
+use subsetter::GlyphRemapper;
+
+use super::fonts::{self, FaceNo, is_hidden};
+use super::typeset::{Glyph, Line, Setter};
+
+/// Width of the outline that makes letters bold, as a part of the font size.
+const OUTLINE: f32 = 0.03;
+const IDENTITY: SystemInfo<'static> =
+    SystemInfo { registry: Str(b"Adobe"), ordering: Str(b"Identity"), supplement: 0 };
+
+/// Pages of one size. Places are in points of 1/72 inch, from the lower left.
+#[expect(missing_debug_implementations, reason = "the PDF writer's types have no Debug")]
+pub struct Document {
+    width: f32,
+    height: f32,
+    setter: Setter,
+    used: BTreeMap<FaceNo, Used>,
+    done: Vec<Page>,
+    page: Page,
+}
+
+struct Page {
+    content: Content,
+    parts: Vec<Part>,
+}
+
+impl Page {
+    fn new() -> Self {
+        Self { content: Content::new(), parts: Vec::new() }
+    }
+}
+
+/// An element of a page, as screen readers see it.
+enum Part {
+    Text,
+    /// With a description for readers who can't see the picture.
+    Picture(String),
+}
+
+/// Used glyphs of a font, by their new numbers: their widths, and the text that each stands for.
+struct Used {
+    glyphs: GlyphRemapper,
+    widths: Vec<f32>,
+    texts: Vec<String>,
+}
+
+impl Default for Used {
+    fn default() -> Self {
+        // Number 0 is the glyph for missing characters.
+        Self { glyphs: GlyphRemapper::new(), widths: vec![0.0], texts: vec![String::new()] }
+    }
+}
+
+impl Used {
+    /// Returns the new number of a glyph, and true if the glyph stands for exactly this text.
+    fn take(&mut self, glyph: &Glyph, text: String) -> (u16, bool) {
+        let id = self.glyphs.remap(glyph.id);
+        let known = self.texts.get(usize::from(id));
+        let is_its = !text.is_empty() && known.is_none_or(|known| *known == text);
+        if known.is_none() {
+            self.widths.push(fonts::face(glyph.face).advance(glyph.id));
+            self.texts.push(text);
+        }
+        (id, is_its)
+    }
+}
+
+impl Document {
+    /// Returns a document with an empty first page.
+    pub fn new(width: f32, height: f32) -> Self {
+        let (setter, used) = (Setter::default(), BTreeMap::new());
+        Self { width, height, setter, used, done: Vec::new(), page: Page::new() }
+    }
+
+    /// Begins the next page.
+    pub fn turn(&mut self) {
+        self.done.push(std::mem::replace(&mut self.page, Page::new()));
+    }
+
+    /// Breaks text into lines of at most `measure` points. Text that needs more than `lines_max` lines is cut, and
+    /// ends in `…`.
+    pub fn lines(
+        &mut self,
+        text: &str,
+        (size, bold): (f32, bool),
+        measure: f32,
+        lines_max: usize,
+    ) -> Vec<Line> {
+        self.setter.set(text, bold, measure / size, lines_max)
+    }
+
+    /// Tags what `write` writes as one paragraph.
+    pub fn paragraph(&mut self, write: impl FnOnce(&mut Self)) {
+        self.open(b"P", Part::Text);
+        write(self);
+        self.page.content.end_marked_content();
+    }
+
+    /// Draws a picture, with a description for readers who can't see it.
+    pub fn picture(&mut self, words: &str, draw: impl FnOnce(&mut Content)) {
+        self.open(b"Figure", Part::Picture(words.to_owned()));
+        draw(&mut self.page.content);
+        self.page.content.end_marked_content();
+    }
+
+    /// Draws lines and colours without meaning, which screen readers skip.
+    pub fn ornament(&mut self, draw: impl FnOnce(&mut Content)) {
+        self.page.content.begin_marked_content(Name(b"Artifact"));
+        draw(&mut self.page.content);
+        self.page.content.end_marked_content();
+    }
+
+    fn open(&mut self, tag: &'static [u8], part: Part) {
+        let number = number(self.page.parts.len());
+        let mut mark = self.page.content.begin_marked_content_with_properties(Name(tag));
+        mark.properties().identify(number);
+        mark.finish();
+        self.page.parts.push(part);
+    }
+
+    /// Writes a line from `x` on, at the height `y`. `grey` is 0 for black and 1 for white.
+    pub fn write(&mut self, line: &Line, size: f32, grey: f32, (x, y): (f32, f32)) {
+        let mut is_exact = true;
+        let glyphs = line.glyphs.iter().map(|glyph| {
+            let used = self.used.entry(glyph.face).or_default();
+            let text = line.text.get(glyph.of.clone()).unwrap_or("");
+            let text: String = text.chars().filter(|it| !is_hidden(*it)).collect();
+            let (id, is_its) = used.take(glyph, text);
+            is_exact &= is_its;
+            (glyph, id)
+        });
+        let glyphs: Vec<(&Glyph, u16)> = glyphs.collect();
+        let content = &mut self.page.content;
+        // PDF readers reorder words of right-to-left scripts themselves, and would reverse text that is in order
+        // already.
+        let needs_text = !is_exact && !line.has_rtl;
+        if needs_text {
+            let mut span = content.begin_marked_content_with_properties(Name(b"Span"));
+            span.properties().actual_text(TextStr(&line.text));
+        }
+        content.save_state();
+        content.set_fill_gray(grey).set_stroke_gray(grey).set_line_width(size * OUTLINE);
+        content.begin_text();
+        let mut start = x;
+        let same = |(a, _): &(&Glyph, u16), (b, _): &(&Glyph, u16)| {
+            (a.face, a.dy.to_bits()) == (b.face, b.dy.to_bits())
+        };
+        for run in glyphs.chunk_by(same) {
+            let Some(&(Glyph { face: no, dy, .. }, _)) = run.first() else { continue };
+            let outlined = line.bold && !fonts::face(*no).is_bold;
+            let mode =
+                if outlined { TextRenderingMode::FillStroke } else { TextRenderingMode::Fill };
+            content.set_font(Name(font_name(*no).as_bytes()), size).set_text_rendering_mode(mode);
+            content.set_text_matrix([1.0, 0.0, 0.0, 1.0, start, y + dy * size]);
+            start += size * show(content, run);
+        }
+        content.end_text().restore_state();
+        if needs_text {
+            content.end_marked_content();
+        }
+    }
+
+    pub fn finish(mut self, title: &str) -> Vec<u8> {
+        self.turn();
+        let mut next = Ref::new(1);
+        let mut pdf = Pdf::new();
+        let (catalog, tree, root, whole) = (next.bump(), next.bump(), next.bump(), next.bump());
+        let mut entry = pdf.catalog(catalog);
+        entry.pages(tree).lang(TextStr(Language::now().tag()));
+        entry.viewer_preferences().display_doc_title(true);
+        entry.mark_info().marked(true);
+        entry.pair(Name(b"StructTreeRoot"), root);
+        entry.finish();
+        pdf.document_info(next.bump()).title(TextStr(title)).producer(TextStr("Rowlock"));
+
+        let fonts = self.used.iter().map(|(no, used)| (*no, embed(&mut pdf, &mut next, *no, used)));
+        let fonts: Vec<(FaceNo, Ref)> = fonts.collect();
+        let pages: Vec<Ref> = self.done.iter().map(|_| next.bump()).collect();
+        let mut all = pdf.pages(tree);
+        all.media_box(Rect::new(0.0, 0.0, self.width, self.height));
+        all.kids(pages.iter().copied()).count(number(pages.len()));
+        let mut resources = all.resources();
+        let mut named = resources.fonts();
+        for (no, font) in fonts {
+            named.pair(Name(font_name(no).as_bytes()), font);
+        }
+        named.finish();
+        resources.finish();
+        all.finish();
+
+        let (mut parts, mut parents) = (Vec::new(), Vec::new());
+        for (place, (page, id)) in self.done.into_iter().zip(pages).enumerate() {
+            let content = next.bump();
+            pdf.page(id).parent(tree).contents(content).struct_parents(number(place));
+            pdf.stream(content, &page.content.finish());
+            let first = parts.len();
+            for (place, part) in page.parts.iter().enumerate() {
+                let part_id = next.bump();
+                let mut element = pdf.struct_element(part_id);
+                element.parent(whole).page(id);
+                match part {
+                    Part::Text => {
+                        element.kind(StructRole::P);
+                    }
+                    Part::Picture(words) => {
+                        element.kind(StructRole::Figure).alt(TextStr(words));
+                    }
+                }
+                element.children().marked_content_id(number(place));
+                parts.push(part_id);
+            }
+            let its = next.bump();
+            pdf.indirect(its).array().items(parts.iter().skip(first).copied());
+            parents.push(its);
+        }
+        let mut element = pdf.struct_element(whole);
+        element.kind(StructRole::Document).parent(root);
+        let mut children = element.children();
+        for part in parts {
+            children.struct_element(part);
+        }
+        children.finish();
+        element.finish();
+        let mut structure = pdf.indirect(root).start::<StructTreeRoot<'_>>();
+        structure.child(whole).parent_tree_next_key(number(parents.len()));
+        let mut parent_tree = structure.parent_tree();
+        let mut numbers = parent_tree.nums();
+        for (place, parent) in parents.into_iter().enumerate() {
+            numbers.insert(number(place), parent);
+        }
+        numbers.finish();
+        parent_tree.finish();
+        structure.finish();
+        pdf.finish()
+    }
+}
+
+fn number(count: usize) -> i32 {
+    i32::try_from(count).unwrap_or(i32::MAX)
+}
+
+fn font_name(no: FaceNo) -> String {
+    format!("F{no}")
+}
+
+/// Shows glyphs of one font, and returns their total width, in font sizes.
+fn show(content: &mut Content, glyphs: &[(&Glyph, u16)]) -> f32 {
+    let mut shown = content.show_positioned();
+    let mut items = shown.items();
+    // `at` is the position of the next glyph if only the font's own widths counted.
+    let (mut text, mut at, mut due) = (Vec::new(), 0.0_f32, 0.0_f32);
+    for (glyph, id) in glyphs {
+        let start = due + glyph.dx;
+        if (start - at).abs() > 0.000_5 {
+            if !text.is_empty() {
+                items.show(Str(&text));
+                text.clear();
+            }
+            items.adjust((at - start) * 1_000.0);
+            at = start;
+        }
+        text.extend(id.to_be_bytes());
+        at += fonts::face(glyph.face).advance(glyph.id);
+        due += glyph.advance;
+    }
+    if !text.is_empty() {
+        items.show(Str(&text));
+    }
+    due
+}
+
+/// Writes a font with the glyphs that are used of it.
+fn embed(pdf: &mut Pdf, next: &mut Ref, no: FaceNo, used: &Used) -> Ref {
+    const OURS: &str = "the fonts are our own, and tests embed each";
+    let face = fonts::face(no);
+    let [font, glyphs, descriptor, to_unicode, file] = [(); 5].map(|()| next.bump());
+    let bytes = subsetter::subset(face.bytes, 0, &used.glyphs).expect(OURS);
+    let cut = FontRef::new(&bytes).expect(OURS);
+    // For fonts with cubic outlines, PDF wants only the table with those.
+    let outlines = cut.table_data(Tag::new(b"CFF "));
+    let kind = if outlines.is_some() { CidFontType::Type0 } else { CidFontType::Type2 };
+    // Six capitals mark the font as a subset.
+    let letter = |shift: usize| char::from(b'A' + u8::try_from(no / shift % 26).unwrap_or(0));
+    let name = format!("ROWL{}{}+{}", letter(26), letter(1), face.name);
+    let name = Name(name.as_bytes());
+
+    let mut of_text = pdf.type0_font(font);
+    of_text.base_font(name).encoding_predefined(Name(b"Identity-H"));
+    of_text.descendant_font(glyphs).to_unicode(to_unicode);
+    of_text.finish();
+    let mut of_glyphs = pdf.cid_font(glyphs);
+    of_glyphs.subtype(kind).base_font(name).system_info(IDENTITY).font_descriptor(descriptor);
+    if outlines.is_none() {
+        of_glyphs.cid_to_gid_map_predefined(Name(b"Identity"));
+    }
+    of_glyphs.widths().consecutive(0, used.widths.iter().map(|width| width * 1_000.0));
+    of_glyphs.finish();
+
+    let (head, line) = (face.font.head().expect(OURS), face.font.hhea().expect(OURS));
+    let length = |units: i16| face.length(units.into()) * 1_000.0;
+    let mut described = pdf.font_descriptor(descriptor);
+    described.name(name).flags(FontFlags::SYMBOLIC).italic_angle(0.0).stem_v(80.0);
+    described.bbox(Rect::new(
+        length(head.x_min()),
+        length(head.y_min()),
+        length(head.x_max()),
+        length(head.y_max()),
+    ));
+    let (ascent, descent) = (line.ascender().to_i16(), line.descender().to_i16());
+    described.ascent(length(ascent)).descent(length(descent)).cap_height(714.0);
+    match outlines {
+        Some(_) => described.font_file3(file),
+        None => described.font_file2(file),
+    };
+    described.finish();
+    match outlines {
+        Some(outlines) => {
+            pdf.stream(file, outlines.as_bytes()).pair(Name(b"Subtype"), Name(b"CIDFontType0C"));
+        }
+        None => {
+            pdf.stream(file, &bytes).pair(Name(b"Length1"), number(bytes.len()));
+        }
+    }
+
+    let mut texts = UnicodeCmap::new(Name(b"Rowlock"), IDENTITY);
+    for (id, text) in (0_u16..).zip(&used.texts).filter(|(_, text)| !text.is_empty()) {
+        texts.pair_with_multiple(id, text.chars());
+    }
+    pdf.cmap(to_unicode, &texts.finish()).name(Name(b"Rowlock")).system_info(IDENTITY);
+    font
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_font_can_be_embedded() {
+        let mut document = Document::new(595.0, 842.0);
+        for (row, bold) in [(0.0, false), (1.0, true)] {
+            let text = "Бőשش下東西가힣ไहԱბ🎉";
+            let lines = document.lines(text, (12.0, bold), 500.0, 1);
+            document.paragraph(|it| it.write(&lines[0], 12.0, 0.0, (40.0, 700.0 - 20.0 * row)));
+        }
+        let bytes = document.finish("Every script");
+        let text = String::from_utf8_lossy(&bytes);
+        assert_eq!(text.matches("/Type /Font\n").count(), 2 * 16, "13 files, 3 of them bold too");
+    }
+}

@@ -1,0 +1,20 @@
+//! Documents as PDF, with text in every script that halls use.
+//!
+//! ```text
+//!   text --typeset.rs--> lines of glyphs --document.rs--> pages, and a font of those glyphs alone
+//!                       '-- fonts.rs: api-server/documents/fonts
+//! ```
+//!
+//! Owns: fonts, lines, pages, and the structure that screen readers follow. Must not know: what a document is about.
+//!
+//! Invariants:
+//! - No character is printed as another one. If no font has it, its number is printed, such as `[U+1F9FF]`.
+//! - Text that is copied, or read aloud, is the text that was given.
+//! - No line is wider than it may be, and what is cut ends in `…`.
+
+mod document;
+mod fonts;
+mod typeset;
+
+pub use self::document::Document;
+pub use self::typeset::Line;

@@ -1,0 +1,286 @@
+//! Sets text: which glyphs, in which order, on which lines.
+//!
+//! Text is broken into lines first. Within a line, words of right-to-left scripts are ordered by Unicode's
+//! bidirectional algorithm. A line ends at a space, or between two characters of scripts without spaces; a word that
+//! is wider than a line is broken.
+
+use std::fmt::Write as _;
+use std::ops::Range;
+
+use harfrust::{BufferFlags, Direction, Script, ShapeOptions, ShapePlan, UnicodeBuffer};
+use icu_normalizer::ComposingNormalizerBorrowed;
+use unicode_bidi::{Level, ParagraphBidiInfo};
+
+use super::fonts::{self, FaceNo, is_hidden};
+
+/// Lengths are parts of the font size.
+#[derive(Clone, Debug)]
+pub(super) struct Glyph {
+    pub(super) face: FaceNo,
+    pub(super) id: u16,
+    /// Characters of the line that this glyph stands for. If several glyphs share them, empty for all but one.
+    pub(super) of: Range<usize>,
+    pub(super) advance: f32,
+    pub(super) dx: f32,
+    pub(super) dy: f32,
+}
+
+#[derive(Clone, Debug)]
+pub struct Line {
+    pub text: String,
+    /// From left to right.
+    pub(super) glyphs: Vec<Glyph>,
+    pub(super) bold: bool,
+    /// In font sizes.
+    pub width: f32,
+    /// Some of it is read from right to left.
+    pub(super) has_rtl: bool,
+}
+
+/// Text of one font and direction.
+struct Run {
+    range: Range<usize>,
+    face: FaceNo,
+    level: Level,
+    glyphs: Vec<Glyph>,
+}
+
+/// Shapes text, and caches the plans for that.
+#[derive(Default)]
+pub(super) struct Setter {
+    plans: Vec<(FaceNo, bool, Script, ShapePlan)>,
+}
+
+impl Setter {
+    /// Breaks text into lines of at most `measure` font sizes. Text that needs more than `lines_max` lines is cut.
+    pub(super) fn set(
+        &mut self,
+        text: &str,
+        bold: bool,
+        measure: f32,
+        lines_max: usize,
+    ) -> Vec<Line> {
+        let text = drawable(text);
+        let bidi = ParagraphBidiInfo::new(&text, None);
+        let runs = self.runs(&text, &bidi.levels, bold);
+        let ranges = broken(&text, &runs, measure);
+        let line = |range: &Range<usize>| line(&bidi, &runs, range, bold);
+        if ranges.len() <= lines_max {
+            return ranges.iter().map(line).collect();
+        }
+        let last = lines_max.saturating_sub(1);
+        let mut lines: Vec<Line> = ranges.iter().take(last).map(line).collect();
+        let last = ranges.get(last).and_then(|range| text.get(range.clone()));
+        lines.extend(last.and_then(|last| self.cut(last, bold, measure)));
+        lines
+    }
+
+    /// Returns as much of a text as fits into one line, followed by `…`.
+    fn cut(&mut self, text: &str, bold: bool, measure: f32) -> Option<Line> {
+        let mut kept = text.trim_end();
+        loop {
+            let line = self.set(&format!("{kept}…"), bold, f32::INFINITY, 1).pop()?;
+            if line.width <= measure || kept.is_empty() {
+                return Some(line);
+            }
+            let end = kept.char_indices().next_back().map_or(0, |(end, _)| end);
+            kept = kept.get(..end).unwrap_or("").trim_end();
+        }
+    }
+
+    fn runs(&mut self, text: &str, levels: &[Level], bold: bool) -> Vec<Run> {
+        let mut runs: Vec<Run> = Vec::new();
+        for ((at, character), level) in text.char_indices().map(|it| (it, levels[it.0])) {
+            let end = at + character.len_utf8();
+            let last = runs.last_mut().filter(|run| run.level == level);
+            let face = fonts::face_of(character, bold, last.as_ref().map(|run| run.face));
+            let face = face.unwrap_or_default();
+            match last.filter(|run| run.face == face) {
+                Some(run) => run.range.end = end,
+                None => runs.push(Run { range: at..end, face, level, glyphs: Vec::new() }),
+            }
+        }
+        for run in &mut runs {
+            run.glyphs = self.shaped(text, run);
+        }
+        runs
+    }
+
+    fn shaped(&mut self, text: &str, run: &Run) -> Vec<Glyph> {
+        let (face, is_rtl) = (fonts::face(run.face), run.level.is_rtl());
+        let mut buffer = UnicodeBuffer::new();
+        for (at, character) in text[run.range.clone()].char_indices() {
+            buffer.add(character, u32::try_from(run.range.start + at).unwrap_or(u32::MAX));
+        }
+        let direction = if is_rtl { Direction::RightToLeft } else { Direction::LeftToRight };
+        buffer.set_direction(direction);
+        buffer.set_flags(BufferFlags::REMOVE_DEFAULT_IGNORABLES);
+        buffer.guess_segment_properties();
+        let (shaper, script) = (face.shaper(), buffer.script());
+        let is_its = |it: &(FaceNo, bool, Script, ShapePlan)| {
+            (it.0, it.1, it.2) == (run.face, is_rtl, script)
+        };
+        let known = self.plans.iter().position(is_its).unwrap_or_else(|| {
+            let plan = ShapePlan::new(&shaper, direction, Some(script), None, &[]);
+            self.plans.push((run.face, is_rtl, script, plan));
+            self.plans.len() - 1
+        });
+        let options = ShapeOptions::new().plan(self.plans.get(known).map(|it| &it.3));
+        let shaped = shaper.shape(buffer, options);
+        let start = |cluster: u32| usize::try_from(cluster).unwrap_or(usize::MAX);
+        let mut ends: Vec<usize> =
+            shaped.glyph_infos().iter().map(|it| start(it.cluster)).collect();
+        ends.push(run.range.end);
+        ends.sort_unstable();
+        ends.dedup();
+        let mut before = None;
+        let glyphs = shaped.glyph_infos().iter().zip(shaped.glyph_positions());
+        let glyph = |(info, position): (&harfrust::GlyphInfo, &harfrust::GlyphPosition)| {
+            let start = start(info.cluster);
+            let end = ends.iter().copied().find(|end| *end > start).unwrap_or(start);
+            let is_first = before.replace(start) != Some(start);
+            Glyph {
+                face: run.face,
+                id: u16::try_from(info.glyph_id).unwrap_or(0),
+                of: start..if is_first { end } else { start },
+                advance: face.length(position.x_advance),
+                dx: face.length(position.x_offset),
+                dy: face.length(position.y_offset),
+            }
+        };
+        glyphs.map(glyph).collect()
+    }
+}
+
+/// Text as it can be printed: composed, in one line, and without characters that no font has.
+fn drawable(text: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    for character in ComposingNormalizerBorrowed::new_nfc().normalize(text).chars() {
+        let is_blank = character.is_whitespace() && !matches!(character, '\u{a0}' | '\u{202f}');
+        if is_blank || character.is_control() {
+            if !out.is_empty() && !out.ends_with(' ') {
+                out.push(' ');
+            }
+        } else if is_hidden(character) || fonts::face_of(character, false, None).is_some() {
+            out.push(character);
+        } else {
+            write!(out, "[U+{:04X}]", u32::from(character))
+                .expect("writing to memory does not fail");
+        }
+    }
+    out.truncate(out.trim_end_matches(' ').len());
+    out
+}
+
+/// Positions at which lines begin and end.
+fn broken(text: &str, runs: &[Run], measure: f32) -> Vec<Range<usize>> {
+    let mut widths: Vec<Option<f32>> = vec![None; text.len()];
+    for glyph in runs.iter().flat_map(|run| &run.glyphs) {
+        *widths[glyph.of.start].get_or_insert(0.0) += glyph.advance;
+    }
+    let characters: Vec<(usize, char)> = text.char_indices().collect();
+    let mut lines = Vec::new();
+    let (mut first, mut width, mut place) = (0, 0.0, 0);
+    // The last position that allows a break, and the last that fits if none does.
+    let (mut word, mut glyph) = (None, None);
+    while let Some(&(at, character)) = characters.get(place) {
+        if place > first {
+            let before = characters.get(place - 1).map_or(' ', |it| it.1);
+            word = if may_break(before, character) { Some(place) } else { word };
+            glyph = if widths[at].is_some() { Some(place) } else { glyph };
+        }
+        width += widths[at].unwrap_or(0.0);
+        match word.or(glyph) {
+            // A space at the end of a line has no width.
+            Some(next) if width > measure && character != ' ' => {
+                lines.push(characters[first].0..characters[next].0);
+                (first, place, width, word, glyph) = (next, next, 0.0, None, None);
+            }
+            Some(_) | None => place += 1,
+        }
+    }
+    if let Some(&(start, _)) = characters.get(first) {
+        lines.push(start..text.len());
+    }
+    for line in &mut lines {
+        line.end = line.start + text[line.clone()].trim_end_matches(' ').len();
+    }
+    lines
+}
+
+/// True between words, and between characters of scripts without spaces, but not before closing or after opening
+/// punctuation.
+fn may_break(before: char, after: char) -> bool {
+    const OPENS: &str = "([{（［｛「『【〈《〔“‘";
+    const CLOSES: &str = ")]}）］｝」』】〉》〕”’、。，．・：；！？％ーぁぃぅぇぉっゃゅょァィゥェォッャュョ々…,.:;!?%";
+    let is_wide = |it| matches!(it, '\u{2e80}'..='\u{9fff}' | '\u{f900}'..='\u{faff}' | '\u{ff00}'..='\u{ffef}');
+    let is_apart = is_wide(before) || is_wide(after);
+    after != ' '
+        && (before == ' ' || (is_apart && !OPENS.contains(before) && !CLOSES.contains(after)))
+}
+
+fn line(bidi: &ParagraphBidiInfo<'_>, runs: &[Run], range: &Range<usize>, bold: bool) -> Line {
+    let mut glyphs: Vec<Glyph> = Vec::new();
+    let parts = if range.is_empty() { Vec::new() } else { bidi.visual_runs(range.clone()).1 };
+    for part in parts {
+        let touches = |run: &&Run| run.range.start < part.end && part.start < run.range.end;
+        let mut its: Vec<&Run> = runs.iter().filter(touches).collect();
+        if its.first().is_some_and(|run| run.level.is_rtl()) {
+            its.reverse();
+        }
+        let its = its.into_iter().flat_map(|run| &run.glyphs);
+        glyphs.extend(its.filter(|glyph| part.contains(&glyph.of.start)).cloned());
+    }
+    for glyph in &mut glyphs {
+        glyph.of = glyph.of.start - range.start..glyph.of.end - range.start;
+    }
+    Line {
+        text: bidi.text[range.clone()].to_owned(),
+        width: glyphs.iter().map(|glyph| glyph.advance).sum(),
+        glyphs,
+        bold,
+        has_rtl: bidi.has_rtl(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn lines(text: &str, measure: f32, lines_max: usize) -> Vec<String> {
+        let lines = Setter::default().set(text, true, measure, lines_max);
+        assert!(lines.iter().all(|line| line.width <= measure), "{text}");
+        lines.into_iter().map(|line| line.text).collect()
+    }
+
+    #[test]
+    fn lines_end_where_readers_expect_it() {
+        assert_eq!(lines("one", 20.0, 1), ["one"]);
+        assert_eq!(lines(" two\n words ", 20.0, 1), ["two words"]);
+        assert_eq!(lines("Größtes Haus am Platz", 7.0, 4), ["Größtes Haus", "am Platz"]);
+        assert_eq!(lines("Wwwwwwwwwwwwwwww", 5.0, 9).concat(), "Wwwwwwwwwwwwwwww");
+        assert_eq!(lines("東京文化会館、大ホール。", 6.0, 9), ["東京文化会", "館、大ホー", "ル。"]);
+        assert_eq!(lines("", 5.0, 2), [""; 0]);
+        let cut = lines(&"a ".repeat(80), 10.0, 3);
+        assert_eq!((cut.len(), cut[2].ends_with('…')), (3, true), "{cut:?}");
+    }
+
+    #[test]
+    fn a_character_that_no_font_has_is_never_another_one() {
+        assert_eq!(lines("Row 𒀀", 40.0, 1), ["Row [U+12000]"]);
+        // Composed and decomposed letters are one.
+        assert_eq!(lines("e\u{301}", 40.0, 1), ["é"]);
+    }
+
+    #[test]
+    fn words_stand_from_right_to_left_and_are_shaped() {
+        let line = &Setter::default().set("قاعة 12", false, 40.0, 1)[0];
+        assert!(line.has_rtl);
+        let starts: Vec<usize> = line.glyphs.iter().map(|glyph| glyph.of.start).collect();
+        // The number is at the left, and reads from left to right.
+        assert_eq!(starts, [9, 10, 8, 6, 4, 2, 0]);
+        // A letter within a word has another form than alone.
+        let alone = &Setter::default().set("ع", false, 40.0, 1)[0];
+        assert_ne!(line.glyphs[4].id, alone.glyphs[0].id);
+    }
+}

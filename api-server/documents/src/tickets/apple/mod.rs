@@ -1,0 +1,196 @@
+//! Tickets for Apple Wallet: a file that a phone keeps, shows on the day, and checks by Apple's roots.
+//!
+//! ```text
+//!   pass.json, icons --SHA-1 of each--> manifest.json --signed--> signature      all in one archive
+//! ```
+//!
+//! The certificate identifies the organiser to Apple. A ticket that was transferred is another pass.
+
+mod icon;
+mod signature;
+
+use std::io::{Cursor, Write as _};
+use std::path::Path;
+use std::time::Duration;
+
+use rsa::PrivateKey;
+use rsa::pkcs1::DecodeRsaPrivateKey as _;
+use rsa::pkcs8::{DecodePrivateKey as _, EncodePublicKey as _};
+use serde_json::{Value, json};
+use sha1::{Digest as _, Sha1};
+use x509_cert::Certificate;
+use x509_cert::der::asn1::ObjectIdentifier;
+use x509_cert::der::{DecodePem as _, Encode as _, Tag, Tagged as _};
+use zip::write::SimpleFileOptions;
+use zip::{CompressionMethod, ZipWriter};
+
+use self::signature::Signatory;
+use super::wallet::Visit;
+
+pub const MEDIA_TYPE: &str = "application/vnd.apple.pkpass";
+const CERTIFICATE_END: &str = "-----END CERTIFICATE-----";
+const CERTIFICATE_BEGIN: &str = "-----BEGIN CERTIFICATE-----";
+/// Attributes in the subject of a certificate for passes: the type of pass, and the organiser's team.
+const USER_ID: ObjectIdentifier = ObjectIdentifier::new_unwrap("0.9.2342.19200300.100.1.1");
+const UNIT: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.4.11");
+/// Colours of the shop's pages.
+const GREEN: &str = "rgb(31, 95, 74)";
+const WHITE: &str = "rgb(255, 255, 255)";
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("read the certificates or their key")]
+    Read(#[from] std::io::Error),
+    #[error(
+        "the certificate file needs that of the passes, and behind it Apple's own that signed it"
+    )]
+    Chain,
+    #[error("a certificate can't be read, or what is to be signed can't be written")]
+    Form(#[from] x509_cert::der::Error),
+    #[error("the key is no RSA key in PEM without a password")]
+    Key,
+    #[error("the key is not that of the first certificate")]
+    AnotherKey,
+    #[error("the certificate names no kind of pass (UID) and no team (OU)")]
+    Subject,
+    #[error("the certificate ended")]
+    Ended,
+    #[error("draw an icon")]
+    Icon(#[from] png::EncodingError),
+    #[error("pack a pass")]
+    Pack(#[from] zip::result::ZipError),
+}
+
+/// Makes passes.
+#[derive(Debug)]
+pub struct AppleWallet {
+    signatory: Signatory,
+    pass_type: String,
+    team: String,
+    icons: Vec<(String, Vec<u8>)>,
+}
+
+/// Returns the certificates of a PEM file, and ignores everything else in it.
+fn certificates(text: &str) -> Result<Vec<Certificate>, Error> {
+    let parts = text.split(CERTIFICATE_BEGIN).skip(1);
+    let read = |part: &str| {
+        let body = part.split(CERTIFICATE_END).next().unwrap_or_default();
+        let pem = format!("{CERTIFICATE_BEGIN}{body}{CERTIFICATE_END}\n");
+        Ok(Certificate::from_pem(pem)?)
+    };
+    parts.map(read).collect()
+}
+
+/// Returns the value of `name` in the certificate's subject.
+fn said_of(certificate: &Certificate, name: ObjectIdentifier) -> Option<String> {
+    let mut parts = certificate.tbs_certificate.subject.0.iter().flat_map(|part| part.0.iter());
+    let value = &parts.find(|part| part.oid == name)?.value;
+    match value.tag() {
+        Tag::Utf8String | Tag::PrintableString | Tag::Ia5String => {
+            std::str::from_utf8(value.value()).ok().map(str::to_owned)
+        }
+        _ => None,
+    }
+}
+
+impl AppleWallet {
+    /// `certificates` is a file in PEM: the certificate of the passes, then Apple's own that signed it.
+    pub fn open(certificates: &Path, key: &Path, now: Duration) -> Result<Self, Error> {
+        Self::new(&std::fs::read_to_string(certificates)?, &std::fs::read_to_string(key)?, now)
+    }
+
+    fn new(chain: &str, key: &str, now: Duration) -> Result<Self, Error> {
+        let mut chain = certificates(chain)?;
+        if chain.len() < 2 {
+            return Err(Error::Chain);
+        }
+        let own = chain.remove(0);
+        let key = PrivateKey::from_pkcs8_pem(key)
+            .or_else(|_| PrivateKey::from_pkcs1_pem(key))
+            .map_err(|_| Error::Key)?;
+        let public = key.to_public_key().to_public_key_der().map_err(|_| Error::Key)?;
+        if own.tbs_certificate.subject_public_key_info.to_der()? != public.as_bytes() {
+            return Err(Error::AnotherKey);
+        }
+        if own.tbs_certificate.validity.not_after.to_unix_duration() <= now {
+            return Err(Error::Ended);
+        }
+        let (pass_type, team) = (said_of(&own, USER_ID), said_of(&own, UNIT));
+        let (pass_type, team) = pass_type.zip(team).ok_or(Error::Subject)?;
+        let icon = |(name, scale): (&str, u32)| Ok((name.to_owned(), icon::png(scale)?));
+        let icons = [("icon.png", 1), ("icon@2x.png", 2), ("icon@3x.png", 3)].map(icon);
+        let icons = icons.into_iter().collect::<Result<_, Error>>()?;
+        Ok(Self { signatory: Signatory::new(key, own, chain), pass_type, team, icons })
+    }
+
+    /// The pass of a ticket, as a file.
+    pub fn pass(&self, visit: &Visit<'_>, now: Duration) -> Result<Vec<u8>, Error> {
+        let mut files = vec![("pass.json".to_owned(), self.words(visit).to_string().into_bytes())];
+        files.extend(self.icons.iter().cloned());
+        let hash = |(name, bytes): &(String, Vec<u8>)| {
+            (name.clone(), Value::String(hex::encode(Sha1::digest(bytes))))
+        };
+        let manifest = Value::Object(files.iter().map(hash).collect()).to_string().into_bytes();
+        let signature = self.signatory.sign(&manifest, now)?;
+        files.push(("manifest.json".to_owned(), manifest));
+        files.push(("signature".to_owned(), signature));
+        let mut archive = ZipWriter::new(Cursor::new(Vec::new()));
+        // Pictures are packed already, and the rest is small.
+        let options = SimpleFileOptions::default().compression_method(CompressionMethod::Stored);
+        for (name, bytes) in files {
+            archive.start_file(name, options)?;
+            archive.write_all(&bytes)?;
+        }
+        Ok(archive.finish()?.into_inner())
+    }
+
+    fn words(&self, visit: &Visit<'_>) -> Value {
+        let printed = visit.printed;
+        let field = |key: &str, label: &str, value: &str| json!({"key": key, "label": label, "value": value});
+        let seat = [
+            ("section", "SECTION", &printed.section),
+            ("row", "ROW", &printed.row),
+            ("seat", "SEAT", &printed.seat),
+        ];
+        let seat = seat.into_iter().filter(|(.., value)| !value.is_empty());
+        let seat: Vec<Value> = seat.map(|(key, label, value)| field(key, label, value)).collect();
+        let test = printed.test.then(|| field("test", "PLAY MONEY", "TEST"));
+        let mut date = field("date", "DATE", &visit.starts);
+        date["dateStyle"] = json!("PKDateStyleMedium");
+        date["timeStyle"] = json!("PKDateStyleShort");
+        // By the clock of the venue, not of wherever the phone is.
+        date["ignoresTimeZone"] = json!(true);
+        let place = format!("{}, {}", printed.venue, printed.city);
+        json!({
+            "formatVersion": 1,
+            "passTypeIdentifier": self.pass_type,
+            "teamIdentifier": self.team,
+            "organizationName": "Rowlock",
+            "serialNumber": format!("{}.{}", printed.ticket, visit.version),
+            "description": format!("Ticket: {}", printed.event),
+            "relevantDate": visit.starts,
+            "backgroundColor": GREEN,
+            "foregroundColor": WHITE,
+            "labelColor": WHITE,
+            "barcodes": [{
+                "format": "PKBarcodeFormatQR",
+                "message": printed.code,
+                "messageEncoding": "iso-8859-1",
+                "altText": printed.reference,
+            }],
+            "eventTicket": {
+                "headerFields": test.into_iter().collect::<Vec<Value>>(),
+                "primaryFields": [field("event", "EVENT", &printed.event)],
+                "secondaryFields": [date, field("place", "PLACE", &place)],
+                "auxiliaryFields": seat,
+                "backFields": [
+                    field("booking", "Booking", &printed.reference),
+                    field("ticket", "Ticket", &printed.ticket),
+                ],
+            },
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests;

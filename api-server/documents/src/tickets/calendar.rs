@@ -1,0 +1,142 @@
+//! A calendar entry for a visit: iCalendar, RFC 5545.
+//!
+//! Calendars replace an older entry by a newer one with the same UID and a higher SEQUENCE. METHOD is left out: it
+//! would be needed in the Content-Type too, and would make the file an invitation.
+
+/// Bytes of a line before it is folded, without its end.
+const LINE_BYTES_MAX: usize = 75;
+
+/// Assumed length of an event if nobody has said when it ends. Without an end an entry takes no time in a calendar.
+const LASTS_MS: u64 = 2 * 60 * 60 * 1_000;
+
+/// One visit to one event.
+#[derive(Debug)]
+pub struct Visit<'a> {
+    /// Globally unique, and the same in every download.
+    pub uid: String,
+    /// Grows whenever the event changes.
+    pub revision: u64,
+    /// Time at which the event was read.
+    pub made_ms: u64,
+    pub starts_ms: u64,
+    /// 0: not known.
+    pub lasts_ms: u64,
+    pub event: &'a str,
+    pub venue: &'a str,
+    pub city: &'a str,
+    /// Notes for the visitor, one a line.
+    pub notes: Vec<String>,
+    pub cancelled: bool,
+}
+
+pub fn ics(visit: &Visit<'_>) -> String {
+    let mut out = String::new();
+    let mut line = |name: &str, value: &str| fold(&mut out, &format!("{name}:{value}"));
+    line("BEGIN", "VCALENDAR");
+    line("VERSION", "2.0");
+    line("PRODID", "-//Rowlock//Tickets//EN");
+    line("BEGIN", "VEVENT");
+    line("UID", &escaped(&visit.uid));
+    line("DTSTAMP", &utc(visit.made_ms));
+    // RFC 5545 integers have 31 bits and a sign.
+    line("SEQUENCE", &(visit.revision & 0x7fff_ffff).to_string());
+    line("DTSTART", &utc(visit.starts_ms));
+    let lasts_ms = if visit.lasts_ms == 0 { LASTS_MS } else { visit.lasts_ms };
+    line("DTEND", &utc(visit.starts_ms.saturating_add(lasts_ms)));
+    line("SUMMARY", &escaped(visit.event));
+    let place = [visit.venue, visit.city];
+    let place: Vec<_> = place.into_iter().filter(|part| !part.is_empty()).collect();
+    line("LOCATION", &escaped(&place.join(", ")));
+    line("DESCRIPTION", &escaped(&visit.notes.join("\n")));
+    line("STATUS", if visit.cancelled { "CANCELLED" } else { "CONFIRMED" });
+    line("TRANSP", "OPAQUE");
+    line("END", "VEVENT");
+    line("END", "VCALENDAR");
+    out
+}
+
+/// Removes control characters, which values can't have, and escapes characters with a meaning.
+fn escaped(text: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    for character in text.chars() {
+        match character {
+            '\\' | ';' | ',' => out.extend(['\\', character]),
+            '\n' => out.push_str("\\n"),
+            control if control.is_control() => {}
+            other => out.push(other),
+        }
+    }
+    out
+}
+
+/// Folds a line: it continues on the next one after a space. No character is split.
+fn fold(out: &mut String, line: &str) {
+    let mut width = 0;
+    for character in line.chars() {
+        if width + character.len_utf8() > LINE_BYTES_MAX {
+            out.push_str("\r\n ");
+            width = 1;
+        }
+        out.push(character);
+        width += character.len_utf8();
+    }
+    out.push_str("\r\n");
+}
+
+/// `20261124T193000Z`.
+fn utc(ms: u64) -> String {
+    let text = api_base::time::rfc3339(ms);
+    let whole = text.split('.').next().unwrap_or("").trim_end_matches('Z');
+    format!("{}Z", whole.replace(['-', ':'], ""))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn visit() -> Visit<'static> {
+        Visit {
+            uid: "BKG-7@rowlock".to_owned(),
+            revision: 70_001,
+            made_ms: 1_500,
+            starts_ms: 86_400_000,
+            lasts_ms: 0,
+            event: "Ariadne, auf Naxos; \\ und mehr",
+            venue: "Größtes Haus am Platz mit einem sehr langen Namen, der nicht in eine Zeile passt",
+            city: "Köln",
+            notes: vec!["Booking BKG-7".to_owned(), "Stalls, row 4, seat 12".to_owned()],
+            cancelled: false,
+        }
+    }
+
+    #[test]
+    fn lines_are_folded_and_values_escaped() {
+        let text = ics(&visit());
+        assert!(text.starts_with("BEGIN:VCALENDAR\r\n") && text.ends_with("END:VCALENDAR\r\n"));
+        for line in text.split("\r\n") {
+            assert!(line.len() <= LINE_BYTES_MAX, "{line}");
+            assert!(!line.contains('\n'), "{line}");
+        }
+        let whole = text.replace("\r\n ", "");
+        assert!(whole.contains("SUMMARY:Ariadne\\, auf Naxos\\; \\\\ und mehr\r\n"), "{whole}");
+        assert!(whole.contains("DTSTAMP:19700101T000001Z\r\n"), "{whole}");
+        assert!(whole.contains("DTSTART:19700102T000000Z\r\n"), "{whole}");
+        assert!(whole.contains("DTEND:19700102T020000Z\r\n"), "{whole}");
+        assert!(whole.contains("SEQUENCE:70001\r\n"), "{whole}");
+        assert!(!whole.contains("METHOD"), "{whole}");
+        assert!(whole.contains("passt\\, Köln\r\n"), "{whole}");
+        assert!(whole.contains("BKG-7\\nStalls\\, row 4\\, seat 12\r\n"), "{whole}");
+        assert!(whole.contains("STATUS:CONFIRMED\r\n"), "{whole}");
+        let off = ics(&Visit { cancelled: true, ..visit() });
+        assert!(off.contains("STATUS:CANCELLED\r\n"), "{off}");
+        let long = ics(&Visit { lasts_ms: 3 * 3_600_000 + 60_000, ..visit() });
+        assert!(long.contains("DTEND:19700102T030100Z\r\n"), "{long}");
+    }
+
+    #[test]
+    fn nothing_that_is_put_in_makes_a_line_of_its_own() {
+        let event = "Evil\r\nEND:VCALENDAR\r\nBEGIN:VCALENDAR";
+        let text = ics(&Visit { event, ..visit() });
+        assert_eq!(text.matches("\r\nEND:VCALENDAR").count(), 1, "{text}");
+    }
+}

@@ -1,0 +1,279 @@
+//! Codes of tickets, signed so that a door can check them without a network.
+//!
+//! ```text
+//! RWL1.<payload>.<signature>            each base64url, no padding; of a ticket in its first hands
+//! RWL2.<payload><version:4>.<signature> of one that was passed on `version` times
+//! payload = ticket:16 event:16 seat:4 flags:1 kid:8     flag 1: paid in the sandbox
+//! ```
+//!
+//! In a standing area, the seat is `NO_SEAT`. The signature is Ed25519 over everything before it, by the key that
+//! `kid` names. A ticket keeps the same code until it is passed on or the signing key changes; codes that were signed
+//! by an older key stay good while that key is kept.
+
+pub mod apple;
+pub mod calendar;
+mod grid;
+mod keyboards;
+pub mod pdf;
+mod picture;
+pub mod printed;
+pub mod wallet;
+
+use api_base::signing_keys;
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use ed25519_dalek::{Signature, Signer as _, SigningKey, VerifyingKey};
+use rowlock_proto::{EventId, TicketId};
+use serde_json::{Value, json};
+
+use self::grid::Grid;
+
+const HEAD: &str = "RWL1";
+const HEAD_PASSED_ON: &str = "RWL2";
+const PAYLOAD_BYTES: usize = 45;
+const VERSION_BYTES: usize = 4;
+const FLAG_TEST: u8 = 1;
+
+/// Contents of a ticket's code.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Stub {
+    pub ticket: TicketId,
+    pub event: EventId,
+    pub seat: u32,
+    /// Number of times that the ticket was transferred: codes from before are no longer valid.
+    pub version: u32,
+    /// Paid with play money: doors of a shop that takes real money refuse it.
+    pub test: bool,
+}
+
+type Kid = [u8; 8];
+
+/// Signs the codes of tickets, and reads codes that it or its older keys have signed.
+pub struct Signer {
+    key: SigningKey,
+    kid: Kid,
+    /// Public keys by id. The first belongs to `key`.
+    public: Vec<(Kid, VerifyingKey)>,
+}
+
+impl std::fmt::Debug for Signer {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Signer").field("kid", &hex::encode(self.kid)).finish_non_exhaustive()
+    }
+}
+
+impl Signer {
+    pub fn new(key: SigningKey) -> Self {
+        Self::with_older(key, &[])
+    }
+
+    /// Signs with `key`; codes that one of `older` has signed are good too.
+    pub fn with_older(key: SigningKey, older: &[SigningKey]) -> Self {
+        let all = std::iter::once(&key).chain(older);
+        let public = all.map(|it| (signing_keys::id(it), it.verifying_key())).collect();
+        Self { kid: signing_keys::id(&key), key, public }
+    }
+
+    /// The text of the ticket's code.
+    pub fn code(&self, stub: &Stub) -> String {
+        let mut payload = Vec::with_capacity(PAYLOAD_BYTES + VERSION_BYTES);
+        payload.extend_from_slice(&stub.ticket.to_bytes());
+        payload.extend_from_slice(&stub.event.to_bytes());
+        payload.extend_from_slice(&stub.seat.to_be_bytes());
+        payload.push(if stub.test { FLAG_TEST } else { 0 });
+        payload.extend_from_slice(&self.kid);
+        let head = if stub.version == 0 {
+            HEAD
+        } else {
+            payload.extend_from_slice(&stub.version.to_be_bytes());
+            HEAD_PASSED_ON
+        };
+        let signed = format!("{head}.{}", URL_SAFE_NO_PAD.encode(payload));
+        let signature = self.key.sign(signed.as_bytes());
+        format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature.to_bytes()))
+    }
+
+    /// Reads a code that one of our keys has signed. Scanners that work as keyboards add a line break, and may change
+    /// letters (see `keyboards`): the signature shows which reading is right.
+    pub fn read(&self, code: &str) -> Option<Stub> {
+        let code = code.trim();
+        let mut readings = keyboards::readings(code);
+        self.read_exact(code).or_else(|| readings.find_map(|code| self.read_exact(&code)))
+    }
+
+    fn read_exact(&self, code: &str) -> Option<Stub> {
+        let signed_by = keyed(code)?;
+        let (_, key) = self.public.iter().find(|(kid, _)| *kid == signed_by)?;
+        read(code, key)
+    }
+
+    /// The code as a picture: `data:image/png;base64,…`.
+    pub fn picture(&self, stub: &Stub) -> String {
+        match png(&self.code(stub)) {
+            Ok(bytes) => format!("data:image/png;base64,{}", STANDARD.encode(bytes)),
+            Err(error) => {
+                tracing::error!(%error, "draw a ticket's code");
+                String::new()
+            }
+        }
+    }
+
+    pub fn public(&self) -> VerifyingKey {
+        self.key.verifying_key()
+    }
+
+    /// Returns the public keys with which a door can check codes by itself, as RFC 7517 and RFC 8037 write them.
+    pub fn jwks(&self) -> Value {
+        let key =
+            |(kid, key): &(Kid, VerifyingKey)| signing_keys::jwk(&hex::encode(kid), key.as_bytes());
+        json!({"keys": self.public.iter().map(key).collect::<Vec<_>>()})
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum Undrawn {
+    #[error("the code does not fit")]
+    Code(#[from] qrcode::types::QrError),
+    #[error("the picture can't be written")]
+    Png(#[from] ::png::EncodingError),
+}
+
+/// A code as a PNG.
+pub fn png(code: &str) -> Result<Vec<u8>, Undrawn> {
+    Ok(picture::png(&Grid::of(code)?)?)
+}
+
+/// A code as an SVG.
+pub fn svg(code: &str) -> Result<String, Undrawn> {
+    Ok(picture::svg(&Grid::of(code)?))
+}
+
+/// Returns true if a text begins like a ticket's code, whatever its signature, and in upper or lower case.
+pub fn looks_like_code(text: &str) -> bool {
+    let head: String = text.trim().chars().take(HEAD.len() + 1).collect();
+    let is_head = |text: String| {
+        let text = text.strip_suffix('.');
+        text.is_some_and(|text| {
+            [HEAD, HEAD_PASSED_ON].iter().any(|it| it.eq_ignore_ascii_case(text))
+        })
+    };
+    keyboards::readings(&head).any(is_head)
+}
+
+/// Returns the id of the key that a code claims to be signed by.
+fn keyed(code: &str) -> Option<Kid> {
+    let payload = URL_SAFE_NO_PAD.decode(code.split('.').nth(1)?).ok()?;
+    payload.get(37..PAYLOAD_BYTES)?.try_into().ok()
+}
+
+/// Returns the contents of a code if `key` has signed it, as doors do.
+pub fn read(code: &str, key: &VerifyingKey) -> Option<Stub> {
+    let (signed, signature) = code.rsplit_once('.')?;
+    let (head, payload) = signed.split_once('.')?;
+    let payload = URL_SAFE_NO_PAD.decode(payload).ok()?;
+    let signature = Signature::from_slice(&URL_SAFE_NO_PAD.decode(signature).ok()?).ok()?;
+    key.verify_strict(signed.as_bytes(), &signature).ok()?;
+    let (payload, version) = payload.split_at_checked(PAYLOAD_BYTES)?;
+    let version = match (head, version) {
+        (HEAD, []) => 0,
+        (HEAD_PASSED_ON, version) => u32::from_be_bytes(version.try_into().ok()?),
+        _ => return None,
+    };
+    Some(Stub {
+        ticket: TicketId::from_slice(&payload[..16])?,
+        event: EventId::from_slice(&payload[16..32])?,
+        seat: u32::from_be_bytes(payload[32..36].try_into().ok()?),
+        version,
+        test: payload[36] & FLAG_TEST != 0,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_code_reads_back_and_no_other_does() {
+        let signer = Signer::new(SigningKey::from_bytes(&[3; 32]));
+        let stub =
+            Stub { ticket: TicketId(7), event: EventId(9), seat: 11, version: 0, test: true };
+        let code = signer.code(&stub);
+        assert_eq!(read(&code, &signer.public()), Some(stub));
+        assert_eq!(code, signer.code(&stub));
+        assert!(code.starts_with("RWL1."), "{code}");
+        let passed_on = Stub { version: 3, ..stub };
+        let later = signer.code(&passed_on);
+        assert!(later.starts_with("RWL2."), "{later}");
+        assert_eq!(read(&later, &signer.public()), Some(passed_on));
+        assert_eq!(read(&later.replace("RWL2", "RWL1"), &signer.public()), None);
+        let other = Signer::new(SigningKey::from_bytes(&[4; 32]));
+        assert_eq!(read(&code, &other.public()), None);
+        let swapped = Stub { seat: 12, ..stub };
+        let forged = format!(
+            "{}.{}",
+            signer.code(&swapped).rsplit_once('.').unwrap().0,
+            code.rsplit_once('.').unwrap().1
+        );
+        assert_eq!(read(&forged, &signer.public()), None);
+    }
+
+    #[test]
+    fn what_an_older_key_has_signed_is_read_while_it_is_kept() {
+        let (old, new) = (SigningKey::from_bytes(&[3; 32]), SigningKey::from_bytes(&[4; 32]));
+        let stub =
+            Stub { ticket: TicketId(7), event: EventId(9), seat: 11, version: 0, test: false };
+        let code = Signer::new(old.clone()).code(&stub);
+        let both = Signer::with_older(new.clone(), std::slice::from_ref(&old));
+        assert_eq!(both.read(&code), Some(stub));
+        assert_eq!(both.read(&both.code(&stub)), Some(stub));
+        assert_ne!(both.code(&stub), code);
+        assert_eq!(Signer::new(new).read(&code), None);
+        let published = both.jwks();
+        assert_eq!(published["keys"].as_array().unwrap().len(), 2);
+        assert_eq!(published["keys"][1]["kid"], signing_keys::name(&old));
+        for odd in ["", "RWL1", "RWL1.", "RWL1..", "RWL1.AAAA.BBBB"] {
+            assert_eq!(both.read(odd), None, "{odd}");
+        }
+    }
+
+    #[test]
+    fn what_a_scanner_adds_or_swaps_does_no_harm() {
+        let signer = Signer::new(SigningKey::from_bytes(&[3; 32]));
+        let stub =
+            Stub { ticket: TicketId(7), event: EventId(9), seat: 11, version: 2, test: false };
+        let code = signer.code(&stub);
+        let swap = |letter: char| match letter {
+            'a'..='z' => letter.to_ascii_uppercase(),
+            _ => letter.to_ascii_lowercase(),
+        };
+        let german = |letter: char| match letter {
+            'y' => 'z',
+            'z' => 'y',
+            'Y' => 'Z',
+            'Z' => 'Y',
+            '-' => 'ß',
+            '_' => '?',
+            _ => letter,
+        };
+        let swapped: String = code.chars().map(swap).collect();
+        assert!(swapped.starts_with("rwl2."), "{swapped}");
+        let german: String = code.chars().map(german).collect();
+        for typed in [format!(" {code}\r\n"), swapped, german] {
+            assert_eq!(signer.read(&typed), Some(stub), "{typed:?}");
+        }
+        // In lower case, information is lost: the ticket can't be recovered.
+        let small = code.to_ascii_lowercase();
+        assert_eq!(signer.read(&small), None);
+        assert!(looks_like_code(&small) && !looks_like_code("9783161484100"));
+    }
+
+    #[test]
+    fn the_picture_is_a_png() {
+        let signer = Signer::new(SigningKey::from_bytes(&[3; 32]));
+        let stub =
+            Stub { ticket: TicketId(7), event: EventId(9), seat: 11, version: 0, test: false };
+        let picture = signer.picture(&stub);
+        let data = STANDARD.decode(picture.strip_prefix("data:image/png;base64,").unwrap());
+        assert!(data.unwrap().starts_with(b"\x89PNG\r\n\x1a\n"));
+    }
+}

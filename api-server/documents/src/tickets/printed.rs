@@ -1,0 +1,37 @@
+//! Texts on a ticket, for all documents that are made of it.
+
+use api_base::i18n::t;
+
+/// One ticket.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Printed {
+    pub event: String,
+    /// `Tue 24 Nov 2026, 19:30 UTC`.
+    pub when: String,
+    pub venue: String,
+    pub city: String,
+    pub section: String,
+    /// Empty for a place in an area, as is `seat`.
+    pub row: String,
+    pub seat: String,
+    /// Such as `Child`. Empty: the event had no ticket types.
+    pub ticket_type: String,
+    /// `BKG-…`
+    pub reference: String,
+    pub ticket: String,
+    /// Contents of the QR code.
+    pub code: String,
+    /// Paid with play money.
+    pub test: bool,
+}
+
+impl Printed {
+    /// `Stalls, row 4, seat 12`.
+    pub fn place(&self) -> String {
+        if self.row.is_empty() && self.seat.is_empty() {
+            self.section.clone()
+        } else {
+            t!("{0}, row {1}, seat {2}", self.section, self.row, self.seat)
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! Webhooks of PayPal: they name the order or the dispute at which there is something to see.
+
+use serde::Deserialize;
+
+use crate::provider::Notice;
+
+#[derive(Deserialize)]
+struct Event {
+    event_type: String,
+    resource: Resource,
+}
+
+#[derive(Deserialize)]
+struct Resource {
+    id: Option<String>,
+    dispute_id: Option<String>,
+    supplementary_data: Option<Supplement>,
+    #[serde(default)]
+    links: Vec<Link>,
+}
+
+#[derive(Deserialize)]
+struct Link {
+    href: String,
+    rel: String,
+}
+
+#[derive(Deserialize)]
+struct Supplement {
+    related_ids: Option<Related>,
+}
+
+#[derive(Deserialize)]
+struct Related {
+    order_id: Option<String>,
+}
+
+/// Returns a notice without a booking: events of different kinds name it in different places.
+fn intent(id: String) -> Notice {
+    Notice::Intent { id, booking: String::new() }
+}
+
+/// `None`: the body is no event.
+pub(super) fn read(body: &[u8]) -> Option<Notice> {
+    let Event { event_type, resource } = serde_json::from_slice(body).ok()?;
+    let related = resource.supplementary_data.and_then(|data| data.related_ids);
+    let order = related.and_then(|ids| ids.order_id);
+    let of = |id: Option<String>, notice: fn(String) -> Notice| id.map_or(Notice::Other, notice);
+    let is = |kinds: &[&str]| kinds.iter().any(|kind| event_type.starts_with(kind));
+    Some(if is(&["CHECKOUT.ORDER."]) {
+        of(resource.id, intent)
+    } else if is(&["PAYMENT.CAPTURE.REFUNDED", "PAYMENT.CAPTURE.REVERSED", "PAYMENT.REFUND."]) {
+        // A refund names its capture, but not always its order.
+        let up = resource.links.iter().find(|link| link.rel == "up");
+        let capture = up.and_then(|link| link.href.rsplit('/').next()).map(str::to_owned);
+        of(order.or(capture), Notice::PaidBack)
+    } else if is(&["PAYMENT.AUTHORIZATION.", "PAYMENT.CAPTURE."]) {
+        of(order, intent)
+    } else if is(&["CUSTOMER.DISPUTE."]) {
+        of(resource.dispute_id, Notice::Dispute)
+    } else {
+        Notice::Other
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_event_says_where_to_look() {
+        let read = |value: serde_json::Value| read(value.to_string().as_bytes());
+        let approved = json!({"event_type": "CHECKOUT.ORDER.APPROVED", "resource": {"id": "5O1"}});
+        assert_eq!(read(approved), Some(intent("5O1".to_owned())));
+        let captured = json!({"event_type": "PAYMENT.CAPTURE.COMPLETED", "resource": {"id": "2GG",
+            "supplementary_data": {"related_ids": {"order_id": "5O1"}}}});
+        assert_eq!(read(captured), Some(intent("5O1".to_owned())));
+        let up = json!({"rel": "up", "href": "https://api.paypal.com/v2/payments/captures/0JF"});
+        let refunded = json!({"event_type": "PAYMENT.CAPTURE.REFUNDED",
+            "resource": {"id": "1Y1", "links": [{"rel": "self", "href": "https://x/1Y1"}, up]}});
+        assert_eq!(read(refunded), Some(Notice::PaidBack("0JF".to_owned())));
+        let disputed = json!({"event_type": "CUSTOMER.DISPUTE.CREATED",
+            "resource": {"dispute_id": "PP-D-1"}});
+        assert_eq!(read(disputed), Some(Notice::Dispute("PP-D-1".to_owned())));
+        let other = json!({"event_type": "BILLING.PLAN.CREATED", "resource": {"id": "P-7"}});
+        assert_eq!(read(other), Some(Notice::Other));
+        assert_eq!(
+            read(json!({"event_type": "PAYMENT.CAPTURE.DENIED", "resource": {}})),
+            Some(Notice::Other)
+        );
+        assert_eq!(read(json!([])), None);
+    }
+}

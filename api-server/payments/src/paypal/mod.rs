@@ -1,0 +1,439 @@
+//! PayPal over its Orders API (v2): the customer agrees at PayPal, then the money is set aside, and
+//! captured once the seats are committed.
+//!
+//! Owns: the calls, the meaning of their answers (`wire`), and the check that a notice is PayPal's (`signature`). Must
+//! not: decide which call follows which (the saga does), or log a secret or a body.
+//!
+//! Differences from what [`Provider`] asks, and what is done about them:
+//! - An order that is not authorised can't be cancelled. It need not be: an authorisation takes no money, and money is
+//!   only captured after the log has committed the seats. If a late server authorises an attempt that was given up, it
+//!   finds the attempt fenced, and voids the authorisation; if it dies right there, the authorisation lapses by
+//!   itself.
+//! - PayPal forgets an order after some hours if no customer agreed to it. Once the customer's time is over, such an
+//!   order counts as never authorised, unless the log says that it was.
+//! - A refund is searched for by its own name before it is requested, since PayPal forgets request ids.
+//! - Refunds and disputes name their capture, so the order is looked up by that.
+
+mod event;
+mod signature;
+mod wire;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use api_base::outbound::Outbound;
+use api_base::secret::Secret;
+use api_base::time;
+use axum::http::{Method, Request, StatusCode, header};
+use base64::Engine;
+use bytes::Bytes;
+use http_body_util::Full;
+use rsa::PublicKey;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::{Value, json};
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+use self::signature::Signed;
+use self::wire::{Capture, Order, Part, Token, WireDispute};
+use crate::provider::{
+    Answer, Dispute, Error, Intent, IntentState, NewIntent, NewRefund, Notice, NoticeRefused,
+    PaidBack, Provider, Trail,
+};
+use crate::refund_plan::Next;
+
+/// Address of PayPal's API.
+pub const PAYPAL_URL: &str = "https://api-m.paypal.com";
+/// Shorter than the time that the saga gives a provider.
+pub const CALL_TIME_MAX: Duration = Duration::from_secs(7);
+/// Tokens are renewed this long before they expire.
+const TOKEN_SPARE: Duration = Duration::from_secs(60);
+/// Attempts of one booking that `find` looks at.
+const ATTEMPTS_MAX: usize = 10;
+const ID_CHARS_MAX: usize = 64;
+/// Certificates that are remembered. PayPal changes its own about once a year.
+const KEYS_MAX: usize = 8;
+
+#[derive(Clone, Debug)]
+pub struct Config {
+    pub url: String,
+    pub client_id: String,
+    pub secret: Secret,
+    /// Address that PayPal sends the customer back to; the booking is added to it.
+    pub return_url: String,
+    pub call_time_max: Duration,
+    /// PayPal's id of the webhook that receives notices. Empty: their signatures can't be checked, and each is only a
+    /// hint to ask.
+    pub webhook_id: String,
+}
+
+#[derive(Debug)]
+pub struct PayPal {
+    http: Outbound,
+    config: Config,
+    /// The access token, and the time of its expiry.
+    token: Mutex<Option<(Secret, Instant)>>,
+    /// Keys that notices are signed with, by the addresses of their certificates.
+    keys: std::sync::Mutex<BTreeMap<String, PublicKey>>,
+}
+
+impl PayPal {
+    pub fn new(mut config: Config) -> std::io::Result<Self> {
+        // This address tells real money from play money, so a slash at its end must not matter.
+        config.url.truncate(config.url.trim_end_matches('/').len());
+        let http = Outbound::new(config.url.starts_with("https:"))?;
+        Ok(Self { http, config, token: Mutex::default(), keys: std::sync::Mutex::default() })
+    }
+
+    fn keys(&self) -> std::sync::MutexGuard<'_, BTreeMap<String, PublicKey>> {
+        self.keys.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+    }
+
+    /// Fetches one of PayPal's certificates, unless it is known. An unreadable one is ignored.
+    async fn fetch_key(&self, url: &str) -> Result<(), Error> {
+        if self.keys().contains_key(url) {
+            return Ok(());
+        }
+        let silent = |error: &dyn std::fmt::Display| Error::Silent(error.to_string());
+        let request = Request::get(url).body(Full::new(Bytes::new()));
+        let request = request.map_err(|error| silent(&error))?;
+        let answer = self.http.send(request, self.config.call_time_max).await;
+        let (status, pem) = answer.map_err(|error| silent(&error))?;
+        if status.is_server_error() {
+            return Err(silent(&status));
+        }
+        if let Some(key) = signature::key_of(&pem, time::now_ms() / 1_000) {
+            let mut keys = self.keys();
+            if keys.len() >= KEYS_MAX {
+                keys.clear();
+            }
+            keys.insert(url.to_owned(), key);
+        }
+        Ok(())
+    }
+
+    async fn send(&self, request: Request<Full<Bytes>>, what: &str) -> Result<Bytes, Error> {
+        let answer = self.http.send(request, self.config.call_time_max).await;
+        let (status, body) = answer.map_err(|error| Error::Silent(error.to_string()))?;
+        // Tokens expire early if the secret is changed. If the lock is taken, a new token is being fetched already.
+        if status == StatusCode::UNAUTHORIZED
+            && let Ok(mut kept) = self.token.try_lock()
+        {
+            *kept = None;
+        }
+        if status.is_success() {
+            Ok(body)
+        } else {
+            Err(wire::refused(status.as_u16(), &body, what))
+        }
+    }
+
+    fn request(&self, method: Method, path: &str) -> axum::http::request::Builder {
+        let url = format!("{}{path}", self.config.url);
+        Request::builder().method(method).uri(url)
+    }
+
+    async fn token(&self) -> Result<Secret, Error> {
+        let mut kept = self.token.lock().await;
+        if let Some((token, until)) = &*kept
+            && Instant::now() < *until
+        {
+            return Ok(token.clone());
+        }
+        let who = format!("{}:{}", self.config.client_id, self.config.secret.reveal());
+        let who = base64::engine::general_purpose::STANDARD.encode(who);
+        let request = self
+            .request(Method::POST, "/v1/oauth2/token")
+            .header(header::AUTHORIZATION, format!("Basic {who}"))
+            .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
+            .body(Full::new(Bytes::from_static(b"grant_type=client_credentials")));
+        let request = request.map_err(|error| Error::Silent(error.to_string()))?;
+        // Whatever is wrong with the token, nothing was done that was asked for.
+        let body =
+            self.send(request, "").await.map_err(|error| Error::Silent(error.to_string()))?;
+        let token: Token =
+            serde_json::from_slice(&body).map_err(|error| Error::Silent(error.to_string()))?;
+        let good_for = Duration::from_secs(token.expires_in).saturating_sub(TOKEN_SPARE);
+        *kept = Some((token.access_token.clone(), Instant::now() + good_for));
+        Ok(token.access_token)
+    }
+
+    /// Makes one call. `what` is the order that the call is about, or empty.
+    async fn call<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<Value>,
+        key: Option<&str>,
+        what: &str,
+    ) -> Result<T, Error> {
+        let token = self.token().await?;
+        let mut request = self
+            .request(method, path)
+            .header(header::AUTHORIZATION, format!("Bearer {}", token.reveal()))
+            .header("prefer", "return=representation")
+            .header(header::CONTENT_TYPE, "application/json");
+        if let Some(key) = key {
+            request = request.header("paypal-request-id", key);
+        }
+        let body = body.map(|body| body.to_string()).unwrap_or_default();
+        let request = request.body(Full::new(Bytes::from(body)));
+        let request = request.map_err(|error| Error::Silent(error.to_string()))?;
+        let body = self.send(request, what).await?;
+        // An empty body is an answer too.
+        let body: &[u8] = if body.is_empty() { b"null" } else { &body };
+        serde_json::from_slice(body).map_err(|error| Error::Silent(error.to_string()))
+    }
+
+    async fn order(&self, id: &str) -> Result<Order, Error> {
+        let path = format!("/v2/checkout/orders/{}", checked(id)?);
+        self.call(Method::GET, &path, None, None, id).await
+    }
+
+    /// Returns an order by its own id, or by that of its capture.
+    async fn order_of(&self, id: &str) -> Result<Order, Error> {
+        match self.order(id).await {
+            Err(Error::NoIntent(_)) => {
+                let path = format!("/v2/payments/captures/{}", checked(id)?);
+                let capture: Capture = self.call(Method::GET, &path, None, None, id).await?;
+                self.order(capture.order()).await
+            }
+            found => found,
+        }
+    }
+
+    async fn authorize(&self, id: &str) -> Result<Intent, Error> {
+        let before = self.order(id).await?.read()?;
+        if before.state != IntentState::Approved {
+            return Ok(before);
+        }
+        let path = format!("/v2/checkout/orders/{}/authorize", checked(id)?);
+        let key = format!("{id}:authorize");
+        let done = self.call::<IgnoredAny>(Method::POST, &path, None, Some(&key), id).await;
+        match done {
+            Ok(_) => self.order(id).await?.read(),
+            Err(Error::Refused(reason)) => {
+                let after = self.order(id).await?.read()?;
+                let state = match after.state {
+                    IntentState::Approved | IntentState::RequiresAction(_) => {
+                        IntentState::Refused(reason)
+                    }
+                    state => state,
+                };
+                Ok(Intent { state, ..after })
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Captures or voids an authorisation.
+    async fn end(&self, id: &str, deed: &str) -> Result<Intent, Error> {
+        let order = self.order(id).await?;
+        let authorization = order.authorization().map(|part| part.id.clone());
+        let before = order.read()?;
+        let authorization = match (&before.state, authorization) {
+            (IntentState::Authorized, Some(authorization)) => authorization,
+            _ => return Ok(before),
+        };
+        let path = format!("/v2/payments/authorizations/{}/{deed}", checked(&authorization)?);
+        let key = format!("{authorization}:{deed}");
+        let body = json!({});
+        let done = self.call::<IgnoredAny>(Method::POST, &path, Some(body), Some(&key), id).await;
+        match done {
+            // Returns the order as it is now, whatever was answered.
+            Ok(_) | Err(Error::Refused(_) | Error::NoIntent(_)) => self.order(id).await?.read(),
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn pay_back(&self, new: NewRefund) -> Result<String, Error> {
+        let mut refused = false;
+        loop {
+            let order = self.order(&new.intent).await?;
+            let capture = order.capture().map(|part| part.id.as_str());
+            let capture = capture.ok_or_else(|| Error::Refused("not_captured".to_owned()))?;
+            let charge = order.charge();
+            let ask = match charge.next(&new, refused) {
+                Next::Settle(reference) => return Ok(reference),
+                Next::Wait(refund) => return Err(Error::Pending(refund)),
+                Next::Ask(ask) => ask,
+            };
+            let mut body = json!({"custom_id": new.key});
+            if let Some(minor) = ask.amount {
+                body["amount"] = wire::amount(minor, &charge.currency)?;
+            }
+            let path = format!("/v2/payments/captures/{}/refund", checked(capture)?);
+            let key = Some(ask.key.as_str());
+            let made = self.call::<Part>(Method::POST, &path, Some(body), key, &new.intent).await;
+            match made {
+                // The key may belong to an earlier request, for a larger amount.
+                Err(Error::Refused(_)) if ask.is_rest && !refused => refused = true,
+                made => return charge.answered(&new, &made?.entry()),
+            }
+        }
+    }
+}
+
+/// Returns true if it looks like an id of PayPal's, and may stand in a path.
+fn is_id(text: &str) -> bool {
+    (1..=ID_CHARS_MAX).contains(&text.len())
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+}
+
+fn checked(text: &str) -> Result<&str, Error> {
+    if is_id(text) { Ok(text) } else { Err(Error::NoIntent(text.to_owned())) }
+}
+
+impl Provider for PayPal {
+    fn name(&self) -> &'static str {
+        "paypal"
+    }
+    fn is_test(&self) -> bool {
+        self.config.url != PAYPAL_URL
+    }
+    fn knows_method(&self, method: &str) -> bool {
+        method == wire::METHOD
+    }
+    fn owns(&self, id: &str) -> bool {
+        is_id(id)
+    }
+    fn offered(&self) -> &[(&'static str, &'static str)] {
+        &[(wire::METHOD, "PayPal")]
+    }
+    fn can_charge(&self, _method: &str, amount: u64, currency: &str) -> bool {
+        wire::can_charge(amount, currency)
+    }
+    fn forgets(&self, intent: &str) -> bool {
+        is_id(intent)
+    }
+    fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
+        Box::pin(async move {
+            let body = wire::order(&new, &self.config.return_url)?;
+            let path = "/v2/checkout/orders";
+            let made: Order = self.call(Method::POST, path, Some(body), Some(&new.key), "").await?;
+            made.read()
+        })
+    }
+    fn confirm<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
+        Box::pin(self.authorize(intent))
+    }
+    fn capture<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
+        Box::pin(self.end(intent, "capture"))
+    }
+    fn learn<'a>(&'a self, _of: &'a str, signature: &'a str) -> Answer<'a, ()> {
+        Box::pin(async move {
+            match Signed::read(signature, &self.config.url) {
+                Some(signed) if !self.config.webhook_id.is_empty() => {
+                    self.fetch_key(signed.certificate).await
+                }
+                Some(_) | None => Ok(()),
+            }
+        })
+    }
+    fn notice(
+        &self,
+        of: &str,
+        signature: &str,
+        body: &[u8],
+        _: u64,
+    ) -> Result<Notice, NoticeRefused> {
+        if of != self.name() {
+            return Err(NoticeRefused::NotTaken);
+        }
+        let webhook = &self.config.webhook_id;
+        let is_signed = || {
+            let signed = Signed::read(signature, &self.config.url)?;
+            let key = self.keys().get(signed.certificate).cloned()?;
+            Some(signed.is_good(webhook, body, &key))
+        };
+        if !webhook.is_empty() && is_signed() != Some(true) {
+            return Err(NoticeRefused::NotSigned("it is not signed by PayPal"));
+        }
+        event::read(body).ok_or(NoticeRefused::Unreadable("the body is no event"))
+    }
+    fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
+        Box::pin(async move {
+            let after = self.end(intent, "void").await?;
+            // Nothing is authorised: see the module.
+            let state = match after.state {
+                IntentState::Approved
+                | IntentState::RequiresAction(_)
+                | IntentState::RequiresConfirmation
+                | IntentState::Refused(_) => IntentState::Canceled,
+                state @ (IntentState::Processing
+                | IntentState::Authorized
+                | IntentState::Succeeded
+                | IntentState::Declined(_)
+                | IntentState::Canceled) => state,
+            };
+            Ok(Intent { state, ..after })
+        })
+    }
+    fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
+        Box::pin(async move { self.order_of(intent).await?.read() })
+    }
+    fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
+        Box::pin(async move { Ok(self.trail(request, last).await?.intents) })
+    }
+    fn trail<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Trail> {
+        Box::pin(async move {
+            let mut found = Vec::new();
+            let mut next = last.to_owned();
+            for _ in 0..ATTEMPTS_MAX {
+                if !self.owns(&next) {
+                    break;
+                }
+                let order = match self.order(&next).await {
+                    Ok(order) => order,
+                    Err(Error::NoIntent(_)) => break,
+                    Err(error) => return Err(error),
+                };
+                order.previous().clone_into(&mut next);
+                let intent = order.read()?;
+                if intent.request == request {
+                    found.push(intent);
+                }
+            }
+            found.reverse();
+            let rest = if self.owns(&next) { String::new() } else { next };
+            Ok(Trail { intents: found, rest })
+        })
+    }
+    fn refund(&self, new: NewRefund) -> Answer<'_, String> {
+        Box::pin(self.pay_back(new))
+    }
+    fn dispute<'a>(&'a self, dispute: &'a str) -> Answer<'a, Dispute> {
+        Box::pin(async move {
+            let path = format!("/v1/customer/disputes/{}", checked(dispute)?);
+            let found: WireDispute = self.call(Method::GET, &path, None, None, dispute).await?;
+            let order = self.order_of(found.capture()).await?.id;
+            Ok(found.read(order))
+        })
+    }
+    fn paid_back<'a>(&'a self, intent: &'a str) -> Answer<'a, PaidBack> {
+        Box::pin(async move { Ok(self.order_of(intent).await?.paid_back()) })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn real_money_is_no_play_money_however_the_address_ends() {
+        let is_test = |url: &str| {
+            let config = Config {
+                url: url.to_owned(),
+                client_id: "client".to_owned(),
+                secret: Secret::new("secret".to_owned()),
+                return_url: "http://localhost/".to_owned(),
+                webhook_id: String::new(),
+                call_time_max: CALL_TIME_MAX,
+            };
+            PayPal::new(config).unwrap().is_test()
+        };
+        assert!(!is_test(PAYPAL_URL));
+        assert!(!is_test("https://api-m.paypal.com/"));
+        assert!(is_test("https://api-m.sandbox.paypal.com/"));
+    }
+}

@@ -1,0 +1,457 @@
+//! PayPal's JSON, and what it means here. Pure.
+
+use std::time::Duration;
+
+use api_base::money;
+use api_base::secret::Secret;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::provider::{
+    Action, Dispute, DisputeState, Error, Intent, IntentState, NewIntent, PaidBack,
+};
+use crate::refund_plan::{Charge, Entry};
+use crate::saga::NOT_CHARGEABLE;
+
+/// Currencies with hundredths of which PayPal only takes whole units.
+const WHOLE_ONLY: &[&str] = &["HUF", "TWD"];
+/// Currencies that PayPal takes; some of them from accounts of their country alone.
+const TAKEN: &[&str] = &[
+    "AUD", "BRL", "CAD", "CHF", "CNY", "CZK", "DKK", "EUR", "GBP", "HKD", "HUF", "ILS", "INR",
+    "JPY", "MXN", "MYR", "NOK", "NZD", "PHP", "PLN", "SEK", "SGD", "THB", "TWD", "USD",
+];
+/// The one method.
+pub(super) const METHOD: &str = "paypal";
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Token {
+    pub(super) access_token: Secret,
+    pub(super) expires_in: u64,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Order {
+    pub(super) id: String,
+    status: String,
+    #[serde(default)]
+    purchase_units: Vec<Unit>,
+    #[serde(default)]
+    links: Vec<Link>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+struct Unit {
+    #[serde(default)]
+    reference_id: String,
+    #[serde(default)]
+    custom_id: String,
+    #[serde(default)]
+    amount: Amount,
+    #[serde(default)]
+    payments: Payments,
+}
+
+#[derive(Debug, Default, Deserialize)]
+struct Amount {
+    currency_code: String,
+    value: String,
+}
+
+impl Amount {
+    fn minor(&self) -> u64 {
+        money::Decimal::from_text(&self.value).minor(&self.currency_code).unwrap_or_default()
+    }
+}
+
+#[derive(Debug, Default, Deserialize)]
+struct Payments {
+    #[serde(default)]
+    authorizations: Vec<Part>,
+    #[serde(default)]
+    captures: Vec<Part>,
+    #[serde(default)]
+    refunds: Vec<Part>,
+}
+
+/// An authorisation, a capture or a refund.
+#[derive(Debug, Deserialize)]
+pub(super) struct Part {
+    pub(super) id: String,
+    #[serde(default)]
+    pub(super) status: String,
+    #[serde(default)]
+    custom_id: String,
+    #[serde(default)]
+    amount: Amount,
+}
+
+/// A capture that was asked for by its own id.
+#[derive(Debug, Deserialize)]
+pub(super) struct Capture {
+    #[serde(default)]
+    supplementary_data: Supplement,
+}
+
+#[derive(Debug, Default, Deserialize)]
+struct Supplement {
+    #[serde(default)]
+    related_ids: Related,
+}
+
+#[derive(Debug, Default, Deserialize)]
+struct Related {
+    #[serde(default)]
+    order_id: String,
+}
+
+impl Capture {
+    pub(super) fn order(&self) -> &str {
+        &self.supplementary_data.related_ids.order_id
+    }
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct WireDispute {
+    dispute_id: String,
+    #[serde(default)]
+    disputed_transactions: Vec<Disputed>,
+    #[serde(default)]
+    reason: String,
+    status: String,
+    #[serde(default)]
+    dispute_amount: Amount,
+    #[serde(default)]
+    dispute_outcome: Decided,
+    #[serde(default)]
+    dispute_life_cycle_stage: String,
+}
+
+#[derive(Debug, Deserialize)]
+struct Disputed {
+    #[serde(default)]
+    seller_transaction_id: String,
+}
+
+#[derive(Debug, Default, Deserialize)]
+struct Decided {
+    #[serde(default)]
+    outcome_code: String,
+}
+
+impl WireDispute {
+    /// Returns the disputed capture.
+    pub(super) fn capture(&self) -> &str {
+        self.disputed_transactions.first().map_or("", |it| it.seller_transaction_id.as_str())
+    }
+
+    /// `intent` is the order of the disputed capture.
+    pub(super) fn read(self, intent: String) -> Dispute {
+        // Before a claim, buyer and seller talk to each other, and PayPal withholds nothing.
+        let was_claimed = !matches!(self.dispute_life_cycle_stage.as_str(), "" | "INQUIRY");
+        let is_over = self.status == "RESOLVED";
+        let buyer_has_it = matches!(
+            self.dispute_outcome.outcome_code.as_str(),
+            "RESOLVED_BUYER_FAVOUR" | "ACCEPTED"
+        );
+        let state = match (is_over, buyer_has_it, was_claimed) {
+            (true, true, _) | (false, _, true) => DisputeState::Taken,
+            (true, false, true) => DisputeState::Won,
+            (_, _, false) => DisputeState::Inquiry,
+        };
+        Dispute {
+            id: self.dispute_id,
+            intent,
+            amount: self.dispute_amount.minor(),
+            reason: self.reason.to_ascii_lowercase().chars().take(64).collect(),
+            state,
+        }
+    }
+}
+
+#[derive(Debug, Deserialize)]
+struct Link {
+    href: String,
+    rel: String,
+}
+
+#[derive(Debug, Default, Deserialize)]
+struct Problem {
+    #[serde(default)]
+    name: String,
+    #[serde(default)]
+    details: Vec<Detail>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Detail {
+    #[serde(default)]
+    issue: String,
+}
+
+/// Returns the body of a request for an order. The address that customers come back to names the booking.
+pub(super) fn order(new: &NewIntent, return_url: &str) -> Result<Value, Error> {
+    let joint = if return_url.contains('?') { '&' } else { '?' };
+    let return_url = format!("{return_url}{joint}booking={}", new.booking);
+    Ok(json!({
+        "intent": "AUTHORIZE",
+        "purchase_units": [{
+            "reference_id": new.booking,
+            "custom_id": format!("{}:{}:{}", new.request, new.fingerprint, new.previous),
+            "amount": amount(new.amount, &new.currency)?,
+        }],
+        "payment_source": {"paypal": {"experience_context": {
+            "return_url": return_url, "cancel_url": return_url,
+            "user_action": "PAY_NOW", "shipping_preference": "NO_SHIPPING",
+            // Otherwise buyers may pay by bank transfer, which keeps the seats for days.
+            "payment_method_preference": "IMMEDIATE_PAYMENT_REQUIRED",
+        }}},
+    }))
+}
+
+/// The least amount that PayPal moves; all others are multiples of it.
+pub(super) fn least(currency: &str) -> u64 {
+    if WHOLE_ONLY.contains(&currency) { 100 } else { 1 }
+}
+
+pub(super) fn can_charge(minor: u64, currency: &str) -> bool {
+    TAKEN.contains(&currency) && minor.is_multiple_of(least(currency))
+}
+
+/// Returns the amount as PayPal writes it. Refused if PayPal can't charge exactly that.
+pub(super) fn amount(minor: u64, currency: &str) -> Result<Value, Error> {
+    if !can_charge(minor, currency) {
+        return Err(Error::Refused(NOT_CHARGEABLE.to_owned()));
+    }
+    let least = least(currency);
+    let value =
+        if least == 1 { money::decimal(minor, currency) } else { (minor / least).to_string() };
+    Ok(json!({"currency_code": currency, "value": value}))
+}
+
+impl Order {
+    fn unit(&self) -> Option<&Unit> {
+        self.purchase_units.first()
+    }
+
+    /// The authorisation that counts: the last one.
+    pub(super) fn authorization(&self) -> Option<&Part> {
+        self.unit()?.payments.authorizations.last()
+    }
+
+    pub(super) fn capture(&self) -> Option<&Part> {
+        self.unit()?.payments.captures.last()
+    }
+
+    /// Returns the charge, with all that went back of it.
+    pub(super) fn charge(&self) -> Charge {
+        let unit = self.unit();
+        let refunds = unit.map_or(&[][..], |unit| &unit.payments.refunds);
+        let currency = unit.map_or("", |unit| unit.amount.currency_code.as_str());
+        Charge {
+            amount: unit.map_or(0, |unit| unit.amount.minor()),
+            currency: currency.to_owned(),
+            least: least(currency),
+            refunds: refunds.iter().map(Part::entry).collect(),
+            lists_chargebacks: true,
+        }
+    }
+
+    /// Returns the money that went back, and the refunds that failed.
+    pub(super) fn paid_back(&self) -> PaidBack {
+        let refunds = self.unit().map_or(&[][..], |unit| &unit.payments.refunds);
+        let failed = refunds.iter().filter(|refund| !refund.stands());
+        PaidBack {
+            amount: refunds.iter().filter(|it| it.stands()).map(|it| it.amount.minor()).sum(),
+            lists_chargebacks: true,
+            failed: failed.map(|refund| refund.id.clone()).collect(),
+        }
+    }
+
+    fn custom(&self, place: usize) -> &str {
+        let custom = self.unit().map_or("", |unit| unit.custom_id.as_str());
+        custom.split(':').nth(place).unwrap_or("")
+    }
+
+    pub(super) fn previous(&self) -> &str {
+        self.custom(2)
+    }
+
+    fn state(&self) -> Option<IntentState> {
+        if let Some(capture) = self.capture() {
+            return Some(match capture.status.as_str() {
+                "COMPLETED" | "PARTIALLY_REFUNDED" | "REFUNDED" => IntentState::Succeeded,
+                "DECLINED" | "FAILED" => IntentState::Refused("capture_declined".to_owned()),
+                _ => IntentState::Processing,
+            });
+        }
+        if let Some(authorization) = self.authorization() {
+            return Some(match authorization.status.as_str() {
+                "CREATED" => IntentState::Authorized,
+                "DENIED" => IntentState::Declined("authorization_denied".to_owned()),
+                "VOIDED" | "EXPIRED" => IntentState::Canceled,
+                _ => IntentState::Processing,
+            });
+        }
+        match self.status.as_str() {
+            "CREATED" | "SAVED" | "PAYER_ACTION_REQUIRED" => {
+                let rels = ["payer-action", "approve"];
+                let link = self.links.iter().find(|link| rels.contains(&link.rel.as_str()));
+                let redirect_url = link.map(|link| link.href.clone()).unwrap_or_default();
+                let client_secret = Secret::default();
+                Some(IntentState::RequiresAction(Action { redirect_url, client_secret }))
+            }
+            "APPROVED" => Some(IntentState::Approved),
+            "VOIDED" => Some(IntentState::Canceled),
+            "COMPLETED" => Some(IntentState::Processing),
+            _ => None,
+        }
+    }
+
+    /// `Err` if the status is unknown: then nothing may be concluded.
+    pub(super) fn read(self) -> Result<Intent, Error> {
+        let unknown = || Error::Silent(format!("unknown status {:?}", self.status));
+        let state = self.state().ok_or_else(unknown)?;
+        let unit = self.unit();
+        Ok(Intent {
+            state,
+            booking: unit.map(|unit| unit.reference_id.clone()).unwrap_or_default(),
+            amount: unit.map(|unit| unit.amount.minor()).unwrap_or_default(),
+            currency: unit.map(|unit| unit.amount.currency_code.clone()).unwrap_or_default(),
+            method: METHOD.to_owned(),
+            request: self.custom(0).to_owned(),
+            fingerprint: self.custom(1).to_owned(),
+            id: self.id,
+        })
+    }
+}
+
+impl Part {
+    fn stands(&self) -> bool {
+        !matches!(self.status.as_str(), "FAILED" | "CANCELLED")
+    }
+
+    /// Returns the refund as an entry in the provider's books.
+    pub(super) fn entry(&self) -> Entry {
+        Entry {
+            id: self.id.clone(),
+            name: self.custom_id.clone(),
+            amount: self.amount.minor(),
+            stands: self.stands(),
+            waits: self.status == "PENDING",
+        }
+    }
+}
+
+/// The pause after too many calls.
+const TOO_MANY_PAUSE: Duration = Duration::from_secs(5);
+
+/// Returns the error that an unsuccessful answer means for a request about `what`.
+pub(super) fn refused(status: u16, body: &[u8], what: &str) -> Error {
+    let problem: Problem = serde_json::from_slice(body).unwrap_or_default();
+    // Any other 404 comes from a proxy on the way, which knows nothing of orders.
+    let is_missing = ["RESOURCE_NOT_FOUND", "INVALID_RESOURCE_ID"].contains(&problem.name.as_str());
+    let issue = problem.details.first().map_or(problem.name, |detail| detail.issue.clone());
+    match status {
+        404 if is_missing => Error::NoIntent(what.to_owned()),
+        400 | 422 => {
+            let reason: String = issue.to_ascii_lowercase().chars().take(64).collect();
+            Error::Refused(if reason.is_empty() { "generic_decline".to_owned() } else { reason })
+        }
+        // PayPal answers, but has done nothing. If that counted as silence, payments would stop for a while, and
+        // anybody can make us ask too often: webhooks are not signed.
+        429 => Error::Down(TOO_MANY_PAUSE),
+        status => Error::Silent(format!("{status} {issue}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn state(status: &str, payments: &Value) -> Result<IntentState, Error> {
+        let order = json!({"id": "O1", "status": status, "purchase_units": [{
+            "reference_id": "bkg", "custom_id": "r:f:p",
+            "amount": {"currency_code": "USD", "value": "160.00"}, "payments": payments,
+        }], "links": [{"rel": "payer-action", "href": "https://paypal.example/O1"}]});
+        let order: Order = serde_json::from_value(order).unwrap();
+        assert_eq!(order.previous(), "p");
+        let intent = order.read()?;
+        assert_eq!((intent.amount, intent.currency.as_str()), (16_000, "USD"));
+        assert_eq!((intent.request.as_str(), intent.fingerprint.as_str()), ("r", "f"));
+        Ok(intent.state)
+    }
+
+    #[test]
+    fn every_status_is_read() {
+        let none = json!({});
+        let part = |kind: &str, status: &str| json!({kind: [{"id": "1", "status": status}]});
+        for (status, payments, wanted) in [
+            ("APPROVED", none.clone(), IntentState::Approved),
+            ("VOIDED", none.clone(), IntentState::Canceled),
+            ("COMPLETED", none.clone(), IntentState::Processing),
+            ("COMPLETED", part("authorizations", "CREATED"), IntentState::Authorized),
+            ("COMPLETED", part("authorizations", "PENDING"), IntentState::Processing),
+            ("COMPLETED", part("authorizations", "VOIDED"), IntentState::Canceled),
+            ("COMPLETED", part("captures", "COMPLETED"), IntentState::Succeeded),
+            ("COMPLETED", part("captures", "REFUNDED"), IntentState::Succeeded),
+            ("COMPLETED", part("captures", "PENDING"), IntentState::Processing),
+        ] {
+            assert_eq!(state(status, &payments).unwrap(), wanted, "{status} {payments}");
+        }
+        let IntentState::RequiresAction(action) = state("PAYER_ACTION_REQUIRED", &none).unwrap()
+        else {
+            panic!("another state")
+        };
+        assert_eq!(action.redirect_url, "https://paypal.example/O1");
+        assert!(matches!(state("MAGIC", &none), Err(Error::Silent(_))));
+    }
+
+    #[test]
+    fn a_dispute_takes_money_once_it_is_a_claim_or_was_lost() {
+        for (status, stage, outcome, wanted) in [
+            ("OPEN", "INQUIRY", "", DisputeState::Inquiry),
+            ("WAITING_FOR_SELLER_RESPONSE", "CHARGEBACK", "", DisputeState::Taken),
+            ("UNDER_REVIEW", "ARBITRATION", "", DisputeState::Taken),
+            ("RESOLVED", "INQUIRY", "RESOLVED_BUYER_FAVOUR", DisputeState::Taken),
+            ("RESOLVED", "INQUIRY", "CANCELED_BY_BUYER", DisputeState::Inquiry),
+            ("RESOLVED", "CHARGEBACK", "RESOLVED_BUYER_FAVOUR", DisputeState::Taken),
+            ("RESOLVED", "CHARGEBACK", "RESOLVED_SELLER_FAVOUR", DisputeState::Won),
+            ("RESOLVED", "CHARGEBACK", "RESOLVED_WITH_PAYOUT", DisputeState::Won),
+        ] {
+            let told = json!({"dispute_id": "PP-D-1", "status": status, "reason": "UNAUTHORISED",
+                "disputed_transactions": [{"seller_transaction_id": "C1"}],
+                "dispute_amount": {"currency_code": "USD", "value": "96.00"},
+                "dispute_outcome": {"outcome_code": outcome}, "dispute_life_cycle_stage": stage});
+            let told: WireDispute = serde_json::from_value(told).unwrap();
+            assert_eq!(told.capture(), "C1");
+            let read = told.read("O1".to_owned());
+            assert_eq!((read.amount, read.reason.as_str()), (9_600, "unauthorised"));
+            assert_eq!(read.state, wanted, "{status} {stage} {outcome}");
+        }
+    }
+
+    #[test]
+    fn some_currencies_are_taken_whole_only() {
+        let value = |minor, currency| amount(minor, currency).map(|it| it["value"].clone());
+        assert_eq!(value(16_000, "EUR").unwrap(), "160.00");
+        assert_eq!(value(16_000, "HUF").unwrap(), "160");
+        assert_eq!(value(500, "JPY").unwrap(), "500");
+        assert!(matches!(value(16_050, "HUF"), Err(Error::Refused(_))));
+        assert!(matches!(value(16_000, "KWD"), Err(Error::Refused(_))));
+    }
+
+    #[test]
+    fn refusals_and_silence_are_told_apart() {
+        let body =
+            json!({"name": "UNPROCESSABLE_ENTITY", "details": [{"issue": "INSTRUMENT_DECLINED"}]});
+        let body = body.to_string();
+        let why = refused(422, body.as_bytes(), "O1");
+        assert!(matches!(why, Error::Refused(why) if why == "instrument_declined"));
+        let missing = br#"{"name": "RESOURCE_NOT_FOUND", "details": [{"issue": "x"}]}"#;
+        assert!(matches!(refused(404, missing, "O1"), Error::NoIntent(_)));
+        for status in [401, 403, 404, 409, 500, 503] {
+            assert!(matches!(refused(status, b"", ""), Error::Silent(_)), "{status}");
+        }
+        assert!(matches!(refused(429, b"", ""), Error::Down(_)), "it answers");
+    }
+}

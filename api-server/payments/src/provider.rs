@@ -1,0 +1,307 @@
+//! The interface of payment providers, and the types that it is called with.
+
+use std::time::Duration;
+
+use api_base::secret::Secret;
+use api_base::trace;
+use futures_util::future::BoxFuture;
+
+/// Timeout of a provider, after which it counts as silent.
+const PROVIDER_TIME_MAX: Duration = Duration::from_secs(8);
+
+/// Settings of the provider's own card form: customers enter their card there, so that no number comes here.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CardForm {
+    /// The provider's own script, which may only be loaded from there.
+    pub script_url: &'static str,
+    /// The key by which the provider knows this shop. It is public.
+    pub key: String,
+    /// The price, in the unit that the provider counts in.
+    pub amount: u64,
+    /// The provider's name of the capture method.
+    pub capture: &'static str,
+    /// Content security policy that the page needs for it.
+    pub policy: &'static str,
+}
+
+/// A planned charge: created unconfirmed, and confirmed once it is in the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Intent {
+    pub id: String,
+    pub state: IntentState,
+    pub booking: String,
+    /// Minor units.
+    pub amount: u64,
+    pub currency: String,
+    pub method: String,
+    /// Identity of the caller's request, if it can be repeated; otherwise empty.
+    pub request: String,
+    /// Hash of that request's body.
+    pub fingerprint: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum IntentState {
+    RequiresConfirmation,
+    /// The customer has to do something first, such as 3-D Secure.
+    RequiresAction(Action),
+    /// The customer has agreed: the intent can be confirmed.
+    Approved,
+    /// The bank has not answered yet.
+    Processing,
+    /// Not charged, for this reason. Not final: until the intent is cancelled, it could be confirmed again.
+    Refused(String),
+    /// The money is authorised: it can be captured, or released by a cancellation.
+    Authorized,
+    /// Charged. Final, except for refunds.
+    Succeeded,
+    /// Not charged and never will be, for this reason. Final.
+    Declined(String),
+    /// Not charged and never will be. Final.
+    Canceled,
+}
+
+/// Action that the customer has to take.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Action {
+    /// Address to do it at; empty: by the provider's own scripts, with the secret.
+    pub redirect_url: String,
+    /// The secret with which the customer's browser talks to the provider about this intent. Nobody else may have it.
+    pub client_secret: Secret,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NewIntent {
+    /// Idempotency key: the same key creates the same intent.
+    pub key: String,
+    pub booking: String,
+    /// For people who look at the provider's own pages, as `user` is: nothing here depends on it.
+    pub event: String,
+    pub user: String,
+    pub amount: u64,
+    pub currency: String,
+    pub method: String,
+    pub request: String,
+    pub fingerprint: String,
+    /// The intent of the booking's attempt before this one; empty: none.
+    pub previous: String,
+}
+
+/// The intents of a request as far as one provider knows them.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Trail {
+    /// Oldest first.
+    pub intents: Vec<Intent>,
+    /// Intent at another provider from which the way back goes on; empty: none.
+    pub rest: String,
+}
+
+/// Dispute of a charge: a bank takes money back because the customer objects.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Dispute {
+    pub id: String,
+    pub intent: String,
+    /// Minor units.
+    pub amount: u64,
+    pub reason: String,
+    pub state: DisputeState,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DisputeState {
+    /// No money has moved.
+    Inquiry,
+    /// The bank has taken the money back, perhaps not for good.
+    Taken,
+    /// The money was returned to the shop.
+    Won,
+}
+
+/// Money that went back of an intent after it was charged.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct PaidBack {
+    /// Minor units.
+    pub amount: u64,
+    /// True if `amount` contains chargebacks too.
+    pub lists_chargebacks: bool,
+    /// Refunds that the provider could not carry out.
+    pub failed: Vec<String>,
+}
+
+/// A provider's own signs that a payment may be fraud.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Facts {
+    /// The provider's own estimate, 0 to 100.
+    pub risk: Option<u32>,
+    /// Identifies the card, whoever pays with it. Not its number.
+    pub card: Option<String>,
+}
+
+/// Money of a charge that goes back.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NewRefund {
+    /// Idempotency key: the same key pays the same refund.
+    pub key: String,
+    pub intent: String,
+    /// Minor units; none: all that is left of the charge.
+    pub amount: Option<u64>,
+    pub before: Before,
+}
+
+/// Amounts that were to go back of a charge before a refund was decided, in minor units.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct Before {
+    /// In refunds, paid or not.
+    pub refunded: u64,
+    /// In chargebacks that are final as things stand.
+    pub charged_back: u64,
+}
+
+/// A provider's hint that there is something to see. Nothing of it is believed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Notice {
+    /// At an intent, and at the booking that it is said to be for; empty: none is named.
+    Intent { id: String, booking: String },
+    /// At a dispute.
+    Dispute(String),
+    /// At the refunds of an intent.
+    PaidBack(String),
+    /// Nothing of ours.
+    Other,
+}
+
+/// Reason why a message is not accepted as a notice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NoticeRefused {
+    /// This provider sends no notices in that way.
+    NotTaken,
+    Unreadable(&'static str),
+    NotSigned(&'static str),
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The provider did not answer, or the answer made no sense. The request may have been carried out.
+    #[error("the payment provider does not answer: {0}")]
+    Silent(String),
+    #[error("the payment provider knows no intent {0}")]
+    NoIntent(String),
+    /// The provider was silent too often, and is not called for a while.
+    #[error("the payment provider is not asked for another {0:?}")]
+    Down(Duration),
+    /// The provider has accepted a refund under this name, but not paid it yet: perhaps the organiser's account is
+    /// short of money.
+    #[error("the payment provider has accepted refund {0}, and not paid it yet")]
+    Pending(String),
+    /// The provider will never do what it was asked.
+    #[error("the payment provider refuses: {0}")]
+    Refused(String),
+}
+
+pub type Answer<'a, T> = BoxFuture<'a, Result<T, Error>>;
+
+/// Waits for an answer, but no longer than the timeout of a provider.
+pub async fn in_time<T>(answer: Answer<'_, T>) -> Result<T, Error> {
+    let answer = async {
+        let answer = tokio::time::timeout(PROVIDER_TIME_MAX, answer).await;
+        answer.unwrap_or_else(|_| Err(Error::Silent("no answer in time".to_owned())))
+    };
+    trace::asking(|| "payment provider".into(), answer).await
+}
+
+/// A payment provider. Every call can be repeated.
+pub trait Provider: Send + Sync + std::fmt::Debug {
+    fn name(&self) -> &'static str;
+    /// Returns true if its money is play money: tickets say so.
+    fn is_test(&self) -> bool;
+    fn knows_method(&self, method: &str) -> bool;
+    /// Returns true if it can charge exactly this amount, in minor units. Some take no fractions of some currencies.
+    fn can_charge(&self, _method: &str, _amount: u64, _currency: &str) -> bool {
+        true
+    }
+    /// Returns the smallest amount that can be charged, in minor units.
+    fn least_charge(&self, _method: &str, _currency: &str) -> u64 {
+        0
+    }
+    /// Returns true if this id, of an intent or a dispute, is of its making. A provider that is alone is asked about
+    /// all.
+    fn owns(&self, _id: &str) -> bool {
+        true
+    }
+    /// Returns the methods that a page may offer, with their names. Cards that are entered elsewhere are not among
+    /// them.
+    fn offered(&self) -> &[(&'static str, &'static str)];
+    /// The provider's own form for cards, where there is one.
+    fn card_form(&self, _amount: u64, _currency: &str) -> Option<CardForm> {
+        None
+    }
+    /// Returns true if it forgets such an intent unless a customer agreed to it: then one that it does not know was
+    /// never authorised.
+    fn forgets(&self, _intent: &str) -> bool {
+        false
+    }
+    fn create(&self, new: NewIntent) -> Answer<'_, Intent>;
+    fn confirm<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent>;
+    /// Captures the authorised money. Only for providers whose intents become `Authorized`.
+    fn capture<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
+        Box::pin(async move { Err(Error::Refused(format!("{intent} is not captured apart"))) })
+    }
+    /// Cancels an intent that is not charged. A charged one stays charged, and the answer says so.
+    fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent>;
+    fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent>;
+    /// Returns the intents of a request, oldest first. `last` is the last intent of the request's booking in the log,
+    /// or empty. If a provider can't search by request, the search goes back from there.
+    fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>>;
+    /// Like `find`, for one of several providers: returns what this one knows, and where to go on searching.
+    fn trail<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Trail> {
+        Box::pin(async move {
+            Ok(Trail { intents: self.find(request, last).await?, rest: String::new() })
+        })
+    }
+    /// Refunds money of a charge, and returns the provider's name for the refund. Never pays more than was charged,
+    /// and deducts what was refunded manually.
+    fn refund(&self, new: NewRefund) -> Answer<'_, String>;
+
+    /// Returns how long the provider of this method should not be called; `None`: it can be called.
+    fn down_for(&self, _method: &str) -> Option<Duration> {
+        None
+    }
+    /// Returns the name of each provider behind this one, and whether it can be called now.
+    fn up(&self) -> Vec<(&'static str, bool)> {
+        vec![(self.name(), self.down_for("").is_none())]
+    }
+    /// Says for the customer that an action was done, or refused. Only for providers without a real bank.
+    fn authenticate<'a>(
+        &'a self,
+        intent: &'a str,
+        _client_secret: &'a str,
+        _done: bool,
+    ) -> Answer<'a, Intent> {
+        Box::pin(async move { Err(Error::NoIntent(intent.to_owned())) })
+    }
+    /// Fetches the key that signs a notice of the provider `of`, if it is not known yet.
+    fn learn<'a>(&'a self, _of: &'a str, _signature: &'a str) -> Answer<'a, ()> {
+        Box::pin(async { Ok(()) })
+    }
+    /// Reads a message as a notice of the provider `of`, if its signature is valid at `now_s`.
+    fn notice(
+        &self,
+        _of: &str,
+        _signature: &str,
+        _body: &[u8],
+        _now_s: u64,
+    ) -> Result<Notice, NoticeRefused> {
+        Err(NoticeRefused::NotTaken)
+    }
+    fn dispute<'a>(&'a self, dispute: &'a str) -> Answer<'a, Dispute> {
+        Box::pin(async move { Err(Error::Refused(format!("there is no dispute {dispute}"))) })
+    }
+    /// Returns the provider's signs of fraud, if it has any.
+    fn facts<'a>(&'a self, _intent: &'a str) -> Answer<'a, Facts> {
+        Box::pin(async { Ok(Facts::default()) })
+    }
+    /// Returns the money that went back of an intent, by the provider's own books.
+    fn paid_back<'a>(&'a self, intent: &'a str) -> Answer<'a, PaidBack> {
+        Box::pin(async move { Err(Error::NoIntent(intent.to_owned())) })
+    }
+}

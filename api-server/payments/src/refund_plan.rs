@@ -1,0 +1,165 @@
+//! Decides what to ask a provider for to pay a refund. Pure.
+//!
+//! A part of the charge may have been refunded manually, in the provider's own pages. Refunds that are made here are
+//! reduced by that, and only the rest is paid.
+//!
+//! Some currencies are paid in whole units only. A refund then pays the sum of all refunds so far, in whole units,
+//! less the same sum without this one: a fraction that is left over is paid with a later refund.
+//!
+//! The code handles these failures:
+//! - A refund was paid, and nobody heard of it: the provider's books have it under its own name.
+//! - One was refused, and a later one is paid before it: each is judged by those that were decided before it
+//!   alone, so that no two are set off against the same money.
+//! - One was accepted, and waits for money in the organiser's account: it is owed until it is paid, since it may fail.
+//! - More was asked for before, and refused; the provider remembers that answer: the rest is asked for
+//!   under another key, once the first one is known to be used up.
+//!
+//! Invariants:
+//! - Our payments never bring the refunded amount above what was decided.
+//! - Once all refunds are settled, the refunded amount is what was decided, except for a fraction that can't be paid.
+//!   A full refund has no such fraction, since the amount could be charged.
+
+use crate::provider::{Error, NewRefund};
+
+/// Stands in place of the provider's name for a refund that needed none.
+pub const NOTHING_TO_PAY: &str = "nothing to pay";
+/// Name under which a refund is settled that somebody else has paid; also stands behind the name of one that was paid
+/// in part.
+const ELSEWHERE: &str = "refunded elsewhere";
+
+/// A refund in a provider's books.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Entry {
+    pub(crate) id: String,
+    /// The key of a refund that we asked for. Other refunds can have any text here.
+    pub(crate) name: String,
+    /// Minor units.
+    pub(crate) amount: u64,
+    /// Paid, or on its way; otherwise it has failed.
+    pub(crate) stands: bool,
+    /// On its way, and may still fail.
+    pub(crate) waits: bool,
+}
+
+/// A charge in a provider's books, with all its refunds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Charge {
+    /// Minor units.
+    pub(crate) amount: u64,
+    pub(crate) currency: String,
+    /// The smallest amount that the provider pays in this currency; all others are multiples of it.
+    pub(crate) least: u64,
+    pub(crate) refunds: Vec<Entry>,
+    /// True if `refunds` contains chargebacks too.
+    pub(crate) lists_chargebacks: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Next {
+    /// Nothing is left to pay: the refund is settled under this name.
+    Settle(String),
+    /// The refund was accepted under this name, but is not paid yet.
+    Wait(String),
+    Ask(Ask),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Ask {
+    /// Minor units; none: all that is left of the charge.
+    pub(crate) amount: Option<u64>,
+    /// Idempotency key: the same key pays once.
+    pub(crate) key: String,
+    /// The other part was refunded elsewhere.
+    pub(crate) is_rest: bool,
+}
+
+impl Charge {
+    /// Returns the next step to pay `new`. `refused`: it was asked for just now, and refused.
+    pub(crate) fn next(&self, new: &NewRefund, refused: bool) -> Next {
+        let named = |refund: &&Entry| refund.name == new.key;
+        if let Some(paid) = self.refunds.iter().filter(named).find(|refund| refund.stands) {
+            return match paid.waits {
+                true => Next::Wait(paid.id.clone()),
+                false => Next::Settle(self.reference(new, paid)),
+            };
+        }
+        let mut key = again(&new.key, self.refunds.iter().filter(named).count());
+        let Some((before, after)) = self.decided(new) else {
+            let gone = sum(self.refunds.iter());
+            return if gone > 0 && gone >= self.amount {
+                Next::Settle(ELSEWHERE.to_owned())
+            } else {
+                Next::Ask(Ask { amount: None, key, is_rest: false })
+            };
+        };
+        if before == after {
+            return Next::Settle(NOTHING_TO_PAY.to_owned());
+        }
+        let gone = sum(self.refunds.iter().filter(|refund| !is_later(&refund.name, &new.key)));
+        let due = after.saturating_sub(gone.max(before));
+        if due == 0 {
+            return Next::Settle(ELSEWHERE.to_owned());
+        }
+        let is_rest = due < after - before;
+        if is_rest && refused {
+            key = format!("{key}:rest:{due}");
+        }
+        Next::Ask(Ask { amount: Some(due), key, is_rest })
+    }
+
+    /// The name under which `new` is settled once the provider has answered with `made`.
+    pub(crate) fn answered(&self, new: &NewRefund, made: &Entry) -> Result<String, Error> {
+        match made {
+            Entry { stands: false, .. } => Err(Error::Refused(format!("{} failed", made.id))),
+            Entry { waits: true, .. } => Err(Error::Pending(made.id.clone())),
+            Entry { .. } => Ok(self.reference(new, made)),
+        }
+    }
+
+    /// Returns the totals that were to go back before `new`, and with it, as the provider can pay them; `None`: all
+    /// there is.
+    fn decided(&self, new: &NewRefund) -> Option<(u64, u64)> {
+        let amount = new.amount?;
+        let mut before = new.before.refunded;
+        if self.lists_chargebacks {
+            before = before.saturating_add(new.before.charged_back);
+        }
+        let payable = |sum: u64| sum - sum % self.least;
+        Some((payable(before), payable(before.saturating_add(amount))))
+    }
+
+    /// Returns the same name whoever asks: the refund can be settled under one name only.
+    fn reference(&self, new: &NewRefund, paid: &Entry) -> String {
+        match self.decided(new) {
+            Some((before, after)) if paid.amount < after - before => {
+                format!("{}, the rest {ELSEWHERE}", paid.id)
+            }
+            Some(_) | None => paid.id.clone(),
+        }
+    }
+}
+
+fn sum<'a>(refunds: impl Iterator<Item = &'a Entry>) -> u64 {
+    refunds.filter(|refund| refund.stands).map(|refund| refund.amount).sum()
+}
+
+/// Returns true if `name` is of a refund of the same booking that was decided after that of `key`.
+fn is_later(name: &str, key: &str) -> bool {
+    let both = numbered(name).zip(numbered(key));
+    both.is_some_and(|((of, number), (ours, this))| of == ours && number > this)
+}
+
+/// Splits a key into the part before its refund's number, and the number.
+fn numbered(key: &str) -> Option<(&str, u32)> {
+    let (of, number) = key.rsplit_once(':')?;
+    Some((of, number.parse().ok()?))
+}
+
+/// Returns the key of a refund that has failed so often. It has to be a new one, since a provider that remembers its
+/// answers would only repeat the failure. All servers count the same failures, so the refund is paid once.
+fn again(key: &str, failed: usize) -> String {
+    if failed == 0 { key.to_owned() } else { format!("{key}:{failed}") }
+}
+
+#[cfg(test)]
+mod tests;

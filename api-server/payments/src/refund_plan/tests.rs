@@ -1,0 +1,155 @@
+use super::*;
+use crate::provider::Before;
+
+fn refund(number: usize, amounts: &[u64]) -> NewRefund {
+    NewRefund {
+        key: format!("bkg:refund:{number}"),
+        intent: "pi_1".to_owned(),
+        amount: Some(amounts[number]),
+        before: Before { refunded: amounts[..number].iter().sum(), charged_back: 0 },
+    }
+}
+
+fn charge(amount: u64) -> Charge {
+    let (currency, refunds) = ("USD".to_owned(), Vec::new());
+    Charge { amount, currency, least: 1, refunds, lists_chargebacks: false }
+}
+
+impl Charge {
+    fn book(&mut self, name: &str, amount: u64, stands: bool) -> Entry {
+        let id = format!("re_{}", self.refunds.len());
+        let entry = Entry { id, name: name.to_owned(), amount, stands, waits: false };
+        self.refunds.push(entry.clone());
+        entry
+    }
+
+    /// Pays like a provider that does all it is asked for. Returns the name under which the refund is settled.
+    fn pay(&mut self, new: &NewRefund) -> String {
+        match self.next(new, false) {
+            Next::Settle(reference) | Next::Wait(reference) => reference,
+            Next::Ask(ask) => {
+                let left = self.amount - self.gone();
+                let made = self.book(&new.key, ask.amount.unwrap_or(left), true);
+                self.answered(new, &made).unwrap()
+            }
+        }
+    }
+
+    fn gone(&self) -> u64 {
+        sum(self.refunds.iter())
+    }
+}
+
+#[test]
+fn what_went_back_by_hand_is_set_off() {
+    let amounts = [8_000, 8_000];
+    let mut charge = charge(16_000);
+    charge.book("", 5_000, true);
+    assert_eq!(charge.pay(&refund(0, &amounts)), "re_1, the rest refunded elsewhere");
+    assert_eq!(charge.gone(), 8_000);
+    assert_eq!(charge.pay(&refund(1, &amounts)), "re_2");
+    assert_eq!(charge.gone(), 16_000);
+    // Charged too late: everything that is left is refunded, once.
+    let key = "bkg:pi_1:late".to_owned();
+    let late = NewRefund { key, amount: None, before: Before::default(), ..refund(0, &amounts) };
+    assert_eq!(charge.pay(&late), ELSEWHERE);
+}
+
+#[test]
+fn p6_however_refunds_and_gifts_by_hand_mix_no_more_goes_back_than_was_decided() {
+    const ORDERS: [[usize; 3]; 6] =
+        [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]];
+    const GIFTS: [u64; 4] = [0, 40, 80, 140];
+    let amounts: [u64; 3] = [81, 53, 65];
+    let decided: u64 = amounts.iter().sum();
+    let ways = [1, 20].into_iter().flat_map(|least| ORDERS.map(|order| (least, order)));
+    for (least, order) in ways {
+        for mix in 0..GIFTS.len().pow(3) {
+            let (mut charge, mut rest) = (Charge { least, ..charge(240) }, mix);
+            for number in order {
+                let gift = GIFTS[rest % GIFTS.len()].min(charge.amount - charge.gone());
+                rest /= GIFTS.len();
+                if gift > 0 {
+                    charge.book("by hand", gift, true);
+                }
+                let (before, new) = (charge.gone(), refund(number, &amounts));
+                let reference = charge.pay(&new);
+                let after = charge.gone();
+                assert!(after == before || after <= decided, "{order:?} {mix}: {charge:?}");
+                assert!(after.is_multiple_of(least), "{order:?} {mix}: {charge:?}");
+                // Asking again pays nothing, and settles it under the same name.
+                assert_eq!((charge.pay(&new), charge.gone()), (reference, after));
+            }
+            let payable = decided - decided % least;
+            assert!(charge.gone() >= payable, "{order:?} {mix}: {charge:?}");
+        }
+    }
+}
+
+#[test]
+fn a_rest_has_another_key_once_the_first_one_is_used_up() {
+    let (new, mut charge) = (refund(0, &[8_000]), charge(16_000));
+    let ask = |charge: &Charge, refused| match charge.next(&new, refused) {
+        Next::Ask(ask) => (ask.amount, ask.key, ask.is_rest),
+        Next::Settle(name) | Next::Wait(name) => panic!("asked for before, as {name}"),
+    };
+    let key = |end: &str| format!("bkg:refund:0{end}");
+    assert_eq!(ask(&charge, false), (Some(8_000), key(""), false));
+    charge.book("", 5_000, true);
+    assert_eq!(ask(&charge, false), (Some(3_000), key(""), true));
+    assert_eq!(ask(&charge, true), (Some(3_000), key(":rest:3000"), true));
+    charge.book(&new.key, 3_000, false);
+    assert_eq!(ask(&charge, false), (Some(3_000), key(":1"), true));
+}
+
+/// PayPal lists chargebacks with the refunds, and the log deducts them from what is refunded.
+#[test]
+fn what_a_bank_took_back_is_no_gift_by_hand() {
+    let mut new = refund(0, &[8_000]);
+    new.before.charged_back = 8_000;
+    let mut charge = Charge { lists_chargebacks: true, ..charge(16_000) };
+    charge.book("", 8_000, true);
+    assert_eq!(charge.pay(&new), "re_1");
+    assert_eq!(charge.gone(), 16_000);
+}
+
+#[test]
+fn fractions_that_can_not_be_paid_go_back_with_a_later_refund() {
+    let mut charge = Charge { least: 100, ..charge(8_100) };
+    let amounts = [4_050, 40, 3_910, 100];
+    let wanted = [("re_0", 4_000), ("nothing to pay", 4_000), ("re_1", 8_000), ("re_2", 8_100)];
+    for (number, (reference, gone)) in wanted.into_iter().enumerate() {
+        assert_eq!(charge.pay(&refund(number, &amounts)), reference);
+        assert_eq!(charge.gone(), gone);
+    }
+}
+
+#[test]
+fn what_waits_at_the_provider_is_neither_paid_nor_asked_for_again() {
+    let new = NewRefund {
+        key: "b:refund:0".to_owned(),
+        intent: "pi_1".to_owned(),
+        amount: Some(500),
+        before: Before::default(),
+    };
+    let entry = |stands, waits| {
+        let (id, name) = ("re_1".to_owned(), new.key.clone());
+        Entry { id, name, amount: 500, stands, waits }
+    };
+    let charge = |refunds| Charge {
+        amount: 500,
+        currency: "USD".to_owned(),
+        least: 1,
+        refunds,
+        lists_chargebacks: false,
+    };
+    assert_eq!(charge(vec![entry(true, true)]).next(&new, false), Next::Wait("re_1".to_owned()));
+    let made = charge(Vec::new()).answered(&new, &entry(true, true));
+    assert!(matches!(made, Err(Error::Pending(id)) if id == "re_1"));
+    assert_eq!(charge(vec![entry(true, false)]).next(&new, false), Next::Settle("re_1".to_owned()));
+    // Stripe gives up after 45 days: then the refund is owed as before.
+    let Next::Ask(ask) = charge(vec![entry(false, false)]).next(&new, false) else {
+        panic!("it has to be asked for anew")
+    };
+    assert_eq!((ask.amount, ask.key.as_str()), (Some(500), "b:refund:0:1"));
+}

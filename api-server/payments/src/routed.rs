@@ -1,0 +1,178 @@
+//! Several providers as one. A new payment goes to the provider of its method, and calls about an older one to the
+//! provider that made its id. So a shop may offer cards and PayPal side by side, and a shop that has changed its
+//! provider can still finish and refund what the former one began.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::provider::{
+    Answer, CardForm, Dispute, Error, Facts, Intent, NewIntent, NewRefund, Notice, NoticeRefused,
+    PaidBack, Provider,
+};
+use crate::saga::METHOD_UNKNOWN;
+
+/// Largest number of changes from one provider to another among the attempts of one booking.
+const CHANGES_MAX: usize = 10;
+
+#[derive(Debug)]
+pub struct Routed {
+    /// Providers that take new payments, then those that took them before.
+    all: Vec<Arc<dyn Provider>>,
+    /// Number of providers that take new payments.
+    current: usize,
+    offered: Vec<(&'static str, &'static str)>,
+}
+
+impl Routed {
+    /// If two providers know a method, the first of them takes it. `former` take no new payments.
+    pub fn new(current: Vec<Arc<dyn Provider>>, former: Vec<Arc<dyn Provider>>) -> Self {
+        let offered = current.iter().flat_map(|it| it.offered().iter().copied()).collect();
+        let count = current.len();
+        Self { all: current.into_iter().chain(former).collect(), current: count, offered }
+    }
+
+    fn current(&self) -> impl Iterator<Item = &Arc<dyn Provider>> {
+        self.all.iter().take(self.current)
+    }
+
+    fn of_method(&self, method: &str) -> Option<&Arc<dyn Provider>> {
+        self.current().find(|it| it.knows_method(method))
+    }
+
+    fn owner(&self, id: &str) -> Option<&Arc<dyn Provider>> {
+        self.all.iter().find(|it| it.owns(id))
+    }
+
+    /// Asks the provider that made `id`. An id without one is unknown: what depends on it waits until that provider is
+    /// configured.
+    fn ask<'a, T: Send + 'a>(
+        &'a self,
+        id: &str,
+        call: impl FnOnce(&'a dyn Provider) -> Answer<'a, T>,
+    ) -> Answer<'a, T> {
+        match self.owner(id) {
+            Some(owner) => call(&**owner),
+            None => {
+                let id = id.to_owned();
+                Box::pin(async { Err(Error::NoIntent(id)) })
+            }
+        }
+    }
+
+    async fn walk_back(&self, request: &str, last: &str) -> Result<Vec<Intent>, Error> {
+        let mut found = Vec::new();
+        if last.is_empty() {
+            // Some providers find their intents by the request alone.
+            for provider in self.current() {
+                found.extend(provider.find(request, last).await?);
+            }
+            return Ok(found);
+        }
+        let mut next = last.to_owned();
+        for _ in 0..CHANGES_MAX {
+            let Some(owner) = self.owner(&next) else { break };
+            let trail = owner.trail(request, &next).await?;
+            found.splice(0..0, trail.intents);
+            next = trail.rest;
+            if next.is_empty() {
+                break;
+            }
+        }
+        Ok(found)
+    }
+}
+
+impl Provider for Routed {
+    fn name(&self) -> &'static str {
+        "several"
+    }
+    fn is_test(&self) -> bool {
+        self.all.iter().any(|it| it.is_test())
+    }
+    fn knows_method(&self, method: &str) -> bool {
+        self.of_method(method).is_some()
+    }
+    fn can_charge(&self, method: &str, amount: u64, currency: &str) -> bool {
+        self.of_method(method).is_some_and(|it| it.can_charge(method, amount, currency))
+    }
+    fn least_charge(&self, method: &str, currency: &str) -> u64 {
+        self.of_method(method).map_or(0, |it| it.least_charge(method, currency))
+    }
+    fn owns(&self, id: &str) -> bool {
+        self.owner(id).is_some()
+    }
+    fn offered(&self) -> &[(&'static str, &'static str)] {
+        &self.offered
+    }
+    fn card_form(&self, amount: u64, currency: &str) -> Option<CardForm> {
+        self.current().find_map(|it| it.card_form(amount, currency))
+    }
+    /// An id without a provider is not forgotten, only not asked about.
+    fn forgets(&self, intent: &str) -> bool {
+        self.owner(intent).is_some_and(|it| it.forgets(intent))
+    }
+    fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
+        match self.of_method(&new.method) {
+            Some(provider) => provider.create(new),
+            None => Box::pin(async { Err(Error::Refused(METHOD_UNKNOWN.to_owned())) }),
+        }
+    }
+    fn confirm<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
+        self.ask(intent, |it| it.confirm(intent))
+    }
+    fn capture<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
+        self.ask(intent, |it| it.capture(intent))
+    }
+    fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
+        self.ask(intent, |it| it.cancel(intent))
+    }
+    fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
+        self.ask(intent, |it| it.retrieve(intent))
+    }
+    fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
+        Box::pin(self.walk_back(request, last))
+    }
+    fn refund(&self, new: NewRefund) -> Answer<'_, String> {
+        let intent = new.intent.clone();
+        self.ask(&intent, |it| it.refund(new))
+    }
+    fn down_for(&self, method: &str) -> Option<Duration> {
+        self.of_method(method)?.down_for(method)
+    }
+    fn up(&self) -> Vec<(&'static str, bool)> {
+        self.all.iter().flat_map(|it| it.up()).collect()
+    }
+    fn authenticate<'a>(
+        &'a self,
+        intent: &'a str,
+        client_secret: &'a str,
+        done: bool,
+    ) -> Answer<'a, Intent> {
+        self.ask(intent, |it| it.authenticate(intent, client_secret, done))
+    }
+    fn learn<'a>(&'a self, of: &'a str, signature: &'a str) -> Answer<'a, ()> {
+        match self.all.iter().find(|it| it.name() == of) {
+            Some(told) => told.learn(of, signature),
+            None => Box::pin(async { Ok(()) }),
+        }
+    }
+    fn notice(
+        &self,
+        of: &str,
+        signature: &str,
+        body: &[u8],
+        now_s: u64,
+    ) -> Result<Notice, NoticeRefused> {
+        let told = self.all.iter().find(|it| it.name() == of);
+        told.map_or(Err(NoticeRefused::NotTaken), |it| it.notice(of, signature, body, now_s))
+    }
+    fn dispute<'a>(&'a self, dispute: &'a str) -> Answer<'a, Dispute> {
+        self.ask(dispute, |it| it.dispute(dispute))
+    }
+    fn facts<'a>(&'a self, intent: &'a str) -> Answer<'a, Facts> {
+        self.ask(intent, |it| it.facts(intent))
+    }
+    fn paid_back<'a>(&'a self, intent: &'a str) -> Answer<'a, PaidBack> {
+        self.ask(intent, |it| it.paid_back(intent))
+    }
+}

@@ -1,0 +1,301 @@
+//! State machine of a payment. Pure: what was seen goes in, the next step comes out.
+//!
+//! ```text
+//! Create --> Attach --> Charge --> Record --> Paid
+//!    |         |        | |  |        '--seats gone--> Refund --> Refunded
+//!    |         |        | |  '--refused--> Cancel --> Fail --> Declined
+//!    |         |        | '--authorised--> Commit --> Capture --> Record
+//!    |         |        |                     '--fenced--> Cancel --> Fail
+//!    |         |        '--3-D Secure--> Action (the customer's turn; goes on by `resume`,
+//!    |         |                           with Charge where the customer only agrees first)
+//!    |         '--fenced--> Overtaken (never charged)
+//!    '--provider silent--> Fail (nothing in the log was charged)
+//!
+//! left behind before Attach: Close --> Fail
+//!                              '--somebody was only slow--> (it is looked at again)
+//! ```
+//!
+//! If the cluster or the provider is silent after the intent is attached, the payment stays *open*: the booking keeps
+//! its seats, and the next look goes on from what the provider says then.
+
+use crate::provider::{Action, Intent, IntentState};
+
+/// Next step of a payment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Step {
+    /// Create an unconfirmed intent at the provider.
+    Create,
+    /// Record the intent's id in the log.
+    Attach {
+        intent: String,
+    },
+    /// Close the attempt to all intents that are not in the log yet: a late server that brings one is fenced.
+    Close,
+    /// Confirm the intent at the provider: from here on money may move.
+    Charge {
+        intent: String,
+    },
+    /// Tell the cluster that the money is authorised: from here on the seats stay.
+    Commit {
+        intent: String,
+    },
+    /// Capture the authorised money.
+    Capture {
+        intent: String,
+    },
+    /// Cancel the intent at the provider; `reason` is why the attempt then fails.
+    Cancel {
+        intent: String,
+        reason: String,
+    },
+    /// Tell the cluster that the intent was charged.
+    Record {
+        intent: String,
+    },
+    /// Tell the cluster that nothing was charged, or ever will be.
+    Fail {
+        reason: String,
+    },
+    /// Give the money back.
+    Refund {
+        intent: String,
+    },
+    End(Outcome),
+}
+
+/// Result of a step.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Seen {
+    /// The provider's answer about the intent.
+    Intent(Intent),
+    /// The intent is in the log.
+    Attached,
+    /// The seats belong to the booking for good.
+    Committed,
+    /// The attempt was overtaken.
+    Fenced,
+    /// The seats are sold to the booking.
+    Sold,
+    /// The charge came too late for its seats.
+    SeatsGone,
+    /// The attempt is over in the log; the booking is held, or has expired.
+    LetGo,
+    Refunded,
+    /// The provider will not do it, for this reason.
+    Refused(String),
+    /// The provider is silent. The request may have been carried out.
+    NoProvider,
+    /// The cluster is silent. The command may have been carried out.
+    NoCluster,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    Paid,
+    Declined {
+        reason: String,
+    },
+    /// The customer has to do something.
+    Action {
+        intent: String,
+        action: Action,
+    },
+    /// Another attempt has replaced this one, which was not charged.
+    Overtaken,
+    /// Charged too late, and refunded.
+    Refunded,
+    /// Not known yet. The reconciler will know.
+    Open,
+}
+
+/// Reason to look at a payment that somebody else began.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Look {
+    /// There may be news: what is not decided is left alone.
+    News,
+    /// Nobody works on it any more.
+    Stale,
+    /// The customer's time is over as well.
+    Overdue,
+}
+
+/// Stands in the log in place of an intent, once none may be attached any more. No provider uses this id.
+pub const NO_INTENT: &str = "none";
+
+/// The attempt failed because its server disappeared before the charge.
+pub const ABANDONED: &str = "abandoned";
+/// The attempt failed because the provider was silent before the charge.
+pub const PROVIDER_DOWN: &str = "provider_down";
+/// The attempt failed because its charge was cancelled before it was made.
+pub const CANCELED: &str = "canceled";
+/// The attempt failed because the customer did not authenticate in time.
+pub const NOT_AUTHENTICATED: &str = "authentication_required";
+/// The attempt failed because the provider does not know the method.
+pub const METHOD_UNKNOWN: &str = "payment_method_unknown";
+/// The attempt failed because the provider can't charge the amount.
+pub const NOT_CHARGEABLE: &str = "amount_not_chargeable";
+/// The attempt failed because its authorised money had nothing to pay any more.
+pub const OVERTAKEN: &str = "overtaken";
+
+/// Returns the step after `step`, which had the result `seen`.
+pub fn next(step: Step, seen: Seen) -> Step {
+    let open = Step::End(Outcome::Open);
+    match (step, seen) {
+        (Step::Create, Seen::Intent(made)) => match made.state {
+            IntentState::RequiresConfirmation
+            | IntentState::RequiresAction(_)
+            | IntentState::Approved
+            | IntentState::Processing
+            | IntentState::Refused(_)
+            | IntentState::Authorized
+            | IntentState::Succeeded => Step::Attach { intent: made.id },
+            IntentState::Declined(reason) => Step::Fail { reason },
+            IntentState::Canceled => fail(CANCELED),
+        },
+        (Step::Create, Seen::Refused(reason)) => Step::Fail { reason },
+        // An intent may have been created, but its id is not in the log, so it is never confirmed.
+        (Step::Create, Seen::NoProvider) => fail(PROVIDER_DOWN),
+
+        (Step::Attach { intent }, Seen::Attached) => Step::Charge { intent },
+        (Step::Attach { .. }, Seen::Fenced) => Step::End(Outcome::Overtaken),
+
+        (Step::Close, Seen::Attached) => fail(ABANDONED),
+        // The server was only slow: the next look asks about the intent that it has attached.
+        (Step::Close, Seen::Fenced) => open,
+
+        (Step::Charge { .. }, Seen::Intent(now)) => match now.state {
+            // The confirmation was not carried out: the next look cancels it.
+            IntentState::RequiresConfirmation | IntentState::Approved => open,
+            IntentState::RequiresAction(_)
+            | IntentState::Processing
+            | IntentState::Refused(_)
+            | IntentState::Authorized
+            | IntentState::Succeeded
+            | IntentState::Declined(_)
+            | IntentState::Canceled => resume(Some(now), Look::News),
+        },
+
+        (Step::Commit { intent }, Seen::Committed) => Step::Capture { intent },
+        // Another attempt pays, or the event is cancelled: the authorised money is released.
+        (Step::Commit { intent }, Seen::Fenced) => {
+            Step::Cancel { intent, reason: OVERTAKEN.to_owned() }
+        }
+
+        (Step::Capture { intent }, Seen::Intent(now)) => match now.state {
+            IntentState::Succeeded => Step::Record { intent },
+            IntentState::Refused(reason) => Step::Cancel { intent, reason },
+            IntentState::Declined(reason) => Step::Fail { reason },
+            IntentState::Canceled => fail(CANCELED),
+            IntentState::RequiresConfirmation
+            | IntentState::RequiresAction(_)
+            | IntentState::Approved
+            | IntentState::Processing
+            | IntentState::Authorized => open,
+        },
+
+        (Step::Cancel { intent, reason }, Seen::Intent(now)) => match now.state {
+            IntentState::Succeeded => Step::Record { intent },
+            IntentState::Declined(reason) => Step::Fail { reason },
+            IntentState::Canceled => Step::Fail { reason },
+            IntentState::RequiresConfirmation
+            | IntentState::RequiresAction(_)
+            | IntentState::Approved
+            | IntentState::Processing
+            | IntentState::Refused(_)
+            | IntentState::Authorized => open,
+        },
+
+        (Step::Record { .. }, Seen::Sold) => Step::End(Outcome::Paid),
+        (Step::Record { intent }, Seen::SeatsGone | Seen::Fenced) => Step::Refund { intent },
+
+        (Step::Fail { reason }, Seen::LetGo) => Step::End(Outcome::Declined { reason }),
+        (Step::Fail { .. }, Seen::Fenced) => Step::End(Outcome::Overtaken),
+
+        (Step::Refund { .. }, Seen::Refunded) => Step::End(Outcome::Refunded),
+
+        (Step::End(outcome), _) => Step::End(outcome),
+
+        // Silence, or an answer to another question: nothing may be concluded.
+        (
+            Step::Create
+            | Step::Attach { .. }
+            | Step::Close
+            | Step::Charge { .. }
+            | Step::Commit { .. }
+            | Step::Capture { .. }
+            | Step::Cancel { .. }
+            | Step::Record { .. }
+            | Step::Fail { .. }
+            | Step::Refund { .. },
+            Seen::Intent(_)
+            | Seen::Attached
+            | Seen::Committed
+            | Seen::Fenced
+            | Seen::Sold
+            | Seen::SeatsGone
+            | Seen::LetGo
+            | Seen::Refunded
+            | Seen::Refused(_)
+            | Seen::NoProvider
+            | Seen::NoCluster,
+        ) => open,
+    }
+}
+
+fn fail(reason: &str) -> Step {
+    Step::Fail { reason: reason.to_owned() }
+}
+
+/// The intent that a booking names, if it names one.
+pub fn attached(intent: &str) -> Option<&str> {
+    (!intent.is_empty() && intent != NO_INTENT).then_some(intent)
+}
+
+/// Returns the step at which an attempt goes on that another one began. `attached` is the provider's word on the
+/// intent in the log, if there is one.
+pub fn resume(attached: Option<Intent>, look: Look) -> Step {
+    let open = Step::End(Outcome::Open);
+    let Some(Intent { id: intent, state, .. }) = attached else {
+        return match look {
+            Look::News => open,
+            // Not in the log, so not charged; but the server that began it may continue at any moment.
+            Look::Stale | Look::Overdue => Step::Close,
+        };
+    };
+    let cancel = |intent, reason: &str| Step::Cancel { intent, reason: reason.to_owned() };
+    match (state, look) {
+        (IntentState::RequiresConfirmation, Look::News) => open,
+        (IntentState::RequiresConfirmation, Look::Stale | Look::Overdue) => {
+            cancel(intent, CANCELED)
+        }
+        (IntentState::RequiresAction(action), Look::News | Look::Stale) => {
+            Step::End(Outcome::Action { intent, action })
+        }
+        (IntentState::RequiresAction(_), Look::Overdue) => cancel(intent, NOT_AUTHENTICATED),
+        // The intent is in the log, and the customer has agreed to it.
+        (IntentState::Approved, _) => Step::Charge { intent },
+        // Nothing can be done but wait.
+        (IntentState::Processing, _) => open,
+        // A late server could still confirm the intent, but not once it is cancelled.
+        (IntentState::Refused(reason), _) => Step::Cancel { intent, reason },
+        (IntentState::Authorized, _) => Step::Commit { intent },
+        (IntentState::Succeeded, _) => Step::Record { intent },
+        (IntentState::Declined(reason), _) => Step::Fail { reason },
+        (IntentState::Canceled, _) => fail(CANCELED),
+    }
+}
+
+/// Like [`resume`], for an intent that the provider no longer knows, if it is a provider that forgets intents to which
+/// no customer agreed. `None`: nothing may be concluded.
+///
+/// P6: a server that has not committed the seats has not captured the money, and will not once the attempt has failed.
+/// If the seats are committed, the money was authorised, and may be charged: a missing intent is then an alarm.
+pub fn forgotten(is_committed: bool, look: Look) -> Option<Step> {
+    match look {
+        Look::Overdue if !is_committed => Some(fail(NOT_AUTHENTICATED)),
+        Look::News | Look::Stale | Look::Overdue => None,
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,466 @@
+//! Stripe over its HTTP API: PaymentIntents are created unconfirmed, confirmed by this server, and by default captured
+//! in a separate step.
+//!
+//! Owns: the calls, the meaning of their answers (`wire`), and the webhooks ([`signature`], `event`). Must not:
+//! decide which call follows which (the saga does), or log a key or a body.
+//!
+//! Differences from what [`Provider`] asks, and what is done about them:
+//! - A declined intent goes back to `requires_payment_method`, and a late call could confirm it again. It therefore
+//!   reads as `Refused`, and the saga cancels it. After that it is `Declined`.
+//! - Keys of requests are kept for only about a day, and not by every double of Stripe: a refund is searched for by
+//!   its own name before it is requested.
+//! - Under the same key Stripe repeats an error for a day, without trying again: a refund that was refused is
+//!   requested once an hour under a new key, the same on all servers.
+//! - Stripe allows some 25 calls a second of each kind: calls beyond that wait for their turn.
+//! - Searching is eventually consistent: each intent names the one before it, and `find` goes back from the last one
+//!   in the log.
+//! - Some currencies are counted in another unit (`units`).
+//! - Cancelling or confirming an intent that has ended is an error: then the intent is read.
+
+mod event;
+pub mod signature;
+mod units;
+pub mod wire;
+
+use std::time::Duration;
+
+use api_base::outbound::Outbound;
+use api_base::secret::Secret;
+use api_base::time;
+use axum::http::{Method, Request, header};
+use bytes::Bytes;
+use form_urlencoded::Serializer;
+use http_body_util::Full;
+use serde::de::DeserializeOwned;
+use tokio::time::Instant;
+
+use self::wire::{List, Paid, PaymentIntent, Refund, WireDispute};
+use crate::provider::{
+    Answer, CardForm, Dispute, Error, Facts, Intent, NewIntent, NewRefund, Notice, NoticeRefused,
+    PaidBack, Provider, Trail,
+};
+use crate::refund_plan::{Charge, Next};
+use crate::sandbox;
+
+/// Address of Stripe's API.
+pub const STRIPE_URL: &str = "https://api.stripe.com";
+/// Stripe's script for pages, of the same release as [`VERSION`]. Stripe allows no copies elsewhere.
+const SCRIPT_URL: &str = "https://js.stripe.com/basil/stripe.js";
+/// Content security policy for that script: its sources, its frames, and the addresses that it calls.
+const SCRIPT_POLICY: &str = "script-src 'self' https://js.stripe.com https://*.js.stripe.com; \
+     frame-src https://js.stripe.com https://*.js.stripe.com https://hooks.stripe.com; \
+     connect-src 'self' https://api.stripe.com";
+/// Shorter than the time that the saga gives a provider, which is shorter than a route's timeout.
+pub const CALL_TIME_MAX: Duration = Duration::from_secs(7);
+/// The first pause after Stripe has refused a call as one too many. Each further pause is twice as long.
+const TURN_PAUSE_MIN: Duration = Duration::from_millis(200);
+const HOUR_MS: u64 = 60 * 60 * 1000;
+/// No new key is used in this first part of an hour, which is longer than a call takes and than the clocks of servers
+/// differ.
+const HOUR_BEGIN_MS: u64 = 60 * 1000;
+/// The version of the API whose fields `wire` reads.
+const VERSION: &str = "2025-03-31.basil";
+/// Attempts of one booking that `find` looks at.
+const ATTEMPTS_MAX: usize = 10;
+/// Refunds of one intent that are looked at, in pages of Stripe's greatest size.
+const PAGES_MAX: usize = 5;
+const PAGE: u32 = 100;
+const METHOD_CHARS_MAX: usize = 255;
+
+#[derive(Clone, Debug)]
+pub struct Config {
+    /// Without a path.
+    pub url: String,
+    pub key: Secret,
+    /// The publishable key. Empty: the shop's own page takes no cards.
+    pub publishable_key: String,
+    /// True: authorise, commit the seats, capture. False: charge at once.
+    pub capture_apart: bool,
+    /// Address that the customer's bank sends the customer to; empty: Stripe's own scripts bring the customer to the
+    /// bank and back.
+    pub return_url: String,
+    pub call_time_max: Duration,
+    /// Secrets that its webhooks are signed with: the new one beside the old while they are changed.
+    pub webhook_secrets: Vec<Secret>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Stripe {
+    http: Outbound,
+    config: Config,
+}
+
+/// Reason why a call failed.
+#[derive(Debug)]
+struct Failed {
+    error: Error,
+    /// Stripe has repeated its earlier answer under the same key: nothing was tried now.
+    is_replay: bool,
+}
+
+/// Fields of a form, in order.
+#[derive(Debug, Default)]
+struct Form(Vec<(String, String)>);
+
+impl Form {
+    fn with(mut self, name: &str, value: &str) -> Self {
+        self.0.push((name.to_owned(), value.to_owned()));
+        self
+    }
+
+    fn encoded(&self) -> String {
+        Serializer::new(String::new()).extend_pairs(&self.0).finish()
+    }
+}
+
+impl Stripe {
+    pub fn new(config: Config) -> std::io::Result<Self> {
+        let http = Outbound::new(config.url.starts_with("https:"))?;
+        Ok(Self { http, config })
+    }
+
+    /// Makes one call. `what` is the object that the call is about, or empty.
+    async fn call<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        form: Option<Form>,
+        key: Option<&str>,
+        what: &str,
+    ) -> Result<T, Error> {
+        let called = self.call_in_turn(method, path, form, key, what).await;
+        called.map_err(|failed| failed.error)
+    }
+
+    /// Makes one call, and repeats it while there are too many calls.
+    async fn call_in_turn<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        form: Option<Form>,
+        key: Option<&str>,
+        what: &str,
+    ) -> Result<T, Failed> {
+        let until = Instant::now() + self.config.call_time_max;
+        let mut pause = TURN_PAUSE_MIN;
+        loop {
+            let called = self.call_once(method.clone(), path, form.as_ref(), key, what, until);
+            match called.await {
+                // Random pauses, so that calls refused together come back apart.
+                Err(Failed { error: Error::Down(_), .. }) if Instant::now() + 2 * pause < until => {
+                    tokio::time::sleep(pause.mul_f64(rand::random_range(0.5..1.5))).await;
+                    pause *= 2;
+                }
+                called => return called,
+            }
+        }
+    }
+
+    async fn call_once<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        form: Option<&Form>,
+        key: Option<&str>,
+        what: &str,
+        until: Instant,
+    ) -> Result<T, Failed> {
+        let url = format!("{}{path}", self.config.url.trim_end_matches('/'));
+        let mut request = Request::builder()
+            .method(method)
+            .uri(url)
+            .header(header::AUTHORIZATION, format!("Bearer {}", self.config.key.reveal()))
+            .header("stripe-version", VERSION);
+        if let Some(key) = key {
+            request = request.header("idempotency-key", key);
+        }
+        let body = match form {
+            Some(form) => {
+                let kind = "application/x-www-form-urlencoded";
+                request = request.header(header::CONTENT_TYPE, kind);
+                Bytes::from(form.encoded())
+            }
+            None => Bytes::new(),
+        };
+        let silent = |error: String| Failed { error: Error::Silent(error), is_replay: false };
+        let request = request.body(Full::new(body)).map_err(|error| silent(error.to_string()))?;
+        let answer = self.http.exchange(request, until.saturating_duration_since(Instant::now()));
+        let answer = answer.await.map_err(|error| silent(error.to_string()))?;
+        if answer.status().is_success() {
+            return serde_json::from_slice(answer.body())
+                .map_err(|error| silent(error.to_string()));
+        }
+        let is_replay = answer.headers().get("idempotent-replayed").is_some_and(|it| it == "true");
+        Err(Failed {
+            error: wire::refused(answer.status().as_u16(), answer.body(), what),
+            is_replay,
+        })
+    }
+
+    async fn read(&self, intent: &str) -> Result<PaymentIntent, Error> {
+        self.call(Method::GET, &format!("/v1/payment_intents/{}", id(intent)?), None, None, intent)
+            .await
+    }
+
+    /// Changes an intent. A refusal only says that the intent is in another state, which is then read.
+    async fn act(&self, intent: &str, deed: &str, form: Form) -> Result<Intent, Error> {
+        let path = format!("/v1/payment_intents/{}/{deed}", id(intent)?);
+        let done = self.call::<PaymentIntent>(Method::POST, &path, Some(form), None, intent).await;
+        match done {
+            Ok(intent) => intent.read(),
+            Err(Error::Refused(_)) => self.read(intent).await?.read(),
+            Err(error) => Err(error),
+        }
+    }
+
+    const fn capture_method(&self) -> &'static str {
+        if self.config.capture_apart { "manual" } else { "automatic" }
+    }
+
+    async fn create_intent(&self, new: NewIntent) -> Result<Intent, Error> {
+        let mut form = Form::default()
+            .with("amount", &units::counted(new.amount, &new.currency)?.to_string())
+            .with("currency", &new.currency.to_ascii_lowercase())
+            .with("payment_method", &new.method)
+            .with("payment_method_types[]", "card")
+            .with("capture_method", self.capture_method());
+        for (name, value) in [
+            (wire::BOOKING, &new.booking),
+            (wire::EVENT, &new.event),
+            (wire::USER, &new.user),
+            (wire::METHOD, &new.method),
+            (wire::REQUEST, &new.request),
+            (wire::FINGERPRINT, &new.fingerprint),
+            (wire::PREVIOUS, &new.previous),
+        ] {
+            // Stripe takes an empty value for a deletion.
+            if !value.is_empty() {
+                form = form.with(&format!("metadata[{name}]"), value);
+            }
+        }
+        let made: PaymentIntent =
+            self.call(Method::POST, "/v1/payment_intents", Some(form), Some(&new.key), "").await?;
+        made.read()
+    }
+
+    async fn walk_back(&self, request: &str, last: &str) -> Result<Trail, Error> {
+        let mut found = Vec::new();
+        let mut next = last.to_owned();
+        for _ in 0..ATTEMPTS_MAX {
+            if !self.owns(&next) {
+                break;
+            }
+            let intent = match self.read(&next).await {
+                Ok(intent) => intent,
+                Err(Error::NoIntent(_)) => break,
+                Err(error) => return Err(error),
+            };
+            intent.meta(wire::PREVIOUS).clone_into(&mut next);
+            let intent = intent.read()?;
+            if intent.request == request {
+                found.push(intent);
+            }
+        }
+        found.reverse();
+        let rest = if self.owns(&next) { String::new() } else { next };
+        Ok(Trail { intents: found, rest })
+    }
+
+    async fn refunds_of(&self, intent: &str) -> Result<Vec<Refund>, Error> {
+        let mut all: Vec<Refund> = Vec::new();
+        for _ in 0..PAGES_MAX {
+            let mut query =
+                Form::default().with("payment_intent", intent).with("limit", &PAGE.to_string());
+            if let Some(last) = all.last() {
+                query = query.with("starting_after", &last.id);
+            }
+            let path = format!("/v1/refunds?{}", query.encoded());
+            let page: List<Refund> = self.call(Method::GET, &path, None, None, intent).await?;
+            let more = page.has_more && !page.data.is_empty();
+            all.extend(page.data);
+            if !more {
+                break;
+            }
+        }
+        Ok(all)
+    }
+
+    async fn charge(&self, intent: &str) -> Result<Charge, Error> {
+        let Intent { amount, currency, .. } = self.read(intent).await?.read()?;
+        let refunds = self.refunds_of(intent).await?.iter().map(Refund::entry).collect();
+        let least = units::least(&currency);
+        Ok(Charge { amount, currency, least, refunds, lists_chargebacks: false })
+    }
+
+    async fn pay_back(&self, new: NewRefund) -> Result<String, Error> {
+        let (mut refused, mut replayed) = (false, false);
+        loop {
+            let charge = self.charge(&new.intent).await?;
+            let ask = match charge.next(&new, refused) {
+                Next::Settle(reference) => return Ok(reference),
+                Next::Wait(refund) => return Err(Error::Pending(refund)),
+                Next::Ask(ask) => ask,
+            };
+            let mut form = Form::default()
+                .with("payment_intent", &new.intent)
+                .with(&format!("metadata[{}]", wire::REFUND), &new.key);
+            if let Some(amount) = ask.amount {
+                let amount = units::counted(amount, &charge.currency)?;
+                form = form.with("amount", &amount.to_string());
+            }
+            let now_ms = time::now_ms();
+            // P6: another server may still be paying the refund under the key of the hour before.
+            if replayed && now_ms % HOUR_MS < HOUR_BEGIN_MS {
+                return Err(Error::Refused("asked for again in a minute".to_owned()));
+            }
+            let key = match replayed {
+                true => format!("{}:hour:{}", ask.key, now_ms / HOUR_MS),
+                false => ask.key,
+            };
+            let (path, intent) = ("/v1/refunds", &new.intent);
+            let made = self.call_in_turn(Method::POST, path, Some(form), Some(&key), intent).await;
+            match made {
+                // The refunds are read again, since this one may have been paid after all.
+                Err(Failed { is_replay: true, .. }) if !replayed => replayed = true,
+                // The key may belong to an earlier request, for a larger amount.
+                Err(Failed { error: Error::Refused(_), .. }) if ask.is_rest && !refused => {
+                    refused = true;
+                }
+                // A repeated answer does not mean that Stripe is silent.
+                Err(Failed { error: Error::Silent(why), is_replay: true }) => {
+                    return Err(Error::Refused(why));
+                }
+                Err(failed) => return Err(failed.error),
+                Ok(made) => return charge.answered(&new, &Refund::entry(&made)),
+            }
+        }
+    }
+}
+
+/// Returns an id that is safe in a path.
+fn id(text: &str) -> Result<&str, Error> {
+    let fits = !text.is_empty()
+        && text.len() <= METHOD_CHARS_MAX
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+    if fits { Ok(text) } else { Err(Error::NoIntent(text.to_owned())) }
+}
+
+impl Provider for Stripe {
+    fn name(&self) -> &'static str {
+        "stripe"
+    }
+    fn is_test(&self) -> bool {
+        let key = self.config.key.reveal();
+        key.starts_with("sk_test_") || key.starts_with("rk_test_")
+    }
+    fn knows_method(&self, method: &str) -> bool {
+        method.starts_with("pm_") && id(method).is_ok()
+    }
+    fn owns(&self, id: &str) -> bool {
+        let is_its = ["pi_", "dp_", "du_"].iter().any(|kind| id.starts_with(kind));
+        is_its && !id.starts_with(sandbox::INTENT)
+    }
+    fn offered(&self) -> &[(&'static str, &'static str)] {
+        if self.is_test() && self.config.publishable_key.is_empty() {
+            &[
+                ("pm_card_visa", "Test Visa card: succeeds"),
+                ("pm_card_visa_chargeDeclined", "Test card: declined"),
+                ("pm_card_threeDSecure2Required", "Test card: needs 3-D Secure"),
+            ]
+        } else {
+            &[]
+        }
+    }
+    fn card_form(&self, amount: u64, currency: &str) -> Option<CardForm> {
+        let key = Some(self.config.publishable_key.clone()).filter(|key| !key.is_empty())?;
+        let amount = Some(amount).filter(|it| self.can_charge("", *it, currency))?;
+        Some(CardForm {
+            script_url: SCRIPT_URL,
+            key,
+            amount: units::counted(amount, currency).ok()?,
+            capture: self.capture_method(),
+            policy: SCRIPT_POLICY,
+        })
+    }
+    fn can_charge(&self, _method: &str, amount: u64, currency: &str) -> bool {
+        units::counted(amount, currency).is_ok() && amount >= units::minimum(currency)
+    }
+    fn least_charge(&self, _method: &str, currency: &str) -> u64 {
+        units::minimum(currency)
+    }
+    fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
+        Box::pin(self.create_intent(new))
+    }
+    fn confirm<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
+        let mut form = Form::default();
+        if !self.config.return_url.is_empty() {
+            form = form.with("return_url", &self.config.return_url);
+        }
+        Box::pin(self.act(intent, "confirm", form))
+    }
+    fn capture<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
+        Box::pin(self.act(intent, "capture", Form::default()))
+    }
+    fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
+        Box::pin(self.act(intent, "cancel", Form::default()))
+    }
+    fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
+        Box::pin(async move { self.read(intent).await?.read() })
+    }
+    fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
+        Box::pin(async move { Ok(self.walk_back(request, last).await?.intents) })
+    }
+    fn trail<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Trail> {
+        Box::pin(self.walk_back(request, last))
+    }
+    fn refund(&self, new: NewRefund) -> Answer<'_, String> {
+        Box::pin(self.pay_back(new))
+    }
+    fn notice(
+        &self,
+        of: &str,
+        signature: &str,
+        body: &[u8],
+        now_s: u64,
+    ) -> Result<Notice, NoticeRefused> {
+        if of != self.name() || self.config.webhook_secrets.is_empty() {
+            return Err(NoticeRefused::NotTaken);
+        }
+        let secrets = &self.config.webhook_secrets;
+        signature::check(secrets, signature, body, now_s).map_err(|refused| match refused {
+            signature::Refused::Unreadable => {
+                NoticeRefused::Unreadable("Stripe-Signature can't be read")
+            }
+            signature::Refused::Wrong => NoticeRefused::NotSigned("it is not signed by Stripe"),
+            signature::Refused::NotNow => {
+                NoticeRefused::NotSigned("its signature is too old, or from the future")
+            }
+        })?;
+        event::read(body).ok_or(NoticeRefused::Unreadable("the body is no event"))
+    }
+    fn dispute<'a>(&'a self, dispute: &'a str) -> Answer<'a, Dispute> {
+        Box::pin(async move {
+            let path = format!("/v1/disputes/{}", id(dispute)?);
+            let found: WireDispute = self.call(Method::GET, &path, None, None, dispute).await?;
+            Ok(found.read())
+        })
+    }
+    fn facts<'a>(&'a self, intent: &'a str) -> Answer<'a, Facts> {
+        Box::pin(async move {
+            let path = format!("/v1/payment_intents/{}?expand[]=latest_charge", id(intent)?);
+            let paid: Paid = self.call(Method::GET, &path, None, None, intent).await?;
+            Ok(paid.facts())
+        })
+    }
+    fn paid_back<'a>(&'a self, intent: &'a str) -> Answer<'a, PaidBack> {
+        Box::pin(async move {
+            let refunds = self.refunds_of(id(intent)?).await?;
+            let (stand, fail): (Vec<_>, Vec<_>) = refunds.into_iter().partition(Refund::stands);
+            Ok(PaidBack {
+                amount: stand.iter().map(Refund::minor).sum(),
+                lists_chargebacks: false,
+                failed: fail.into_iter().map(|refund| refund.id).collect(),
+            })
+        })
+    }
+}

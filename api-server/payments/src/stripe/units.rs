@@ -1,0 +1,95 @@
+//! Conversion between Stripe's units of money and ours. Mostly it counts in the currency's minor unit, as we do; where
+//! it does not, a charge would be a hundred times too great or too small.
+
+use crate::provider::Error;
+use crate::saga::NOT_CHARGEABLE;
+
+/// Currencies without a minor unit that Stripe counts in hundredths.
+const AS_HUNDREDTHS: &[&str] = &["ISK", "UGX"];
+/// Currencies with hundredths that Stripe counts in whole units.
+const AS_WHOLE: &[&str] = &["MGA"];
+/// Currencies with thousandths, of which the last digit must be zero.
+const TENS_OF_THOUSANDTHS: &[&str] = &["BHD", "JOD", "KWD", "OMR", "TND"];
+
+/// The least amount that Stripe moves, in the minor unit; all others are multiples of it.
+pub(super) fn least(currency: &str) -> u64 {
+    let among = |list: &[&str]| list.contains(&currency);
+    if among(AS_WHOLE) {
+        100
+    } else if among(TENS_OF_THOUSANDTHS) {
+        10
+    } else {
+        1
+    }
+}
+
+/// Returns the smallest amount that Stripe charges, in the minor unit. Stripe lists these amounts by the currency in
+/// which it pays out, and converts other currencies, where it may refuse slightly more than this. See
+/// https://docs.stripe.com/currencies.
+pub(super) fn minimum(currency: &str) -> u64 {
+    match currency {
+        "AUD" | "BRL" | "CAD" | "CHF" | "EUR" | "INR" | "JPY" | "NZD" | "SGD" | "USD" => 50,
+        "GBP" => 30,
+        "BGN" => 100,
+        "AED" | "MYR" | "PLN" | "RON" => 200,
+        "DKK" => 250,
+        "NOK" | "SEK" => 300,
+        "HKD" => 400,
+        "MXN" | "THB" => 1_000,
+        "CZK" => 1_500,
+        "HUF" => 17_500,
+        _ => 0,
+    }
+}
+
+/// Returns `minor` in the unit that Stripe counts in. Refused if Stripe can't charge exactly that.
+pub(super) fn counted(minor: u64, currency: &str) -> Result<u64, Error> {
+    let among = |list: &[&str]| list.contains(&currency);
+    let refused = || Error::Refused(NOT_CHARGEABLE.to_owned());
+    if !minor.is_multiple_of(least(currency)) {
+        Err(refused())
+    } else if among(AS_HUNDREDTHS) {
+        minor.checked_mul(100).ok_or_else(refused)
+    } else if among(AS_WHOLE) {
+        Ok(minor / 100)
+    } else {
+        Ok(minor)
+    }
+}
+
+/// Converts an `amount` of Stripe's to the minor unit.
+pub(super) fn minor(amount: u64, currency: &str) -> u64 {
+    let among = |list: &[&str]| list.contains(&currency);
+    if among(AS_HUNDREDTHS) {
+        amount / 100
+    } else if among(AS_WHOLE) {
+        amount.saturating_mul(100)
+    } else {
+        amount
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_charged_is_what_it_costs() {
+        for (cost, currency, wanted) in [
+            (16_000, "USD", Some(16_000)),
+            (500, "JPY", Some(500)),
+            (500, "ISK", Some(50_000)),
+            (500, "UGX", Some(50_000)),
+            (50_000, "MGA", Some(500)),
+            (50_001, "MGA", None),
+            (12_340, "KWD", Some(12_340)),
+            (12_345, "KWD", None),
+        ] {
+            let told = counted(cost, currency).ok();
+            assert_eq!(told, wanted, "{cost} {currency}");
+            if let Some(told) = told {
+                assert_eq!(minor(told, currency), cost, "{cost} {currency}");
+            }
+        }
+    }
+}

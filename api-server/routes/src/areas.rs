@@ -1,0 +1,167 @@
+//! Standing areas: requests for places in them, and their numbers of places.
+
+use api_app::layout::Layout;
+use api_base::money::Amount;
+use api_base::places::{AreaId, PlaceKind, places, shown_type};
+use api_base::problem::Problem;
+use rowlock_client::types::{Booking, Event, EventId};
+use rowlock_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use utoipa::ToSchema;
+
+use crate::seat_ids::SEATS_MAX;
+
+/// Characters of a bad id that a problem repeats.
+const NAMED_CHARS_MAX: usize = 64;
+
+/// Places in a standing area.
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct AreaRequest {
+    /// An id from `areas` of `GET /events/{eventId}/seats`. Each area at most once.
+    area_id: String,
+    #[schema(minimum = 1, maximum = 100)]
+    quantity: u32,
+    /// Names of ticket types, one for each place. All are of the event's first type unless given.
+    ticket_types: Option<Vec<String>>,
+}
+
+/// Index of an area, number of places, and their ticket types.
+pub(crate) type AreaWish = (u32, u32, Vec<String>);
+
+/// Returns the index of the event's area that a field of a request names.
+pub(crate) fn index(event: EventId, field: &str, id: &str) -> Result<u32, Problem> {
+    id.parse::<AreaId>().ok().and_then(|area| area.index_in(event)).ok_or_else(|| {
+        let named: String = id.chars().take(NAMED_CHARS_MAX).collect();
+        let what = format!("{field}: the event has no area with this id");
+        Problem::new(ErrorCode::AreaUnknown, what).with("areaId", json!(named))
+    })
+}
+
+/// Returns the requested areas by index, in the order of the map.
+pub(crate) fn read(event: EventId, wishes: &[AreaRequest]) -> Result<Vec<AreaWish>, Problem> {
+    if wishes.len() > SEATS_MAX {
+        let what =
+            format!("areas has {} areas; one booking may have {SEATS_MAX} places", wishes.len());
+        return Err(Problem::new(ErrorCode::TooManySeats, what).with("maxSeats", json!(SEATS_MAX)));
+    }
+    let mut areas: Vec<AreaWish> = Vec::with_capacity(wishes.len());
+    for wish in wishes {
+        let area = index(event, "areas", &wish.area_id)?;
+        if areas.iter().any(|(other, ..)| *other == area) {
+            return Err(Problem::field("areas", "has the same area twice"));
+        }
+        if wish.quantity == 0 || wish.quantity as usize > SEATS_MAX {
+            return Err(Problem::field("areas.quantity", format!("must be 1 to {SEATS_MAX}")));
+        }
+        let types = named_types("areas.ticketTypes", wish.ticket_types.as_deref(), wish.quantity)?;
+        areas.push((area, wish.quantity, types));
+    }
+    // The cluster numbers places in areas in the order of the request, and lists them in that of the
+    // map: sorted, both are the same.
+    areas.sort_unstable();
+    Ok(areas)
+}
+
+/// Returns the ticket type of each place; an empty name for each if the request names none.
+pub(crate) fn named_types(
+    field: &str,
+    names: Option<&[String]>,
+    places: u32,
+) -> Result<Vec<String>, Problem> {
+    let count = usize::try_from(places).unwrap_or(usize::MAX);
+    match names {
+        None => Ok(vec![String::new(); count]),
+        Some(names) if names.len() != count => {
+            Err(Problem::field(field, format!("needs a name for each of the {places} places")))
+        }
+        Some(names) if names.iter().any(|name| name.trim().is_empty()) => {
+            Err(Problem::field(field, "must not have an empty name"))
+        }
+        Some(names) => Ok(names.to_vec()),
+    }
+}
+
+/// A standing area of an event.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct AreaView<'a> {
+    id: String,
+    name: &'a str,
+    category: &'a str,
+    #[schema(value_type = f64)]
+    price: Amount,
+    /// Number of places. If the event has capacities with dates, of all these days together.
+    capacity: u32,
+    held: u32,
+    sold: u32,
+    /// Taken out of sale by the organiser.
+    blocked: u32,
+    /// Places on public sale, without those reserved for channels, and no more than there are tickets left.
+    available: u32,
+}
+
+pub(crate) fn of_event<'a>(event: &Event, layout: &'a Layout) -> Vec<AreaView<'a>> {
+    let map = &layout.map;
+    let areas = (0..).zip(map.areas.iter().zip(&event.areas));
+    let view = |(index, (area, counts)): (u32, (&'a rowlock_proto::seat_map::Area, _))| {
+        let counts: &rowlock_client::types::AreaCounts = counts;
+        let category = usize::from(area.category);
+        let price = event.spec.prices.get(category).copied().unwrap_or(0);
+        AreaView {
+            id: AreaId::new(event.id, index).to_string(),
+            name: &area.name,
+            category: map.categories.get(category).map_or("", |it| it.name.as_str()),
+            price: Amount::new(price, &event.spec.currency),
+            capacity: counts.capacity,
+            held: counts.held,
+            sold: counts.sold,
+            blocked: counts.blocked,
+            available: counts.available(),
+        }
+    };
+    areas.map(view).collect()
+}
+
+/// Places of a booking in one standing area.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct BookedAreaView {
+    area_id: String,
+    pub(crate) name: String,
+    pub(crate) quantity: usize,
+    /// Of one place.
+    #[schema(value_type = f64)]
+    price: Amount,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ticket_type: Option<String>,
+    /// Numbers of the places in the booking.
+    places: Vec<u32>,
+}
+
+pub(crate) fn of_booking(booking: &Booking, layout: &Layout) -> Vec<BookedAreaView> {
+    let mut views: Vec<((u32, u64, &str), BookedAreaView)> = Vec::new();
+    for place in places(booking) {
+        let PlaceKind::Area(area) = place.kind else { continue };
+        let as_others = (area, place.price, place.ticket_type);
+        match views.last_mut() {
+            Some((last, view)) if *last == as_others => {
+                view.quantity += 1;
+                view.places.push(place.number);
+            }
+            Some(_) | None => {
+                let view = BookedAreaView {
+                    area_id: AreaId::new(booking.event, area).to_string(),
+                    name: layout.area_name(area).to_owned(),
+                    quantity: 1,
+                    price: Amount::new(place.price, &booking.currency),
+                    ticket_type: shown_type(place.ticket_type),
+                    places: vec![place.number],
+                };
+                views.push((as_others, view));
+            }
+        }
+    }
+    views.into_iter().map(|(_, view)| view).collect()
+}

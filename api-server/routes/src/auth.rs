@@ -1,0 +1,228 @@
+//! Registration, signing in and out, email verification and password reset.
+
+use api_app::accounts::{self, Registration};
+use api_app::app::App;
+use api_app::auth::emails;
+use api_app::auth::sessions::{self, Session};
+use api_app::http::{Caller, IdempotencyKey, Json, reply};
+use api_base::problem::Problem;
+use api_base::query::Query;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::user_view::UserView;
+use crate::values;
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = NewAccount)]
+pub(crate) struct Register {
+    email: String,
+    #[schema(min_length = 8, max_length = 256)]
+    password: String,
+    #[serde(default)]
+    #[schema(max_length = 100)]
+    first_name: Option<String>,
+    #[serde(default)]
+    #[schema(max_length = 100)]
+    last_name: Option<String>,
+    #[serde(default)]
+    #[schema(max_length = 20)]
+    phone: Option<String>,
+}
+
+#[derive(Deserialize, ToSchema)]
+pub(crate) struct Login {
+    email: String,
+    password: String,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct TokenRefresh {
+    refresh_token: String,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = Tokens)]
+pub(crate) struct TokenView {
+    access_token: String,
+    refresh_token: String,
+    /// Seconds until the access token expires.
+    expires_in: u64,
+    #[schema(value_type = values::TokenType)]
+    token_type: &'static str,
+    user: UserView,
+}
+
+impl TokenView {
+    pub(crate) fn of(session: Session) -> Self {
+        Self {
+            user: UserView::of(&session.user),
+            access_token: session.access,
+            refresh_token: session.refresh,
+            expires_in: session.expires_in_s,
+            token_type: "Bearer",
+        }
+    }
+}
+
+/// Create an account.
+///
+/// The answer signs the new user in.
+#[utoipa::path(post, path = "/auth/register", tag = "accounts", request_body = Register,
+    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 201, description = "The account and its tokens", body = TokenView),
+        (status = 409, description = "email-taken"), (status = 422, description = "invalid")))]
+pub(crate) async fn register(
+    State(app): State<App>,
+    key: IdempotencyKey,
+    body: Json<Register>,
+) -> Result<Response, Problem> {
+    let request = key.request("", "POST /auth/register");
+    app.recent.check(&request, body.fingerprint)?;
+    let Register { email, password, first_name, last_name, phone } = body.value;
+    let registration = Registration {
+        email,
+        password,
+        first_name: first_name.unwrap_or_default(),
+        last_name: last_name.unwrap_or_default(),
+        phone: phone.unwrap_or_default(),
+    };
+    let session = accounts::register(&app, registration, &request).await?;
+    Ok(reply::json(StatusCode::CREATED, &TokenView::of(session)))
+}
+
+/// Sign in.
+///
+/// The answer has an access token, which goes into the header `Authorization: Bearer` of all other
+/// requests, and a refresh token for the next one. A user has at most 16 sessions: another one ends
+/// the session that was unused for longest.
+#[utoipa::path(post, path = "/auth/login", tag = "accounts", request_body = Login,
+    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 200, description = "Tokens", body = TokenView),
+        (status = 401, description = "wrong-credentials; session-ended: the session that this request had started"),
+        (status = 429, description = "rate-limited")))]
+pub(crate) async fn login(
+    State(app): State<App>,
+    key: IdempotencyKey,
+    body: Json<Login>,
+) -> Result<Response, Problem> {
+    let Login { email, password } = body.value;
+    let session = accounts::sign_in(&app, &email, password, &key).await?;
+    Ok(reply::json(StatusCode::OK, &TokenView::of(session)))
+}
+
+/// Get new tokens for a refresh token.
+///
+/// Each refresh token is used once: the answer has the next. Repeating the request gives the same
+/// answer for ten seconds, and with an Idempotency-Key for as long as the next token is unused. A
+/// used token that comes later than that ends the session.
+#[utoipa::path(post, path = "/auth/refresh", tag = "accounts", request_body = TokenRefresh,
+    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 200, description = "Tokens", body = TokenView),
+        (status = 401, description = "not-signed-in, session-ended")))]
+pub(crate) async fn refresh(
+    State(app): State<App>,
+    key: IdempotencyKey,
+    body: Json<TokenRefresh>,
+) -> Result<Response, Problem> {
+    let session = sessions::refresh(&app, &body.value.refresh_token, &key).await?;
+    Ok(reply::json(StatusCode::OK, &TokenView::of(session)))
+}
+
+/// Sign out.
+///
+/// Ends the session of this token, or all sessions of the user. Access tokens that exist stay valid
+/// until they expire, which takes an hour at most, but no longer show tickets, pay or change
+/// anything that lasts.
+#[utoipa::path(post, path = "/auth/logout", tag = "accounts", security(("bearer" = [])),
+    params(("everywhere" = Option<bool>, Query, description = "true: end all sessions of the user")),
+    responses((status = 204, description = "Signed out"),
+        (status = 401, description = "not-signed-in")))]
+pub(crate) async fn logout(
+    State(app): State<App>,
+    caller: Caller,
+    query: Query,
+) -> Result<Response, Problem> {
+    sessions::end(&app, &caller, query.flag("everywhere")?).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+#[derive(Deserialize, ToSchema)]
+pub(crate) struct EmailVerification {
+    /// From the link in the email.
+    token: String,
+}
+
+/// Verify an email address.
+///
+/// The token is in the link of the email. It only proves access to the mailbox: before you send it, make sure that the
+/// person is signed in to the account or knows its password. Somebody else may have opened the link.
+#[utoipa::path(post, path = "/auth/verify-email", tag = "accounts", request_body = EmailVerification,
+    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 204, description = "The address is verified"),
+        (status = 422, description = "link-unknown, idempotency-key-reused")))]
+pub(crate) async fn verify_email(
+    State(app): State<App>,
+    key: IdempotencyKey,
+    body: Json<EmailVerification>,
+) -> Result<Response, Problem> {
+    app.recent.check(&key.request("", "POST /auth/verify-email"), body.fingerprint)?;
+    emails::verify(&app, &body.value.token).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+#[derive(Deserialize, ToSchema)]
+pub(crate) struct PasswordResetRequest {
+    email: String,
+}
+
+/// Send an email to reset a password.
+///
+/// The answer is the same whether the account exists or not.
+#[utoipa::path(post, path = "/auth/password-reset", tag = "accounts", request_body = PasswordResetRequest,
+    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 202, description = "If the account exists, an email is on its way"),
+        (status = 422, description = "idempotency-key-reused"),
+        (status = 429, description = "rate-limited")))]
+pub(crate) async fn forgotten(
+    State(app): State<App>,
+    key: IdempotencyKey,
+    body: Json<PasswordResetRequest>,
+) -> Result<Response, Problem> {
+    app.recent.check(&key.request("", "POST /auth/password-reset"), body.fingerprint)?;
+    emails::send_reset(&app, &body.value.email, "/")?;
+    Ok(StatusCode::ACCEPTED.into_response())
+}
+
+#[derive(Deserialize, ToSchema)]
+pub(crate) struct PasswordReset {
+    /// From the link in the email.
+    token: String,
+    #[schema(min_length = 8, max_length = 256)]
+    password: String,
+}
+
+/// Set a new password with the token from the email.
+///
+/// Ends all sessions, revokes all API keys of the account, and removes its phone number.
+#[utoipa::path(post, path = "/auth/password-reset/confirm", tag = "accounts", request_body = PasswordReset,
+    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 204, description = "The password is changed"),
+        (status = 422, description = "link-unknown, invalid, idempotency-key-reused")))]
+pub(crate) async fn reset(
+    State(app): State<App>,
+    key: IdempotencyKey,
+    body: Json<PasswordReset>,
+) -> Result<Response, Problem> {
+    let request = key.request("", "POST /auth/password-reset/confirm");
+    app.recent.check(&request, body.fingerprint)?;
+    let PasswordReset { token, password } = body.value;
+    emails::reset(&app, &token, password, &request).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}

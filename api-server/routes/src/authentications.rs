@@ -1,0 +1,98 @@
+//! Stands in for the customer's bank, and its 3-D Secure, where the money is play money.
+
+use api_app::app::App;
+use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
+use api_app::payment::reconcile;
+use api_base::problem::Problem;
+use api_payments::provider::{Error, IntentState};
+use api_payments::saga::Look;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::values;
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct PaymentAuthentication {
+    /// From the answer of the payment.
+    client_secret: String,
+    /// True if the customer confirms the payment.
+    success: bool,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct AuthenticationView {
+    payment_id: String,
+    #[schema(value_type = values::AuthenticationStatus)]
+    status: &'static str,
+}
+
+/// Simulate 3-D Secure in the sandbox.
+///
+/// Confirms or refuses the payment in place of the customer's bank. With a real payment provider
+/// the bank's own page does this. The payment continues at once; send the payment again for its
+/// result.
+#[utoipa::path(post, path = "/payments/{paymentId}/authenticate", tag = "bookings",
+    security(("bearer" = [])), request_body = PaymentAuthentication,
+    params(("paymentId" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 200, description = "The result", body = AuthenticationView),
+        (status = 404, description = "not-found: no payment with this id waits for authentication, or the provider is \
+            not the sandbox"),
+        (status = 422, description = "idempotency-key-reused"),
+        (status = 503, description = "payment-provider-down: send it again")))]
+pub(crate) async fn authenticate(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+    body: Json<PaymentAuthentication>,
+) -> Result<Response, Problem> {
+    let request = key.request(&caller.subject, &format!("POST /payments/{id}/authenticate"));
+    app.recent.check(&request, body.fingerprint)?;
+    let PaymentAuthentication { client_secret, success } = body.value;
+    let (state, _) = answered(&app, &id, &client_secret, success).await?;
+    let status = match state {
+        IntentState::Succeeded => "SUCCEEDED",
+        IntentState::Declined(_) | IntentState::Refused(_) => "DECLINED",
+        IntentState::Canceled => "CANCELED",
+        IntentState::RequiresConfirmation
+        | IntentState::RequiresAction(_)
+        | IntentState::Approved
+        | IntentState::Processing
+        | IntentState::Authorized => "PROCESSING",
+    };
+    Ok(reply::json(StatusCode::OK, &AuthenticationView { payment_id: id, status }))
+}
+
+/// Sends the customer's answer to the provider, and continues the payment. Returns the payment's state and the
+/// booking's id.
+pub async fn answered(
+    app: &App,
+    intent: &str,
+    secret: &str,
+    done: bool,
+) -> Result<(IntentState, String), Problem> {
+    let intent =
+        app.provider.authenticate(intent, secret, done).await.map_err(|error| match error {
+            Error::Silent(_) | Error::Down(_) => Problem::new(
+                ErrorCode::PaymentProviderDown,
+                "the payment provider does not answer; send it again",
+            ),
+            Error::NoIntent(_) | Error::Refused(_) | Error::Pending(_) => not_found(),
+        })?;
+    if let Ok(booking) = intent.booking.parse() {
+        // The reconciler does it otherwise.
+        reconcile::settle(app, booking, |_| Look::News).await;
+    }
+    Ok((intent.state, intent.booking))
+}
+
+pub fn not_found() -> Problem {
+    Problem::new(ErrorCode::NotFound, "no payment with this id waits for authentication here")
+}

@@ -1,0 +1,133 @@
+//! Requests for the best free seats. Names are converted to the cluster's numbers here.
+
+use std::collections::BTreeSet;
+
+use api_app::app::App;
+use api_app::find;
+use api_base::money::Decimal;
+use api_base::problem::Problem;
+use rowlock_client::types::{Best, EventId, Together};
+use rowlock_proto::ErrorCode;
+use serde::Deserialize;
+use serde_json::json;
+use utoipa::ToSchema;
+
+use crate::areas::named_types;
+use crate::seat_ids::SEATS_MAX;
+
+/// The best free seats: close to the stage, and without leaving a single seat between others.
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(example = json!({"quantity": 2}))]
+pub(crate) struct BestAvailable {
+    #[schema(minimum = 1, maximum = 100)]
+    quantity: u32,
+    /// Names of price categories. All unless given.
+    #[serde(default)]
+    categories: Vec<String>,
+    /// Names of sections. All unless given.
+    #[serde(default)]
+    sections: Vec<String>,
+    /// The highest price of one seat.
+    #[schema(value_type = Option<f64>, minimum = 0)]
+    max_price: Option<Decimal>,
+    #[serde(default)]
+    together: SeatProximity,
+    /// At least one wheelchair place, and companion seats for the others.
+    #[serde(default)]
+    accessible: bool,
+    /// Names of ticket types, one for each seat. All are of the event's first type unless given.
+    ticket_types: Option<Vec<String>>,
+}
+
+/// Proximity of the seats. preferred: side by side, else in one row, else in groups as large as possible. same-row: in
+/// one row. adjacent: side by side.
+#[derive(Clone, Copy, Default, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+enum SeatProximity {
+    #[default]
+    Preferred,
+    SameRow,
+    Adjacent,
+}
+
+impl BestAvailable {
+    /// Returns the ticket type of each seat; an empty name for each if the request names none.
+    pub(crate) fn types(&self) -> Result<Vec<String>, Problem> {
+        named_types("bestAvailable.ticketTypes", self.ticket_types.as_deref(), self.quantity)
+    }
+
+    /// Converts the request for the cluster, or returns what is wrong with it.
+    pub(crate) async fn read(self, app: &App, event: EventId) -> Result<Best, Problem> {
+        let quantity = usize::try_from(self.quantity).unwrap_or(usize::MAX);
+        if quantity == 0 || quantity > SEATS_MAX {
+            let what =
+                format!("bestAvailable.quantity is {quantity}; 1 to {SEATS_MAX} are allowed");
+            let field = json!("bestAvailable.quantity");
+            return Err(Problem::new(ErrorCode::Invalid, what).with("field", field));
+        }
+        let layout = find::layout_of(app, event).await?;
+        let map = &layout.map;
+        let price_max = match &self.max_price {
+            None => None,
+            Some(price) => {
+                let known = app.events.get(&app.inventory, event).await?;
+                Some(price.minor(&known.spec.currency).map_err(|error| {
+                    let what = format!("bestAvailable.maxPrice {error}");
+                    let field = json!("bestAvailable.maxPrice");
+                    Problem::new(ErrorCode::Invalid, what).with("field", field)
+                })?)
+            }
+        };
+        let categories = map.categories.iter().map(|category| category.name.as_str());
+        let sections = map.sections.iter().map(|section| section.name.as_str());
+        Ok(Best {
+            quantity: self.quantity,
+            categories: numbers("bestAvailable.categories", &self.categories, categories)?,
+            sections: numbers("bestAvailable.sections", &self.sections, sections)?,
+            price_max,
+            together: match self.together {
+                SeatProximity::Preferred => Together::Preferred,
+                SeatProximity::SameRow => Together::SameRow,
+                SeatProximity::Adjacent => Together::Adjacent,
+            },
+            accessible: self.accessible,
+        })
+    }
+}
+
+/// Returns the numbers of the `wanted` names among the `known` ones, each once. `field` is their name in the request.
+///
+/// A body has room for a hundred thousand names: with duplicates, they would fill the log, and the whole shard would
+/// wait while the section of each seat is searched among them.
+pub(crate) fn numbers<'a>(
+    field: &str,
+    wanted: &[String],
+    known: impl Iterator<Item = &'a str> + Clone,
+) -> Result<Vec<u32>, Problem> {
+    let number = |name: &String| {
+        let found = (0_u32..).zip(known.clone()).find(|(_, other)| other == name);
+        found.map(|(number, _)| number).ok_or_else(|| {
+            let names: Vec<&str> = known.clone().collect();
+            Problem::field(field, "has a name that the seating plan does not have")
+                .with("allowed", json!(names))
+        })
+    };
+    let mut seen = BTreeSet::new();
+    wanted.iter().filter(|name| seen.insert(*name)).map(number).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_counts_once_however_often_it_comes() {
+        let known = ["Stalls", "Balcony", "Box"];
+        let many: Vec<String> =
+            ["Box", "Stalls"].repeat(50_000).into_iter().map(str::to_owned).collect();
+        let found = numbers("sections", &many, known.into_iter()).unwrap();
+        assert_eq!(found, [2, 0]);
+        assert!(numbers("sections", &["Pit".to_owned()], known.into_iter()).is_err());
+    }
+}

@@ -1,0 +1,285 @@
+//! A booking as the API shows it, to its buyer and to those who sell for its event.
+
+use api_app::access::{self, Act};
+use api_app::app::App;
+use api_app::find;
+use api_app::http::{Caller, reply};
+use api_app::layout::{Layout, SeatLabel};
+use api_base::money::Amount;
+use api_base::places::{PlaceKind, places, shown_type};
+use api_base::problem::Problem;
+use api_base::time;
+use api_payments::test_mode::plain;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_client::Answered;
+use rowlock_client::types::{Booking, BookingState};
+use rowlock_proto::SeatId;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::areas::{self, BookedAreaView};
+use crate::booked_money::{ChargebackView, ReceiptView, RefundView, paid_and_left};
+use crate::returns::RefundPolicyView;
+use crate::risk_view::RiskView;
+use crate::taxes::TaxLineView;
+use crate::tickets::{TicketView, ticket_views};
+use crate::user_view::PersonView;
+use crate::values;
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct BookingView {
+    pub(crate) booking_id: String,
+    pub(crate) booking_reference: String,
+    event_id: String,
+    user_id: String,
+    /// The buyer. Shown to those who sell for the event, and to buyers without an account.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    buyer: Option<PersonView>,
+    #[schema(value_type = values::BookingStatus)]
+    pub(crate) status: &'static str,
+    pub(crate) seats: Vec<BookedSeatView>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    areas: Vec<BookedAreaView>,
+    /// Discount of the promotion. It is included in `totalAmount`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    discount: Option<Amount>,
+    /// Fees on top of the prices. They are included in `totalAmount`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    fees: Option<Amount>,
+    /// Price of the places that the booking has, with fees and discount. A refund in part lowers it, and so does the
+    /// release of places. If everything was refunded, it is the price of the places that went last.
+    #[schema(value_type = f64)]
+    total_amount: Amount,
+    /// Sum that was paid for it, also if it was refunded since. Missing if nothing was paid, as is `remainingAmount`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    paid_amount: Option<Amount>,
+    /// Rest of `paidAmount` after all refunds, paid and owed. 0 if everything was refunded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    remaining_amount: Option<Amount>,
+    /// Tax that is part of `totalAmount`, by rate.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    taxes: Vec<TaxLineView>,
+    currency: String,
+    /// The promotion's code.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    promotion: Option<String>,
+    /// The channel through which it was booked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    channel: Option<String>,
+    created_at: String,
+    expires_at: String,
+    /// Seconds until the hold expires.
+    pub(crate) time_remaining: u64,
+    /// The payment provider's id. Present once the booking was paid, also after a refund, as is
+    /// `confirmedAt`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    payment_id: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    confirmed_at: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    decline_reason: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) tickets: Option<Vec<TicketView>>,
+    /// Sales without a payment provider.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    receipts: Vec<ReceiptView>,
+    /// Money that a bank took back. Only shown to organisers.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    chargebacks: Vec<ChargebackView>,
+    /// Paid and owed refunds.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    refunds: Vec<RefundView>,
+    /// Refund policy for the customer. Missing if nothing can be returned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refund_policy: Option<RefundPolicyView>,
+    /// Signs of fraud. Only shown to organisers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    risk: Option<RiskView>,
+    /// Fees for places that the customer returned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    return_fees: Option<Amount>,
+    /// Only if it was booked without a token: send this as `Authorization: Bearer` to pay, and for all else about the
+    /// booking and its tickets. Whoever has it can use the tickets.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) order_token: Option<String>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct BookedSeatView {
+    id: String,
+    /// The number of the place in the booking.
+    place: u32,
+    pub(crate) section: String,
+    pub(crate) row: String,
+    pub(crate) seat_number: String,
+    #[schema(value_type = f64)]
+    price: Amount,
+    /// Such as Child. Missing if the event has no ticket types.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ticket_type: Option<String>,
+}
+
+impl BookedSeatView {
+    /// Returns the seats of a booking, without its places in areas.
+    pub(crate) fn all(booking: &Booking, layout: &Layout) -> Vec<Self> {
+        let seats = places(booking).filter_map(|place| {
+            let PlaceKind::Seat(seat) = place.kind else { return None };
+            let SeatLabel { section, row, seat_number, .. } = SeatLabel::of(layout, seat);
+            let id = SeatId::new(booking.event, seat).to_string();
+            let price = Amount::new(place.price, &booking.currency);
+            let (place, ticket_type) = (place.number, shown_type(place.ticket_type));
+            Some(Self { id, place, section, row, seat_number, price, ticket_type })
+        });
+        seats.collect()
+    }
+}
+
+pub(crate) const fn status(state: BookingState) -> &'static str {
+    match state {
+        BookingState::Held | BookingState::Paying | BookingState::Capturing => "PENDING",
+        BookingState::Confirmed => "CONFIRMED",
+        BookingState::Released => "CANCELLED",
+        BookingState::Expired => "EXPIRED",
+        BookingState::RefundDue | BookingState::Refunded => "REFUNDED",
+    }
+}
+
+/// Returns the seconds for which the seats are still held, as seen at `now_ms`.
+pub fn remaining_s(booking: &Booking, now_ms: u64) -> u64 {
+    match booking.state {
+        BookingState::Held => booking.expires_ms.saturating_sub(now_ms).div_ceil(1_000),
+        // The seats stay for as long as the payment may take.
+        BookingState::Paying => {
+            let until_ms = booking.payment_deadline_ms.max(booking.expires_ms);
+            until_ms.saturating_sub(now_ms).div_ceil(1_000)
+        }
+        BookingState::Capturing
+        | BookingState::Confirmed
+        | BookingState::Released
+        | BookingState::Expired
+        | BookingState::RefundDue
+        | BookingState::Refunded => 0,
+    }
+}
+
+impl BookingView {
+    /// Returns the view as of `now_ms`: for the answer to a new hold, the time when it was made. Only callers who
+    /// organise the event (`organises`) see chargebacks and other details that are not for the buyer.
+    pub(crate) fn of(
+        app: &App,
+        caller: &Caller,
+        booking: &Booking,
+        layout: &Layout,
+        now_ms: u64,
+        organises: bool,
+    ) -> Self {
+        let confirmed = booking.state == BookingState::Confirmed;
+        let paid = booking.state.was_paid();
+        // The owner's name in the token: the booking only has the id that is made from it.
+        let owner = || caller.subject.clone();
+        let user_id = if caller.user == booking.user { owner() } else { booking.user.to_string() };
+        let declined = booking.decline_reason.clone();
+        let extras = &booking.extras;
+        let amount = |minor| (minor != 0).then(|| Amount::new(minor, &booking.currency));
+        let word = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
+        let refunds = extras.refunds.iter();
+        let refunds = refunds.map(|refund| RefundView::of(refund, &booking.currency));
+        let policy = extras.refund_policy;
+        let (paid_minor, left_minor) = paid_and_left(booking);
+        Self {
+            booking_id: booking.id.to_string(),
+            booking_reference: booking.id.reference().to_string(),
+            event_id: booking.event.to_string(),
+            user_id,
+            buyer: None,
+            status: status(booking.state),
+            seats: BookedSeatView::all(booking, layout),
+            areas: areas::of_booking(booking, layout),
+            discount: amount(extras.discount),
+            fees: amount(extras.fees),
+            total_amount: Amount::new(booking.total, &booking.currency),
+            paid_amount: amount(paid_minor),
+            remaining_amount: amount(paid_minor)
+                .map(|_| Amount::new(left_minor, &booking.currency)),
+            taxes: TaxLineView::all(&extras.taxes, &booking.currency),
+            currency: booking.currency.clone(),
+            promotion: word(&extras.promotion),
+            channel: word(&extras.channel),
+            created_at: time::rfc3339(booking.created_ms),
+            expires_at: time::rfc3339(booking.expires_ms),
+            time_remaining: remaining_s(booking, now_ms),
+            payment_id: word(&plain(&booking.intent).to_owned()).filter(|_| paid),
+            confirmed_at: (paid && booking.confirmed_ms != 0)
+                .then(|| time::rfc3339(booking.confirmed_ms)),
+            decline_reason: (!paid && !declined.is_empty()).then_some(declined),
+            tickets: confirmed.then(|| ticket_views(app, booking, layout)),
+            receipts: ReceiptView::all(booking, organises),
+            chargebacks: if organises { ChargebackView::all(booking) } else { Vec::new() },
+            refunds: refunds.collect(),
+            refund_policy: policy.map(|it| RefundPolicyView::of(it, &booking.currency)),
+            risk: extras.risk.as_deref().filter(|_| organises).map(RiskView::of),
+            return_fees: extras.money.as_ref().and_then(|money| amount(money.return_fees)),
+            order_token: None,
+        }
+    }
+}
+
+/// Returns the answer to a new hold, as of the time when it was made, so that a repeat gets the same answer.
+pub(crate) fn granted(
+    app: &App,
+    caller: &Caller,
+    held: &Answered<Booking>,
+    layout: &Layout,
+    order_token: Option<String>,
+) -> Response {
+    let granted_ms = held.value.created_ms;
+    let view = BookingView::of(app, caller, &held.value, layout, granted_ms, false);
+    let view = BookingView { order_token, ..view };
+    reply::created(held.at, &view, &format!("/bookings/{}", held.value.id))
+}
+
+/// Returns the booking as the answer to a request that changed it.
+pub(crate) async fn shown(
+    app: &App,
+    caller: &Caller,
+    booking: Answered<Booking>,
+) -> Result<Response, Problem> {
+    let view = view_of(app, caller, &booking).await.map_err(Problem::once_done)?;
+    Ok(reply::at(StatusCode::OK, booking.at, &view))
+}
+
+pub(crate) async fn view_of(
+    app: &App,
+    caller: &Caller,
+    booking: &Answered<Booking>,
+) -> Result<BookingView, Problem> {
+    let layout = find::layout_of(app, booking.value.event).await?;
+    let now_ms = booking.at.log_time_ms.max(time::now_ms());
+    let organises = organises(app, caller, &booking.value).await;
+    let mut view = BookingView::of(app, caller, &booking.value, &layout, now_ms, organises);
+    // Callers who see bookings of others are sellers, and see the buyer. The request was carried out, so a name that
+    // can't be read now is no error.
+    view.buyer = PersonView::of_buyer(&booking.value);
+    if booking.value.user != caller.user {
+        if view.buyer.is_none() {
+            view.buyer = PersonView::of(app, booking.value.user).await.ok();
+        }
+        // Sellers must not get in with the buyer's tickets.
+        view.tickets = view.tickets.map(|all| all.into_iter().map(TicketView::uncoded).collect());
+    }
+    Ok(view)
+}
+
+/// Returns true if the booking has details for managers of the event, and the caller is one. Most have none.
+pub(crate) async fn organises(app: &App, caller: &Caller, booking: &Booking) -> bool {
+    (booking.extras.money.is_some() || booking.extras.risk.is_some())
+        && access::may_besides(app, caller, Act::Manage, booking.event).await
+}

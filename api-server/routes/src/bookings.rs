@@ -1,0 +1,262 @@
+//! Bookings: creates, shows and releases them.
+
+use std::time::Instant;
+
+use api_app::access::{self, Act};
+use api_app::app::App;
+use api_app::auth::orders;
+use api_app::http::body::BOOKING_BYTES_MAX;
+use api_app::http::idempotency::Request;
+use api_app::http::rate_limit::{self, Policy};
+use api_app::http::{Caller, CallerOrGuest, IdempotencyKey, Json, Path, reply};
+use api_app::metrics::BookingStatus;
+use api_app::{find, risk_checks};
+use api_base::problem::Problem;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_client::types::{Booking, BookingId, BookingState, Cart, EventId, Position, UserId};
+use rowlock_client::{Answered, Error, key};
+use rowlock_proto::ErrorCode;
+use serde::Deserialize;
+use serde_json::json;
+use utoipa::ToSchema;
+
+use crate::areas::AreaRequest;
+use crate::best_available::BestAvailable;
+use crate::booking_view::{BookingView, granted, view_of};
+use crate::buyers::{self, NewBuyer};
+use crate::cart::cart_of;
+use crate::codes;
+use crate::fields::{CODE_BYTES_MAX, text};
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct NewBooking {
+    event_id: String,
+    /// Ids from `GET /events/{eventId}/seats`, each once.
+    #[schema(min_items = 1, max_items = 100)]
+    seat_ids: Option<Vec<String>>,
+    /// Names of ticket types, one for each of `seatIds`. All are of the event's first type unless given.
+    ticket_types: Option<Vec<String>>,
+    /// Lets the server choose seats. Can be combined with `seatIds` and `areas`: at most 100 places
+    /// in all.
+    best_available: Option<BestAvailable>,
+    /// Places in standing areas. Can be combined with seats.
+    #[schema(min_items = 0, max_items = 100)]
+    areas: Option<Vec<AreaRequest>>,
+    /// Gives access to a channel, such as a presale. Upper and lower case and spaces around it make
+    /// no difference.
+    #[schema(min_length = 1, max_length = 64)]
+    access_code: Option<String>,
+    /// The pass from the event's waiting room. It can be left out: the server knows who was
+    /// admitted.
+    session_token: Option<String>,
+    /// If given, it must be the caller.
+    user_id: Option<String>,
+    /// The buyer, if it is not the user of the token. Without a token it is required, with an email address: the
+    /// answer then has an `orderToken`.
+    buyer: Option<NewBuyer>,
+}
+
+/// Holds all of the seats or none.
+pub async fn hold(
+    app: &App,
+    caller: &Caller,
+    event: EventId,
+    cart: Cart,
+    code: Option<&str>,
+    request: &Request,
+) -> Result<Answered<Booking>, Problem> {
+    access::may_buy(app, caller).await?;
+    risk_checks::before_hold(app, caller.user, event).await?;
+    let asked = async {
+        let (inventory, user, key) = (&app.inventory, caller.user, request.key());
+        let held = if let Some(code) = code {
+            inventory.hold_with_code(event, cart.clone(), code, user, key).await
+        } else if cart.best.is_none() && cart.areas.is_empty() && cart.types.is_empty() {
+            inventory.hold(event, &cart.seats, user, key).await
+        } else {
+            inventory.hold_cart(event, cart.clone(), user, key).await
+        };
+        let Err(refused) = held else { return held };
+        let typed = code.unwrap_or_default();
+        match codes::instead(app, event, typed, request, &refused).await? {
+            Some((code, key)) => inventory.hold_with_code(event, cart, &code, user, key).await,
+            None => Err(refused),
+        }
+    };
+    let held = counted(app, caller, event, asked);
+    match code {
+        Some(_) => rate_limit::with_code(&app.limiter, caller.user, held).await,
+        None => held.await,
+    }
+}
+
+/// Runs a request for a hold, and counts its result in the metrics.
+pub(crate) async fn counted(
+    app: &App,
+    caller: &Caller,
+    event: EventId,
+    asked: impl Future<Output = Result<Answered<Booking>, Error>>,
+) -> Result<Answered<Booking>, Problem> {
+    let started = Instant::now();
+    app.metrics.booking(BookingStatus::attempt);
+    let held = asked.await;
+    app.metrics.booking_took(started.elapsed());
+    if held.is_ok() {
+        app.metrics.seats_took(started.elapsed());
+    }
+    app.metrics.booking(match &held {
+        Ok(_) => BookingStatus::success,
+        Err(Error::Refused(_)) => BookingStatus::refused,
+        Err(Error::Unknown | Error::Unavailable { .. }) => BookingStatus::failed,
+    });
+    match held {
+        Ok(held) => {
+            if held.at.first_index == 0 {
+                app.lapses.made(&held.value);
+            }
+            Ok(held)
+        }
+        Err(error) => Err(access::refused(app, caller, event, error).await),
+    }
+}
+
+/// Hold seats.
+///
+/// All of them or none, for the time that `expiresAt` says. At least one of `seatIds`,
+/// `bestAvailable` and `areas` is needed. Pay with `POST /bookings/{bookingId}/payment`; a
+/// promotion code goes to `POST /bookings/{bookingId}/promotion` before that.
+///
+/// People without an account send no token, but a `buyer` with an email address. The answer has an `orderToken`, which
+/// is the bearer token for all that is done with this booking. The buyer gets the same as a link by email.
+#[utoipa::path(post, path = "/bookings", tag = "bookings", security(("bearer" = [])),
+    request_body = NewBooking,
+    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 201, description = "The seats are held", body = BookingView),
+        (status = 400, description = "malformed: also if seatIds, bestAvailable and areas are all missing"),
+        (status = 403, description = "not-allowed: userId is not the caller; access-code-unknown; queue-pass-needed; \
+            order-refused: the caller held too often and did not pay"),
+        (status = 409, description = "seat-taken, not-enough-seats, not-together, sale-not-open, \
+            sale-paused, sale-closed, booking-limit-reached, limit-exceeded, order-limit-exceeded, held-limit-exceeded, \
+            too-many-lapsed-holds, ticket-type-limit, capacity-reached, single-seat-left, seat-kept, quota-kept, channel-full, \
+            channel-closed, access-code-used-up, waitlist-first"),
+        (status = 422, description = "seat-unknown, seat-of-another-event, seat-repeated, no-seats, \
+            area-unknown, ticket-type-unknown, too-many-seats, idempotency-key-reused")))]
+pub(crate) async fn create(
+    State(app): State<App>,
+    CallerOrGuest(caller): CallerOrGuest,
+    key: IdempotencyKey,
+    body: Json<NewBooking, BOOKING_BYTES_MAX>,
+) -> Result<Response, Problem> {
+    const ROUTE: &str = "POST /bookings";
+    let new = body.value;
+    let buyer = new.buyer.map(NewBuyer::read).transpose()?;
+    let is_guest = caller.is_none();
+    let (caller, request) = match (caller, &buyer) {
+        (Some(caller), _) => {
+            let request = key.request(&caller.subject, ROUTE);
+            (caller, request)
+        }
+        (None, Some(buyer)) if !buyer.email.is_empty() => {
+            orders::welcome(&app, &buyer.email, &key, ROUTE)?
+        }
+        (None, _) => {
+            let what = "send a token as Authorization: Bearer, or a buyer with an email address";
+            return Err(Problem::new(ErrorCode::NotSignedIn, what));
+        }
+    };
+    caller.must_be(new.user_id.as_deref())?;
+    app.recent.check(&request, body.fingerprint)?;
+    // First of all: refusals name sections and categories, and those of a draft must stay private.
+    let sold = access::known_event(&app, &new.event_id, Some(&caller)).await?;
+    let event = sold.id;
+    let pass = new.session_token.as_deref();
+    if pass.is_some_and(|pass| !app.tokens.is_pass_of(caller.user, event, pass)) {
+        let what = "sessionToken is not a pass of the caller for this event";
+        let problem = Problem::new(ErrorCode::QueuePassNeeded, what);
+        return Err(problem.with("field", json!("sessionToken")));
+    }
+    let (seats, areas) = (new.seat_ids.as_deref(), new.areas.as_deref());
+    let types = new.ticket_types.as_deref();
+    let cart = cart_of(&app, event, seats, types, new.best_available, areas).await?;
+    let code = new.access_code.as_deref();
+    code.map_or(Ok(()), |code| text("accessCode", code, CODE_BYTES_MAX))?;
+    // Before the hold: if this failed afterwards, the answer would say that nothing was done.
+    let layout = find::layout_of(&app, event).await?;
+    let email = buyer.as_ref().map(|buyer| buyer.email.clone()).filter(|_| is_guest);
+    // Also before the hold: if it were refused and released afterwards, a repeat would still be told that it is held.
+    if let Some(email) = &email {
+        rate_limit::of_account(&app.limiter, Policy::GuestAccount, email)?;
+    }
+    let held = hold(&app, &caller, event, cart, code, &request).await;
+    if let (Some(email), Err(_)) = (&email, &held) {
+        // Only holds count: on the day of a sale, others often take the seats first.
+        rate_limit::give_back(&app.limiter, Policy::GuestAccount, email);
+    }
+    let held = held?;
+    if let Some(email) = &email
+        && let Err(problem) = orders::within_limit(&app, email, &sold, &held.value).await
+    {
+        // Keeps the places only for a guest who can repeat the request. If the release fails, they expire.
+        if problem.code() == ErrorCode::LimitExceeded || !request.repeatable {
+            drop(give_back(&app, held.value.id, caller.user).await);
+            return Err(problem);
+        }
+        return Err(problem.once_done());
+    }
+    if let Some(buyer) = buyer {
+        buyers::name(&app, &held, buyer).await?;
+    }
+    let token = email.map(|email| orders::token(&app, held.value.id, &email));
+    Ok(granted(&app, &caller, &held, &layout, token))
+}
+
+/// Get a booking.
+///
+/// For its buyer, and for those who sell for its event.
+#[utoipa::path(get, path = "/bookings/{bookingId}", tag = "bookings", security(("bearer" = [])),
+    params(("bookingId" = String, Path, description = "An id or a booking reference")),
+    responses((status = 200, description = "The booking. QR codes are only shown to those who hold the tickets",
+            body = BookingView),
+        (status = 404, description = "booking-not-found")))]
+pub(crate) async fn get(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let found = access::booking_to_see(&app, &id, &caller, Act::Sell).await?;
+    let view = view_of(&app, &caller, &found).await?;
+    Ok(reply::at(StatusCode::OK, found.at, &view))
+}
+
+/// Release a hold.
+///
+/// All its places are free again.
+#[utoipa::path(delete, path = "/bookings/{bookingId}", tag = "bookings", security(("bearer" = [])),
+    params(("bookingId" = String, Path)),
+    responses((status = 204, description = "The seats are free again"),
+        (status = 404, description = "booking-not-found"),
+        (status = 409, description = "booking-expired, booking-state-conflict")))]
+pub(crate) async fn release(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let id = access::own_booking(&app, &id, &caller).await?.value.id;
+    Ok(reply::no_content(give_back(&app, id, caller.user).await?))
+}
+
+/// Releases a hold. If the answer is lost, the booking itself says whether it was released.
+pub async fn give_back(app: &App, id: BookingId, user: UserId) -> Result<Position, Error> {
+    match app.inventory.release(id, user, key::request_key()).await {
+        Ok(released) => Ok(released.at),
+        Err(Error::Unknown) => {
+            let found = app.inventory.booking(id).await.map_err(|_| Error::Unknown)?;
+            let is_released = found.value.state == BookingState::Released;
+            if is_released { Ok(found.at) } else { Err(Error::Unknown) }
+        }
+        Err(error) => Err(error),
+    }
+}

@@ -1,0 +1,281 @@
+//! Buyers of bookings that belong to somebody else: to the clerk who sells at the desk or by telephone, or to a guest
+//! without an account.
+
+use api_app::access::{self, Act};
+use api_app::app::App;
+use api_app::auth::person::{check_email, check_name, check_phone};
+use api_app::auth::{emails, orders};
+use api_app::http::rate_limit::{self, Policy};
+use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
+use api_base::problem::Problem;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_client::types::{Booking, BookingState, Buyer};
+use rowlock_client::{Answered, Error, key};
+use rowlock_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::booking_view::{BookingView, shown, view_of};
+use crate::user_bookings::ListedView;
+
+const ADDRESS_CHARS_MAX: usize = 500;
+const ADDRESS_LINES_MAX: usize = 8;
+/// Bookings that are listed, the newest first.
+const LISTED: u32 = 50;
+
+/// The buyer, for tickets, receipts and emails.
+#[derive(Clone, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = Buyer)]
+pub(crate) struct NewBuyer {
+    /// The tickets are sent here, as a secret link. Required without a token.
+    #[schema(max_length = 254)]
+    email: Option<String>,
+    #[schema(max_length = 100)]
+    name: Option<String>,
+    #[schema(max_length = 20)]
+    phone: Option<String>,
+    /// The postal address, in lines as on an envelope.
+    #[schema(max_length = 500)]
+    address: Option<String>,
+}
+
+impl NewBuyer {
+    pub(crate) fn read(self) -> Result<Buyer, Problem> {
+        let trimmed = |text: Option<String>| text.unwrap_or_default().trim().to_owned();
+        let buyer = Buyer {
+            email: key::normal_email(&self.email.unwrap_or_default()),
+            name: trimmed(self.name),
+            phone: trimmed(self.phone),
+            address: trimmed(self.address),
+        };
+        check(&buyer)?;
+        Ok(buyer)
+    }
+}
+
+fn check(buyer: &Buyer) -> Result<(), Problem> {
+    if !buyer.email.is_empty() {
+        check_email(&buyer.email).map_err(|problem| problem.with("field", "buyer.email".into()))?;
+    }
+    check_name("buyer.name", &buyer.name)?;
+    check_phone(&buyer.phone).map_err(|problem| problem.with("field", "buyer.phone".into()))?;
+    let lines = buyer.address.lines().count();
+    let is_odd = |letter: char| letter.is_control() && letter != '\n';
+    if buyer.address.chars().count() > ADDRESS_CHARS_MAX
+        || lines > ADDRESS_LINES_MAX
+        || buyer.address.chars().any(is_odd)
+    {
+        let what = format!("may have {ADDRESS_LINES_MAX} lines and {ADDRESS_CHARS_MAX} characters");
+        return Err(Problem::field("buyer.address", what));
+    }
+    if *buyer == Buyer::default() {
+        return Err(Problem::field("buyer", "must say something of the buyer"));
+    }
+    Ok(())
+}
+
+/// Reads a guest's name and email address from a form.
+pub fn guest(email: &str, name: &str) -> Result<Buyer, Problem> {
+    let (email, name) = (Some(email.to_owned()), Some(name.to_owned()));
+    let buyer = NewBuyer { email, name, phone: None, address: None }.read()?;
+    must_have_address(&buyer)?;
+    Ok(buyer)
+}
+
+fn must_have_address(buyer: &Buyer) -> Result<(), Problem> {
+    if buyer.email.is_empty() {
+        return Err(Problem::field("buyer.email", "is needed: the tickets are sent there"));
+    }
+    Ok(())
+}
+
+/// Sets the buyer of a new hold. A repeated request must not undo later corrections.
+pub(crate) async fn name(app: &App, held: &Answered<Booking>, buyer: Buyer) -> Result<(), Problem> {
+    let naming = async {
+        let Booking { id, user, .. } = held.value;
+        let is_repeat = held.at.first_index != 0;
+        if !is_repeat || app.inventory.booking(id).await?.value.extras.buyer.is_none() {
+            app.inventory.set_buyer(id, Some(buyer), user).await?;
+        }
+        Ok::<_, Error>(())
+    };
+    naming.await.map_err(|error| Problem::from(error).once_done())
+}
+
+/// Sets the buyer of a guest's hold.
+pub async fn introduce(
+    app: &App,
+    booking: &Booking,
+    buyer: Buyer,
+) -> Result<Answered<Booking>, Problem> {
+    if booking.state != BookingState::Held {
+        let what = "this can only be changed before the payment: ask whoever sells the tickets";
+        return Err(Problem::new(ErrorCode::NotAllowed, what));
+    }
+    let event = app.events.get(&app.inventory, booking.event).await?;
+    rate_limit::of_account(&app.limiter, Policy::GuestAccount, &buyer.email)?;
+    orders::within_limit(app, &buyer.email, &event, booking).await?;
+    Ok(app.inventory.set_buyer(booking.id, Some(buyer), booking.user).await?)
+}
+
+/// Set the buyer of a booking.
+///
+/// For bookings that were sold at the desk or by telephone, and for those of guests. Only the event's sellers and the
+/// buyer see it, it is not in the audit trail, and it can be deleted. If an email address is added or corrected after
+/// the sale, the tickets are sent there, and the link in earlier emails stops working.
+///
+/// Guests can correct their own before they pay. The answer then has a new `orderToken`.
+#[utoipa::path(put, path = "/bookings/{bookingId}/buyer", tag = "bookings", security(("bearer" = [])),
+    request_body = NewBuyer,
+    params(("bookingId" = String, Path, description = "An id or a booking reference")),
+    responses((status = 200, description = "The booking", body = BookingView),
+        (status = 403, description = "not-allowed: the booking belongs to a customer with an account"),
+        (status = 404, description = "booking-not-found"),
+        (status = 422, description = "invalid"),
+        (status = 429, description = "rate-limited")))]
+pub(crate) async fn set(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    body: Json<NewBuyer>,
+) -> Result<Response, Problem> {
+    let (found, sells) = access::own_booking_or(&app, &id, &caller, Act::Sell, false).await?;
+    let (buyer, before) = (body.value.read()?, found.value);
+    if caller.order.is_some() {
+        must_have_address(&buyer)?;
+        let known = introduce(&app, &before, buyer).await?;
+        let token = orders::token(&app, before.id, orders::address(&known.value).unwrap_or(""));
+        let mut view = view_of(&app, &caller, &known).await.map_err(Problem::once_done)?;
+        view.order_token = Some(token);
+        return Ok(reply::at(StatusCode::OK, known.at, &view));
+    }
+    let is_new = !buyer.email.is_empty() && orders::address(&before) != Some(buyer.email.as_str());
+    if !sells && is_new && before.state == BookingState::Confirmed {
+        // Each new address gets a letter, so the limit is not by address.
+        rate_limit::of_account(&app.limiter, Policy::MailAccount, &before.id.to_string())?;
+    }
+    let sells = sells && before.user != caller.user;
+    let set = app.inventory.set_buyer(before.id, Some(buyer), caller.principal(sells)).await?;
+    let (old, new) = (orders::address(&before), orders::address(&set.value));
+    if set.value.state == BookingState::Confirmed && new.is_some() {
+        if old != new {
+            emails::send_booking_link(&app, &set.value, old);
+        }
+        // Also if the address is the same: this may be a repeat of a request that failed here.
+        let listed = Box::pin(app.inventory.list_again(before.id)).await;
+        listed.map_err(|error| Problem::from(error).once_done())?;
+    }
+    shown(&app, &caller, set).await
+}
+
+/// Send the tickets of a booking again.
+///
+/// Sends the buyer a link to the tickets. The caller doesn't need to know the address.
+#[utoipa::path(post, path = "/bookings/{bookingId}/resend", tag = "bookings", security(("bearer" = [])),
+    params(("bookingId" = String, Path, description = "An id or a booking reference")),
+    responses((status = 202, description = "The email is on its way"),
+        (status = 403, description = "not-allowed"),
+        (status = 404, description = "booking-not-found"),
+        (status = 409, description = "booking-state-conflict: it has no tickets, or its buyer no email address"),
+        (status = 429, description = "rate-limited"),
+        (status = 503, description = "unavailable: this server sends no email")))]
+pub(crate) async fn resend(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+) -> Result<StatusCode, Problem> {
+    let (found, sells) = access::own_booking_or(&app, &id, &caller, Act::Sell, false).await?;
+    emails::must_carry(&app)?;
+    if !sells {
+        let user = found.value.user.to_string();
+        let to = orders::address(&found.value).unwrap_or(&user);
+        rate_limit::of_account(&app.limiter, Policy::MailAccount, to)?;
+    }
+    emails::send_tickets(&app, &found.value).await?;
+    Ok(StatusCode::ACCEPTED)
+}
+
+/// Delete the buyer from a booking.
+///
+/// The booking and its tickets stay as they are. The link in the buyer's emails stops working.
+#[utoipa::path(delete, path = "/bookings/{bookingId}/buyer", tag = "bookings", security(("bearer" = [])),
+    params(("bookingId" = String, Path, description = "An id or a booking reference")),
+    responses((status = 204, description = "Nothing is known of the buyer any more"),
+        (status = 403, description = "not-allowed"),
+        (status = 404, description = "booking-not-found")))]
+pub(crate) async fn forget(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let (found, sells) = access::own_booking_or(&app, &id, &caller, Act::Sell, false).await?;
+    if found.value.extras.buyer.is_none() {
+        return Ok(reply::no_content(found.at));
+    }
+    let sells = sells && found.value.user != caller.user;
+    let forgotten = app.inventory.set_buyer(found.value.id, None, caller.principal(sells)).await?;
+    Ok(reply::no_content(forgotten.at))
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct BookingLinksRequest {
+    #[schema(max_length = 254)]
+    email: String,
+}
+
+/// Send a guest the links of their bookings.
+///
+/// For people who bought without an account and can't find the email. The answer is the same whether or not there are
+/// any bookings.
+#[utoipa::path(post, path = "/auth/booking-links", tag = "accounts", request_body = BookingLinksRequest,
+    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 202, description = "If somebody has bought with this address, the links are on their way there"),
+        (status = 422, description = "invalid, idempotency-key-reused"),
+        (status = 429, description = "rate-limited"),
+        (status = 503, description = "unavailable: this server sends no email")))]
+pub(crate) async fn send_links(
+    State(app): State<App>,
+    key: IdempotencyKey,
+    body: Json<BookingLinksRequest>,
+) -> Result<StatusCode, Problem> {
+    app.recent.check(&key.request("", "POST /auth/booking-links"), body.fingerprint)?;
+    let email = key::normal_email(&body.value.email);
+    check_email(&email)?;
+    emails::send_booking_links(&app, &email)?;
+    Ok(StatusCode::ACCEPTED)
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = GuestBookings)]
+struct GuestBookingsView {
+    /// The newest first, at most 50.
+    bookings: Vec<GuestBookingView>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = GuestBooking)]
+struct GuestBookingView {
+    #[serde(flatten)]
+    booking: ListedView,
+    /// Send it as `Authorization: Bearer` for requests about this booking and its tickets.
+    order_token: String,
+}
+
+/// List what I bought without signing in.
+///
+/// Bookings with the email address of the caller's account. The list is empty until the address is verified.
+#[utoipa::path(get, path = "/users/me/guest-bookings", tag = "accounts", security(("bearer" = [])),
+    responses((status = 200, description = "The bookings", body = GuestBookingsView)))]
+pub(crate) async fn of_guest(State(app): State<App>, caller: Caller) -> Result<Response, Problem> {
+    let Answered { value, at } = orders::of_account(&app, &caller, LISTED).await?;
+    let bookings = value.iter().map(|(listing, token)| GuestBookingView {
+        booking: ListedView::of(listing),
+        order_token: token.clone(),
+    });
+    Ok(reply::at(StatusCode::OK, at, &GuestBookingsView { bookings: bookings.collect() }))
+}

@@ -1,0 +1,136 @@
+//! Capacities: how many tickets of some types can be sold together, such as those for Friday and the passes that count
+//! on it.
+
+use std::collections::BTreeSet;
+
+use api_app::app::App;
+use api_app::http::{Caller, Json, Path, reply};
+use api_base::problem::Problem;
+use api_base::time;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_client::key;
+use rowlock_client::terms::{Capacity, Day, EventTerms};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::fields::{NAME_BYTES_MAX, each, text};
+use crate::subject::Subject;
+
+/// Capacities of an event; the core has the same bound.
+const CAPACITIES_MAX: usize = 32;
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct NewCapacity {
+    /// Such as Friday.
+    #[schema(min_length = 1, max_length = 255)]
+    name: String,
+    /// Tickets of these types that can be held or sold at the same time.
+    places: u32,
+    /// Names of the ticket types that count. A type can count towards several capacities.
+    #[schema(min_items = 1)]
+    ticket_types: Vec<String>,
+    /// The day on which these tickets let in, such as 2030-05-17, until six the next morning. Types that are in
+    /// capacities of several days let in once on each. Without any date a ticket lets in once, on any day.
+    date: Option<String>,
+}
+
+impl NewCapacity {
+    fn read(&self, field: &str, zone: &str) -> Result<Capacity, Problem> {
+        text(&format!("{field}.name"), &self.name, NAME_BYTES_MAX)?;
+        let types = format!("{field}.ticketTypes");
+        if self.ticket_types.is_empty() {
+            return Err(Problem::field(&types, "must name a ticket type"));
+        }
+        let mut names = BTreeSet::new();
+        if let Some(twin) = self.ticket_types.iter().position(|it| !names.insert(it)) {
+            return Err(Problem::field(&format!("{types}[{twin}]"), "is there twice"));
+        }
+        let day = |date: &String| {
+            let day = time::door_day(date, zone);
+            let day = day.map(|(from_ms, until_ms)| Day { from_ms, until_ms });
+            let what = "must be a day such as 2030-05-17";
+            day.ok_or_else(|| Problem::field(&format!("{field}.date"), what))
+        };
+        let day = self.date.as_ref().map(day).transpose()?;
+        let (name, ticket_types) = (self.name.clone(), self.ticket_types.clone());
+        Ok(Capacity { name, places: self.places, ticket_types, day })
+    }
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NewCapacities {
+    #[schema(min_items = 0, max_items = 32)]
+    capacities: Vec<NewCapacity>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = Capacity)]
+pub(crate) struct CapacityView {
+    name: String,
+    places: u32,
+    /// Tickets that are left.
+    available: u32,
+    ticket_types: Vec<String>,
+    /// The day on which these tickets let in.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    date: Option<String>,
+}
+
+impl CapacityView {
+    pub(crate) fn all(terms: &EventTerms, zone: &str) -> Vec<Self> {
+        let view = |(it, tickets): &(Capacity, u32)| Self {
+            name: it.name.clone(),
+            places: it.places,
+            available: it.places.saturating_sub(*tickets),
+            ticket_types: it.ticket_types.clone(),
+            date: it.day.map(|day| time::day(day.from_ms, zone)),
+        };
+        terms.capacities.iter().map(view).collect()
+    }
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = Capacities)]
+pub(crate) struct CapacitiesView {
+    capacities: Vec<CapacityView>,
+}
+
+/// Set the capacities of an event.
+///
+/// Each limits how many tickets of some types can be sold together: the hall takes so many people on Friday, and
+/// weekend passes count too. With a date they let in on that day only. They replace the ones before. A capacity can't
+/// be less than its tickets that are held or sold.
+#[utoipa::path(put, path = "/events/{eventId}/capacities", tag = "terms",
+    security(("bearer" = [])), request_body = NewCapacities, params(("eventId" = String, Path)),
+    responses((status = 200, description = "The capacities", body = CapacitiesView),
+        (status = 403, description = "not-allowed: needs the role organiser"),
+        (status = 404, description = "event-not-found"),
+        (status = 409, description = "capacity-in-use (with name and minPlaces), event-state-conflict"),
+        (status = 422, description = "invalid, ticket-type-unknown")))]
+pub(crate) async fn set(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    body: Json<NewCapacities>,
+) -> Result<Response, Problem> {
+    let subject = Subject::find(&app, &id, &caller).await?;
+    let zone = subject.event.spec.time_zone.as_str();
+    let read = |field: &str, new: &NewCapacity| new.read(field, zone);
+    let new = each("capacities", &body.value.capacities, CAPACITIES_MAX, read)?;
+    let mut names = BTreeSet::new();
+    if let Some(twin) = new.iter().position(|it| !names.insert(&it.name)) {
+        return Err(Problem::field(&format!("capacities[{twin}].name"), "is there twice"));
+    }
+    let event = subject.event.id;
+    let changed = app.inventory.set_capacities(event, new, caller.user, key::request_key()).await;
+    subject.changed(changed)?;
+    let found = app.inventory.terms(event, 0, 0).await;
+    let found = found.map_err(|error| Problem::from(error).once_done())?;
+    let view = CapacitiesView { capacities: CapacityView::all(&found.value, zone) };
+    Ok(reply::at(StatusCode::OK, found.at, &view))
+}

@@ -1,0 +1,335 @@
+//! Sales channels, with their reserved places and access codes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use api_app::app::App;
+use api_app::http::body::BOOKING_BYTES_MAX;
+use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
+use api_base::problem::Problem;
+use api_base::time;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_client::key;
+use rowlock_client::terms::Channel;
+use rowlock_proto::SeatId;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::codes::{self, Taken};
+use crate::fields::{CODE_BYTES_MAX, NAME_BYTES_MAX, moment, text};
+use crate::named_seats::SeatSelection;
+use crate::subject::Subject;
+use crate::sums::{bound, shown_bound};
+
+/// Access codes that are added or revoked at one time; the core has the same bound.
+const CODES_MAX: usize = 1_000;
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct NewChannel {
+    /// When sales through the channel begin: with the event's sale unless given.
+    opens_at: Option<String>,
+    /// When the channel closes for good, and its reserved places go on public sale. Without it they
+    /// stay reserved until the channel is deleted.
+    closes_at: Option<String>,
+    /// Limit of places that can be held or sold through the channel. Unlimited unless given.
+    #[schema(minimum = 1)]
+    max_places: Option<u32>,
+    /// Number of places that are reserved for the channel, by price category.
+    #[serde(default)]
+    quotas: BTreeMap<String, u32>,
+}
+
+impl NewChannel {
+    fn read(self, name: String, subject: &Subject) -> Result<Channel, Problem> {
+        text("channel", &name, NAME_BYTES_MAX)?;
+        let time = |field: &str, given: &Option<String>| match given {
+            Some(given) => moment(field, given),
+            None => Ok(0),
+        };
+        let (opens_ms, closes_ms) =
+            (time("opensAt", &self.opens_at)?, time("closesAt", &self.closes_at)?);
+        if closes_ms != 0 && closes_ms <= opens_ms {
+            return Err(Problem::field("closesAt", "must be after opensAt"));
+        }
+        let (names, counts): (Vec<String>, Vec<u32>) = self.quotas.into_iter().unzip();
+        if counts.contains(&0) {
+            return Err(Problem::field("quotas", "must each be 1 or more"));
+        }
+        let categories = subject.categories("quotas", &names)?;
+        let mut quotas: Vec<(u32, u32)> = categories.into_iter().zip(counts).collect();
+        quotas.sort_unstable();
+        let places_max = bound("maxPlaces", self.max_places)?;
+        Ok(Channel { name, opens_ms, closes_ms, places_max, quotas, released: false })
+    }
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct ChannelView {
+    name: String,
+    opens_at: Option<String>,
+    closes_at: Option<String>,
+    max_places: Option<u32>,
+    quotas: BTreeMap<String, u32>,
+    /// The channel is closed, and its reserved places went on public sale.
+    released: bool,
+    /// Places that are held or sold through the channel.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    places: Option<u32>,
+    /// Seats that are reserved for the channel.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kept_seat_ids: Option<Vec<String>>,
+}
+
+impl ChannelView {
+    pub(crate) fn of(channel: &Channel, subject: &Subject) -> Self {
+        let time = |ms: u64| (ms != 0).then(|| time::rfc3339(ms));
+        let quota = |&(category, count): &(u32, u32)| {
+            (subject.layout.category_name(category).to_owned(), count)
+        };
+        Self {
+            name: channel.name.clone(),
+            opens_at: time(channel.opens_ms),
+            closes_at: time(channel.closes_ms),
+            max_places: shown_bound(channel.places_max),
+            quotas: channel.quotas.iter().map(quota).collect(),
+            released: channel.released,
+            places: None,
+            kept_seat_ids: None,
+        }
+    }
+
+    pub(crate) fn with_use(self, places: u32, kept: &[u32], subject: &Subject) -> Self {
+        let id = |&seat: &u32| SeatId::new(subject.event.id, seat).to_string();
+        let kept = kept.iter().map(id).collect();
+        Self { places: Some(places), kept_seat_ids: Some(kept), ..self }
+    }
+}
+
+/// Create or change a channel.
+///
+/// A channel sells places that are reserved for it, such as a presale for members. Only the times
+/// of an existing channel can change.
+#[utoipa::path(put, path = "/events/{eventId}/channels/{channel}", tag = "terms",
+    security(("bearer" = [])), request_body = NewChannel,
+    params(("eventId" = String, Path), ("channel" = String, Path, description = "Its name")),
+    responses((status = 200, description = "The channel", body = ChannelView),
+        (status = 403, description = "not-allowed: needs the role organiser"),
+        (status = 404, description = "event-not-found"),
+        (status = 409, description = "channel-exists: with other limits or quotas, or closed; event-state-conflict; \
+            terms-full"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn put(
+    State(app): State<App>,
+    caller: Caller,
+    Path((id, name)): Path<(String, String)>,
+    body: Json<NewChannel>,
+) -> Result<Response, Problem> {
+    let subject = Subject::find(&app, &id, &caller).await?;
+    let channel = body.value.read(name, &subject)?;
+    let view = ChannelView::of(&channel, &subject);
+    let event = subject.event.id;
+    let changed = app.inventory.put_channel(event, channel, caller.user, key::request_key()).await;
+    let at = subject.changed(changed)?;
+    Ok(reply::at(StatusCode::OK, at, &view))
+}
+
+/// Close a channel.
+///
+/// Its reserved places go on public sale.
+#[utoipa::path(delete, path = "/events/{eventId}/channels/{channel}", tag = "terms",
+    security(("bearer" = [])), params(("eventId" = String, Path), ("channel" = String, Path)),
+    responses((status = 204, description = "It is closed"),
+        (status = 403, description = "not-allowed: needs the role organiser"),
+        (status = 404, description = "event-not-found, channel-not-found"),
+        (status = 409, description = "event-state-conflict")))]
+pub(crate) async fn release(
+    State(app): State<App>,
+    caller: Caller,
+    Path((id, name)): Path<(String, String)>,
+) -> Result<Response, Problem> {
+    let subject = Subject::find(&app, &id, &caller).await?;
+    let event = subject.event.id;
+    let changed =
+        app.inventory.release_channel(event, &name, caller.user, key::request_key()).await;
+    Ok(reply::no_content(subject.changed(changed)?))
+}
+
+/// Reserve free seats for a channel.
+///
+/// All of them or none.
+#[utoipa::path(post, path = "/events/{eventId}/channels/{channel}/seats", tag = "terms",
+    security(("bearer" = [])), request_body = SeatSelection,
+    params(("eventId" = String, Path), ("channel" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 204, description = "They are reserved"),
+        (status = 403, description = "not-allowed: needs the role organiser"),
+        (status = 404, description = "event-not-found, channel-not-found"),
+        (status = 409, description = "seat-taken, seat-kept, channel-closed, event-state-conflict"),
+        (status = 422, description = "seat-unknown, seat-of-another-event, seat-repeated, no-seats, \
+            too-many-seats, idempotency-key-reused")))]
+pub(crate) async fn keep(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path((id, channel)): Path<(String, String)>,
+    body: Json<SeatSelection, BOOKING_BYTES_MAX>,
+) -> Result<Response, Problem> {
+    let subject = Subject::find(&app, &id, &caller).await?;
+    let event = subject.event.id;
+    let route = format!("POST /events/{event}/channels/{channel}/seats");
+    let request = key.request(&caller.subject, &route);
+    app.recent.check(&request, body.fingerprint)?;
+    let seats = body.value.read(event)?;
+    let changed =
+        app.inventory.keep_seats(event, &channel, &seats, caller.user, request.key()).await;
+    Ok(reply::no_content(subject.changed(changed)?))
+}
+
+/// Put reserved seats on public sale.
+///
+/// They can be reserved for any channel.
+#[utoipa::path(post, path = "/events/{eventId}/free-seats", tag = "terms",
+    security(("bearer" = [])), request_body = SeatSelection,
+    params(("eventId" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 204, description = "They are on public sale"),
+        (status = 403, description = "not-allowed: needs the role organiser"),
+        (status = 404, description = "event-not-found"),
+        (status = 409, description = "event-state-conflict"),
+        (status = 422, description = "seat-unknown, seat-of-another-event, seat-repeated, no-seats, \
+            too-many-seats, idempotency-key-reused")))]
+pub(crate) async fn free(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+    body: Json<SeatSelection, BOOKING_BYTES_MAX>,
+) -> Result<Response, Problem> {
+    let subject = Subject::find(&app, &id, &caller).await?;
+    let event = subject.event.id;
+    let request = key.request(&caller.subject, &format!("POST /events/{event}/free-seats"));
+    app.recent.check(&request, body.fingerprint)?;
+    let seats = body.value.read(event)?;
+    let changed = app.inventory.free_seats(event, &seats, caller.user, request.key()).await;
+    Ok(reply::no_content(subject.changed(changed)?))
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct NewAccessCodes {
+    /// Either this or `count` is required. Codes that can be guessed will be: long ones keep a presale for its buyers.
+    #[serde(default)]
+    codes: Vec<String>,
+    /// Number of codes for the server to make. They can't be guessed.
+    #[schema(minimum = 1, maximum = 1000)]
+    count: Option<usize>,
+    /// Limit of bookings that can use each code. Unlimited unless given.
+    max_uses: Option<u32>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = AccessCodesMade)]
+struct MadeCodes {
+    codes: Vec<String>,
+}
+
+fn check_codes(codes: &[String]) -> Result<(), Problem> {
+    if codes.is_empty() || codes.len() > CODES_MAX {
+        return Err(Problem::field("codes", format!("must have 1 to {CODES_MAX}")));
+    }
+    codes.iter().try_for_each(|code| text("codes", code, CODE_BYTES_MAX))
+}
+
+/// Add access codes to a channel.
+///
+/// Codes that exist already stay as they are. Upper and lower case and spaces around a code make no
+/// difference, so a code that differs from another only in them is refused.
+#[utoipa::path(post, path = "/events/{eventId}/channels/{channel}/codes", tag = "terms",
+    security(("bearer" = [])), request_body = NewAccessCodes,
+    params(("eventId" = String, Path), ("channel" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 200, description = "The codes that the server made", body = MadeCodes),
+        (status = 204, description = "They can be used"),
+        (status = 403, description = "not-allowed: needs the role organiser"),
+        (status = 404, description = "event-not-found, channel-not-found"),
+        (status = 409, description = "code-exists, channel-closed, event-state-conflict, terms-full"),
+        (status = 422, description = "invalid, idempotency-key-reused")))]
+pub(crate) async fn add_codes(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path((id, channel)): Path<(String, String)>,
+    body: Json<NewAccessCodes, BOOKING_BYTES_MAX>,
+) -> Result<Response, Problem> {
+    let subject = Subject::find(&app, &id, &caller).await?;
+    let route = format!("POST /events/{}/channels/{channel}/codes", subject.event.id);
+    let request = key.request(&caller.subject, &route);
+    app.recent.check(&request, body.fingerprint)?;
+    let NewAccessCodes { codes, count, max_uses } = body.value;
+    let codes = match count {
+        None => codes,
+        Some(count) if codes.is_empty() && (1..=CODES_MAX).contains(&count) => {
+            codes::make(&app, &request, count)
+        }
+        Some(_) => {
+            let what = format!("must be 1 to {CODES_MAX}, and can't be combined with codes");
+            return Err(Problem::field("count", what));
+        }
+    };
+    check_codes(&codes)?;
+    let uses_max = bound("maxUses", max_uses)?;
+    let event = subject.event.id;
+    let mut taken = Taken::access_codes(&app, event).await?;
+    let codes = codes.iter().map(|code| taken.add(code));
+    let mut codes = codes.collect::<Result<Vec<_>, _>>()?;
+    let mut seen = BTreeSet::new();
+    codes.retain(|code| seen.insert(code.clone()));
+    let made = count.map(|_| MadeCodes { codes: codes.clone() });
+    let changed =
+        app.inventory.add_codes(event, &channel, uses_max, codes, caller.user, request.key()).await;
+    let at = subject.changed(changed)?;
+    Ok(match made {
+        Some(made) => reply::at(StatusCode::OK, at, &made),
+        None => reply::no_content(at),
+    })
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct AccessCodes {
+    #[schema(min_items = 1, max_items = 1000)]
+    codes: Vec<String>,
+}
+
+/// Revoke access codes.
+///
+/// Nothing more can be held with them. Bookings made with them stay.
+#[utoipa::path(post, path = "/events/{eventId}/revoke-codes", tag = "terms",
+    security(("bearer" = [])), request_body = AccessCodes,
+    params(("eventId" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 204, description = "They are revoked"),
+        (status = 403, description = "not-allowed: needs the role organiser; access-code-unknown"),
+        (status = 404, description = "event-not-found"),
+        (status = 409, description = "event-state-conflict"),
+        (status = 422, description = "invalid, idempotency-key-reused")))]
+pub(crate) async fn revoke_codes(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+    body: Json<AccessCodes, BOOKING_BYTES_MAX>,
+) -> Result<Response, Problem> {
+    let subject = Subject::find(&app, &id, &caller).await?;
+    let route = format!("POST /events/{}/revoke-codes", subject.event.id);
+    let request = key.request(&caller.subject, &route);
+    app.recent.check(&request, body.fingerprint)?;
+    check_codes(&body.value.codes)?;
+    let event = subject.event.id;
+    let codes = codes::as_made(&app, event, body.value.codes).await?;
+    let changed = app.inventory.revoke_codes(event, codes, caller.user, request.key()).await;
+    Ok(reply::no_content(subject.changed(changed)?))
+}

@@ -1,0 +1,270 @@
+//! Sales without a payment provider: free bookings, tickets that are given away, and payments at the desk.
+
+use api_app::access::{self, Act};
+use api_app::app::App;
+use api_app::find;
+use api_app::http::body::BOOKING_BYTES_MAX;
+use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
+use api_base::money::{Amount, Decimal};
+use api_base::problem::Problem;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_client::types::{Booking, DirectSale, Event, EventMoney};
+use rowlock_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::areas::AreaRequest;
+use crate::best_available::BestAvailable;
+use crate::booked_money::Paid;
+use crate::booking_view::{BookingView, granted, shown};
+use crate::bookings::counted;
+use crate::buyers::{self, NewBuyer};
+use crate::cart::cart_of;
+use crate::codes;
+use crate::fields::{CODE_BYTES_MAX, NAME_BYTES_MAX, text};
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = DirectSale)]
+pub(crate) struct NewSale {
+    tender: Paid,
+    /// The booking's total. Required for cash, card and invoice.
+    #[schema(value_type = Option<f64>, minimum = 0)]
+    amount: Option<Decimal>,
+    /// The seller's own reference. Required for cash, card and invoice.
+    reference: Option<String>,
+    /// Required for complimentary.
+    reason: Option<String>,
+}
+
+impl NewSale {
+    /// Reads the payment of an exchange's difference, which always has a price.
+    pub(crate) fn of_difference(self, booking: &Booking) -> Result<DirectSale, Problem> {
+        match self.tender {
+            Paid::Cash | Paid::Card | Paid::Invoice => self.read(booking),
+            Paid::Free | Paid::Complimentary => {
+                Err(Problem::field("paid.tender", "must be cash, card or invoice"))
+            }
+        }
+    }
+
+    fn read(self, booking: &Booking) -> Result<DirectSale, Problem> {
+        let amount = self.amount.map(|amount| amount.minor(&booking.currency)).transpose();
+        let amount = amount.map_err(|error| Problem::field("amount", error))?;
+        let (reference, reason) =
+            (self.reference.unwrap_or_default(), self.reason.unwrap_or_default());
+        let none = |field: &str, given: bool| match given {
+            true => Err(Problem::field(field, "must be left out for this tender")),
+            false => Ok(()),
+        };
+        let amount = match self.tender {
+            Paid::Free | Paid::Complimentary => {
+                none("amount", amount.is_some_and(|amount| amount != 0))?;
+                none("reference", !reference.is_empty())?;
+                0
+            }
+            Paid::Cash | Paid::Card | Paid::Invoice => {
+                text("reference", &reference, NAME_BYTES_MAX)?;
+                amount.ok_or_else(|| Problem::field("amount", "is missing"))?
+            }
+        };
+        if self.tender == Paid::Complimentary {
+            text("reason", &reason, NAME_BYTES_MAX)?;
+        } else {
+            none("reason", !reason.is_empty())?;
+        }
+        Ok(DirectSale { tender: self.tender.tender(), amount, reference, reason })
+    }
+}
+
+/// Places for somebody at the desk.
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct DeskBooking {
+    /// Ids from `GET /events/{eventId}/seats`, each once.
+    #[schema(min_items = 1, max_items = 100)]
+    seat_ids: Option<Vec<String>>,
+    /// Names of ticket types, one for each of `seatIds`. All are of the event's first type unless given.
+    ticket_types: Option<Vec<String>>,
+    /// Lets the server choose seats. Can be combined with `seatIds` and `areas`: at most 100 places
+    /// in all.
+    best_available: Option<BestAvailable>,
+    /// Places in standing areas. Can be combined with seats.
+    #[schema(min_items = 0, max_items = 100)]
+    areas: Option<Vec<AreaRequest>>,
+    /// Gives access to a channel, such as a presale. Upper and lower case and spaces around it make
+    /// no difference.
+    #[schema(min_length = 1, max_length = 64)]
+    access_code: Option<String>,
+    /// The buyer: the tickets are sent to their email address once they are sold.
+    buyer: Option<NewBuyer>,
+}
+
+/// Hold places at the desk.
+///
+/// All of them or none. The booking belongs to the seller, who then sells it with `POST
+/// /bookings/{bookingId}/confirm-direct`.
+///
+/// The desk needs no pass of a waiting room, has no limits per user, and also sells while the sale
+/// is paused and before it opens. Limits per order apply, and places that are reserved for a
+/// channel need its access code.
+#[utoipa::path(post, path = "/events/{eventId}/bookings", tag = "bookings",
+    security(("bearer" = [])), request_body = DeskBooking,
+    params(("eventId" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 201, description = "The places are held", body = BookingView),
+        (status = 400, description = "malformed: also if seatIds, bestAvailable and areas are all missing"),
+        (status = 403, description = "not-allowed: needs the role organiser, or seller in the event's \
+            organisation; access-code-unknown"),
+        (status = 404, description = "event-not-found"),
+        (status = 409, description = "seat-taken, not-enough-seats, not-together, event-state-conflict, \
+            sale-closed, booking-limit-reached, order-limit-exceeded, ticket-type-limit, single-seat-left, seat-kept, \
+            capacity-reached, quota-kept, channel-full, channel-closed, access-code-used-up, waitlist-first"),
+        (status = 422, description = "seat-unknown, seat-of-another-event, seat-repeated, no-seats, \
+            area-unknown, ticket-type-unknown, too-many-seats, idempotency-key-reused")))]
+pub(crate) async fn hold(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+    body: Json<DeskBooking, BOOKING_BYTES_MAX>,
+) -> Result<Response, Problem> {
+    let event = access::event(&app, &id, &caller, Act::Sell).await?.value.id;
+    let request = key.request(&caller.subject, &format!("POST /events/{event}/bookings"));
+    app.recent.check(&request, body.fingerprint)?;
+    let new = body.value;
+    let buyer = new.buyer.map(NewBuyer::read).transpose()?;
+    let (seats, areas) = (new.seat_ids.as_deref(), new.areas.as_deref());
+    let types = new.ticket_types.as_deref();
+    let cart = cart_of(&app, event, seats, types, new.best_available, areas).await?;
+    let code = new.access_code.as_deref();
+    code.map_or(Ok(()), |code| text("accessCode", code, CODE_BYTES_MAX))?;
+    // Before the hold: if this failed afterwards, the answer would say that nothing was done.
+    let layout = find::layout_of(&app, event).await?;
+    let (code, seller) = (code.unwrap_or_default(), caller.user);
+    let asked = async {
+        let (desk, key) = (&app.inventory, request.key());
+        let held = desk.hold_at_desk(event, cart.clone(), code, seller, key).await;
+        let Err(refused) = held else { return held };
+        match codes::instead(&app, event, code, &request, &refused).await? {
+            Some((code, key)) => desk.hold_at_desk(event, cart, &code, seller, key).await,
+            None => Err(refused),
+        }
+    };
+    let held = counted(&app, &caller, event, asked).await?;
+    if let Some(buyer) = buyer {
+        buyers::name(&app, &held, buyer).await?;
+    }
+    Ok(granted(&app, &caller, &held, &layout, None))
+}
+
+/// Sell a hold without a payment provider.
+///
+/// Customers can confirm bookings that cost nothing. Organisers can also give tickets away, or sell them for money at
+/// the desk, for the holds of any user.
+#[utoipa::path(post, path = "/bookings/{bookingId}/confirm-direct", tag = "bookings",
+    security(("bearer" = [])), request_body = NewSale,
+    params(("bookingId" = String, Path, description = "An id or a booking reference"),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 200, description = "The booking with its tickets", body = BookingView),
+        (status = 403, description = "not-allowed: needs the role organiser"),
+        (status = 404, description = "booking-not-found"),
+        (status = 409, description = "booking-expired, booking-state-conflict, \
+            payment-in-progress, sale-closed"),
+        (status = 422, description = "amount-mismatch, invalid, idempotency-key-reused")))]
+pub(crate) async fn confirm(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+    body: Json<NewSale>,
+) -> Result<Response, Problem> {
+    let takes = body.value.tender != Paid::Free;
+    let (found, sells) = access::own_booking_or(&app, &id, &caller, Act::Sell, takes).await?;
+    let booking = found.value;
+    let route = format!("POST /bookings/{}/confirm-direct", booking.id);
+    let request = key.request(&caller.subject, &route);
+    app.recent.check(&request, body.fingerprint)?;
+    if takes && !sells {
+        return Err(Act::Sell.not_allowed());
+    }
+    let sale = body.value.read(&booking)?;
+    let principal = caller.principal(sells);
+    let sold = app.inventory.confirm_direct(booking.id, sale, principal, request.key()).await;
+    let sold = sold.map_err(|error| match error.code() {
+        Some(ErrorCode::BookingNotFound) => Problem::booking_not_found(),
+        Some(_) | None => Problem::of_booking(error, &booking),
+    })?;
+    shown(&app, &caller, sold).await
+}
+
+/// Money that an event took in and paid back.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = EventMoney)]
+pub(crate) struct MoneyView {
+    event_id: String,
+    currency: String,
+    /// Charged by payment providers.
+    #[schema(value_type = f64)]
+    provider: Amount,
+    #[schema(value_type = f64)]
+    cash: Amount,
+    #[schema(value_type = f64)]
+    card: Amount,
+    #[schema(value_type = f64)]
+    invoice: Amount,
+    /// Refunds, paid or still owed.
+    #[schema(value_type = f64)]
+    refunded: Amount,
+    /// Refunds that are still owed.
+    #[schema(value_type = f64)]
+    owed: Amount,
+    /// Chargebacks that were not reversed.
+    #[schema(value_type = f64)]
+    charged_back: Amount,
+    /// Number of those chargebacks.
+    chargebacks: u64,
+    /// Bookings that were sold, including those refunded later.
+    bookings_sold: u64,
+    /// Bookings that were given away.
+    complimentary: u64,
+}
+
+impl MoneyView {
+    fn of(event: &Event, sums: &EventMoney) -> Self {
+        let amount = |minor| Amount::new(minor, &event.spec.currency);
+        Self {
+            event_id: event.id.to_string(),
+            currency: event.spec.currency.clone(),
+            provider: amount(sums.provider),
+            cash: amount(sums.cash),
+            card: amount(sums.card),
+            invoice: amount(sums.invoice),
+            refunded: amount(sums.refunded),
+            owed: amount(sums.owed),
+            charged_back: amount(sums.charged_back),
+            chargebacks: sums.chargebacks,
+            bookings_sold: sums.sold,
+            complimentary: sums.complimentary,
+        }
+    }
+}
+
+/// Get what an event took in and paid back.
+#[utoipa::path(get, path = "/events/{eventId}/money", tag = "events", security(("bearer" = [])),
+    params(("eventId" = String, Path)),
+    responses((status = 200, description = "What came in and went back", body = MoneyView),
+        (status = 403, description = "not-allowed: needs the role organiser"),
+        (status = 404, description = "event-not-found")))]
+pub(crate) async fn money(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let event = access::event(&app, &id, &caller, Act::Manage).await?.value;
+    let found = app.inventory.event_money(event.id).await?;
+    Ok(reply::at(StatusCode::OK, found.at, &MoneyView::of(&event, &found.value)))
+}

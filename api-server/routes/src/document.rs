@@ -1,0 +1,457 @@
+//! The OpenAPI document: made from the routes, and completed with everything that they have in common.
+
+mod names;
+#[cfg(test)]
+mod rules;
+mod schemas;
+
+use std::sync::OnceLock;
+
+use axum::response::Response;
+use rowlock_proto::ErrorCode;
+use serde_json::{Map, Value, json};
+use utoipa::OpenApi;
+
+use crate::{
+    api_keys, auth, authentications, blocked, bookings, buyers, capacities, channels, chargebacks,
+    desk, door_list, doors, event_bookings, events, exchanges, holds, imports, lifecycle, live,
+    messages, organisation_keys, organisation_webhooks, organisations, own_events, payments,
+    promotions, provider_webhooks, receipts, refunds, returns, risk, sales, scans, search,
+    seat_maps, seats, shifts, taxes, terms, ticket_downloads, ticket_types, tickets, user_bookings,
+    users, values, venues, waiting_room, waiting_room_positions, waitlist,
+};
+
+#[derive(OpenApi)]
+#[openapi(
+    info(
+        title = "Rowlock",
+        description = "API for selling seats and tickets. Errors are RFC 9457 problem documents.",
+        license(name = "Apache-2.0")
+    ),
+    servers((url = "/api/v1")),
+    paths(
+        openapi_json,
+        auth::register,
+        auth::login,
+        auth::refresh,
+        auth::logout,
+        auth::verify_email,
+        auth::forgotten,
+        auth::reset,
+        buyers::send_links,
+        users::me,
+        users::update,
+        users::delete,
+        users::password,
+        users::verification,
+        users::phone_code,
+        api_keys::list,
+        api_keys::create,
+        api_keys::revoke,
+        api_keys::list_of_user,
+        api_keys::revoke_of_user,
+        user_bookings::list,
+        buyers::of_guest,
+        organisations::mine,
+        organisations::list,
+        organisations::create,
+        organisations::get,
+        organisations::update,
+        organisations::members,
+        organisations::set_role,
+        organisations::remove,
+        organisations::invitations,
+        organisations::invite,
+        organisations::withdraw,
+        organisations::accept,
+        organisation_keys::list,
+        organisation_keys::create,
+        organisation_keys::revoke,
+        organisation_webhooks::list,
+        organisation_webhooks::create,
+        organisation_webhooks::get,
+        organisation_webhooks::update,
+        organisation_webhooks::remove,
+        organisation_webhooks::rotate,
+        organisation_webhooks::test,
+        venues::list,
+        venues::create,
+        venues::get,
+        venues::update,
+        seat_maps::get,
+        search::search,
+        own_events::mine,
+        own_events::of_organisation,
+        events::create,
+        imports::import,
+        events::get,
+        events::update,
+        events::publish,
+        events::cancel,
+        lifecycle::pause,
+        lifecycle::resume,
+        lifecycle::end,
+        lifecycle::set_end,
+        lifecycle::set_times,
+        event_bookings::list,
+        refunds::list,
+        refunds::settle,
+        seats::list,
+        live::state,
+        live::stream,
+        live::socket,
+        desk::hold,
+        desk::money,
+        terms::get,
+        terms::set_limits,
+        terms::set_fees,
+        returns::set,
+        returns::remove,
+        terms::reprice,
+        ticket_types::prices,
+        ticket_types::set,
+        capacities::set,
+        taxes::set,
+        promotions::add,
+        promotions::close,
+        channels::put,
+        channels::release,
+        channels::keep,
+        channels::add_codes,
+        channels::free,
+        channels::revoke_codes,
+        blocked::list,
+        blocked::block,
+        blocked::unblock,
+        blocked::block_places,
+        risk::get,
+        risk::set,
+        risk::orders,
+        waiting_room::open,
+        waiting_room::get,
+        waiting_room::close,
+        waiting_room::set_admission,
+        waiting_room::fix_public_value,
+        waiting_room::reveal,
+        waiting_room_positions::join,
+        waiting_room_positions::mine,
+        waiting_room_positions::leave,
+        waiting_room_positions::stream,
+        waiting_room_positions::socket,
+        waitlist::join,
+        waitlist::mine,
+        waitlist::leave,
+        waitlist::set,
+        waitlist::accept,
+        waitlist::entries,
+        bookings::create,
+        bookings::get,
+        bookings::release,
+        buyers::set,
+        buyers::resend,
+        buyers::forget,
+        chargebacks::mark,
+        chargebacks::reverse,
+        desk::confirm,
+        exchanges::exchange,
+        holds::extend,
+        holds::release,
+        risk::judge,
+        payments::pay,
+        promotions::apply,
+        promotions::take_off,
+        refunds::refund,
+        authentications::authenticate,
+        scans::admissions,
+        scans::merge,
+        scans::void,
+        doors::redeem,
+        doors::leave,
+        door_list::list,
+        messages::send,
+        tickets::get,
+        ticket_downloads::ticket,
+        ticket_downloads::booking,
+        receipts::download,
+        receipts::list,
+        tickets::transfer,
+        doors::unredeem,
+        sales::report,
+        shifts::list,
+        shifts::open,
+        shifts::close,
+        provider_webhooks::stripe,
+        provider_webhooks::paypal,
+    ),
+    components(schemas(
+        ProblemDocument,
+        values::BookingFormat,
+        values::EventSort,
+        values::Paper,
+        values::SalesGroup,
+        values::SeatMapFormat,
+        values::TableFormat,
+        values::TableSeparator,
+        values::TicketFormat,
+    )),
+    modifiers(&Bearer)
+)]
+struct Document;
+
+/// An RFC 9457 problem document. Some codes bring more members, such as `seatIds`.
+#[derive(utoipa::ToSchema)]
+#[expect(dead_code, reason = "describes what `Problem` writes")]
+struct ProblemDocument {
+    /// `urn:rowlock:problem:` and the code.
+    r#type: String,
+    title: String,
+    status: u16,
+    detail: String,
+    /// Stable, for programs. `x-codes` has all of them, each with its status and title.
+    code: String,
+}
+
+/// Codes that are never sent over HTTP.
+const ELSEWHERE: [ErrorCode; 7] = [
+    ErrorCode::IdempotencyKeyInFlight,
+    ErrorCode::NotAcceptable,
+    ErrorCode::ConsumerNotFound,
+    ErrorCode::ConsumerLeased,
+    ErrorCode::ConsumerFenced,
+    ErrorCode::ConsumerPositionAhead,
+    ErrorCode::ConsumerLimitReached,
+];
+
+/// Lists every code that a problem may have, so that clients can handle each.
+fn list_codes(document: &mut Value) {
+    let code = document.pointer_mut("/components/schemas/ProblemDocument/properties/code");
+    let Some(code) = code else { return };
+    let told = ErrorCode::ALL.iter().filter(|code| !ELSEWHERE.contains(code));
+    let all = told.map(|code| {
+        let about = json!({"status": code.http_status(), "title": code.title()});
+        (code.as_str().to_owned(), about)
+    });
+    code["x-codes"] = Value::Object(all.collect());
+}
+
+struct Bearer;
+
+impl utoipa::Modify for Bearer {
+    fn modify(&self, openapi: &mut utoipa::openapi::OpenApi) {
+        use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityScheme};
+        let components = openapi.components.get_or_insert_default();
+        components
+            .add_security_scheme("bearer", SecurityScheme::Http(Http::new(HttpAuthScheme::Bearer)));
+    }
+}
+
+const KEY: &str = "Idempotency-Key";
+/// JSON pointer to the description of a JSON body.
+const JSON: &str = "/content/application~1json";
+/// Examples of path parameters by name, of request bodies by method and path, and of responses by schema. All are
+/// about the same few things.
+const EXAMPLES: &str = include_str!("examples.json");
+
+/// The OpenAPI document.
+pub fn openapi() -> &'static Value {
+    static DOCUMENT: OnceLock<Value> = OnceLock::new();
+    DOCUMENT.get_or_init(|| {
+        // A derived `Serialize` can't fail here.
+        let mut document = serde_json::to_value(Document::openapi()).unwrap_or_default();
+        schemas::complete(&mut document);
+        let examples = serde_json::from_str(EXAMPLES).unwrap_or_default();
+        complete(&mut document, &examples);
+        list_codes(&mut document);
+        document
+    })
+}
+
+/// Get the OpenAPI document.
+#[utoipa::path(get, path = "/openapi.json", tag = "api",
+    responses((status = 200, description = "The OpenAPI document", body = serde_json::Value)))]
+pub(crate) async fn openapi_json() -> Response {
+    api_app::http::reply::json(axum::http::StatusCode::OK, openapi())
+}
+
+/// Adds the parts to each operation that the routes don't describe themselves, and its examples.
+fn complete(document: &mut Value, examples: &Map<String, Value>) {
+    let Some(paths) = document.get_mut("paths").and_then(Value::as_object_mut) else { return };
+    for (path, item) in paths {
+        for (method, operation) in item.as_object_mut().into_iter().flatten() {
+            if let Some(operation) = operation.as_object_mut() {
+                complete_operation(method, path, operation);
+                exemplify(&format!("{} {path}", method.to_uppercase()), operation, examples);
+            }
+        }
+    }
+}
+
+/// Adds examples of parameters, bodies and answers to an operation. An answer gets the example of its schema, or else
+/// that of the operation, unless that one is for the request.
+fn exemplify(name: &str, operation: &mut Map<String, Value>, examples: &Map<String, Value>) {
+    for parameter in
+        operation.get_mut("parameters").and_then(Value::as_array_mut).into_iter().flatten()
+    {
+        let name = format!("{{{}}}", parameter["name"].as_str().unwrap_or_default());
+        if let Some(example) = examples.get(&name).filter(|_| parameter["in"] != "header") {
+            parameter["example"] = example.clone();
+        }
+    }
+    let its_own = examples.get(name);
+    let request = operation.get_mut("requestBody").and_then(|it| it.pointer_mut(JSON));
+    let is_answer = request.is_none();
+    if let Some((request, example)) = request.zip(its_own) {
+        request["example"] = example.clone();
+    }
+    for (_, response) in
+        operation.get_mut("responses").and_then(Value::as_object_mut).into_iter().flatten()
+    {
+        let Some(answer) = response.pointer_mut(JSON) else { continue };
+        let schema = answer["schema"]["$ref"].as_str().and_then(|path| path.rsplit('/').next());
+        let of_schema = schema.and_then(|schema| examples.get(schema));
+        if let Some(example) = of_schema.or(its_own.filter(|_| is_answer)) {
+            answer["example"] = example.clone();
+        }
+    }
+}
+
+/// Returns common statuses with their descriptions, for routes without their own.
+fn common(path: &str, operation: &Map<String, Value>) -> Vec<(&'static str, &'static str)> {
+    let has_body = operation.contains_key("requestBody");
+    let secured = operation.contains_key("security");
+    let mut common = vec![("400", "malformed: the request can't be read")];
+    if secured {
+        common.push(("401", "not-signed-in: there is no token, or it is not valid (any more)"));
+        common.push(("403", "not-allowed: the caller may not do this"));
+    }
+    if path.contains('{') || has_body {
+        common.push(("404", "what the request names is not there, or not for the caller"));
+    }
+    if has_body {
+        common.push(("413", "too-large: the body has too many bytes"));
+        common.push(("415", "unsupported-media-type: the body is not application/json"));
+    }
+    common.push(("422", "invalid: a value is not allowed"));
+    common.push(("429", "rate-limited: too many requests; Retry-After says when to come back"));
+    common
+}
+
+/// Returns the description of 503. It tells "not done" from "perhaps done" by code: clients that confuse them book
+/// twice.
+fn not_now(method: &str, operation: &Map<String, Value>) -> &'static str {
+    let mut parameters =
+        operation.get("parameters").and_then(Value::as_array).into_iter().flatten();
+    if method == "get" {
+        "unavailable, overloaded: Retry-After says when to ask again"
+    } else if parameters.any(|parameter| parameter["name"] == KEY) {
+        "unavailable, overloaded: nothing was done; Retry-After says when to send it again. \
+         unknown-outcome: it may have been done; send the same request with the same Idempotency-Key \
+         again, which tells and does it once. Without a key, look whether it was done before you send \
+         it again"
+    } else {
+        "unavailable, overloaded: nothing was done; Retry-After says when to send it again. \
+         unknown-outcome: it may have been done; the same request again does no more than one would"
+    }
+}
+
+fn complete_operation(method: &str, path: &str, operation: &mut Map<String, Value>) {
+    operation.insert("operationId".to_owned(), json!(names::operation_id(method, path)));
+    let common = common(path, operation);
+    let not_now = not_now(method, operation);
+    let problem = json!({"schema": {"$ref": "#/components/schemas/ProblemDocument"}});
+    let responses = operation.entry("responses").or_insert_with(|| json!({}));
+    for (status, description) in common {
+        if responses.get(status).is_none() {
+            responses[status] = json!({"description": description});
+        }
+    }
+    let its_own = responses.pointer("/503/description").and_then(Value::as_str);
+    let not_now = its_own.map_or_else(|| not_now.to_owned(), |own| format!("{own}. {not_now}"));
+    responses["503"] = json!({"description": not_now});
+    for (status, response) in responses.as_object_mut().into_iter().flatten() {
+        if status.as_str() >= "400" {
+            response["content"] = json!({"application/problem+json": problem});
+        }
+        if ["429", "503"].contains(&status.as_str()) {
+            let seconds = json!({"description": "Seconds", "schema": {"type": "integer"}});
+            response["headers"] = json!({"Retry-After": seconds});
+        }
+    }
+    let parameters = operation.get_mut("parameters").and_then(Value::as_array_mut);
+    for parameter in parameters.into_iter().flatten() {
+        if parameter["in"] == "query" {
+            schemas::of_parameter(parameter);
+        }
+        if parameter["name"] == KEY {
+            parameter["schema"] = json!({"type": "string", "minLength": 1, "maxLength": 255,
+                "pattern": "^[!-~]([ -~]*[!-~])?$"});
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_error_is_a_problem_document_and_every_example_has_its_place() {
+        let document = openapi();
+        let (text, mut operations) = (document.to_string(), Vec::new());
+        for (path, item) in document["paths"].as_object().unwrap() {
+            for (method, operation) in item.as_object().unwrap() {
+                for (status, response) in operation["responses"].as_object().unwrap() {
+                    let is_problem = response["content"].get("application/problem+json").is_some();
+                    assert_eq!(is_problem, status.as_str() >= "400", "{method} {path} {status}");
+                }
+                operations.push(format!("{} {path}", method.to_uppercase()));
+            }
+        }
+        let examples: Map<String, Value> = serde_json::from_str(EXAMPLES).unwrap();
+        for name in examples.keys() {
+            let part = name.trim_matches(['{', '}']);
+            let is_part = part != name && text.contains(&format!("\"name\":\"{part}\""));
+            let is_answer = text.contains(&format!("#/components/schemas/{name}\""));
+            assert!(is_part || is_answer || operations.contains(name), "{name} is of nothing");
+        }
+    }
+
+    /// Looks for codes among all words of a response's description: they are always written in the same way.
+    #[test]
+    fn every_code_is_listed_and_stands_by_its_own_status() {
+        let document = openapi();
+        let codes = &document["components"]["schemas"]["ProblemDocument"]["properties"]["code"];
+        let codes = codes["x-codes"].as_object().unwrap();
+        assert_eq!(codes.len(), ErrorCode::ALL.len() - ELSEWHERE.len());
+        let is_part = |it: char| it.is_ascii_lowercase() || it == '-';
+        for (path, item) in document["paths"].as_object().unwrap() {
+            for (method, operation) in item.as_object().unwrap() {
+                for (status, response) in operation["responses"].as_object().unwrap() {
+                    let said = response["description"].as_str().unwrap();
+                    for word in said.split(|it| !is_part(it)).filter(|it| it.contains('-')) {
+                        let Some(code) = codes.get(word) else { continue };
+                        let what = format!("{method} {path} has {word} at {status}");
+                        assert_eq!(code["status"].to_string(), *status, "{what}");
+                    }
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn it_is_said_whether_something_was_done() {
+        let said = |method: &str, path: &str| {
+            let response = &openapi()["paths"][path][method]["responses"]["503"];
+            response["description"].as_str().unwrap().to_owned()
+        };
+        let looked = said("get", "/bookings/{bookingId}");
+        assert!(!looked.contains("unknown-outcome"), "{looked}");
+        let booked = said("post", "/bookings");
+        assert!(booked.contains("unknown-outcome") && booked.contains("same Idempotency-Key"));
+        assert!(said("post", "/bookings/{bookingId}/payment").starts_with("payment-provider-down"));
+        for item in openapi()["paths"].as_object().unwrap().values() {
+            for operation in item.as_object().unwrap().values() {
+                assert!(operation["responses"].get("504").is_none());
+            }
+        }
+    }
+}

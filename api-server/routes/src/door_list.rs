@@ -1,0 +1,190 @@
+//! Admission list for doors: to find visitors by name, and to know used tickets while there is no network.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use api_app::access::{self, Act};
+use api_app::app::App;
+use api_app::find;
+use api_app::http::{Caller, Path, reply};
+use api_app::layout::{Layout, SeatLabel};
+use api_base::places::{BookedPlace, item, places};
+use api_base::problem::Problem;
+use api_base::query::Query;
+use api_base::time;
+use axum::extract::State;
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::Response;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use rowlock_client::terms::{Day, EventTerms};
+use rowlock_client::types::{Booking, UserId};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::event_bookings::read;
+use crate::tickets::status;
+use crate::user_view::PersonView;
+use crate::values;
+
+/// Default and largest number of bookings on a page.
+const LISTED: usize = 200;
+const LISTED_MAX: usize = 500;
+/// Holders that are read at a time.
+const READS_MAX: usize = 16;
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = DoorList)]
+struct ListView {
+    /// In the order in which they were booked.
+    tickets: Vec<VisitorView>,
+    /// True if this shop takes play money, and its doors admit test tickets.
+    accepts_test_tickets: bool,
+    /// Send it as `cursor` for the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = DoorListTicket)]
+struct VisitorView {
+    ticket_id: String,
+    booking_reference: String,
+    /// Name of the ticket's current holder. Without a name it is the beginning of the email address, or empty.
+    name: String,
+    seat: SeatLabel,
+    #[schema(value_type = values::TicketStatus)]
+    status: &'static str,
+    /// Number of times that the ticket was transferred: codes with a lower number are no longer valid.
+    version: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    redeemed_at: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    door: Option<String>,
+    /// The days on which it lets in, once each. Missing if it lets in once, on any day.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    days: Vec<DayView>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = DoorListDay)]
+struct DayView {
+    from: String,
+    until: String,
+}
+
+impl VisitorView {
+    fn of(
+        booking: &Booking,
+        place: BookedPlace<'_>,
+        people: &BTreeMap<UserId, PersonView>,
+        (layout, terms): (&Layout, &EventTerms),
+    ) -> Self {
+        let day = |day: Day| DayView {
+            from: time::rfc3339(day.from_ms),
+            until: time::rfc3339(day.until_ms),
+        };
+        let holder = place.holder(booking);
+        let (redeemed_at, door) = place.ticket.and_then(|ticket| ticket.redeemed.clone()).unzip();
+        Self {
+            ticket_id: booking.id.ticket(item(place.number)).to_string(),
+            booking_reference: booking.id.reference().to_string(),
+            name: name_of(booking, holder, people),
+            seat: SeatLabel::of_place(layout, place.kind),
+            status: status(booking, place, holder),
+            version: place.version(),
+            redeemed_at: redeemed_at.map(time::rfc3339),
+            door,
+            days: terms.days_of(place.ticket_type).into_iter().map(day).collect(),
+        }
+    }
+}
+
+/// Returns the name of a ticket's holder. Guests and buyers at the desk have theirs in the booking.
+fn name_of(booking: &Booking, holder: UserId, people: &BTreeMap<UserId, PersonView>) -> String {
+    let buyer = booking.extras.buyer.as_deref().filter(|_| holder == booking.user);
+    if let Some(buyer) = buyer {
+        return name([Some(&buyer.name), None], Some(&buyer.email));
+    }
+    people.get(&holder).map_or_else(String::new, |it| {
+        name([it.first_name.as_deref(), it.last_name.as_deref()], it.email.as_deref())
+    })
+}
+
+/// Returns a name by which a visitor is recognised. The list is on many phones, so it has no complete email addresses.
+fn name(names: [Option<&str>; 2], email: Option<&str>) -> String {
+    let names = names.into_iter().flatten().map(str::trim).filter(|name| !name.is_empty());
+    let names: Vec<&str> = names.collect();
+    if !names.is_empty() {
+        return names.join(" ");
+    }
+    let begin = email.and_then(|email| email.rsplit_once('@'));
+    begin.map(|(begin, _)| format!("{begin}@…")).unwrap_or_default()
+}
+
+/// Reads the ticket holders of these bookings.
+async fn holders(app: &App, bookings: &[Booking]) -> Result<BTreeMap<UserId, PersonView>, Problem> {
+    let holders =
+        bookings.iter().flat_map(|booking| places(booking).map(move |place| place.holder(booking)));
+    let holders: BTreeSet<UserId> = holders.collect();
+    let reads = holders.into_iter().map(|user| async move {
+        let person = PersonView::of(app, user).await?;
+        Ok::<_, Problem>((user, person))
+    });
+    stream::iter(reads).buffered(READS_MAX).try_collect().await
+}
+
+/// List the tickets of an event for a door.
+///
+/// With the names of their holders, so that a door finds visitors who can't show a code. A door
+/// without a network also learns from it which tickets were used before.
+#[utoipa::path(get, path = "/events/{eventId}/door-list", tag = "tickets",
+    security(("bearer" = [])),
+    params(("eventId" = String, Path),
+        ("cursor" = Option<String>, Query, description = "nextCursor of the previous page"),
+        ("limit" = Option<usize>, Query, minimum = 1, maximum = 500, description = "How many bookings a page has; 200 by default")),
+    responses((status = 200, description = "Tickets of paid bookings", body = ListView),
+        (status = 403, description = "not-allowed: this needs the role door"),
+        (status = 404, description = "event-not-found"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn list(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    query: Query,
+) -> Result<Response, Problem> {
+    let event = access::event(&app, &id, &caller, Act::Admit).await?.value.id;
+    let limit = query.limit(LISTED, LISTED_MAX)?;
+    let unknown = |_| Problem::field("cursor", "must be the nextCursor of an earlier answer");
+    let after: u32 = query.get("cursor").map_or(Ok(0), |cursor| cursor.parse().map_err(unknown))?;
+    let found = read(&app, event, Some("CONFIRMED"), after, limit).await?;
+    let (bookings, next_cursor) = (found.bookings, found.next.map(|next| next.to_string()));
+    let people = holders(&app, &bookings).await?;
+    let layout = find::layout_of(&app, event).await?;
+    let terms = app.inventory.terms(event, 0, 0).await?.value;
+    let (people, known) = (&people, (&*layout, &terms));
+    let tickets = bookings.iter().flat_map(|booking| {
+        places(booking).map(move |place| VisitorView::of(booking, place, people, known))
+    });
+    let tickets = tickets.collect();
+    let accepts_test_tickets = app.provider.is_test();
+    let view = ListView { tickets, accepts_test_tickets, next_cursor };
+    let mut response = reply::json(StatusCode::OK, &view);
+    let never = HeaderValue::from_static("private, no-store");
+    response.headers_mut().insert(header::CACHE_CONTROL, never);
+    Ok(response)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_visitor_without_a_name_is_known_by_the_beginning_of_the_address() {
+        let anna = Some("anna@example.org");
+        assert_eq!(name([Some("Anna"), Some(" Ek ")], anna), "Anna Ek");
+        assert_eq!(name([Some(""), Some("Ek")], anna), "Ek");
+        assert_eq!(name([Some(" "), None], anna), "anna@…");
+        assert_eq!(name([None, None], None), "");
+    }
+}

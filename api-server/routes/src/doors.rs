@@ -1,0 +1,313 @@
+//! Admission at the door: redeems each ticket once, and undoes mistakes.
+
+use api_app::access::{self, Act};
+use api_app::app::App;
+use api_app::find;
+use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
+use api_app::layout::SeatLabel;
+use api_base::places::{BookedPlace, item, places, shown_type};
+use api_base::problem::Problem;
+use api_base::query::Query;
+use api_base::time;
+use api_documents::tickets::{self, Stub};
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_client::Answered;
+use rowlock_client::types::{Booking, BookingState, EventId, TicketId};
+use rowlock_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use utoipa::ToSchema;
+
+use crate::fields::text;
+use crate::tickets::{is_only_play, place_of, status, stub_of};
+use crate::values;
+
+pub(crate) const DOOR_BYTES_MAX: usize = 64;
+pub(crate) const CODE_BYTES_MAX: usize = 512;
+/// Time in which a door can undo an admission. Later its staff can't tell any more who went in.
+const DOOR_UNDOES_MS: u64 = 10 * 60 * 1_000;
+/// Request name of scans for their idempotency keys, online and later.
+pub(crate) const REDEEM: &str = "POST /tickets/redeem";
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Scan {
+    /// The content of the ticket's QR code. Exactly one of `code`, `ticketId` and `bookingReference` is required.
+    code: Option<String>,
+    /// The id of the ticket, for visitors who can't show their code.
+    ticket_id: Option<String>,
+    /// The reference of the booking, for visitors who can't show their code. If the booking has several
+    /// tickets, the answer lists them.
+    booking_reference: Option<String>,
+    /// Name of the door.
+    door: String,
+    /// The event that the door lets in to. A ticket of another event is refused, and stays good.
+    event_id: Option<String>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct AdmissionView {
+    ticket_id: String,
+    event_id: String,
+    booking_reference: String,
+    seat: SeatLabel,
+    /// Such as Child. Missing if the event has no ticket types.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ticket_type: Option<String>,
+    #[schema(value_type = values::AdmissionStatus)]
+    status: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    redeemed_at: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    door: Option<String>,
+}
+
+/// Let a ticket in. The same Idempotency-Key again is the same scan.
+///
+/// A ticket for several days lets in once on each of them.
+#[utoipa::path(post, path = "/tickets/redeem", tag = "tickets", security(("bearer" = [])),
+    request_body = Scan,
+    params(("Idempotency-Key" = Option<String>, Header, description = "Makes repeating safe")),
+    responses((status = 200, description = "Welcome", body = AdmissionView),
+        (status = 403, description = "not-allowed: this needs the role door"),
+        (status = 404, description = "ticket-not-found, booking-not-found, event-not-found"),
+        (status = 409, description = "ticket-of-another-event (with eventId, eventName and eventDate), \
+            ticket-redeemed (with door and redeemedAt), ticket-not-today (with validFrom, if it lets in later), \
+            ticket-replaced, ticket-void, payment-not-captured"),
+        (status = 422, description = "invalid (with tickets, if the booking has several), idempotency-key-reused")))]
+pub(crate) async fn redeem(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    body: Json<Scan>,
+) -> Result<Response, Problem> {
+    let request = key.request(&caller.subject, REDEEM);
+    app.recent.check(&request, body.fingerprint)?;
+    let (stub, booking) = scanned(&app, &caller, &body.value).await?;
+    let (door, place) = (&body.value.door, u32::from(stub.ticket.item()));
+    let let_in = app
+        .inventory
+        .redeem_ticket(booking.id, place, stub.version, door, caller.user, request.key())
+        .await?;
+    answer(&app, stub.ticket, let_in).await
+}
+
+/// Let a visitor out who may come back.
+///
+/// The ticket is good for another admission. For visitors who show it: a mistake is undone by `unredeem`.
+#[utoipa::path(post, path = "/tickets/leave", tag = "tickets", security(("bearer" = [])),
+    request_body = Scan,
+    params(("Idempotency-Key" = Option<String>, Header, description = "Makes repeating safe")),
+    responses((status = 200, description = "See you later", body = AdmissionView),
+        (status = 403, description = "not-allowed: this needs the role door"),
+        (status = 404, description = "ticket-not-found, booking-not-found, event-not-found"),
+        (status = 409, description = "ticket-of-another-event (with eventId, eventName and eventDate), \
+            ticket-not-redeemed, ticket-replaced, ticket-void, payment-not-captured"),
+        (status = 422, description = "invalid (with tickets, if the booking has several), idempotency-key-reused")))]
+pub(crate) async fn leave(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    body: Json<Scan>,
+) -> Result<Response, Problem> {
+    let request = key.request(&caller.subject, "POST /tickets/leave");
+    app.recent.check(&request, body.fingerprint)?;
+    let (stub, booking) = scanned(&app, &caller, &body.value).await?;
+    if place_of(&booking, stub.ticket).is_some_and(|place| place.version() != stub.version) {
+        return Err(Problem::new(ErrorCode::TicketReplaced, "the ticket was passed on"));
+    }
+    let place = u32::from(stub.ticket.item());
+    let out = app.inventory.unredeem_ticket(booking.id, place, caller.user, request.key()).await?;
+    answer(&app, stub.ticket, out).await
+}
+
+/// Returns the scanned ticket with its booking. Refuses tickets of events other than the door's.
+async fn scanned(app: &App, caller: &Caller, scan: &Scan) -> Result<(Stub, Booking), Problem> {
+    let Scan { code, ticket_id, booking_reference, door, event_id } = scan;
+    text("door", door, DOOR_BYTES_MAX)?;
+    let event_id = event_id.as_deref();
+    let stub = match (code, ticket_id, booking_reference) {
+        (Some(code), None, None) => {
+            let readable = code.len() <= CODE_BYTES_MAX;
+            let stub = readable.then(|| app.tickets.read(code)).flatten();
+            stub.ok_or_else(|| unreadable(code))?
+        }
+        (None, Some(id), None) => named_ticket(app, caller, id).await?,
+        (None, None, Some(reference)) => only_ticket(app, caller, reference, event_id).await?,
+        _ => {
+            let what = "exactly one of code, ticketId and bookingReference is required";
+            return Err(Problem::invalid(what));
+        }
+    };
+    if let Some(id) = event_id {
+        must_be_of(app, caller, stub.event, id).await?;
+    }
+    let booking = access::booking_of(app, stub.ticket, caller, Act::Admit).await?.value;
+    if is_only_play(app, &stub, &booking) {
+        let what = "the ticket was paid with play money";
+        return Err(Problem::new(ErrorCode::TicketVoid, what));
+    }
+    // After a change of seats, codes with the old seat are no longer valid.
+    let seat = place_of(&booking, stub.ticket).map(|place| place.kind.seat_in_code());
+    if seat.is_some_and(|seat| seat != stub.seat) || booking.event != stub.event {
+        return Err(Problem::new(ErrorCode::TicketReplaced, "the ticket is for another seat now"));
+    }
+    Ok((stub, booking))
+}
+
+fn unreadable(code: &str) -> Problem {
+    let what = if tickets::looks_like_code(code) {
+        "this is no code of a ticket of ours, or it was changed on the way: capital and small letters \
+         count, so check the scanner's keyboard settings"
+    } else {
+        "this is no code of a ticket of ours"
+    };
+    Problem::new(ErrorCode::TicketNotFound, what)
+}
+
+/// Finds a ticket by its id.
+async fn named_ticket(app: &App, caller: &Caller, id: &str) -> Result<Stub, Problem> {
+    let ticket: TicketId = id.trim().parse().map_err(|_| no_such_ticket())?;
+    let booking = access::booking_of(app, ticket, caller, Act::Admit).await?.value;
+    let place = place_of(&booking, ticket);
+    let place = place.ok_or_else(|| Problem::new(ErrorCode::TicketVoid, "the ticket is void"))?;
+    Ok(stub_of(&booking, place))
+}
+
+/// Finds the ticket of a booking that has only one. Of several the door has to name one: a repeated request would
+/// otherwise admit the next.
+async fn only_ticket(
+    app: &App,
+    caller: &Caller,
+    reference: &str,
+    event: Option<&str>,
+) -> Result<Stub, Problem> {
+    let booking = access::booking(app, reference.trim(), caller, Act::Admit).await?.value;
+    if let Some(id) = event {
+        must_be_of(app, caller, booking.event, id).await?;
+    }
+    let valid = booking.state == BookingState::Confirmed;
+    let tickets: Vec<_> = places(&booking).filter(|_| valid).collect();
+    match tickets.as_slice() {
+        [] => Err(Problem::new(ErrorCode::TicketVoid, "the booking has no valid ticket")),
+        // A buyer who passed the ticket on is not admitted with it.
+        [only] if only.holder(&booking) == booking.user => Ok(stub_of(&booking, *only)),
+        _ => {
+            let layout = find::layout_of(app, booking.event).await?;
+            let ticket = |place: &BookedPlace<'_>| {
+                json!({
+                    "ticketId": booking.id.ticket(item(place.number)).to_string(),
+                    "seat": SeatLabel::of_place(&layout, place.kind),
+                    "ticketType": shown_type(place.ticket_type),
+                    "status": status(&booking, *place, booking.user),
+                })
+            };
+            let listed: Vec<_> = tickets.iter().map(ticket).collect();
+            let what = "is required: choose one of `tickets`, and send it instead of the reference";
+            Err(Problem::field("ticketId", what).with("tickets", json!(listed)))
+        }
+    }
+}
+
+fn no_such_ticket() -> Problem {
+    Problem::new(ErrorCode::TicketNotFound, "there is no ticket with this id")
+}
+
+/// Refuses a ticket of `event` if the caller works with another event, `wanted`.
+async fn must_be_of(
+    app: &App,
+    caller: &Caller,
+    event: EventId,
+    wanted: &str,
+) -> Result<(), Problem> {
+    if find::event_id(wanted)? == event {
+        return Ok(());
+    }
+    // Only callers who may admit to the event that they name are told about another one.
+    access::event(app, wanted, caller, Act::Admit).await?;
+    let what = "the ticket is for another event; nothing was changed";
+    let problem = Problem::new(ErrorCode::TicketOfAnotherEvent, what);
+    let problem = problem.with("eventId", json!(event.to_string()));
+    // The name helps people at the door; without it the answer is right all the same.
+    let Ok(other) = app.events.get(&app.inventory, event).await else { return Err(problem) };
+    let problem = problem.with("eventName", json!(other.spec.name));
+    Err(problem.with("eventDate", json!(time::rfc3339(other.spec.date_ms))))
+}
+
+/// Undo a redemption that was a mistake.
+///
+/// Doors can do it for ten minutes, organisers at any time.
+#[utoipa::path(post, path = "/tickets/{ticketId}/unredeem", tag = "tickets",
+    security(("bearer" = [])),
+    params(("ticketId" = String, Path),
+        ("eventId" = Option<String>, Query, description = "The event that it is about: a ticket of another one \
+            is refused, and stays used"),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes repeating safe")),
+    responses((status = 200, description = "The ticket is good again", body = AdmissionView),
+        (status = 403, description = "not-allowed: this needs the role door, and after ten minutes organiser or admin"),
+        (status = 404, description = "ticket-not-found, event-not-found"),
+        (status = 409, description = "ticket-of-another-event (with eventId, eventName and eventDate), \
+            ticket-not-redeemed, ticket-void, payment-not-captured")))]
+pub(crate) async fn unredeem(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+    query: Query,
+) -> Result<Response, Problem> {
+    let ticket: TicketId = id.parse().map_err(|_| no_such_ticket())?;
+    let request = key.request(&caller.subject, &format!("POST /tickets/{ticket}/unredeem"));
+    let found = access::booking_of(&app, ticket, &caller, Act::Admit).await?;
+    let place = place_of(&found.value, ticket).and_then(|place| place.ticket);
+    if let Some((at_ms, _)) = place.and_then(|ticket| ticket.redeemed.as_ref())
+        && found.at.log_time_ms.max(time::now_ms()) > at_ms.saturating_add(DOOR_UNDOES_MS)
+        && !access::may_with(&app, &caller, Act::Manage, found.value.event).await?
+    {
+        let what = "a door can undo this for ten minutes; now it needs the role organiser";
+        return Err(Problem::new(ErrorCode::NotAllowed, what));
+    }
+    if let Some(id) = query.get("eventId") {
+        must_be_of(&app, &caller, found.value.event, id).await?;
+    }
+    // This request was carried out before: it must not undo a later admission.
+    if request.repeatable && app.effects.has(request.key(), found.at).await? {
+        return answer(&app, ticket, found).await;
+    }
+    let (booking, place) = (found.value.id, u32::from(ticket.item()));
+    let undone = app.inventory.unredeem_ticket(booking, place, caller.user, request.key()).await;
+    let undone = match undone {
+        Ok(undone) => undone,
+        // The same request may have come to two servers at once.
+        Err(refused) => {
+            let now = access::booking_of(&app, ticket, &caller, Act::Admit);
+            Box::pin(app.effects.answer(&request, refused, now)).await?
+        }
+    };
+    answer(&app, ticket, undone).await
+}
+
+async fn answer(
+    app: &App,
+    ticket: TicketId,
+    booking: Answered<Booking>,
+) -> Result<Response, Problem> {
+    let Answered { value: booking, at } = booking;
+    let layout = find::layout_of(app, booking.event).await.map_err(Problem::once_done)?;
+    let place = place_of(&booking, ticket);
+    let place = place.ok_or_else(|| Problem::new(ErrorCode::TicketVoid, "the ticket is void"))?;
+    let redeemed = place.ticket.and_then(|ticket| ticket.redeemed.clone());
+    let view = AdmissionView {
+        ticket_id: ticket.to_string(),
+        event_id: booking.event.to_string(),
+        booking_reference: booking.id.reference().to_string(),
+        seat: SeatLabel::of_place(&layout, place.kind),
+        ticket_type: shown_type(place.ticket_type),
+        status: if redeemed.is_some() { "REDEEMED" } else { "VALID" },
+        redeemed_at: redeemed.as_ref().map(|(at_ms, _)| time::rfc3339(*at_ms)),
+        door: redeemed.map(|(_, door)| door),
+    };
+    Ok(reply::at(StatusCode::OK, at, &view))
+}

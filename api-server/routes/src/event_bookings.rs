@@ -1,0 +1,333 @@
+//! Bookings of an event with their buyers: to find an order without its number, and as a table.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use api_app::access::{self, Act};
+use api_app::app::App;
+use api_app::find;
+use api_app::http::table::{self, Csv};
+use api_app::http::{Caller, Path, reply};
+use api_app::layout::{Layout, SeatLabel};
+use api_base::money::{Amount, decimal};
+use api_base::places::places;
+use api_base::problem::Problem;
+use api_base::query::Query;
+use api_base::time;
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::Response;
+use futures_util::stream::{self, StreamExt};
+use rowlock_client::Error;
+use rowlock_client::types::{Booking, EventId, Page, UserId};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::areas::{self, BookedAreaView};
+use crate::booking_view::{BookedSeatView, status};
+use crate::user_view::PersonView;
+use crate::values;
+
+/// Default and largest number of bookings on a page.
+const LISTED: usize = 100;
+const LISTED_MAX: usize = 500;
+/// Bookings per read if many of them may be filtered out, or if all are wanted.
+const PAGE_BOOKINGS: usize = 1_000;
+/// Pages of bookings that one search goes through.
+const SEARCHED_PAGES: usize = 5;
+/// Buyers that are read at a time.
+const READS_MAX: usize = 16;
+/// File name of a downloaded table.
+const FILE: &str = "bookings.csv";
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct EventBookingsView {
+    /// The oldest first.
+    bookings: Vec<EventBookingView>,
+    /// Send it as `cursor` for the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct EventBookingView {
+    booking_id: String,
+    booking_reference: String,
+    #[schema(value_type = values::BookingStatus)]
+    status: &'static str,
+    buyer: PersonView,
+    seats: Vec<BookedSeatView>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    areas: Vec<BookedAreaView>,
+    #[schema(value_type = f64)]
+    total_amount: Amount,
+    currency: String,
+    created_at: String,
+}
+
+impl EventBookingView {
+    fn of((booking, buyer): (Booking, PersonView), layout: &Layout) -> Self {
+        Self {
+            booking_id: booking.id.to_string(),
+            booking_reference: booking.id.reference().to_string(),
+            status: status(booking.state),
+            buyer,
+            seats: BookedSeatView::all(&booking, layout),
+            areas: areas::of_booking(&booking, layout),
+            total_amount: Amount::new(booking.total, &booking.currency),
+            created_at: time::rfc3339(booking.created_ms),
+            currency: booking.currency,
+        }
+    }
+}
+
+const COLUMNS: [&str; 13] = [
+    "reference",
+    "status",
+    "created",
+    "email",
+    "firstName",
+    "lastName",
+    "places",
+    "seats",
+    "amount",
+    "currency",
+    "name",
+    "phone",
+    "address",
+];
+
+fn line(csv: Csv, (booking, buyer): &(Booking, PersonView), layout: &Layout) -> String {
+    let seats = places(booking).map(|place| {
+        let label = SeatLabel::of_place(layout, place.kind);
+        if label.row.is_empty() {
+            label.section
+        } else {
+            format!("{} {}", label.section, label.words())
+        }
+    });
+    let seats: Vec<String> = seats.collect();
+    let word = |text: &Option<String>| csv.text(text.as_deref().unwrap_or(""));
+    let cells = [
+        booking.id.reference().to_string(),
+        status(booking.state).to_owned(),
+        time::rfc3339(booking.created_ms),
+        word(&buyer.email),
+        word(&buyer.first_name),
+        word(&buyer.last_name),
+        seats.len().to_string(),
+        csv.text(&seats.join("; ")),
+        csv.amount(decimal(booking.total, &booking.currency)),
+        booking.currency.clone(),
+        word(&buyer.name),
+        word(&buyer.phone),
+        word(&buyer.address),
+    ];
+    csv.line(&cells)
+}
+
+fn known_status(word: &str) -> Result<&'static str, Problem> {
+    const ALL: [&str; 5] = ["PENDING", "CONFIRMED", "CANCELLED", "EXPIRED", "REFUNDED"];
+    let known = ALL.into_iter().find(|status| status.eq_ignore_ascii_case(word));
+    known.ok_or_else(|| Problem::field("status", format!("must be one of {}", ALL.join(", "))))
+}
+
+/// Bookings, and the number after which there are more.
+pub(crate) struct Found {
+    pub(crate) bookings: Vec<Booking>,
+    pub(crate) next: Option<u32>,
+}
+
+/// Returns the event's first `most` bookings after number `after`, or only those with the status `wanted`.
+pub(crate) async fn read(
+    app: &App,
+    event: EventId,
+    wanted: Option<&str>,
+    mut after: u32,
+    most: usize,
+) -> Result<Found, Problem> {
+    let size = if wanted.is_some() { PAGE_BOOKINGS } else { most };
+    let size = u32::try_from(size).unwrap_or(u32::MAX);
+    let mut bookings = Vec::new();
+    let has_more = loop {
+        let Page { items, more } = app.inventory.bookings(event, after, size).await?.value;
+        let is_empty = items.is_empty();
+        let mut items = items.into_iter();
+        while bookings.len() < most
+            && let Some(booking) = items.next()
+        {
+            after = booking.id.locator().seq();
+            if wanted.is_none_or(|wanted| wanted == status(booking.state)) {
+                bookings.push(booking);
+            }
+        }
+        let rest = more || items.next().is_some();
+        if !rest || is_empty || bookings.len() >= most {
+            break rest && !is_empty;
+        }
+    };
+    Ok(Found { bookings, next: has_more.then_some(after) })
+}
+
+/// Reads the buyers of bookings.
+async fn with_buyers(
+    app: &App,
+    bookings: Vec<Booking>,
+) -> Result<Vec<(Booking, PersonView)>, Problem> {
+    // Reads each buyer once, however many bookings they have.
+    let unnamed = bookings.iter().filter(|booking| booking.extras.buyer.is_none());
+    let users: BTreeSet<UserId> = unnamed.map(|booking| booking.user).collect();
+    let reads = users.into_iter().map(|user| async move {
+        let buyer = PersonView::of(app, user).await;
+        buyer.map(|buyer| (user, buyer))
+    });
+    let read: Vec<Result<_, Error>> = stream::iter(reads).buffered(READS_MAX).collect().await;
+    let buyers: BTreeMap<UserId, PersonView> = read.into_iter().collect::<Result<_, _>>()?;
+    let with_buyer = |booking: Booking| {
+        let buyer = PersonView::of_buyer(&booking);
+        Some((buyer.or_else(|| buyers.get(&booking.user).cloned())?, booking))
+    };
+    let bookings = bookings.into_iter().filter_map(with_buyer);
+    Ok(bookings.map(|(buyer, booking)| (booking, buyer)).collect())
+}
+
+/// Returns the first `most` bookings after number `after` whose buyer or reference has the words, and the number to
+/// continue after. So events with many bookings are searched in parts.
+async fn search(
+    app: &App,
+    event: EventId,
+    (wanted, words): (Option<&str>, &str),
+    mut after: u32,
+    most: usize,
+) -> Result<(Vec<(Booking, PersonView)>, Option<u32>), Problem> {
+    let mut found = Vec::new();
+    for _ in 0..SEARCHED_PAGES {
+        let part = read(app, event, wanted, after, PAGE_BOOKINGS).await?;
+        for (booking, buyer) in with_buyers(app, part.bookings).await? {
+            let seq = booking.id.locator().seq();
+            if buyer.has(words) || booking.id.reference().to_string().to_lowercase().contains(words)
+            {
+                found.push((booking, buyer));
+                if found.len() >= most {
+                    return Ok((found, Some(seq)));
+                }
+            }
+        }
+        let Some(next) = part.next else { return Ok((found, None)) };
+        after = next;
+    }
+    Ok((found, Some(after)))
+}
+
+/// All bookings of an event in one table. It is sent while it is read: even a long one begins at once, and only one
+/// page of it is in memory.
+struct Table {
+    app: App,
+    csv: Csv,
+    event: EventId,
+    wanted: Option<&'static str>,
+    layout: Arc<Layout>,
+}
+
+impl Table {
+    /// Returns the lines of one page of bookings, and the number to continue after.
+    async fn part(&self, after: u32) -> Result<(String, Option<u32>), Problem> {
+        // Reads bookings of any status: the wanted ones may be far apart.
+        let found = read(&self.app, self.event, None, after, PAGE_BOOKINGS).await?;
+        let mut bookings = found.bookings;
+        bookings.retain(|it| self.wanted.is_none_or(|wanted| wanted == status(it.state)));
+        let bookings = with_buyers(&self.app, bookings).await?;
+        let lines = bookings.iter().map(|it| line(self.csv, it, &self.layout)).collect();
+        Ok((lines, found.next))
+    }
+
+    async fn send(self, after: u32) -> Result<Response, Problem> {
+        // An error at the start gets the usual error response. Later the transfer is aborted, or a part would pass for
+        // all.
+        let (first, next) = self.part(after).await?;
+        let head = self.csv.head(&COLUMNS);
+        let rest = stream::try_unfold((self, next), |(table, next)| async move {
+            let Some(after) = next else { return Ok(None) };
+            let part = table.part(after).await;
+            match part {
+                Ok((lines, next)) => Ok(Some((lines, (table, next)))),
+                Err(problem) => {
+                    let code = problem.code().as_str();
+                    tracing::warn!(event = %table.event, code, "a table of bookings is broken off");
+                    Err(std::io::Error::other(code))
+                }
+            }
+        });
+        let parts = stream::iter([Ok(head + &first)]).chain(rest);
+        Ok(table::as_file(Body::from_stream(parts), FILE))
+    }
+}
+
+/// List the bookings of an event.
+///
+/// For those who sell for the event: one page as JSON, or all of them as CSV.
+///
+/// The CSV is sent while it is read. If the rest can't be read the transfer breaks off, so that the
+/// client sees an error.
+#[utoipa::path(get, path = "/events/{eventId}/bookings", tag = "events", security(("bearer" = [])),
+    params(("eventId" = String, Path),
+        ("status" = Option<values::BookingStatus>, Query, description = "Only bookings in this state"),
+        ("q" = Option<String>, Query, description = "Only bookings whose reference, or whose buyer's name, email address, \
+            phone or postal address has these letters. A page can have fewer than `limit`, or none, and more may follow"),
+        ("cursor" = Option<String>, Query, description = "nextCursor of the previous page"),
+        ("limit" = Option<usize>, Query, minimum = 1, maximum = 500, description = "How many bookings a page has; 100 by default. Without it a CSV has all"),
+        ("format" = Option<values::TableFormat>, Query, description = "json by default"),
+        ("separator" = Option<values::TableSeparator>, Query, description = "For a CSV that Excel opens with the right \
+            letters and columns: `;` where decimals have a comma, else `,`")),
+    responses((status = 200, description = "The bookings, the oldest first", content(
+            (EventBookingsView = "application/json"), (String = "text/csv"))),
+        (status = 403, description = "not-allowed: for those who sell for the event"),
+        (status = 404, description = "event-not-found"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn list(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    query: Query,
+) -> Result<Response, Problem> {
+    let event = access::event(&app, &id, &caller, Act::Sell).await?.value.id;
+    let wanted = query.get("status").map(known_status).transpose()?;
+    let csv = Csv::wanted(&query)?;
+    let limit = query.limit(LISTED, LISTED_MAX)?;
+    let unknown = |_| Problem::field("cursor", "must be the nextCursor of an earlier answer");
+    let after: u32 = query.get("cursor").map_or(Ok(0), |cursor| cursor.parse().map_err(unknown))?;
+    let layout = find::layout_of(&app, event).await?;
+    let words = query.get("q").map(str::trim).filter(|words| !words.is_empty());
+    if let Some(words) = words {
+        if csv.is_some() {
+            return Err(Problem::field("q", "can't be combined with format=csv"));
+        }
+        let found = search(&app, event, (wanted, &words.to_lowercase()), after, limit).await?;
+        return Ok(listed(found, &layout));
+    }
+    if let (Some(csv), None) = (csv, query.get("limit")) {
+        return Table { app, csv, event, wanted, layout }.send(after).await;
+    }
+    let found = read(&app, event, wanted, after, limit).await?;
+    let bookings = with_buyers(&app, found.bookings).await?;
+    if let Some(csv) = csv {
+        let lines: String = bookings.iter().map(|it| line(csv, it, &layout)).collect();
+        return Ok(table::as_file(csv.head(&COLUMNS) + &lines, FILE));
+    }
+    Ok(listed((bookings, found.next), &layout))
+}
+
+fn listed(
+    (bookings, next): (Vec<(Booking, PersonView)>, Option<u32>),
+    layout: &Layout,
+) -> Response {
+    let bookings = bookings.into_iter().map(|it| EventBookingView::of(it, layout)).collect();
+    let next_cursor = next.map(|next| next.to_string());
+    let mut response = reply::json(StatusCode::OK, &EventBookingsView { bookings, next_cursor });
+    let never = HeaderValue::from_static("private, no-store");
+    response.headers_mut().insert(header::CACHE_CONTROL, never);
+    response
+}

@@ -1,0 +1,562 @@
+//! Events: made and changed by organisers, seen by all once they are published.
+
+use std::collections::BTreeMap;
+
+use api_app::access::{self, Act};
+use api_app::app::App;
+use api_app::find;
+use api_app::http::cache::Keep;
+use api_app::http::caller::MaybeCaller;
+use api_app::http::idempotency::Request;
+use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
+use api_app::layout::Layout;
+use api_app::max_age::MaxAge;
+use api_base::events::{PriceRange, status};
+use api_base::money::{self, Amount, Decimal};
+use api_base::position::with_position;
+use api_base::problem::Problem;
+use api_base::query::Query;
+use api_base::{place_counts, time};
+use api_search::Availability;
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use rowlock_client::types::{
+    Event, EventId, EventPatch, EventPlace, EventSpec, EventState, Venue, VenueEntry,
+};
+use rowlock_client::{Answered, Error};
+use rowlock_proto::ErrorCode;
+use rowlock_proto::seat_map::Category;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use utoipa::ToSchema;
+
+use crate::fields::{self, moment};
+use crate::seat_maps::seat_map_url;
+use crate::values;
+
+const DESCRIPTION_BYTES_MAX: usize = 16_384;
+const URL_BYTES_MAX: usize = 1_024;
+const HOLD_SECONDS: u64 = 600;
+const HOLD_SECONDS_MAX: u64 = 2 * 60 * 60;
+/// Events of one venue that are changed at once.
+const CHANGES_AT_ONCE: usize = 16;
+/// Highest price of a seat, in minor units.
+const PRICE_MAX: u64 = 100_000_000_000;
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct NewEvent {
+    #[schema(min_length = 1, max_length = 255)]
+    name: String,
+    #[schema(max_length = 16384)]
+    description: String,
+    #[schema(min_length = 1, max_length = 255)]
+    category: String,
+    venue_id: String,
+    /// When the event begins.
+    date: String,
+    /// When the sale opens. It must be before `date`.
+    sale_start_date: String,
+    /// An ISO 4217 code.
+    #[schema(min_length = 3, max_length = 3)]
+    currency: String,
+    /// A price for each category of the seating plan that has places.
+    #[schema(value_type = BTreeMap<String, f64>)]
+    prices: BTreeMap<String, Decimal>,
+    #[schema(max_length = 1024)]
+    image_url: Option<String>,
+    /// Seconds for which places are held. 600 by default.
+    #[schema(minimum = 1, maximum = 7200)]
+    hold_seconds: Option<u64>,
+    /// Unlimited unless given.
+    max_seats_per_user: Option<u32>,
+    /// The organisation that the event belongs to, for good. The caller must be an owner or manager
+    /// there.
+    pub(crate) organisation_id: Option<String>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct EventChange {
+    #[schema(min_length = 1, max_length = 255)]
+    name: Option<String>,
+    #[schema(max_length = 16384)]
+    description: Option<String>,
+    #[schema(min_length = 1, max_length = 255)]
+    category: Option<String>,
+    date: Option<String>,
+    sale_start_date: Option<String>,
+    #[schema(value_type = Option<BTreeMap<String, f64>>)]
+    prices: Option<BTreeMap<String, Decimal>>,
+    /// An empty text removes it.
+    #[schema(max_length = 1024)]
+    image_url: Option<String>,
+    #[schema(minimum = 1, maximum = 7200)]
+    hold_seconds: Option<u64>,
+    /// 0 removes the limit.
+    max_seats_per_user: Option<u32>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct EventView {
+    id: String,
+    name: String,
+    description: String,
+    category: String,
+    venue: EventVenueView,
+    city: String,
+    country: String,
+    date: String,
+    /// `date` in the time zone of the venue.
+    local_date: String,
+    /// The venue's IANA time zone.
+    time_zone: String,
+    sale_start_date: String,
+    /// Seats, and places in standing areas.
+    total_seats: u32,
+    /// Places on public sale; once the sale opens, without those reserved for channels.
+    available_seats: u32,
+    #[schema(value_type = values::EventStatus)]
+    status: &'static str,
+    /// Why the sale is paused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pause_reason: Option<String>,
+    /// When the sale ends, if that is before the event begins.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sale_end_date: Option<String>,
+    /// When doors open.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    doors_date: Option<String>,
+    /// When the event ends.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    end_date: Option<String>,
+    #[schema(value_type = values::Availability)]
+    availability: &'static str,
+    currency: String,
+    price_range: PriceRange,
+    image_url: Option<String>,
+    hold_seconds: u64,
+    max_seats_per_user: Option<u32>,
+    created_at: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    organisation_id: Option<String>,
+    /// Price of each category. Only shown to those who can change the event.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<BTreeMap<String, f64>>)]
+    prices: Option<BTreeMap<String, Amount>>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct EventVenueView {
+    id: String,
+    name: String,
+    capacity: u32,
+    seat_map_url: String,
+}
+
+impl EventView {
+    fn of(app: &App, event: &Event, now_ms: u64) -> Self {
+        let spec = &event.spec;
+        let max = spec.max_seats_per_user;
+        let places = place_counts::places(event);
+        let left = match event.state {
+            // The event is not on sale any more.
+            EventState::Cancelled | EventState::Ended => 0,
+            EventState::Draft | EventState::Published | EventState::Paused => {
+                places.left(spec.sale_start_ms, now_ms)
+            }
+        };
+        Self {
+            id: event.id.to_string(),
+            name: spec.name.clone(),
+            description: spec.description.clone(),
+            category: spec.category.clone(),
+            venue: EventVenueView {
+                id: spec.venue.to_string(),
+                name: spec.venue_name.clone(),
+                capacity: places.total,
+                seat_map_url: seat_map_url(app, spec.venue),
+            },
+            city: spec.city.clone(),
+            country: spec.country.clone(),
+            date: time::rfc3339(spec.date_ms),
+            local_date: time::local(spec.date_ms, &spec.time_zone),
+            time_zone: time::zone_name(&spec.time_zone),
+            sale_start_date: time::rfc3339(spec.sale_start_ms),
+            total_seats: places.total,
+            available_seats: left,
+            status: status(event, left, now_ms),
+            pause_reason: Some(event.life.pause_reason.clone()).filter(|it| !it.is_empty()),
+            sale_end_date: (event.life.sale_ends_ms != 0)
+                .then(|| time::rfc3339(event.life.sale_ends_ms)),
+            doors_date: (event.life.doors_before_ms != 0)
+                .then(|| time::rfc3339(spec.date_ms.saturating_sub(event.life.doors_before_ms))),
+            end_date: (event.life.lasts_ms != 0)
+                .then(|| time::rfc3339(spec.date_ms.saturating_add(event.life.lasts_ms))),
+            availability: Availability::of(left, places.total).as_str(),
+            currency: spec.currency.clone(),
+            price_range: PriceRange::of(spec),
+            image_url: Some(spec.image_url.clone()).filter(|url| !url.is_empty()),
+            hold_seconds: spec.hold_ttl_ms / 1_000,
+            max_seats_per_user: (max != 0).then_some(max),
+            created_at: time::rfc3339(event.created_ms),
+            organisation_id: spec.organisation.map(|id| id.to_string()),
+            prices: None,
+        }
+    }
+}
+
+fn hold_ms(seconds: u64) -> Result<u64, Problem> {
+    if (1..=HOLD_SECONDS_MAX).contains(&seconds) {
+        Ok(seconds * 1_000)
+    } else {
+        Err(Problem::field("holdSeconds", format!("must be 1 to {HOLD_SECONDS_MAX}")))
+    }
+}
+
+fn check_url(url: &str) -> Result<(), Problem> {
+    let web = url.starts_with("https://") || url.starts_with("http://");
+    if url.is_empty() || (web && url.len() <= URL_BYTES_MAX) {
+        Ok(())
+    } else {
+        Err(Problem::field("imageUrl", "must be a URL with http or https, of at most 1024 bytes"))
+    }
+}
+
+fn check_description(description: &str) -> Result<(), Problem> {
+    if description.len() > DESCRIPTION_BYTES_MAX {
+        let what = format!("may have {DESCRIPTION_BYTES_MAX} bytes");
+        return Err(Problem::field("description", what));
+    }
+    Ok(())
+}
+
+/// Returns one price for each category of the map, in its order. A category without places needs none, and gets the
+/// lowest of the others, so that it doesn't change the event's price range.
+pub(crate) fn prices(
+    given: &BTreeMap<String, Decimal>,
+    layout: &Layout,
+    currency: &str,
+) -> Result<Vec<u64>, Problem> {
+    let categories = &layout.map.categories;
+    if let Some(name) = given.keys().find(|name| categories.iter().all(|c| c.name != **name)) {
+        let known: Vec<_> = categories.iter().map(|category| category.name.as_str()).collect();
+        let what = format!("prices: the seating plan has no category {name:?}");
+        return Err(Problem::invalid(what)
+            .with("field", json!("prices"))
+            .with("categories", json!(known)));
+    }
+    let price = |category: &Category, has_places: bool| {
+        let field = format!("prices.{}", category.name);
+        let minor = match given.get(&category.name) {
+            Some(price) => price.minor(currency).map_err(|error| Problem::field(&field, error))?,
+            None if has_places => return Err(Problem::field(&field, "is missing")),
+            None => 0,
+        };
+        if minor > PRICE_MAX {
+            return Err(Problem::field(&field, "is too large"));
+        }
+        Ok(has_places.then_some(minor))
+    };
+    let used = layout.categories_with_places();
+    let prices = (0_u8..).zip(categories).map(|(no, it)| price(it, used.contains(&no)));
+    let prices = prices.collect::<Result<Vec<_>, _>>()?;
+    let lowest = prices.iter().flatten().min().copied().unwrap_or(0);
+    Ok(prices.into_iter().map(|price| price.unwrap_or(lowest)).collect())
+}
+
+/// Create an event.
+///
+/// It stays a draft until it is published. Fees, limits, promotions and channels are set with
+/// requests of their own.
+#[utoipa::path(post, path = "/events", tag = "events", security(("bearer" = [])),
+    request_body = NewEvent,
+    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 201, description = "The event", body = EventView),
+        (status = 403, description = "not-allowed"), (status = 404, description = "venue-not-found"),
+        (status = 409, description = "event-limit-reached"),
+        (status = 422, description = "invalid, idempotency-key-reused")))]
+pub(crate) async fn create(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    body: Json<NewEvent>,
+) -> Result<Response, Problem> {
+    let request = key.request(&caller.subject, "POST /events");
+    app.recent.check(&request, body.fingerprint)?;
+    let id = make(&app, &caller, &request, &body.fingerprint, body.value).await?;
+    shown(&app, id, StatusCode::CREATED).await
+}
+
+/// Makes the draft that `new` describes; its id comes from the request, so that a repeat makes the same. `body` is
+/// the fingerprint of what `new` was read from.
+pub(crate) async fn make(
+    app: &App,
+    caller: &Caller,
+    request: &Request,
+    body: &[u8; 32],
+    new: NewEvent,
+) -> Result<EventId, Problem> {
+    let organisation = access::owner(app, caller, new.organisation_id.as_deref()).await?;
+    fields::name("name", &new.name)?;
+    fields::name("category", &new.category)?;
+    check_description(&new.description)?;
+    check_url(new.image_url.as_deref().unwrap_or(""))?;
+    if money::places(&new.currency).is_none() {
+        return Err(Problem::field("currency", "must be an ISO 4217 currency code such as EUR"));
+    }
+    let date_ms = moment("date", &new.date)?;
+    let sale_start_ms = moment("saleStartDate", &new.sale_start_date)?;
+    if sale_start_ms >= date_ms {
+        return Err(Problem::field("saleStartDate", "must be before date"));
+    }
+    let hold_ttl_ms = hold_ms(new.hold_seconds.unwrap_or(HOLD_SECONDS))?;
+    let venue = find::venue(app, &new.venue_id).await?.value;
+    if venue.venue.organisation.is_some() && venue.venue.organisation != organisation {
+        let what = "only the venue's own organisation can hold events there";
+        return Err(Problem::new(ErrorCode::NotAllowed, what).with("field", json!("venueId")));
+    }
+    let layout = app.layouts.get(&app.inventory, venue.id.slot(), venue.venue.map).await?;
+    let prices = prices(&new.prices, &layout, &new.currency)?;
+    let id = EventId(request.id());
+    let spec = EventSpec {
+        name: new.name,
+        description: new.description,
+        category: new.category,
+        venue: venue.id,
+        venue_name: venue.venue.name,
+        city: venue.venue.city,
+        country: venue.venue.country,
+        date_ms,
+        sale_start_ms,
+        currency: new.currency,
+        prices,
+        image_url: new.image_url.unwrap_or_default(),
+        hold_ttl_ms,
+        max_seats_per_user: new.max_seats_per_user.unwrap_or(0),
+        map: venue.venue.map,
+        position_e6: venue.venue.position_e6,
+        time_zone: venue.venue.time_zone,
+        organisation,
+    };
+    let bytes = layout
+        .map
+        .encode()
+        .map_err(|error| Problem::new(ErrorCode::SeatMapInvalid, error.to_string()))?;
+    app.inventory.put_seat_map(id.slot(), &bytes, caller.user).await?;
+    let key = request.with_body(body).key();
+    match app.inventory.create_event(id, spec, caller.user, key).await {
+        Ok(_) => Ok(id),
+        // The event was made by the same request and edited since, or by one with the same key and another body.
+        Err(error) if error.code() == Some(ErrorCode::EventExists) && request.repeatable => {
+            let made = app.inventory.event(id).await?;
+            let same = app.effects.has(key, made.at).await?;
+            if same { Ok(id) } else { Err(Problem::key_reused()) }
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Change an event.
+///
+/// Fields that are left out stay as they are.
+#[utoipa::path(patch, path = "/events/{eventId}", tag = "events", security(("bearer" = [])),
+    params(("eventId" = String, Path)), request_body = EventChange,
+    responses((status = 200, description = "The event as it is now", body = EventView),
+        (status = 409, description = "prices-in-use, event-state-conflict"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn update(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    body: Json<EventChange>,
+) -> Result<Response, Problem> {
+    let event = access::event(&app, &id, &caller, Act::Manage).await?.value;
+    let change = body.value;
+    if let Some(name) = &change.name {
+        fields::name("name", name)?;
+    }
+    if let Some(category) = &change.category {
+        fields::name("category", category)?;
+    }
+    check_description(change.description.as_deref().unwrap_or(""))?;
+    check_url(change.image_url.as_deref().unwrap_or(""))?;
+    let date_ms = change.date.as_deref().map(|text| moment("date", text)).transpose()?;
+    let sale_start_ms =
+        change.sale_start_date.as_deref().map(|text| moment("saleStartDate", text)).transpose()?;
+    if sale_start_ms.unwrap_or(event.spec.sale_start_ms) >= date_ms.unwrap_or(event.spec.date_ms) {
+        return Err(Problem::field("saleStartDate", "must be before date"));
+    }
+    let prices = match &change.prices {
+        None => Vec::new(),
+        Some(given) => {
+            let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
+            prices(given, &layout, &event.spec.currency)?
+        }
+    };
+    // The venue may have been corrected since.
+    let venue = app.inventory.venue(event.spec.venue).await?.value.venue;
+    let patch = EventPatch {
+        name: change.name,
+        description: change.description,
+        category: change.category,
+        date_ms,
+        sale_start_ms,
+        prices,
+        image_url: change.image_url,
+        hold_ttl_ms: change.hold_seconds.map(hold_ms).transpose()?,
+        max_seats_per_user: change.max_seats_per_user,
+        place: Some(place_of(venue)).filter(|place| *place != place_in(&event.spec)),
+    };
+    let key = rowlock_client::key::request_key();
+    app.inventory.update_event(event.id, patch, caller.user, key).await?;
+    shown(&app, event.id, StatusCode::OK).await
+}
+
+fn place_of(venue: Venue) -> EventPlace {
+    let Venue { name, city, country, position_e6, time_zone, .. } = venue;
+    EventPlace { venue_name: name, city, country, position_e6, time_zone }
+}
+
+fn place_in(spec: &EventSpec) -> EventPlace {
+    let EventSpec { venue_name, city, country, position_e6, time_zone, .. } = spec.clone();
+    EventPlace { venue_name, city, country, position_e6, time_zone }
+}
+
+/// Applies changes of a venue to its upcoming events, as far as the caller manages them. Any organisation can hold
+/// events at a venue that belongs to none, and strangers must not change the place on its tickets.
+pub(crate) async fn follow_venue(
+    app: &App,
+    entry: &VenueEntry,
+    caller: &Caller,
+) -> Result<(), Problem> {
+    let there = app.index.at_venue(entry.id, time::now_ms()).map_err(|error| {
+        tracing::error!(%error, "look for the events of a venue");
+        Problem::internal()
+    })?;
+    let place = place_of(entry.venue.clone());
+    let moved = stream::iter(there).map(|id| {
+        let patch = EventPatch { place: Some(place.clone()), ..EventPatch::default() };
+        async move {
+            match access::may_with(app, caller, Act::Manage, id).await {
+                Ok(true) => {}
+                Ok(false) => return Ok(()),
+                Err(problem) if problem.code() == ErrorCode::EventNotFound => return Ok(()),
+                Err(problem) => return Err(problem),
+            }
+            let key = rowlock_client::key::request_key();
+            match app.inventory.update_event(id, patch, caller.user, key).await {
+                Ok(_) | Err(Error::Refused(_)) => Ok(()),
+                Err(error) => Err(Problem::from(error)),
+            }
+        }
+    });
+    moved.buffer_unordered(CHANGES_AT_ONCE).try_collect().await
+}
+
+/// Publish an event.
+///
+/// It can be found from now on, and is on sale from `saleStartDate`.
+#[utoipa::path(post, path = "/events/{eventId}/publish", tag = "events", security(("bearer" = [])),
+    params(("eventId" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 200, description = "The event", body = EventView),
+        (status = 409, description = "event-state-conflict")))]
+pub(crate) async fn publish(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let id = access::event(&app, &id, &caller, Act::Manage).await?.value.id;
+    let request = key.request(&caller.subject, "POST /events/publish");
+    app.inventory.publish_event(id, caller.user, request.key()).await?;
+    shown(&app, id, StatusCode::OK).await
+}
+
+/// Cancel an event.
+///
+/// Holds are released, and everybody who paid gets a refund.
+#[utoipa::path(post, path = "/events/{eventId}/cancel", tag = "events", security(("bearer" = [])),
+    params(("eventId" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 200, description = "The event", body = EventView)))]
+pub(crate) async fn cancel(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let id = access::event(&app, &id, &caller, Act::Manage).await?.value.id;
+    let request = key.request(&caller.subject, "POST /events/cancel");
+    app.inventory.cancel_event(id, caller.user, request.key()).await?;
+    shown(&app, id, StatusCode::OK).await
+}
+
+/// Get an event.
+#[utoipa::path(get, path = "/events/{eventId}", tag = "events",
+    params(("eventId" = String, Path),
+        ("maxAge" = Option<u32>, Query, maximum = 3600, description = "The answer may be so many seconds old: it then \
+            comes also while nothing can be sold. The header `Rowlock-Age-Ms` says how old it is. By default that is a second \
+            for callers without a token, and nothing for others"),
+        ("If-None-Match" = Option<String>, Header, description = "The ETag of an earlier answer")),
+    responses((status = 200, description = "The event. Caches may keep it for some seconds, so `availableSeats` can be a \
+            moment old", body = EventView),
+        (status = 304, description = "Not modified"),
+        (status = 404, description = "event-not-found")))]
+pub(crate) async fn get(
+    State(app): State<App>,
+    MaybeCaller(caller): MaybeCaller,
+    Path(id): Path<String>,
+    query: Query,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    let age = MaxAge::of(&query)?.unwrap_or(MaxAge::usual(caller.is_some()));
+    let found = age.reads(&app, find::event_id(&id)?).event_to_see(caller.as_ref()).await?;
+    let mut view = EventView::of(&app, &found.value, now(&found));
+    // Only managers see drafts.
+    let organises = found.value.state == EventState::Draft
+        || match &caller {
+            Some(caller) => access::may_besides(&app, caller, Act::Manage, found.value.id).await,
+            None => false,
+        };
+    if organises {
+        view.prices = named_prices(&app, &found.value).await?;
+    }
+    let reply = reply::kept(&headers, &view, Keep::Moments.unless_private(organises));
+    Ok(with_position(reply, found.at))
+}
+
+/// Returns the event as the answer to a request that made or changed it.
+pub(crate) async fn shown(app: &App, id: EventId, status: StatusCode) -> Result<Response, Problem> {
+    seen(app, id, status).await.map_err(Problem::once_done)
+}
+
+async fn seen(app: &App, id: EventId, status: StatusCode) -> Result<Response, Problem> {
+    let found = app.inventory.event(id).await?;
+    app.events.renew(&found.value);
+    app.index.put(found.value.clone(), found.at.revision);
+    let mut view = EventView::of(app, &found.value, now(&found));
+    view.prices = named_prices(app, &found.value).await?;
+    Ok(reply::at(status, found.at, &view))
+}
+
+async fn named_prices(
+    app: &App,
+    event: &Event,
+) -> Result<Option<BTreeMap<String, Amount>>, Problem> {
+    let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
+    let named = layout.map.categories.iter().zip(&event.spec.prices).map(|(category, &price)| {
+        (category.name.clone(), Amount::new(price, &event.spec.currency))
+    });
+    Ok(Some(named.collect()))
+}
+
+/// Returns the current time: the later of this machine's clock and the shard's, which stands still without commands.
+fn now<T>(found: &Answered<T>) -> u64 {
+    found.at.log_time_ms.max(time::now_ms())
+}

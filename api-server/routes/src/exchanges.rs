@@ -1,0 +1,158 @@
+//! Exchanges places of a booking for others.
+
+use api_app::access::{self, Act};
+use api_app::app::App;
+use api_app::http::body::BOOKING_BYTES_MAX;
+use api_app::http::scopes::Scope;
+use api_app::http::{Caller, IdempotencyKey, Json, Path};
+use api_app::payment::refunds::pay_owed;
+use api_app::receipts;
+use api_base::problem::Problem;
+use axum::extract::State;
+use axum::response::Response;
+use rowlock_client::Answered;
+use rowlock_client::types::{Booking, BookingState, Cart, EventId, ExchangeOrder};
+use rowlock_proto::ErrorCode;
+use serde::Deserialize;
+use utoipa::ToSchema;
+
+use crate::areas::AreaRequest;
+use crate::best_available::BestAvailable;
+use crate::booking_view::{BookingView, shown};
+use crate::cart::cart_of;
+use crate::desk::NewSale;
+use crate::seat_ids::seats_of;
+
+/// Returns true if a paid booking gives up more places than it gets: that is a refund.
+fn gives_up(booking: &Booking, order: &ExchangeOrder) -> bool {
+    let ExchangeOrder { give, give_seats, take, .. } = order;
+    let open = |areas: &[(u32, u32)]| areas.iter().map(|(_, count)| *count as usize).sum::<usize>();
+    let comes = take.seats.len()
+        + take.best.as_ref().map_or(0, |best| best.quantity as usize)
+        + open(&take.areas);
+    let goes = match give.len() + give_seats.len() {
+        0 => {
+            let areas: Vec<_> = booking.extras.areas.iter().map(|it| (it.area, it.count)).collect();
+            booking.seats.len() + open(&areas)
+        }
+        named => named,
+    };
+    booking.state == BookingState::Confirmed && goes > comes
+}
+
+/// Returns true if the caller may make refunds: managers of the event, and programs with the scope for it.
+async fn may_refund(app: &App, caller: &Caller, event: EventId) -> Result<bool, Problem> {
+    let is_in_scope = caller.scopes.as_ref().is_none_or(|may| may.contains(&Scope::RefundsWrite));
+    Ok(is_in_scope && access::may_with(app, caller, Act::Manage, event).await?)
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct NewExchange {
+    /// New seats, by id. Seats that are given back can be among them.
+    #[schema(min_items = 1, max_items = 100)]
+    seat_ids: Option<Vec<String>>,
+    /// Names of ticket types, one for each of `seatIds`. All are of the event's first type unless given.
+    ticket_types: Option<Vec<String>>,
+    /// Lets the server choose new seats.
+    best_available: Option<BestAvailable>,
+    /// New places in standing areas.
+    #[schema(min_items = 0, max_items = 100)]
+    areas: Option<Vec<AreaRequest>>,
+    /// Seats to give back, by id. Everything in the booking unless `give` or `givePlaces` is there.
+    #[schema(min_items = 1, max_items = 100)]
+    give: Option<Vec<String>>,
+    /// Places to give back, by their number in the booking.
+    #[serde(alias = "places")]
+    #[schema(min_items = 1, max_items = 100)]
+    give_places: Option<Vec<u32>>,
+    /// Payment of the price difference at the desk: cash, card or invoice. Only for organisers.
+    paid: Option<NewSale>,
+}
+
+/// Exchange places of a booking for others.
+///
+/// All or nothing. `seatIds`, `bestAvailable` and `areas` say what comes; `give` and `givePlaces`
+/// say what goes: everything unless given.
+///
+/// If the new places of a paid booking cost less, the difference is refunded: to customers by the
+/// booking's `refundPolicy`, whose fee is for each place that goes. If they cost more the exchange
+/// is refused, and `difference` says by how much, unless an organiser says in `paid` how the
+/// difference was paid at the desk.
+///
+/// The same seat with another of `ticketTypes` changes its ticket type.
+///
+/// Tickets of the old places are void, and the new places have tickets of their own. If a ticket
+/// was passed on, its holder gets that of the new place. A hold keeps its end. Only organisers can
+/// exchange tickets that were given away, or the places of others, and they can do so while nothing
+/// is on sale. Fewer places than before are a refund, and need the rights for one.
+#[utoipa::path(post, path = "/bookings/{bookingId}/exchange", tag = "bookings",
+    security(("bearer" = [])), request_body = NewExchange,
+    params(("bookingId" = String, Path, description = "An id or a booking reference"),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 200, description = "The booking as it is now", body = BookingView),
+        (status = 400, description = "malformed: also if seatIds, bestAvailable and areas are all missing"),
+        (status = 403, description = "not-allowed: only organisers can send `paid`, and exchange tickets that were given\
+             away; queue-pass-needed: more places than before, of an event with a waiting room"),
+        (status = 404, description = "booking-not-found"),
+        (status = 409, description = "seat-taken, not-enough-seats, not-together, limit-exceeded, \
+            exchange-dearer, exchange-limit-reached, booking-expired, booking-state-conflict, \
+            booking-disputed, payment-in-progress, ticket-redeemed, ticket-void, ticket-passed-on, \
+            ticket-type-limit, capacity-reached, not-returnable, return-too-late, sale-paused, sale-closed"),
+        (status = 422, description = "seat-unknown, seat-of-another-event, seat-repeated, no-seats, \
+            area-unknown, place-unknown, ticket-type-unknown, too-many-seats, amount-mismatch, invalid, \
+            idempotency-key-reused")))]
+pub(crate) async fn exchange(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+    body: Json<NewExchange, BOOKING_BYTES_MAX>,
+) -> Result<Response, Problem> {
+    let takes = body.value.paid.is_some();
+    let (found, sells) = access::own_booking_or(&app, &id, &caller, Act::Sell, takes).await?;
+    let (id, event) = (found.value.id, found.value.event);
+    let request = key.request(&caller.subject, &format!("POST /bookings/{id}/exchange"));
+    app.recent.check(&request, body.fingerprint)?;
+    let new = body.value;
+    let (seats, types, areas) =
+        (new.seat_ids.as_deref(), new.ticket_types.as_deref(), new.areas.as_deref());
+    let take: Cart = cart_of(&app, event, seats, types, new.best_available, areas).await?;
+    // By seat id, as in the request: in a repeat, the seats have other numbers in the booking, or none.
+    let give_seats = new.give.map(|ids| seats_of(event, &ids)).transpose()?.unwrap_or_default();
+    let named = new.give_places.is_some();
+    let give = new.give_places.unwrap_or_default();
+    if named && give.is_empty() && give_seats.is_empty() {
+        // An empty list would mean all places.
+        return Err(Problem::field("givePlaces", "must have at least one place, or be left out"));
+    }
+    if takes && !sells {
+        return Err(Act::Sell.not_allowed());
+    }
+    let paid = new.paid.map(|paid| paid.of_difference(&found.value)).transpose()?;
+    if paid.is_some() {
+        receipts::keep_due(&app, &found).await?;
+    }
+    let booking = found.value;
+    let order = ExchangeOrder { give, give_seats, take, paid };
+    // A seller without the right to make refunds is treated like a customer, who gets money back by the event's
+    // policy.
+    let sells = sells && (!gives_up(&booking, &order) || may_refund(&app, &caller, event).await?);
+    if !sells && booking.user != caller.user {
+        return Err(Act::Manage.not_allowed());
+    }
+    let principal = caller.principal(sells);
+    let done = app.inventory.exchange_places(id, event, order, principal, request.key()).await;
+    let done = done.map_err(|error| match error.code() {
+        Some(ErrorCode::BookingNotFound) => Problem::booking_not_found(),
+        Some(_) | None => Problem::of_booking(error, &booking),
+    })?;
+    if done.value.refund.is_none() {
+        return shown(&app, &caller, done.map(|done| done.booking)).await;
+    }
+    // A refund that can't be paid now stays owed. The reconciler pays it later.
+    let _work = app.running.enter(id);
+    let paid = pay_owed(&app, &done.value.booking).await;
+    let value = paid.unwrap_or(done.value.booking);
+    shown(&app, &caller, Answered { value, at: done.at }).await
+}

@@ -1,0 +1,92 @@
+//! Changes to a hold: more time, once, and the release of some of its places.
+
+use api_app::access;
+use api_app::app::App;
+use api_app::http::{Caller, IdempotencyKey, Json, Path};
+use api_base::problem::Problem;
+use axum::extract::State;
+use axum::response::Response;
+use serde::Deserialize;
+use utoipa::ToSchema;
+
+use crate::booking_view::{self, BookingView};
+use crate::seat_ids::SEATS_MAX;
+
+/// Fingerprint of requests without a body: with the same key, they are the same request.
+pub(crate) const NO_BODY: [u8; 32] = [0; 32];
+
+/// Extend a hold.
+///
+/// It starts its full time again. This is possible once.
+#[utoipa::path(post, path = "/bookings/{bookingId}/extend", tag = "bookings",
+    security(("bearer" = [])),
+    params(("bookingId" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 200, description = "The hold with its new `expiresAt`", body = BookingView),
+        (status = 404, description = "booking-not-found"),
+        (status = 409, description = "hold-already-extended, booking-expired, \
+            booking-state-conflict")))]
+pub(crate) async fn extend(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let id = access::own_booking(&app, &id, &caller).await?.value.id;
+    let request = key.request(&caller.subject, &format!("POST /bookings/{id}/extend"));
+    let extended = match app.inventory.extend_hold(id, caller.user, request.key()).await {
+        Ok(extended) => extended,
+        // A hold can only be extended once: perhaps by this request, and the hold may have ended since.
+        Err(refused) => {
+            let name = id.to_string();
+            app.effects.answer(&request, refused, access::own_booking(&app, &name, &caller)).await?
+        }
+    };
+    booking_view::shown(&app, &caller, extended).await
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct PlacesToRelease {
+    /// Numbers of places in the booking, from `place` of its seats and `places` of its areas.
+    #[schema(min_items = 1, max_items = 100)]
+    places: Vec<u32>,
+}
+
+/// Release some places of a hold.
+///
+/// At least one must stay. To release all of them, delete the booking.
+#[utoipa::path(post, path = "/bookings/{bookingId}/release", tag = "bookings",
+    security(("bearer" = [])), request_body = PlacesToRelease,
+    params(("bookingId" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 200, description = "What is left of the hold", body = BookingView),
+        (status = 404, description = "booking-not-found"),
+        (status = 409, description = "booking-expired; booking-state-conflict: also if no place would be left; \
+            ticket-type-limit: a companion's ticket would be left without the wheelchair place"),
+        (status = 422, description = "place-unknown, invalid, idempotency-key-reused")))]
+pub(crate) async fn release(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+    body: Json<PlacesToRelease>,
+) -> Result<Response, Problem> {
+    let id = access::own_booking(&app, &id, &caller).await?.value.id;
+    let request = key.request(&caller.subject, &format!("POST /bookings/{id}/release"));
+    app.recent.check(&request, body.fingerprint)?;
+    let places = named_places(body.value.places)?;
+    let left = app.inventory.release_places(id, &places, caller.user, request.key()).await?;
+    booking_view::shown(&app, &caller, left).await
+}
+
+/// Checks the numbers of places that a request names, and returns them in order.
+pub(crate) fn named_places(mut places: Vec<u32>) -> Result<Vec<u32>, Problem> {
+    places.sort_unstable();
+    let each_once = places.is_sorted_by(|one, next| one < next);
+    if places.is_empty() || !each_once || places.len() > SEATS_MAX {
+        let what = format!("must name 1 to {SEATS_MAX} places, each once");
+        return Err(Problem::field("places", what));
+    }
+    Ok(places)
+}

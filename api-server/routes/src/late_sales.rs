@@ -1,0 +1,35 @@
+//! Sells tickets after the event has begun, as festivals do.
+//!
+//! The cluster ends the public sale when an event begins, but a channel can stay open for longer. So a later end of
+//! sale opens a channel whose access code is used for everybody.
+
+use api_app::app::App;
+use rowlock_client::terms::Channel;
+use rowlock_client::types::{Event, EventId, UserId};
+use rowlock_client::{Error, key};
+
+const CHANNEL: &str = "Late sale";
+pub(crate) const CODE: &str = "late-sale";
+
+/// Returns true if the event has such a channel. The cluster knows if it is still open.
+pub(crate) async fn is_sold(app: &App, event: EventId) -> Result<bool, Error> {
+    let terms = app.inventory.terms(event, 0, 1).await?.value;
+    Ok(terms.channels.iter().any(|(channel, ..)| channel.name == CHANNEL))
+}
+
+/// Opens the channel until `ends_ms`, or closes it if that is not after the event's beginning.
+pub(crate) async fn set(app: &App, event: &Event, ends_ms: u64, user: UserId) -> Result<(), Error> {
+    let begins_ms = event.spec.date_ms;
+    let is_late = ends_ms > begins_ms;
+    if !is_late && !is_sold(app, event.id).await? {
+        return Ok(());
+    }
+    let closes_ms = ends_ms.max(begins_ms);
+    let channel = Channel { name: CHANNEL.to_owned(), closes_ms, ..Channel::default() };
+    app.inventory.put_channel(event.id, channel, user, key::request_key()).await?;
+    if is_late {
+        let codes = vec![CODE.to_owned()];
+        app.inventory.add_codes(event.id, CHANNEL, 0, codes, user, key::request_key()).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,193 @@
+//! The life of an event on sale: paused, resumed, ended.
+
+use api_app::access::{self, Act};
+use api_app::app::App;
+use api_app::http::{Caller, IdempotencyKey, Json, Path};
+use api_base::problem::Problem;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_client::types::{EventId, RequestKey};
+use rowlock_client::{Answered, Error, key};
+use serde::Deserialize;
+use utoipa::ToSchema;
+
+use crate::events::{EventView, shown};
+use crate::fields::{REASON_BYTES_MAX, moment, text};
+use crate::holds::NO_BODY;
+use crate::late_sales;
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SalePause {
+    /// Shown to customers.
+    #[schema(min_length = 1, max_length = 255)]
+    reason: String,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct SaleEnd {
+    /// null: the sale ends when the event begins.
+    sale_end_date: Option<String>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct EventTimes {
+    /// When doors open, before the event begins. null: not known.
+    doors_date: Option<String>,
+    /// When the event ends. null: not known.
+    end_date: Option<String>,
+}
+
+/// Returns the event of a request, if the caller may manage it, and the request's key.
+async fn asked(
+    app: &App,
+    caller: &Caller,
+    id: &str,
+    (key, body): (&IdempotencyKey, [u8; 32]),
+    what: &str,
+) -> Result<(EventId, RequestKey), Problem> {
+    let event = access::event(app, id, caller, Act::Manage).await?.value.id;
+    let request = key.request(&caller.subject, &format!("POST /events/{event}/{what}"));
+    app.recent.check(&request, body)?;
+    Ok((event, request.key()))
+}
+
+/// Returns the event after a change.
+async fn after(
+    app: &App,
+    event: EventId,
+    done: Result<Answered<()>, Error>,
+) -> Result<Response, Problem> {
+    done.map_err(|error| Problem::of_event(error, event))?;
+    shown(app, event, StatusCode::OK).await
+}
+
+/// Pause the sale.
+///
+/// Places that are held can still be paid.
+#[utoipa::path(post, path = "/events/{eventId}/pause", tag = "events", security(("bearer" = [])),
+    request_body = SalePause,
+    params(("eventId" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 200, description = "The event", body = EventView),
+        (status = 404, description = "event-not-found"),
+        (status = 409, description = "event-state-conflict"),
+        (status = 422, description = "invalid, idempotency-key-reused")))]
+pub(crate) async fn pause(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+    body: Json<SalePause>,
+) -> Result<Response, Problem> {
+    text("reason", &body.value.reason, REASON_BYTES_MAX)?;
+    let (event, key) = asked(&app, &caller, &id, (&key, body.fingerprint), "pause").await?;
+    let paused = app.inventory.pause_sales(event, &body.value.reason, caller.user, key).await;
+    after(&app, event, paused).await
+}
+
+/// Resume a paused sale.
+#[utoipa::path(post, path = "/events/{eventId}/resume", tag = "events", security(("bearer" = [])),
+    params(("eventId" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 200, description = "The event", body = EventView),
+        (status = 404, description = "event-not-found"),
+        (status = 409, description = "event-state-conflict")))]
+pub(crate) async fn resume(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let (event, key) = asked(&app, &caller, &id, (&key, NO_BODY), "resume").await?;
+    after(&app, event, app.inventory.resume_sales(event, caller.user, key).await).await
+}
+
+/// End the sale for good.
+///
+/// Payments that have begun can finish, and tickets stay valid.
+#[utoipa::path(post, path = "/events/{eventId}/end", tag = "events", security(("bearer" = [])),
+    params(("eventId" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 200, description = "The event", body = EventView),
+        (status = 404, description = "event-not-found"),
+        (status = 409, description = "event-state-conflict")))]
+pub(crate) async fn end(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let (event, key) = asked(&app, &caller, &id, (&key, NO_BODY), "end").await?;
+    after(&app, event, app.inventory.end_sales(event, caller.user, key).await).await
+}
+
+/// Set when the sale ends.
+///
+/// Without a time it ends when the event begins. With a later one, places are also sold while the
+/// event goes on.
+#[utoipa::path(put, path = "/events/{eventId}/sale-end", tag = "events", security(("bearer" = [])),
+    request_body = SaleEnd, params(("eventId" = String, Path)),
+    responses((status = 200, description = "The event", body = EventView),
+        (status = 404, description = "event-not-found"),
+        (status = 409, description = "event-state-conflict"), (status = 422, description = "invalid")))]
+pub(crate) async fn set_end(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    body: Json<SaleEnd>,
+) -> Result<Response, Problem> {
+    let ends_ms = match body.value.sale_end_date.as_deref() {
+        None => 0,
+        Some(text) => moment("saleEndDate", text)?,
+    };
+    let event = access::event(&app, &id, &caller, Act::Manage).await?.value;
+    let set = app.inventory.set_sale_end(event.id, ends_ms, caller.user, key::request_key()).await;
+    let set = match set {
+        Ok(set) => late_sales::set(&app, &event, ends_ms, caller.user).await.map(|()| set),
+        Err(error) => Err(error),
+    };
+    after(&app, event.id, set).await
+}
+
+/// Set when doors open and when the event ends.
+///
+/// Both move with the event's date. Calendar files of tickets show the end.
+#[utoipa::path(put, path = "/events/{eventId}/times", tag = "events", security(("bearer" = [])),
+    request_body = EventTimes, params(("eventId" = String, Path)),
+    responses((status = 200, description = "The event", body = EventView),
+        (status = 404, description = "event-not-found"),
+        (status = 409, description = "event-state-conflict"), (status = 422, description = "invalid")))]
+pub(crate) async fn set_times(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    body: Json<EventTimes>,
+) -> Result<Response, Problem> {
+    let EventTimes { doors_date, end_date } = body.value;
+    let doors_ms = doors_date.as_deref().map(|text| moment("doorsDate", text)).transpose()?;
+    let ends_ms = end_date.as_deref().map(|text| moment("endDate", text)).transpose()?;
+    let event = access::event(&app, &id, &caller, Act::Manage).await?.value;
+    let begins_ms = event.spec.date_ms;
+    let before_ms = match doors_ms {
+        None => 0,
+        Some(opens_ms) => apart(opens_ms, begins_ms)
+            .ok_or_else(|| Problem::field("doorsDate", "must be before the event's date"))?,
+    };
+    let lasts_ms = match ends_ms {
+        None => 0,
+        Some(ends_ms) => apart(begins_ms, ends_ms)
+            .ok_or_else(|| Problem::field("endDate", "must be after the event's date"))?,
+    };
+    let times = (before_ms, lasts_ms);
+    let set = app.inventory.set_event_times(event.id, times, caller.user, key::request_key()).await;
+    after(&app, event.id, set).await
+}
+
+/// Returns the time between the two; `None` if `later` is not later.
+fn apart(earlier: u64, later: u64) -> Option<u64> {
+    later.checked_sub(earlier).filter(|&ms| ms != 0)
+}

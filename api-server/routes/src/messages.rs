@@ -1,0 +1,224 @@
+//! Emails from an organiser to all who hold tickets of an event, such as about another entrance.
+//!
+//! Each request writes to some of them and returns a cursor for the next one, so that the sender sees the progress.
+//! Each booking stores the messages that it got, by a hash of their text: the same text reaches everybody once, even
+//! if the server dies in between or somebody sends it again next week.
+
+use std::collections::BTreeMap;
+
+use api_app::access::{self, Act};
+use api_app::app::App;
+use api_app::auth::emails::must_carry;
+use api_app::auth::orders;
+use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
+use api_app::language::language_of;
+use api_base::email::{self, Letter};
+use api_base::i18n::{Language, t};
+use api_base::places::{item, places};
+use api_base::problem::Problem;
+use api_base::time;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use futures_util::stream::{self, StreamExt, TryStreamExt};
+use rowlock_client::Error;
+use rowlock_client::money::Paper;
+use rowlock_client::types::{Booking, Event};
+use rowlock_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use sha2::{Digest, Sha256};
+use utoipa::ToSchema;
+
+use crate::event_bookings::read;
+
+/// Bookings that one request writes to: few, so that the answer comes soon.
+const WRITTEN: usize = 50;
+const COUNTED: usize = 500;
+const AT_ONCE: usize = 8;
+const SUBJECT_CHARS_MAX: usize = 200;
+const TEXT_CHARS_MAX: usize = 10_000;
+/// Lowest place of messages among the papers of a booking. Receipts and credit notes have lower places.
+const PLACE: u32 = 1 << 31;
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = Message)]
+pub(crate) struct NewMessage {
+    #[schema(min_length = 1, max_length = 200)]
+    subject: String,
+    /// The event, its date and a link to the tickets are added.
+    #[schema(min_length = 1, max_length = 10000)]
+    text: String,
+    /// `nextCursor` of the previous answer.
+    cursor: Option<String>,
+    /// Send nothing: count the bookings, and show the email.
+    #[serde(default)]
+    dry_run: bool,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = MessageProgress)]
+struct ProgressView {
+    /// Bookings whose ticket holders were written to, or would be.
+    sent: usize,
+    /// Bookings that had this email already, or whose ticket holders have no address.
+    skipped: usize,
+    /// The email as its readers get it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    preview: Option<String>,
+    /// Send it as `cursor` to go on. Missing once everybody was written to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
+}
+
+impl NewMessage {
+    fn check(&self) -> Result<u32, Problem> {
+        let parts =
+            [("subject", &self.subject, SUBJECT_CHARS_MAX), ("text", &self.text, TEXT_CHARS_MAX)];
+        for (name, text, most) in parts {
+            if text.trim().is_empty() || text.chars().count() > most {
+                return Err(Problem::field(name, format!("must have 1 to {most} characters")));
+            }
+        }
+        if self.subject.chars().any(char::is_control) {
+            return Err(Problem::field("subject", "must be one line"));
+        }
+        match self.cursor.as_deref().unwrap_or("0").parse() {
+            Ok(after) => Ok(after),
+            Err(_) => Err(Problem::field("cursor", "must be the nextCursor of an earlier answer")),
+        }
+    }
+
+    fn hash(&self) -> [u8; 32] {
+        Sha256::digest(format!("{}\n{}", self.subject.trim(), self.text.trim())).into()
+    }
+
+    fn letter(&self, event: &Event, link: &str) -> String {
+        let spec = &event.spec;
+        let date = time::in_words(spec.date_ms, &spec.time_zone);
+        let tickets = t!("Your tickets, to print or to show:");
+        format!(
+            "{}\n\n{}\n{date}\n{}, {}\n\n{tickets}\n{link}\n",
+            self.text.trim(),
+            spec.name,
+            spec.venue_name,
+            spec.city
+        )
+    }
+}
+
+/// Returns the email addresses of a booking's ticket holders, each with the link to their tickets.
+async fn readers(app: &App, booking: &Booking) -> Result<BTreeMap<String, String>, Problem> {
+    let mut readers = BTreeMap::new();
+    let by_desk = booking.extras.money.as_ref().is_some_and(|money| money.direct);
+    for place in places(booking) {
+        let holder = place.holder(booking);
+        let is_buyer = holder == booking.user;
+        if is_buyer && let Some(link) = orders::link(app, booking) {
+            readers.insert(orders::address(booking).unwrap_or_default().to_owned(), link);
+            continue;
+        }
+        // Desk sales without a named buyer belong to the clerk.
+        if is_buyer && by_desk {
+            continue;
+        }
+        let page = if is_buyer {
+            format!("bookings/{}", booking.id)
+        } else {
+            format!("tickets/{}", booking.id.ticket(item(place.number)))
+        };
+        match app.inventory.user(holder).await {
+            Ok(found) => {
+                let link = format!("{}/{page}", app.public_url);
+                readers.entry(found.value.user.email).or_insert(link);
+            }
+            // Users of other issuers have no address here.
+            Err(Error::Refused(_)) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(readers)
+}
+
+/// Writes to the ticket holders of a booking. Returns false if they had the message already, or have no address.
+async fn write(
+    app: &App,
+    message: &NewMessage,
+    (event, language): (&Event, Language),
+    booking: &Booking,
+) -> Result<bool, Problem> {
+    let hash = message.hash();
+    let place = PLACE | u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]]);
+    let papers = app.inventory.papers(booking.id).await?.value;
+    if papers.iter().any(|paper| paper.place == place) {
+        return Ok(false);
+    }
+    let readers = readers(app, booking).await?;
+    if message.dry_run || readers.is_empty() {
+        return Ok(!readers.is_empty());
+    }
+    for (to, link) in readers {
+        // Mail programs recognise a second copy by this name. It depends on the booking, since each has its own link.
+        let reader = format!("{} {} {to}", hex::encode(hash), booking.id);
+        let reader = hex::encode(&Sha256::digest(reader)[..16]);
+        let text = language.say(|| message.letter(event, &link));
+        let (name, subject) =
+            (Some(format!("message-{reader}")), message.subject.trim().to_owned());
+        match app.mailer.send(Letter { name, to, subject, text }).await {
+            Err(error) if !email::is_final(&error) => {
+                tracing::warn!(booking = %booking.id, %error, "send a message");
+                let what = "email can't be sent now; send this again to go on where it stopped";
+                return Err(Problem::new(ErrorCode::Unavailable, what));
+            }
+            Ok(()) | Err(_) => {}
+        }
+    }
+    let content = json!({"message": message.subject.trim(), "issuedMs": time::now_ms()});
+    let paper = Paper { place, content: content.to_string().into_bytes() };
+    app.inventory.keep_paper(booking.id, paper).await?;
+    Ok(true)
+}
+
+/// Write to all who hold tickets of an event.
+///
+/// Each request writes to the holders of up to 50 bookings. Send it again with `cursor` until the answer has no
+/// `nextCursor`. The same words go to each booking once, however often they are sent.
+#[utoipa::path(post, path = "/events/{eventId}/messages", tag = "events", security(("bearer" = [])),
+    request_body = NewMessage,
+    params(("eventId" = String, Path)),
+    responses((status = 200, description = "How far it is", body = ProgressView),
+        (status = 403, description = "not-allowed"),
+        (status = 404, description = "event-not-found"),
+        (status = 422, description = "invalid"),
+        (status = 503, description = "unavailable: this server sends no email, or can't now")))]
+pub(crate) async fn send(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    key: IdempotencyKey,
+    body: Json<NewMessage>,
+) -> Result<Response, Problem> {
+    let request = key.request(&caller.subject, &format!("POST /events/{id}/messages"));
+    app.recent.check(&request, body.fingerprint)?;
+    let found = access::event(&app, &id, &caller, Act::Manage).await?;
+    let (message, event) = (&body.value, &found.value);
+    let after = message.check()?;
+    must_carry(&app)?;
+    let most = if message.dry_run { COUNTED } else { WRITTEN };
+    let page = read(&app, event.id, Some("CONFIRMED"), after, most).await?;
+    let (app, all) = (&app, page.bookings.len());
+    let language = language_of(app, event).await;
+    let written = stream::iter(page.bookings)
+        .map(|booking| async move { write(app, message, (event, language), &booking).await });
+    let written: Vec<bool> = written.buffered(AT_ONCE).try_collect().await?;
+    let sent = written.into_iter().filter(|sent| *sent).count();
+    let preview = (message.dry_run && after == 0).then(|| {
+        let link = format!("{}/orders/…", app.public_url);
+        language.say(|| message.letter(event, &link))
+    });
+    let next_cursor = page.next.map(|next| next.to_string());
+    let view = ProgressView { sent, skipped: all - sent, preview, next_cursor };
+    Ok(reply::json(StatusCode::OK, &view))
+}

@@ -1,0 +1,112 @@
+//! API keys of an organisation, for programs: tills, scanners, its own web site.
+
+use api_app::api_keys;
+use api_app::app::App;
+use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
+use api_app::organisations::{self, word};
+use api_base::problem::Problem;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_client::key;
+use rowlock_client::organisations::{MemberRole, OrganisationOrder};
+use rowlock_proto::ErrorCode;
+use serde::Deserialize;
+use utoipa::ToSchema;
+
+use crate::api_keys::{ApiKeyView, ApiKeysView, NewApiKey};
+use crate::values;
+
+/// An API key of an organisation to create.
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct NewOrganisationApiKey {
+    /// Shown in lists.
+    #[schema(min_length = 1, max_length = 64)]
+    name: String,
+    #[schema(value_type = Vec<values::Scope>, min_items = 1)]
+    scopes: Vec<String>,
+    #[schema(value_type = values::OrganisationKeyRole)]
+    role: Option<String>,
+    /// The key doesn't expire unless this is given.
+    expires_at: Option<String>,
+}
+
+/// Create an API key for an organisation.
+///
+/// With it a program acts for the organisation, in a role and within the key's scopes. An
+/// organisation has at most 16.
+#[utoipa::path(post, path = "/organisations/{organisationId}/api-keys", tag = "organisations",
+    security(("bearer" = [])), request_body = NewOrganisationApiKey,
+    params(("organisationId" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 201, description = "The key", body = ApiKeyView),
+        (status = 403, description = "not-allowed: for owners"),
+        (status = 404, description = "organisation-not-found"),
+        (status = 409, description = "api-key-limit-reached"),
+        (status = 422, description = "invalid, idempotency-key-reused")))]
+pub(crate) async fn create(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+    body: Json<NewOrganisationApiKey>,
+) -> Result<Response, Problem> {
+    let request = key.request(&caller.subject, &format!("POST /organisations/{id}/api-keys"));
+    app.recent.check(&request, body.fingerprint)?;
+    let NewOrganisationApiKey { name, scopes, role, expires_at } = body.value;
+    // Only people manage members, so a key can't be an owner.
+    let role = match organisations::role(role.as_deref().unwrap_or(""))? {
+        MemberRole::Owner => return Err(Problem::field("role", "can't be owner")),
+        role @ (MemberRole::Manager | MemberRole::Seller | MemberRole::Door) => role,
+    };
+    let grant = NewApiKey { name, scopes, role: None, expires_at, password: None };
+    let grant = grant.read(word(role))?;
+    let (grant, key) = api_keys::give_for(&app, &caller, &id, &request, grant).await?;
+    let view = ApiKeyView::of(request.id(), grant, Some(key));
+    Ok(reply::json(StatusCode::CREATED, &view))
+}
+
+/// List the API keys of an organisation.
+///
+/// The keys themselves are only shown when they are created.
+#[utoipa::path(get, path = "/organisations/{organisationId}/api-keys", tag = "organisations",
+    security(("bearer" = [])), params(("organisationId" = String, Path)),
+    responses((status = 200, description = "All of them", body = ApiKeysView),
+        (status = 403, description = "not-allowed: for owners"),
+        (status = 404, description = "organisation-not-found")))]
+pub(crate) async fn list(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let (found, _) = organisations::find_to_lead(&app, &caller, &id).await?;
+    let all = found.value.api_keys.into_iter();
+    let api_keys = all.map(|(id, key)| ApiKeyView::of(id, key, None)).collect();
+    Ok(reply::at(StatusCode::OK, found.at, &ApiKeysView { api_keys }))
+}
+
+/// Revoke an API key of an organisation.
+#[utoipa::path(delete, path = "/organisations/{organisationId}/api-keys/{keyId}",
+    tag = "organisations", security(("bearer" = [])),
+    params(("organisationId" = String, Path), ("keyId" = String, Path)),
+    responses((status = 204, description = "The key is revoked"),
+        (status = 403, description = "not-allowed: for owners"),
+        (status = 404, description = "organisation-not-found, api-key-not-found")))]
+pub(crate) async fn revoke(
+    State(app): State<App>,
+    caller: Caller,
+    Path((id, number)): Path<(String, String)>,
+) -> Result<Response, Problem> {
+    let (found, principal) = organisations::find_to_lead(&app, &caller, &id).await?;
+    let number = u128::from_str_radix(&number, 16).ok();
+    let known = found.value.api_keys.iter().find(|(id, _)| Some(*id) == number);
+    let Some((known, _)) = known else {
+        let what = "the organisation has no API key with this id";
+        return Err(Problem::new(ErrorCode::ApiKeyNotFound, what));
+    };
+    let order = OrganisationOrder::SetApiKey(*known, None);
+    let id = found.value.id;
+    let at = organisations::change(&app, id, order, principal, key::request_key()).await?;
+    Ok(reply::no_content(at))
+}

@@ -1,0 +1,129 @@
+//! Events for the people who work with them, including drafts and cancelled ones.
+
+use api_app::access;
+use api_app::app::App;
+use api_app::http::{Caller, Path, reply};
+use api_base::events::known_status;
+use api_base::problem::Problem;
+use api_base::query::Query;
+use api_base::time;
+use api_search::{Backstage, Hit, Share, Wanted};
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use serde::Serialize;
+use serde_json::value::RawValue;
+use utoipa::ToSchema;
+
+use crate::search::{HitNow, HitSchema, Pagination, found, with_card};
+use crate::values;
+
+#[derive(Serialize, ToSchema)]
+struct OwnEventsView {
+    #[schema(value_type = Vec<OwnEventView<'_>>)]
+    events: Vec<Box<RawValue>>,
+    pagination: Pagination,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct OwnEventView<'a> {
+    #[serde(flatten)]
+    #[schema(value_type = HitSchema)]
+    hit: HitNow,
+    #[schema(value_type = values::EventStatus)]
+    status: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    organisation_id: Option<&'a str>,
+    places: PlacesView,
+}
+
+/// Seats, and places in standing areas.
+#[derive(Serialize, ToSchema)]
+#[schema(as = EventPlaces)]
+struct PlacesView {
+    total: u32,
+    available: u32,
+    held: u32,
+    sold: u32,
+}
+
+impl<'a> OwnEventView<'a> {
+    fn of(hit: &'a Hit) -> Option<Self> {
+        let inside = hit.inside.as_ref()?;
+        let (places, available) = (inside.places, inside.available);
+        Some(Self {
+            hit: HitNow::of(hit),
+            status: inside.status,
+            organisation_id: Some(inside.organisation.as_str()).filter(|id| !id.is_empty()),
+            places: PlacesView {
+                total: places.total,
+                available,
+                held: places.held,
+                sold: places.sold,
+            },
+        })
+    }
+}
+
+/// Returns the page of these events that the query asks for. It is from the index, which is a moment behind.
+async fn page(app: &App, query: &Query, shares: Option<Vec<Share>>) -> Result<Response, Problem> {
+    let status = query.get("status").map(known_status).transpose()?;
+    let backstage = Backstage { shares, status, now_ms: time::now_ms() };
+    let wanted = Wanted::of(query, 0)?.by(backstage);
+    let found = found(app, wanted.clone()).await?;
+    let view = |hit| Some(with_card(hit, &OwnEventView::of(hit)?));
+    let events = found.hits.iter().filter_map(view).collect();
+    let view = OwnEventsView { events, pagination: Pagination::of(&found, &wanted) };
+    Ok(reply::json(StatusCode::OK, &view))
+}
+
+/// List the events that I work with.
+///
+/// In any state: events of the caller's organisations, and events without an organisation for
+/// organisers and doors. Drafts are only for those who manage them; administrators see all events.
+/// An event leaves the lists thirty days after its date.
+#[utoipa::path(get, path = "/events", tag = "events", security(("bearer" = [])),
+    params(("status" = Option<values::EventStatus>, Query, description = "Only events in this state"),
+        ("q" = Option<String>, Query, max_length = 200, description = "Words to search for. The other filters and sort orders of `GET /events/search` \
+            work too"),
+        ("date_from" = Option<String>, Query, description = "A day or a time. Past events are included by default"),
+        ("date_to" = Option<String>, Query, description = "A day, which is included, or a time"),
+        ("cursor" = Option<String>, Query, description = "nextCursor of the previous page. All other parameters must be the same"),
+        ("limit" = Option<usize>, Query, minimum = 1, maximum = 100, description = "How many a page has; 20 by default")),
+    responses((status = 200, description = "One page, by date", body = OwnEventsView),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn mine(
+    State(app): State<App>,
+    caller: Caller,
+    query: Query,
+) -> Result<Response, Problem> {
+    let shares = access::shares(&app, &caller).await?;
+    page(&app, &query, shares).await
+}
+
+/// List the events of an organisation.
+///
+/// In any state, for its members. Drafts are only for owners and managers.
+#[utoipa::path(get, path = "/organisations/{organisationId}/events", tag = "organisations",
+    security(("bearer" = [])),
+    params(("organisationId" = String, Path),
+        ("status" = Option<values::EventStatus>, Query, description = "Only events in this state"),
+        ("q" = Option<String>, Query, max_length = 200, description = "Words to search for. The other filters and sort orders of `GET /events/search` \
+            work too"),
+        ("date_from" = Option<String>, Query, description = "A day or a time. Past events are included by default"),
+        ("date_to" = Option<String>, Query, description = "A day, which is included, or a time"),
+        ("cursor" = Option<String>, Query, description = "nextCursor of the previous page. All other parameters must be the same"),
+        ("limit" = Option<usize>, Query, minimum = 1, maximum = 100, description = "How many a page has; 20 by default")),
+    responses((status = 200, description = "One page, by date", body = OwnEventsView),
+        (status = 404, description = "organisation-not-found"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn of_organisation(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    query: Query,
+) -> Result<Response, Problem> {
+    let share = access::share(&app, &caller, &id).await?;
+    page(&app, &query, Some(vec![share])).await
+}

@@ -1,0 +1,141 @@
+//! Reads seating plans from requests, or refuses them with a list of every error. People can check how a plan was
+//! understood before they create the venue.
+
+use std::collections::BTreeMap;
+
+use api_app::layout::Layout;
+use api_base::problem::Problem;
+use rowlock_client::plan::companion::Companion;
+use rowlock_client::plan::{self, PlanErrors, best_rows, csv};
+use rowlock_proto::ErrorCode;
+use rowlock_proto::seat_map::SeatMap;
+use serde::Serialize;
+use serde_json::json;
+use serde_json::value::RawValue;
+use utoipa::ToSchema;
+
+use crate::seat_maps::{self, MapView};
+
+const PROBLEMS_SHOWN_MAX: usize = 20;
+/// Rows that a preview names as the best.
+const BEST_ROWS_SHOWN: usize = 3;
+
+/// A plan as it was sent: a seating plan with its companion, or a list of seats.
+#[derive(Debug)]
+pub(crate) struct Source {
+    pub(crate) map: Option<Box<RawValue>>,
+    pub(crate) companion: Option<Box<RawValue>>,
+    pub(crate) list: Option<String>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Read {
+    pub(crate) map: SeatMap,
+    /// `map`, encoded.
+    pub(crate) bytes: Vec<u8>,
+    notes: Vec<String>,
+    columns: BTreeMap<String, String>,
+}
+
+impl Source {
+    /// Reads the plan. 200,000 seats take a while, so this runs on a blocking thread.
+    pub(crate) async fn read(self) -> Result<Read, Problem> {
+        let read = tokio::task::spawn_blocking(move || self.parse());
+        read.await.map_err(|_| Problem::internal())?
+    }
+
+    fn parse(self) -> Result<Read, Problem> {
+        let (plan, columns) = match (self.map, self.list) {
+            (Some(plan), None) => (of_plan(&plan, self.companion.as_deref())?, BTreeMap::new()),
+            (None, Some(list)) if self.companion.is_none() => of_list(&list)?,
+            (None, None) => {
+                let what = "seatMap is missing; a list of seats can come as seatList instead";
+                return Err(Problem::malformed(what).with("field", json!("seatMap")));
+            }
+            (_, Some(_)) => {
+                let what = "can't be combined with seatMap or seatMapCompanion";
+                return Err(Problem::field("seatList", what));
+            }
+        };
+        let bytes = plan.map.encode();
+        let bytes =
+            bytes.map_err(|error| Problem::new(ErrorCode::SeatMapInvalid, error.to_string()))?;
+        Ok(Read { map: plan.map, bytes, notes: plan.notes, columns })
+    }
+}
+
+fn of_plan(plan: &RawValue, companion: Option<&RawValue>) -> Result<plan::Plan, Problem> {
+    if !plan.get().trim_start().starts_with('{') {
+        let what = "seatMap: a seating plan is a JSON object";
+        return Err(Problem::malformed(what).with("field", json!("seatMap")));
+    }
+    let companion = companion.map(|json| Companion::parse(json.get())).transpose();
+    let companion = companion.map_err(|errors| refused("seatMapCompanion", &errors))?;
+    let plan = plan::pretix::parse_with(plan.get(), companion.as_ref());
+    plan.map_err(|errors| refused("seatMap", &errors))
+}
+
+/// Returns the plan, and the headers of the columns that it was read from.
+fn of_list(list: &str) -> Result<(plan::Plan, BTreeMap<String, String>), Problem> {
+    let (list, mapping) = (list.as_bytes(), csv::ColumnMapping::default());
+    let refused = |errors| refused("seatList", &errors);
+    let plan = csv::parse_plan(list, &mapping).map_err(refused)?;
+    let columns = csv::known_columns(list, &mapping).map_err(refused)?;
+    let named = columns.into_iter().map(|column| (column.meaning.to_owned(), column.header));
+    Ok((plan, named.collect()))
+}
+
+fn refused(field: &str, errors: &PlanErrors) -> Problem {
+    let shown = errors.problems().iter().take(PROBLEMS_SHOWN_MAX);
+    let problems: Vec<_> =
+        shown.map(|problem| json!({ "place": problem.place, "what": problem.what })).collect();
+    Problem::new(ErrorCode::SeatMapInvalid, errors.to_string())
+        .with("field", json!(field))
+        .with("problems", json!(problems))
+        .with("problemCount", json!(errors.total()))
+}
+
+/// Preview of a seating plan, as it was understood. Nothing was created.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = VenuePreview)]
+pub(crate) struct PreviewView<'a> {
+    /// As `GET /venues/{venueId}/seat-map` will return it.
+    seat_map: MapView<'a>,
+    /// Details of the plan that a seat map can't hold, and guesses that were made.
+    notes: &'a [String],
+    /// The header of each column that a list of seats was read by, by its meaning.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    columns: &'a BTreeMap<String, String>,
+    /// Seats that are sold first as the best available.
+    best_rows: Vec<BestRowView>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = BestRow)]
+struct BestRowView {
+    section: String,
+    row: String,
+    first_seat: String,
+    last_seat: String,
+}
+
+/// `read` as JSON.
+pub(crate) fn preview(read: Read) -> Result<Vec<u8>, serde_json::Error> {
+    let best = best_rows(&read.map, BEST_ROWS_SHOWN).into_iter();
+    let best = best.map(|it| BestRowView {
+        section: it.section,
+        row: it.row,
+        first_seat: it.first_seat,
+        last_seat: it.last_seat,
+    });
+    let best_rows = best.collect();
+    let layout = Layout::new(read.map);
+    serde_json::to_vec(&PreviewView {
+        seat_map: seat_maps::view(&layout),
+        notes: &read.notes,
+        columns: &read.columns,
+        best_rows,
+    })
+}

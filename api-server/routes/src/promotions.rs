@@ -1,0 +1,271 @@
+//! Promotions: created by organisers, and applied to holds by buyers.
+
+use api_app::access;
+use api_app::app::App;
+use api_app::http::{Caller, IdempotencyKey, Json, Path, rate_limit, reply};
+use api_base::money::Decimal;
+use api_base::problem::Problem;
+use api_base::time;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_client::terms::Promotion;
+use rowlock_client::types::{Booking, RequestKey};
+use rowlock_client::{Answered, Error, key};
+use rowlock_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::booking_view::{self, BookingView};
+use crate::codes::{self, Taken};
+use crate::fields::{CODE_BYTES_MAX, moment, text};
+use crate::subject::Subject;
+use crate::sums::{SumView, bound, shown_bound, sum};
+
+/// A promotion code with a discount: exactly one of `perPlace`, `perBooking` and `percent`. It
+/// can't be changed later.
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct NewPromotion {
+    /// If it is left out, the server makes one that can't be guessed.
+    #[schema(min_length = 1, max_length = 64)]
+    code: Option<String>,
+    #[schema(value_type = Option<f64>, minimum = 0)]
+    per_place: Option<Decimal>,
+    #[schema(value_type = Option<f64>, minimum = 0)]
+    per_booking: Option<Decimal>,
+    #[schema(value_type = Option<f64>, minimum = 0, maximum = 100)]
+    percent: Option<Decimal>,
+    /// Names of the price categories that it applies to. All unless given.
+    #[serde(default)]
+    categories: Vec<String>,
+    /// Limit of bookings that can use it. Unlimited unless given.
+    #[schema(minimum = 1)]
+    max_uses: Option<u32>,
+    #[schema(minimum = 1)]
+    max_uses_per_user: Option<u32>,
+    /// Smallest number of places of those categories that a booking needs.
+    min_places: Option<u32>,
+    /// When it becomes valid.
+    from: Option<String>,
+    /// When it expires.
+    until: Option<String>,
+}
+
+impl NewPromotion {
+    /// Checks the promotion. `made` is its code if the request has none.
+    fn read(self, subject: &Subject, made: String) -> Result<Promotion, Problem> {
+        let code = self.code.unwrap_or(made);
+        text("code", &code, CODE_BYTES_MAX)?;
+        let time = |field: &str, given: &Option<String>| match given {
+            Some(given) => moment(field, given),
+            None => Ok(0),
+        };
+        let (from_ms, until_ms) = (time("from", &self.from)?, time("until", &self.until)?);
+        if until_ms != 0 && until_ms <= from_ms {
+            return Err(Problem::field("until", "must be after from"));
+        }
+        let discount = sum(
+            "promotion",
+            self.per_place.as_ref(),
+            self.per_booking.as_ref(),
+            self.percent.as_ref(),
+            &subject.event.spec.currency,
+        )?;
+        Ok(Promotion {
+            discount,
+            categories: subject.categories("categories", &self.categories)?,
+            uses_max: bound("maxUses", self.max_uses)?,
+            uses_per_user_max: bound("maxUsesPerUser", self.max_uses_per_user)?,
+            places_min: self.min_places.unwrap_or(0),
+            from_ms,
+            until_ms,
+            closed: false,
+            code,
+        })
+    }
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct PromotionView {
+    code: String,
+    #[serde(flatten)]
+    discount: SumView,
+    categories: Vec<String>,
+    max_uses: Option<u32>,
+    max_uses_per_user: Option<u32>,
+    min_places: u32,
+    from: Option<String>,
+    until: Option<String>,
+    closed: bool,
+    /// Bookings that use it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    uses: Option<u32>,
+}
+
+impl PromotionView {
+    pub(crate) fn of(it: &Promotion, uses: Option<u32>, subject: &Subject) -> Self {
+        let time = |ms: u64| (ms != 0).then(|| time::rfc3339(ms));
+        Self {
+            code: it.code.clone(),
+            discount: SumView::of(it.discount, &subject.event.spec.currency),
+            categories: subject.category_names(&it.categories),
+            max_uses: shown_bound(it.uses_max),
+            max_uses_per_user: shown_bound(it.uses_per_user_max),
+            min_places: it.places_min,
+            from: time(it.from_ms),
+            until: time(it.until_ms),
+            closed: it.closed,
+            uses,
+        }
+    }
+}
+
+/// Create a promotion.
+///
+/// A promotion can't be changed. The same request again changes nothing. Upper and lower case and
+/// spaces around a code make no difference, so a code that differs from another only in them is refused.
+#[utoipa::path(post, path = "/events/{eventId}/promotions", tag = "terms",
+    security(("bearer" = [])), request_body = NewPromotion,
+    params(("eventId" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 201, description = "The promotion", body = PromotionView),
+        (status = 403, description = "not-allowed: needs the role organiser"),
+        (status = 404, description = "event-not-found"),
+        (status = 409, description = "code-exists, event-state-conflict, terms-full"),
+        (status = 422, description = "invalid, idempotency-key-reused")))]
+pub(crate) async fn add(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+    body: Json<NewPromotion>,
+) -> Result<Response, Problem> {
+    let subject = Subject::find(&app, &id, &caller).await?;
+    let route = format!("POST /events/{}/promotions", subject.event.id);
+    let request = key.request(&caller.subject, &route);
+    app.recent.check(&request, body.fingerprint)?;
+    let event = subject.event.id;
+    let made = codes::make(&app, &request, 1).concat();
+    let mut promotion = body.value.read(&subject, made)?;
+    promotion.code = Taken::promotions(&app, event).await?.add(&promotion.code)?;
+    let view = PromotionView::of(&promotion, None, &subject);
+    let changed = app.inventory.add_promotion(event, promotion, caller.user, request.key()).await;
+    let at = subject.changed(changed)?;
+    Ok(reply::at(StatusCode::CREATED, at, &view))
+}
+
+/// Close a promotion.
+///
+/// Bookings that have it keep it.
+#[utoipa::path(delete, path = "/events/{eventId}/promotions/{code}", tag = "terms",
+    security(("bearer" = [])), params(("eventId" = String, Path), ("code" = String, Path)),
+    responses((status = 204, description = "It is closed"),
+        (status = 403, description = "not-allowed: needs the role organiser"),
+        (status = 404, description = "event-not-found"),
+        (status = 409, description = "event-state-conflict"),
+        (status = 422, description = "promotion-unknown")))]
+pub(crate) async fn close(
+    State(app): State<App>,
+    caller: Caller,
+    Path((id, code)): Path<(String, String)>,
+) -> Result<Response, Problem> {
+    let subject = Subject::find(&app, &id, &caller).await?;
+    let event = subject.event.id;
+    let user = caller.user;
+    let mut changed = app.inventory.close_promotion(event, &code, user, key::request_key()).await;
+    if is_unknown(&changed)
+        && let Some(made) = codes::promotion(&app, event, &code).await?
+    {
+        changed = app.inventory.close_promotion(event, &made, user, key::request_key()).await;
+    }
+    Ok(reply::no_content(subject.changed(changed)?))
+}
+
+#[derive(Deserialize, ToSchema)]
+pub(crate) struct PromotionCode {
+    #[schema(min_length = 1, max_length = 64)]
+    code: String,
+}
+
+/// Apply a promotion code to a hold.
+///
+/// Replaces the code that the hold had. The answer has the new total. Upper and lower case and
+/// spaces around the code make no difference.
+#[utoipa::path(post, path = "/bookings/{bookingId}/promotion", tag = "bookings",
+    security(("bearer" = [])), request_body = PromotionCode,
+    params(("bookingId" = String, Path, description = "An id or a booking reference"),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 200, description = "The booking with its new total", body = BookingView),
+        (status = 404, description = "booking-not-found"),
+        (status = 409, description = "promotion-used-up, promotion-not-now, \
+            promotion-does-not-fit, booking-expired, booking-state-conflict"),
+        (status = 422, description = "promotion-unknown, invalid, idempotency-key-reused")))]
+pub(crate) async fn apply(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+    body: Json<PromotionCode>,
+) -> Result<Response, Problem> {
+    let booking = access::own_booking(&app, &id, &caller).await?.value.id;
+    let request = key.request(&caller.subject, &format!("POST /bookings/{booking}/promotion"));
+    app.recent.check(&request, body.fingerprint)?;
+    text("code", &body.value.code, CODE_BYTES_MAX)?;
+    put(&app, &caller, &id, &body.value.code, request.key()).await
+}
+
+/// Remove the promotion from a hold.
+#[utoipa::path(delete, path = "/bookings/{bookingId}/promotion", tag = "bookings",
+    security(("bearer" = [])),
+    params(("bookingId" = String, Path, description = "An id or a booking reference")),
+    responses((status = 200, description = "The booking with its new total", body = BookingView),
+        (status = 404, description = "booking-not-found"),
+        (status = 409, description = "booking-expired, booking-state-conflict")))]
+pub(crate) async fn take_off(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    put(&app, &caller, &id, "", key::request_key()).await
+}
+
+fn is_unknown<T>(changed: &Result<T, Error>) -> bool {
+    matches!(changed, Err(error) if error.code() == Some(ErrorCode::PromotionUnknown))
+}
+
+async fn put(
+    app: &App,
+    caller: &Caller,
+    id: &str,
+    code: &str,
+    key: RequestKey,
+) -> Result<Response, Problem> {
+    let changed = set(app, caller, id, code, key).await?;
+    booking_view::shown(app, caller, changed).await
+}
+
+/// Applies a promotion to the caller's hold, instead of the one that it had. An empty code removes it.
+pub async fn set(
+    app: &App,
+    caller: &Caller,
+    id: &str,
+    code: &str,
+    key: RequestKey,
+) -> Result<Answered<Booking>, Problem> {
+    let booking = access::own_booking(app, id, caller).await?.value;
+    let changed = async {
+        let mut changed = app.inventory.apply_promotion(booking.id, code, caller.user, key).await;
+        if is_unknown(&changed)
+            && let Some(made) = codes::promotion(app, booking.event, code).await?
+        {
+            changed = app.inventory.apply_promotion(booking.id, &made, caller.user, key).await;
+        }
+        changed.map_err(|error| Problem::of_booking(error, &booking))
+    };
+    if code.is_empty() {
+        return changed.await;
+    }
+    rate_limit::with_code(&app.limiter, caller.user, changed).await
+}

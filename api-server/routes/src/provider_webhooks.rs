@@ -1,0 +1,102 @@
+//! Webhooks that payment providers call.
+
+use api_app::app::App;
+use api_app::http::{read_body, reply};
+use api_app::payment::provider_webhooks;
+use api_base::problem::Problem;
+use api_base::time;
+use api_payments::provider::NoticeRefused;
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
+use rowlock_proto::ErrorCode;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+const NOTICE_BYTES_MAX: usize = 256 << 10;
+
+#[derive(Serialize, ToSchema)]
+struct WebhookReceipt {
+    received: bool,
+}
+
+/// Receive a webhook from Stripe.
+///
+/// Only Stripe calls this. Its signature (`Stripe-Signature`) is checked, and messages may come
+/// twice, late and in any order.
+#[utoipa::path(post, path = "/webhooks/stripe", tag = "providers",
+    request_body = serde_json::Value,
+    params(("Stripe-Signature" = String, Header, description = "`t=…,v1=…`")),
+    responses((status = 200, description = "Received", body = WebhookReceipt),
+        (status = 400, description = "malformed: not an event, or the signature can't be read"),
+        (status = 403, description = "not-allowed: not signed by Stripe, or too old"),
+        (status = 404, description = "not-found: this server takes no webhooks of Stripe"),
+        (status = 413, description = "too-large"),
+        (status = 503, description = "payment-provider-down: send it again")))]
+pub(crate) async fn stripe(
+    State(app): State<App>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, Problem> {
+    let signature = headers.get("stripe-signature").and_then(|value| value.to_str().ok());
+    let signature = signature.ok_or_else(|| Problem::malformed("Stripe-Signature is missing"))?;
+    taken(&app, "stripe", signature, body).await
+}
+
+/// Receive a webhook from PayPal.
+///
+/// Only PayPal calls this. Its signature (`PAYPAL-TRANSMISSION-SIG`) is checked if the server knows
+/// the webhook's id. The server asks PayPal about what a message says, so messages may come twice,
+/// late and in any order.
+#[utoipa::path(post, path = "/webhooks/paypal", tag = "providers",
+    request_body = serde_json::Value,
+    responses((status = 200, description = "Received", body = WebhookReceipt),
+        (status = 400, description = "malformed: not an event"),
+        (status = 403, description = "not-allowed: not signed by PayPal"),
+        (status = 404, description = "not-found: this server takes no webhooks of PayPal"),
+        (status = 413, description = "too-large"),
+        (status = 503, description = "payment-provider-down: send it again")))]
+pub(crate) async fn paypal(
+    State(app): State<App>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, Problem> {
+    let _turn = app.unsigned_notices.acquire().await.map_err(|_| Problem::internal())?;
+    let said = |name: &str| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or("");
+    let signature = [
+        "paypal-transmission-id",
+        "paypal-transmission-time",
+        "paypal-transmission-sig",
+        "paypal-cert-url",
+    ];
+    taken(&app, "paypal", &signature.map(said).join("|"), body).await
+}
+
+async fn taken(
+    app: &App,
+    of: &'static str,
+    signature: &str,
+    body: Body,
+) -> Result<Response, Problem> {
+    let body = read_body(body, NOTICE_BYTES_MAX).await?;
+    let now_s = time::now_ms() / 1_000;
+    if let Err(error) = app.provider.learn(of, signature).await {
+        tracing::warn!(%error, "fetch the key of a webhook");
+        let what = "the webhook can't be checked now; send it again";
+        return Err(Problem::new(ErrorCode::PaymentProviderDown, what));
+    }
+    let notice = app.provider.notice(of, signature, &body, now_s);
+    let notice = notice.map_err(|refused| match refused {
+        NoticeRefused::NotTaken => {
+            Problem::new(ErrorCode::NotFound, format!("this server accepts no webhooks from {of}"))
+        }
+        NoticeRefused::Unreadable(what) => Problem::malformed(what),
+        NoticeRefused::NotSigned(what) => {
+            tracing::warn!(what, "a webhook is refused");
+            Problem::new(ErrorCode::NotAllowed, what)
+        }
+    })?;
+    provider_webhooks::take(app, notice).await?;
+    Ok(reply::json(StatusCode::OK, &WebhookReceipt { received: true }))
+}

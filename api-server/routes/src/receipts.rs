@@ -1,0 +1,119 @@
+//! Receipts and credit notes of a booking.
+
+use api_app::access::{self, Act};
+use api_app::app::App;
+use api_app::http::path::BASE;
+use api_app::http::{Caller, Path, reply};
+use api_app::receipts::{self, Issued, Subject};
+use api_base::money::Amount;
+use api_base::problem::Problem;
+use api_base::query::Query;
+use api_base::time;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_proto::ErrorCode;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::ticket_downloads::document;
+use crate::values;
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct BookingPaperView {
+    /// Year and running number. A seller's numbers have no gaps within a year.
+    number: String,
+    #[schema(value_type = values::PaperKind)]
+    kind: &'static str,
+    issued_at: String,
+    /// Amount that was paid, or refunded.
+    #[schema(value_type = f64)]
+    amount: Amount,
+    currency: String,
+    /// Number of the receipt that a credit note is for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    corrects: Option<String>,
+    download_url: String,
+}
+
+#[derive(Serialize, ToSchema)]
+pub(crate) struct BookingPapersView {
+    receipts: Vec<BookingPaperView>,
+}
+
+impl BookingPaperView {
+    fn of(app: &App, booking: &str, issued: &Issued) -> Self {
+        let kind = match issued.subject {
+            Subject::Sale | Subject::Payment(_) => values::RECEIPT,
+            Subject::Refund(_) => values::CREDIT_NOTE,
+        };
+        let (content, file) = (&issued.content, issued.subject.file());
+        Self {
+            number: issued.number.clone(),
+            kind,
+            issued_at: time::rfc3339(content.issued_ms),
+            amount: Amount::signed(content.total.into(), &content.currency),
+            currency: content.currency.clone(),
+            corrects: issued.corrects.clone(),
+            download_url: app.link(&format!("{BASE}/bookings/{booking}/{file}")),
+        }
+    }
+}
+
+/// List receipts and credit notes.
+///
+/// A paper that is due gets its number when it is first asked for, and never changes after that.
+#[utoipa::path(get, path = "/bookings/{bookingId}/receipts", tag = "bookings",
+    security(("bearer" = [])),
+    params(("bookingId" = String, Path, description = "An id or a booking reference")),
+    responses((status = 200, description = "All of them", body = BookingPapersView),
+        (status = 404, description = "booking-not-found"),
+        (status = 409, description = "booking-state-conflict: nothing was paid, or this server has no name of a seller")))]
+pub(crate) async fn list(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let found = access::booking_to_see(&app, &id, &caller, Act::Sell).await?;
+    let (all, id) = (receipts::of_booking(&app, &found).await?, found.value.id.to_string());
+    let receipts = all.iter().map(|issued| BookingPaperView::of(&app, &id, issued)).collect();
+    Ok(reply::json(StatusCode::OK, &BookingPapersView { receipts }))
+}
+
+/// Download a receipt.
+///
+/// For the buyer, and for those who sell for the event. With `refund` or `payment` it is another paper of the booking,
+/// as `GET /bookings/{bookingId}/receipts` lists them.
+#[utoipa::path(get, path = "/bookings/{bookingId}/receipt.pdf", tag = "bookings",
+    security(("bearer" = [])),
+    params(("bookingId" = String, Path, description = "An id or a booking reference"),
+        ("refund" = Option<u16>, Query, minimum = 0, maximum = 65535,
+            description = "The credit note for this refund, counted from 0"),
+        ("payment" = Option<u16>, Query, minimum = 0, maximum = 65535,
+            description = "The receipt for this payment at the desk, counted from 0")),
+    responses((status = 200, description = "The receipt", content((Vec<u8> = "application/pdf"))),
+        (status = 404, description = "booking-not-found, refund-not-found"),
+        (status = 409, description = "booking-state-conflict: nothing was paid, or this server has no name of a seller")))]
+pub(crate) async fn download(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    query: Query,
+) -> Result<Response, Problem> {
+    pdf(&app, &caller, &id, &query).await
+}
+
+pub async fn pdf(app: &App, caller: &Caller, id: &str, query: &Query) -> Result<Response, Problem> {
+    let subject = match (query.number("refund")?, query.number("payment")?) {
+        (Some(refund), _) => Subject::Refund(refund),
+        (None, Some(payment)) => Subject::Payment(payment),
+        (None, None) => Subject::Sale,
+    };
+    let found = access::booking_to_see(app, id, caller, Act::Sell).await?;
+    let all = receipts::of_booking(app, &found).await?;
+    let issued = all.iter().find(|issued| issued.subject == subject).ok_or_else(|| {
+        Problem::new(ErrorCode::RefundNotFound, "the booking has no such refund or payment")
+    })?;
+    Ok(document("application/pdf", &format!("{}.pdf", issued.number), issued.pdf()))
+}

@@ -1,0 +1,251 @@
+//! Refunds: takes back sold places, and returns their money.
+
+use api_app::access::{self, Act};
+use api_app::app::App;
+use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
+use api_app::payment::refunds::{is_refused, pay_owed};
+use api_base::money::Amount;
+use api_base::problem::Problem;
+use api_base::query::Query;
+use api_base::time;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_client::life::RefundLine;
+use rowlock_client::types::Named;
+use rowlock_client::{Answered, Principal};
+use rowlock_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use utoipa::ToSchema;
+
+use crate::booking_view::{BookingView, shown};
+use crate::fields::{REASON_BYTES_MAX, text};
+use crate::holds::named_places;
+use crate::seat_ids::seats_of;
+use crate::values;
+
+/// Default and largest number of refunds on a page.
+const LISTED: u32 = 100;
+const LISTED_MAX: u32 = 500;
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct NewRefund {
+    /// Seats to refund, by id. Everything in the booking unless `seatIds` or `places` is there.
+    seat_ids: Option<Vec<String>>,
+    /// Places to refund, by their number in the booking.
+    places: Option<Vec<u32>>,
+    #[schema(min_length = 1, max_length = 255)]
+    reason: String,
+    /// Keeps the places out of sale. Only for organisers.
+    #[serde(default)]
+    block: bool,
+}
+
+/// Refund a booking, or some of its places.
+///
+/// Organisers can refund any booking. Customers can return places of their own, as far as the
+/// booking's `refundPolicy` allows. The refund is recorded before the payment provider is asked, so
+/// it is paid even if the provider is down. The same Idempotency-Key again is the same refund.
+#[utoipa::path(post, path = "/bookings/{bookingId}/refund", tag = "bookings",
+    security(("bearer" = [])), request_body = NewRefund,
+    params(("bookingId" = String, Path, description = "An id or a booking reference"),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 200, description = "The booking as it is now", body = BookingView),
+        (status = 403, description = "not-allowed: `block` is for organisers"),
+        (status = 404, description = "booking-not-found: also if it is another customer's"),
+        (status = 409, description = "booking-state-conflict, ticket-redeemed; to customers also not-returnable, \
+            return-too-late, ticket-passed-on, ticket-void, booking-disputed, \
+            event-state-conflict: the event is cancelled, and everything is refunded anyway"),
+        (status = 422, description = "seat-unknown, place-unknown, idempotency-key-reused")))]
+pub(crate) async fn refund(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+    body: Json<NewRefund>,
+) -> Result<Response, Problem> {
+    let takes = body.value.block;
+    let (found, sells) = access::own_booking_or(&app, &id, &caller, Act::Manage, takes).await?;
+    let booking = found.value;
+    let request = key.request(&caller.subject, &format!("POST /bookings/{}/refund", booking.id));
+    app.recent.check(&request, body.fingerprint)?;
+    let new = body.value;
+    text("reason", &new.reason, REASON_BYTES_MAX)?;
+    // By seat id, as in the request: a repeat finds the seats gone, and the cluster recognises it by their ids.
+    let mut seats = match &new.seat_ids {
+        Some(ids) => seats_of(booking.event, ids)?,
+        None => Vec::new(),
+    };
+    seats.sort_unstable();
+    let places = match new.places {
+        Some(places) if !places.is_empty() || seats.is_empty() => named_places(places)?,
+        Some(_) | None => Vec::new(),
+    };
+    let named = Named { places: &places, seats: &seats };
+    let (user, reason) = (caller.user, new.reason.as_str());
+    let decided = if sells {
+        let seller = Principal::seller(user);
+        let key = request.key();
+        app.inventory.refund_places(booking.id, named, reason, new.block, seller, key).await
+    } else if new.block {
+        return Err(Problem::new(ErrorCode::NotAllowed, "only organisers can block places"));
+    } else {
+        app.inventory.return_places(booking.id, named, reason, user, request.key()).await
+    };
+    let decided = decided.map_err(|error| Problem::of_booking(error, &booking))?;
+    // A refund that can't be paid now stays owed. The reconciler pays it later.
+    let _work = app.running.enter(booking.id);
+    let paid = pay_owed(&app, &decided.value.booking).await;
+    let value = paid.unwrap_or(decided.value.booking);
+    shown(&app, &caller, Answered { value, at: decided.at }).await
+}
+
+/// A refund of an event.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = EventRefund)]
+struct RefundLineView {
+    booking_id: String,
+    booking_reference: String,
+    /// The number of the refund in its booking. Missing if the payment came too late and is
+    /// refunded as a whole.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    number: Option<u32>,
+    #[schema(value_type = f64)]
+    amount: Amount,
+    currency: String,
+    #[schema(value_type = values::RefundStatus)]
+    status: &'static str,
+    #[schema(value_type = values::RefundPayer)]
+    paid_by: &'static str,
+    reason: String,
+    decided_at: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refund_id: Option<String>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = EventRefunds)]
+struct RefundsView {
+    /// Ordered by booking. A page may be empty although more pages follow.
+    refunds: Vec<RefundLineView>,
+    /// Send it as `after` for the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next: Option<u32>,
+}
+
+/// List the refunds of an event.
+///
+/// Owed and paid.
+#[utoipa::path(get, path = "/events/{eventId}/refunds", tag = "events",
+    security(("bearer" = [])),
+    params(("eventId" = String, Path),
+        ("owed" = Option<bool>, Query, description = "true: only refunds that are still owed"),
+        ("after" = Option<u32>, Query, description = "`next` of the previous page"),
+        ("limit" = Option<u32>, Query, minimum = 1, maximum = 500, description = "How many a page has; 100 by default")),
+    responses((status = 200, description = "A page of refunds", body = RefundsView),
+        (status = 400, description = "malformed"), (status = 403, description = "not-allowed"),
+        (status = 404, description = "event-not-found"), (status = 422, description = "invalid")))]
+pub(crate) async fn list(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    query: Query,
+) -> Result<Response, Problem> {
+    let event = access::event(&app, &id, &caller, Act::Manage).await?.value;
+    let limit = query.number::<u32>("limit")?.unwrap_or(LISTED);
+    if !(1..=LISTED_MAX).contains(&limit) {
+        return Err(Problem::field("limit", format!("must be 1 to {LISTED_MAX}")));
+    }
+    let after = query.number::<u32>("after")?.unwrap_or(0);
+    let found = app.inventory.refunds(event.id, after, limit, query.flag("owed")?).await?;
+    let currency = &event.spec.currency;
+    let line = |line: RefundLine| RefundLineView {
+        booking_id: line.booking.to_string(),
+        booking_reference: line.booking.reference().to_string(),
+        number: line.refund,
+        amount: Amount::new(line.amount, currency),
+        currency: currency.clone(),
+        status: if line.reference.is_empty() { "OWED" } else { "PAID" },
+        paid_by: if line.intent.is_empty() { "DESK" } else { "PROVIDER" },
+        reason: line.reason,
+        decided_at: time::rfc3339(line.decided_ms),
+        refund_id: Some(line.reference).filter(|reference| !reference.is_empty()),
+    };
+    let refunds = found.value.lines.into_iter().map(line).collect();
+    let view = RefundsView { refunds, next: found.value.next_seq };
+    Ok(reply::at(StatusCode::OK, found.at, &view))
+}
+
+/// Time that a payment provider has for a refund before it may be paid in another way.
+const PROVIDER_TIME_MS: u64 = 24 * 60 * 60 * 1000;
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RefundSettlement {
+    /// The seller's own reference of the payment.
+    #[schema(min_length = 1, max_length = 255)]
+    reference: String,
+}
+
+/// Record that a refund was paid at the desk.
+///
+/// Refunds of card and PayPal payments are paid by the payment provider. If it could not pay one for a day, pay it in
+/// another way and record that here: some providers refund nothing that is older than half a year. The provider is
+/// asked once more before that, so that nobody is paid twice.
+#[utoipa::path(post, path = "/bookings/{bookingId}/refunds/{number}/settle", tag = "bookings",
+    security(("bearer" = [])), request_body = RefundSettlement,
+    params(("bookingId" = String, Path, description = "An id or a booking reference"),
+        ("number" = u32, Path, description = "The `number` from the list of refunds"),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 200, description = "The booking as it is now", body = BookingView),
+        (status = 403, description = "not-allowed: needs the role organiser"),
+        (status = 404, description = "booking-not-found, refund-not-found"),
+        (status = 409, description = "booking-state-conflict: the payment provider pays it, or it was paid already"),
+        (status = 422, description = "invalid, idempotency-key-reused")))]
+pub(crate) async fn settle(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path((id, number)): Path<(String, String)>,
+    body: Json<RefundSettlement>,
+) -> Result<Response, Problem> {
+    let found = access::booking(&app, &id, &caller, Act::Manage).await?;
+    let (booking, now_ms) = (found.value, time::now_ms().max(found.at.log_time_ms));
+    let missing = || Problem::new(ErrorCode::RefundNotFound, "the booking has no such refund");
+    let number: u32 = number.parse().map_err(|_| missing())?;
+    let route = format!("POST /bookings/{}/refunds/{number}/settle", booking.id);
+    let request = key.request(&caller.subject, &route);
+    app.recent.check(&request, body.fingerprint)?;
+    let reference = body.value.reference;
+    text("reference", &reference, REASON_BYTES_MAX)?;
+    let index = usize::try_from(number).map_err(|_| missing())?;
+    let refund = booking.extras.refunds.get(index).ok_or_else(missing)?;
+    let money = booking.extras.money.as_deref();
+    let by_desk = money.is_some_and(|money| money.desk_refunds.contains(&number));
+    let by_hand_ms = refund.decided_ms.saturating_add(PROVIDER_TIME_MS);
+    // After a day of requests, a provider has said whether it paid: nobody gets the money twice.
+    if !by_desk && (now_ms < by_hand_ms || !refund.reference.is_empty()) {
+        let what = format!(
+            "the payment provider pays this refund; if it can't, it can be settled by hand from {} on",
+            time::rfc3339(by_hand_ms)
+        );
+        return Err(Problem::new(ErrorCode::BookingStateConflict, what));
+    }
+    if !refund.reference.is_empty() && refund.reference != reference {
+        let what = "the refund was paid already";
+        let problem = Problem::new(ErrorCode::BookingStateConflict, what);
+        return Err(problem.with("refundId", json!(refund.reference)));
+    }
+    if !by_desk && refund.reference.is_empty() && !is_refused(&app, &booking, number).await {
+        let what = "the payment provider has not refused this refund: it may pay it yet";
+        return Err(Problem::new(ErrorCode::BookingStateConflict, what));
+    }
+    let seller = Principal::seller(caller.user);
+    let settled =
+        app.inventory.settle_refund(booking.id, number, &reference, seller, request.key());
+    shown(&app, &caller, settled.await?).await
+}

@@ -1,0 +1,197 @@
+//! Sales reports for organisers.
+
+use api_app::access::{self, Act};
+use api_app::app::App;
+use api_app::http::table::{self, Csv};
+use api_app::http::{Caller, reply};
+use api_app::sales::{By, Counter, Report, Sums, as_table};
+use api_base::money::Amount;
+use api_base::problem::Problem;
+use api_base::query::Query;
+use axum::extract::State;
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::Response;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::taxes::TaxLineView;
+use crate::values;
+
+/// Events of one report.
+const EVENTS_MAX: usize = 100;
+const PAGE_BOOKINGS: u32 = 1_000;
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = SalesReport)]
+struct SalesView {
+    events: Vec<EventSalesView>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct EventSalesView {
+    event_id: String,
+    name: String,
+    currency: String,
+    total: SumsView,
+    /// Ordered by name. Empty in a report by event or tax.
+    rows: Vec<RowView>,
+    /// Price of the bookings that are sold now, by rate of tax. Amounts without a rate, such as fees for places that
+    /// customers returned, have a line without a name. Missing if the event has no taxes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    taxes: Vec<TaxLineView>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = SalesRow)]
+struct RowView {
+    /// A day such as 2026-11-24, a price category, or a ticket type.
+    name: String,
+    #[serde(flatten)]
+    sums: SumsView,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = SalesSums)]
+struct SumsView {
+    /// Bookings that were sold, including those refunded later. Missing by category and ticket type, as
+    /// are `complimentary` and `refunds`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    bookings: Option<u64>,
+    /// Bookings that were given away.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    complimentary: Option<u64>,
+    /// Valid tickets.
+    tickets: u64,
+    /// All income. By category and ticket type: the price of the places that are sold now.
+    #[schema(value_type = f64)]
+    gross: Amount,
+    /// Refunds, paid or still owed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    refunded: Option<Amount>,
+    /// Chargebacks that were not reversed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    charged_back: Option<Amount>,
+    /// `gross` less `refunded` and `chargedBack`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    net: Option<Amount>,
+    /// Fees for places that customers returned: a part of `net`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    return_fees: Option<Amount>,
+}
+
+impl SumsView {
+    fn of(sums: &Sums, currency: &str, whole: bool) -> Self {
+        let amount = |minor| whole.then(|| Amount::new(minor, currency));
+        Self {
+            bookings: whole.then_some(sums.bookings),
+            complimentary: whole.then_some(sums.complimentary),
+            tickets: sums.tickets,
+            gross: Amount::new(sums.gross, currency),
+            refunded: amount(sums.refunded),
+            charged_back: amount(sums.charged_back),
+            net: whole.then(|| Amount::signed(sums.net(), currency)),
+            return_fees: amount(sums.return_fees),
+        }
+    }
+}
+
+impl EventSalesView {
+    fn of(report: Report, by: By) -> Self {
+        let currency = report.currency;
+        let row = |(name, sums): (String, Sums)| RowView {
+            name,
+            sums: SumsView::of(&sums, &currency, by == By::Day),
+        };
+        let rows = if matches!(by, By::Event | By::Tax) { Vec::new() } else { report.rows };
+        let is_taxed = report.taxes.iter().any(|((name, ..), _)| !name.is_empty());
+        let taxes = if is_taxed { report.taxes } else { Vec::new() };
+        Self {
+            taxes: taxes
+                .iter()
+                .map(|(rate, sums)| TaxLineView::of(rate, sums, &currency))
+                .collect(),
+            rows: rows.into_iter().map(row).collect(),
+            total: SumsView::of(&report.total, &currency, true),
+            event_id: report.event,
+            name: report.name,
+            currency,
+        }
+    }
+}
+
+/// Get a sales report.
+///
+/// By event, day, category, ticket type or rate of tax, as JSON or CSV.
+///
+/// The sums are those of `GET /events/{eventId}/money`. By day, a booking counts on the day on
+/// which it was sold, and refunds and chargebacks on the day on which they came. Days are those of
+/// the event's venue.
+#[utoipa::path(get, path = "/reports/sales", tag = "events", security(("bearer" = [])),
+    params(("events" = String, Query, description = "1 to 100 event ids, separated by commas"),
+        ("by" = Option<values::SalesGroup>, Query, description = "event by default"),
+        ("format" = Option<values::TableFormat>, Query, description = "json by default"),
+        ("separator" = Option<values::TableSeparator>, Query, description = "For a CSV that Excel opens with the right \
+            letters and columns: `;` where decimals have a comma, else `,`")),
+    responses((status = 200, description = "The report", content(
+            (SalesView = "application/json"), (String = "text/csv"))),
+        (status = 403, description = "not-allowed: needs the role organiser"),
+        (status = 404, description = "event-not-found"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn report(
+    State(app): State<App>,
+    caller: Caller,
+    query: Query,
+) -> Result<Response, Problem> {
+    let by = match query.get("by") {
+        None | Some("event") => By::Event,
+        Some("day") => By::Day,
+        Some("category") => By::Category,
+        Some("ticket-type") => By::TicketType,
+        Some("tax") => By::Tax,
+        Some(_) => {
+            let what = "must be event, day, category, ticket-type or tax";
+            return Err(Problem::field("by", what));
+        }
+    };
+    let csv = Csv::wanted(&query)?;
+    let ids: Vec<&str> = query.get("events").unwrap_or("").split(',').map(str::trim).collect();
+    let ids: Vec<&str> = ids.into_iter().filter(|id| !id.is_empty()).collect();
+    if ids.is_empty() || ids.len() > EVENTS_MAX {
+        return Err(Problem::field("events", format!("must name 1 to {EVENTS_MAX} events")));
+    }
+    let mut reports = Vec::with_capacity(ids.len());
+    for id in ids {
+        reports.push(of_event(&app, &caller, id, by).await?);
+    }
+    if let Some(csv) = csv {
+        return Ok(table::as_file(as_table(csv, &reports, by), "sales.csv"));
+    }
+    let events = reports.into_iter().map(|report| EventSalesView::of(report, by)).collect();
+    let mut response = reply::json(StatusCode::OK, &SalesView { events });
+    let never = HeaderValue::from_static("private, no-store");
+    response.headers_mut().insert(header::CACHE_CONTROL, never);
+    Ok(response)
+}
+
+async fn of_event(app: &App, caller: &Caller, id: &str, by: By) -> Result<Report, Problem> {
+    let event = access::event(app, id, caller, Act::Manage).await?.value;
+    let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
+    let mut counter = Counter::new(&event, &layout, by);
+    let mut after = 0;
+    loop {
+        let page = app.inventory.bookings(event.id, after, PAGE_BOOKINGS).await?.value;
+        for booking in &page.items {
+            after = after.max(booking.id.locator().seq());
+            counter.take(booking);
+        }
+        if !page.more || page.items.is_empty() {
+            return Ok(counter.report());
+        }
+    }
+}

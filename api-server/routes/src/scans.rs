@@ -1,0 +1,378 @@
+//! Scans that doors made without a network and upload later, with a report of every conflict. Also counts admitted
+//! tickets by door.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use api_app::access::{self, Act};
+use api_app::app::App;
+use api_app::find;
+use api_app::http::body::BOOKING_BYTES_MAX;
+use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
+use api_base::problem::Problem;
+use api_base::{place_counts, time};
+use api_documents::tickets::Stub;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use rowlock_client::doors::{Scan, ScanOutcome};
+use rowlock_client::types::{Booking, EventId, TicketId};
+use rowlock_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::doors::{CODE_BYTES_MAX, DOOR_BYTES_MAX, REDEEM};
+use crate::fields::{REASON_BYTES_MAX, text};
+use crate::tickets::{is_only_play, place_of};
+use crate::values;
+
+/// Scans of one batch; the core has the same bound.
+const SCANS_MAX: usize = 1_000;
+const SCAN_ID_BYTES_MAX: usize = 128;
+/// Bookings that are looked up at once.
+const LOOKUPS_AT_ONCE: usize = 16;
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct ScanBatch {
+    /// In the order in which they were made.
+    #[schema(min_items = 1, max_items = 1000)]
+    scans: Vec<OfflineScan>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct OfflineScan {
+    /// Identifies the scan when it is sent again. If the door tried to redeem the ticket online,
+    /// the Idempotency-Key of that request.
+    scan_id: String,
+    /// The content of the ticket's QR code.
+    code: String,
+    /// The name of the door.
+    door: String,
+    /// By the door's own clock.
+    scanned_at: String,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct ScanBatchResult {
+    /// Tickets that this batch admitted.
+    admitted: usize,
+    /// Scans of tickets that had been used before.
+    conflicts: usize,
+    /// In the order of the batch.
+    results: Vec<ScanResult>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct ScanResult {
+    scan_id: String,
+    status: ScanStatus,
+    /// Missing if the code is not from a ticket of this shop.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ticket_id: Option<String>,
+    /// The event that the ticket is for, if it is another one. Such a ticket is `UNKNOWN` here, and was not used.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    event_id: Option<String>,
+    /// The door that had admitted the ticket, if this is a conflict.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    door: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    redeemed_at: Option<String>,
+}
+
+/// ADMITTED: the ticket counts as used now. REPEATED: this scan was sent before. CONFLICT: another
+/// scan had used the ticket. REPLACED: the ticket was passed on or exchanged, and this was its old
+/// code. VOID: not paid, refunded, voided, or paid in a sandbox. UNKNOWN: not a ticket of this
+/// event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+enum ScanStatus {
+    Admitted,
+    Repeated,
+    Conflict,
+    Replaced,
+    Void,
+    Unknown,
+}
+
+/// Result of checking a scan before the cluster is asked.
+enum Judged {
+    Ask(Scan, TicketId),
+    Told(ScanStatus, Option<TicketId>),
+    OfAnotherEvent(EventId),
+}
+
+/// Upload scans that a door made offline.
+///
+/// Safe to repeat, in whole or in part.
+#[utoipa::path(post, path = "/events/{eventId}/scans", tag = "tickets",
+    security(("bearer" = [])), request_body = ScanBatch,
+    params(("eventId" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request, as the ids of the scans do")),
+    responses((status = 200, description = "The result of each", body = ScanBatchResult),
+        (status = 403, description = "not-allowed: this needs the role door"),
+        (status = 404, description = "event-not-found"),
+        (status = 413, description = "too-large"),
+        (status = 422, description = "invalid, idempotency-key-reused")))]
+pub(crate) async fn merge(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+    body: Json<ScanBatch, BOOKING_BYTES_MAX>,
+) -> Result<Response, Problem> {
+    let event = access::event(&app, &id, &caller, Act::Admit).await?.value.id;
+    let request = key.request(&caller.subject, &format!("POST /events/{event}/scans"));
+    app.recent.check(&request, body.fingerprint)?;
+    let scans = body.value.scans;
+    let read = read(&app, &scans)?;
+    let bookings = bookings(&app, event, &read).await?;
+    let judged: Vec<Judged> = scans
+        .iter()
+        .zip(read)
+        .map(|(scan, (seen_ms, stub))| judge(&app, &caller, event, scan, seen_ms, stub, &bookings))
+        .collect();
+    let asked = judged.iter().filter_map(|it| match it {
+        Judged::Ask(scan, _) => Some(scan.clone()),
+        Judged::Told(..) | Judged::OfAnotherEvent(_) => None,
+    });
+    let asked: Vec<Scan> = asked.collect();
+    let (outcomes, at) = if asked.is_empty() {
+        (Vec::new(), None)
+    } else {
+        let merged = app.inventory.merge_scans(event, asked, caller.user, request.key()).await;
+        let merged = merged.map_err(|error| Problem::of_event(error, event))?;
+        (merged.value, Some(merged.at))
+    };
+    let view = told(&scans, judged, outcomes);
+    Ok(match at {
+        Some(at) => reply::at(StatusCode::OK, at, &view),
+        None => reply::json(StatusCode::OK, &view),
+    })
+}
+
+/// Returns the time of each scan and the content of its code, or the problem with one of them.
+fn read(app: &App, scans: &[OfflineScan]) -> Result<Vec<(u64, Option<Stub>)>, Problem> {
+    if scans.is_empty() || scans.len() > SCANS_MAX {
+        return Err(Problem::field("scans", format!("must be 1 to {SCANS_MAX}")));
+    }
+    let mut ids = BTreeSet::new();
+    let mut out = Vec::with_capacity(scans.len());
+    for (number, scan) in scans.iter().enumerate() {
+        let numbered = |problem: Problem| problem.with("scan", number.into());
+        text("scanId", &scan.scan_id, SCAN_ID_BYTES_MAX).map_err(numbered)?;
+        text("door", &scan.door, DOOR_BYTES_MAX).map_err(numbered)?;
+        if !ids.insert(scan.scan_id.trim()) {
+            return Err(numbered(Problem::field("scanId", "is in the batch twice")));
+        }
+        let seen_ms = time::parse(&scan.scanned_at).filter(|ms| *ms > 0);
+        let seen_ms = seen_ms.ok_or_else(|| {
+            numbered(Problem::field("scannedAt", "must be a time such as 2026-12-31T19:30:00Z"))
+        })?;
+        let readable = scan.code.len() <= CODE_BYTES_MAX;
+        out.push((seen_ms, readable.then(|| app.tickets.read(&scan.code)).flatten()));
+    }
+    Ok(out)
+}
+
+/// Returns the bookings of the scanned tickets, by ticket id.
+async fn bookings(
+    app: &App,
+    event: EventId,
+    read: &[(u64, Option<Stub>)],
+) -> Result<BTreeMap<TicketId, Booking>, Problem> {
+    let ours = read.iter().filter_map(|(_, stub)| stub.filter(|stub| stub.event == event));
+    let tickets: BTreeSet<TicketId> = ours.map(|stub| stub.ticket).collect();
+    let looked_up = stream::iter(tickets).map(|ticket| async move {
+        match find::booking_of(app, ticket).await {
+            Ok(found) => Ok(Some((ticket, found.value))),
+            Err(problem) if problem.code == ErrorCode::TicketNotFound => Ok(None),
+            Err(problem) => Err(problem),
+        }
+    });
+    let found: Vec<_> = looked_up.buffer_unordered(LOOKUPS_AT_ONCE).try_collect().await?;
+    Ok(found.into_iter().flatten().collect())
+}
+
+fn judge(
+    app: &App,
+    caller: &Caller,
+    event: EventId,
+    scan: &OfflineScan,
+    seen_ms: u64,
+    stub: Option<Stub>,
+    bookings: &BTreeMap<TicketId, Booking>,
+) -> Judged {
+    let Some(stub) = stub else { return Judged::Told(ScanStatus::Unknown, None) };
+    if stub.event != event {
+        return Judged::OfAnotherEvent(stub.event);
+    }
+    let Some(booking) = bookings.get(&stub.ticket) else {
+        return Judged::Told(ScanStatus::Unknown, None);
+    };
+    if is_only_play(app, &stub, booking) {
+        return Judged::Told(ScanStatus::Void, Some(stub.ticket));
+    }
+    // After a change of seats, codes with the old seat are no longer valid.
+    let seat = place_of(booking, stub.ticket).map(|place| place.kind.seat_in_code());
+    if seat.is_some_and(|seat| seat != stub.seat) {
+        return Judged::Told(ScanStatus::Replaced, Some(stub.ticket));
+    }
+    // The same key as for the scan's online attempt.
+    let key = IdempotencyKey(Some(scan.scan_id.trim().to_owned()));
+    let scan = Scan {
+        key: key.request(&caller.subject, REDEEM).key(),
+        booking: booking.id,
+        place: u32::from(stub.ticket.item()),
+        version: stub.version,
+        door: scan.door.clone(),
+        seen_ms,
+    };
+    Judged::Ask(scan, stub.ticket)
+}
+
+fn told(scans: &[OfflineScan], judged: Vec<Judged>, outcomes: Vec<ScanOutcome>) -> ScanBatchResult {
+    let mut outcomes = outcomes.into_iter();
+    let results: Vec<ScanResult> = scans
+        .iter()
+        .zip(judged)
+        .map(|(scan, judged)| {
+            let mut other_event = None;
+            let (status, ticket, before) = match judged {
+                Judged::Told(status, ticket) => (status, ticket, None),
+                Judged::OfAnotherEvent(event) => {
+                    other_event = Some(event.to_string());
+                    (ScanStatus::Unknown, None, None)
+                }
+                Judged::Ask(_, ticket) => {
+                    let (status, before) = status_of(outcomes.next());
+                    (status, Some(ticket), before)
+                }
+            };
+            let (door, at_ms) = before.unzip();
+            ScanResult {
+                scan_id: scan.scan_id.clone(),
+                status,
+                ticket_id: ticket.map(|ticket| ticket.to_string()),
+                event_id: other_event,
+                door,
+                redeemed_at: at_ms.map(time::rfc3339),
+            }
+        })
+        .collect();
+    let of = |wanted: ScanStatus| results.iter().filter(|it| it.status == wanted).count();
+    let admitted = of(ScanStatus::Admitted);
+    let conflicts = results.len() - admitted - of(ScanStatus::Repeated);
+    ScanBatchResult { admitted, conflicts, results }
+}
+
+fn status_of(outcome: Option<ScanOutcome>) -> (ScanStatus, Option<(String, u64)>) {
+    match outcome {
+        Some(ScanOutcome::Taken) => (ScanStatus::Admitted, None),
+        Some(ScanOutcome::Repeat) => (ScanStatus::Repeated, None),
+        Some(ScanOutcome::Conflict { door, at_ms }) => (ScanStatus::Conflict, Some((door, at_ms))),
+        Some(ScanOutcome::Replaced) => (ScanStatus::Replaced, None),
+        Some(ScanOutcome::Void) => (ScanStatus::Void, None),
+        Some(ScanOutcome::Unknown) | None => (ScanStatus::Unknown, None),
+    }
+}
+
+/// Admitted tickets by door.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = EventAdmissions)]
+struct AdmissionsView {
+    event_id: String,
+    /// Valid tickets, used or not.
+    sold: u32,
+    admitted: u32,
+    /// The first thousand, ordered by name.
+    doors: Vec<DoorView>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = DoorAdmissions)]
+struct DoorView {
+    door: String,
+    admitted: u32,
+}
+
+/// Count admitted tickets by door.
+#[utoipa::path(get, path = "/events/{eventId}/admissions", tag = "tickets",
+    security(("bearer" = [])), params(("eventId" = String, Path)),
+    responses((status = 200, description = "The counts", body = AdmissionsView),
+        (status = 403, description = "not-allowed: this needs the role door"),
+        (status = 404, description = "event-not-found")))]
+pub(crate) async fn admissions(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let event = access::event(&app, &id, &caller, Act::Admit).await?.value;
+    let counts = app.inventory.doors(event.id).await?;
+    let view = AdmissionsView {
+        event_id: event.id.to_string(),
+        sold: place_counts::places(&event).sold,
+        admitted: counts.value.total,
+        doors: counts
+            .value
+            .doors
+            .into_iter()
+            .map(|(door, admitted)| DoorView { door, admitted })
+            .collect(),
+    };
+    Ok(reply::at(StatusCode::OK, counts.at, &view))
+}
+
+#[derive(Deserialize, ToSchema)]
+pub(crate) struct TicketVoiding {
+    #[schema(min_length = 1, max_length = 255)]
+    reason: String,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = VoidedTicket)]
+struct VoidedView {
+    ticket_id: String,
+    /// Always VOID.
+    #[schema(value_type = values::TicketStatus)]
+    status: &'static str,
+    reason: String,
+}
+
+/// Void a ticket.
+///
+/// For good, for example after a theft. Its place stays sold until it is refunded.
+#[utoipa::path(post, path = "/tickets/{ticketId}/void", tag = "tickets",
+    security(("bearer" = [])), request_body = TicketVoiding,
+    params(("ticketId" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 200, description = "It is void", body = VoidedView),
+        (status = 403, description = "not-allowed: this needs the role organiser"),
+        (status = 404, description = "ticket-not-found"),
+        (status = 409, description = "ticket-redeemed (with door and redeemedAt), ticket-void, \
+            payment-not-captured"),
+        (status = 422, description = "invalid, idempotency-key-reused")))]
+pub(crate) async fn void(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+    body: Json<TicketVoiding>,
+) -> Result<Response, Problem> {
+    let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
+    let request = key.request(&caller.subject, &format!("POST /tickets/{ticket}/void"));
+    app.recent.check(&request, body.fingerprint)?;
+    let reason = body.value.reason;
+    text("reason", &reason, REASON_BYTES_MAX)?;
+    let booking = access::booking_of(&app, ticket, &caller, Act::Manage).await?.value.id;
+    let place = u32::from(ticket.item());
+    let done =
+        app.inventory.void_ticket(booking, place, &reason, caller.user, request.key()).await?;
+    let view = VoidedView { ticket_id: ticket.to_string(), status: "VOID", reason };
+    Ok(reply::at(StatusCode::OK, done.at, &view))
+}

@@ -1,0 +1,239 @@
+//! Finding events.
+
+use std::sync::Arc;
+
+use api_app::app::App;
+use api_app::http::cache::Keep;
+use api_app::http::reply;
+use api_base::events::PriceRange;
+use api_base::position::with_age;
+use api_base::problem::Problem;
+use api_base::query::Query;
+use api_base::time;
+use api_search::{Facets, Found, Hit, Index, Wanted};
+use axum::extract::State;
+use axum::http::HeaderMap;
+use axum::response::Response;
+use serde::Serialize;
+use serde_json::value::RawValue;
+use tokio::sync::Semaphore;
+use utoipa::ToSchema;
+
+use crate::values;
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = SearchResult)]
+struct SearchView {
+    #[schema(value_type = Vec<HitSchema>)]
+    events: Vec<Box<RawValue>>,
+    pagination: Pagination,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    facets: Option<FacetsView>,
+    /// No event has the words as they were written, so events with similar words are shown.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    typos_allowed: bool,
+}
+
+/// Fields of an event in a list that are not in its card.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct HitNow {
+    id: String,
+    availability: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    distance_km: Option<f64>,
+}
+
+#[derive(ToSchema)]
+#[expect(dead_code, reason = "describes what `with_card` writes")]
+#[schema(as = EventHit, rename_all = "camelCase")]
+pub(crate) struct HitSchema {
+    id: String,
+    name: String,
+    venue: String,
+    city: String,
+    category: String,
+    date: String,
+    /// `date` in the time zone of the venue.
+    local_date: String,
+    time_zone: String,
+    price_range: PriceRange,
+    currency: String,
+    #[schema(value_type = values::Availability)]
+    availability: String,
+    image_url: Option<String>,
+    /// Distance from `near`.
+    distance_km: Option<f64>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Pagination {
+    total: usize,
+    /// Missing if `cursor` was given.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    page: Option<usize>,
+    pages: usize,
+    /// Send it as `cursor` for the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
+}
+
+/// Number of events by city and by category, the most frequent first.
+#[derive(Serialize, ToSchema)]
+struct FacetsView {
+    cities: Vec<FacetView>,
+    categories: Vec<FacetView>,
+}
+
+#[derive(Serialize, ToSchema)]
+struct FacetView {
+    name: String,
+    count: usize,
+}
+
+impl SearchView {
+    fn of(found: &Found, wanted: &Wanted) -> Self {
+        Self {
+            events: found.hits.iter().map(|hit| with_card(hit, &HitNow::of(hit))).collect(),
+            pagination: Pagination::of(found, wanted),
+            facets: found.facets.as_ref().map(FacetsView::of),
+            typos_allowed: found.typos,
+        }
+    }
+}
+
+impl Pagination {
+    pub(crate) fn of(found: &Found, wanted: &Wanted) -> Self {
+        Self {
+            total: found.total,
+            page: (!wanted.is_by_cursor()).then_some(wanted.page),
+            pages: found.total.div_ceil(wanted.limit),
+            next_cursor: found.next.clone(),
+        }
+    }
+}
+
+impl HitNow {
+    pub(crate) fn of(hit: &Hit) -> Self {
+        #[expect(clippy::cast_precision_loss, reason = "at most 20 million metres")]
+        let distance_km = hit.metres.map(|metres| (metres as f64 / 100.0).round() / 10.0);
+        Self { id: hit.id.to_string(), availability: hit.availability.as_str(), distance_km }
+    }
+}
+
+/// Returns a JSON object with the members of `now` and of the event's card. The card is copied as text from the index:
+/// parsing and writing it took longer than finding the events.
+pub(crate) fn with_card(hit: &Hit, now: &impl Serialize) -> Box<RawValue> {
+    let now = serde_json::to_string(now).expect("texts and numbers are JSON");
+    let parts = now.strip_suffix('}').zip(hit.card.0.strip_prefix('{'));
+    let (now, card) = parts.expect("both are objects");
+    RawValue::from_string([now, ",", card].concat()).expect("two objects that have members are one")
+}
+
+impl FacetsView {
+    fn of(facets: &Facets) -> Self {
+        let view =
+            |(name, count): &(String, usize)| FacetView { name: name.clone(), count: *count };
+        let views = |facet: &[(String, usize)]| facet.iter().map(view).collect();
+        Self { cities: views(&facets.cities), categories: views(&facets.categories) }
+    }
+}
+
+/// Searches on a blocking thread, with no more searches at once than there are cores.
+pub async fn found(app: &App, wanted: Wanted) -> Result<Found, Problem> {
+    let index = app.clone();
+    let searched = in_turn(&app.searches, move || index.index.search(&wanted)).await?;
+    searched.map_err(|error| {
+        tracing::error!(%error, "search");
+        Problem::internal()
+    })
+}
+
+/// Runs `job` on a blocking thread once one of the `turns` is free. The job keeps its turn until it is done, even if
+/// the client has gone: otherwise clients that hang up and ask again would fill all threads.
+async fn in_turn<T: Send + 'static>(
+    turns: &Arc<Semaphore>,
+    job: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Problem> {
+    let turn = Arc::clone(turns).acquire_owned().await.map_err(|_| Problem::internal())?;
+    let work = move || {
+        let done = job();
+        drop(turn);
+        done
+    };
+    tokio::task::spawn_blocking(work).await.map_err(|_| Problem::internal())
+}
+
+/// Search for events.
+///
+/// Published events, public to everybody.
+#[utoipa::path(get, path = "/events/search", tag = "events",
+    params(
+        ("q" = Option<String>, Query, max_length = 200, description = "Words to search for. Each must be the beginning of a word of the event, but for small \
+            words such as `the` and `tickets`. If no event has them all, typos are tolerated"),
+        ("city" = Option<String>, Query, description = "Upper case, accents and hyphens make no difference"),
+        ("date_from" = Option<String>, Query, description = "A day, in the time zone of each venue, or a time. Without it only events \
+            are found that are to come, or have begun and are not over"),
+        ("date_to" = Option<String>, Query, description = "A day, which is included, or a time"),
+        ("category" = Option<String>, Query, description = "Upper case, accents and hyphens make no difference"),
+        ("price_min" = Option<f64>, Query, minimum = 0, description = "Only events with a seat that costs at least this"),
+        ("price_max" = Option<f64>, Query, minimum = 0, description = "Only events with a seat that costs at most this, and at least `price_min` if given"),
+        ("near" = Option<String>, Query, description = "A point as latitude,longitude in degrees. Events then have `distanceKm`"),
+        ("radius_km" = Option<f64>, Query, exclusive_minimum = 0, maximum = 20000, description = "The greatest distance from `near`, in kilometres"),
+        ("sort" = Option<values::EventSort>, Query, description = "relevance by default. distance requires `near`, and leaves out events without \
+            coordinates"),
+        ("facets" = Option<bool>, Query, description = "Also count the events by city and category"),
+        ("page" = Option<usize>, Query, minimum = 1, maximum = 10000, description = "From 1. Events after the 10,000th are only reached with `cursor`"),
+        ("cursor" = Option<String>, Query, description = "nextCursor of the previous page. All other parameters must be the same"),
+        ("limit" = Option<usize>, Query, minimum = 1, maximum = 100, description = "How many a page has; 20 by default"),
+        ("If-None-Match" = Option<String>, Header, description = "The ETag of an earlier answer")),
+    responses((status = 200, description = "One page. What changed within the last `Rowlock-Age-Ms` milliseconds may be \
+            missing", body = SearchView),
+        (status = 304, description = "Not modified"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn search(
+    State(app): State<App>,
+    headers: HeaderMap,
+    query: Query,
+) -> Result<Response, Problem> {
+    let wanted = Wanted::of(&query, time::now_ms())?;
+    let found = found(&app, wanted.clone()).await?;
+    let reply = reply::kept(&headers, &SearchView::of(&found, &wanted), Keep::Moments);
+    Ok(with_age(reply, app.index.age()))
+}
+
+/// Returns the response body of a search at `now_ms`, without the HTTP around it: for benchmarks.
+pub fn answer(index: &Index, query: &str, now_ms: u64) -> Result<Vec<u8>, Problem> {
+    let wanted = Wanted::of(&Query::parse(query)?, now_ms)?;
+    let found = index.search(&wanted).map_err(|error| Problem::invalid(error.to_string()))?;
+    serde_json::to_vec(&SearchView::of(&found, &wanted)).map_err(|_| Problem::internal())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc;
+
+    use tokio::sync::oneshot;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_search_keeps_its_turn_after_its_asker_has_left() {
+        let turns = Arc::new(Semaphore::new(1));
+        let (begin, begun) = oneshot::channel();
+        let (end, ended) = mpsc::channel::<()>();
+        let job = move || {
+            begin.send(()).unwrap();
+            assert!(ended.recv().is_err());
+        };
+        tokio::select! {
+            _ = in_turn(&turns, job) => panic!("it ended by itself"),
+            begun = begun => begun.unwrap(),
+        }
+        assert_eq!(turns.available_permits(), 0);
+        drop(end);
+        in_turn(&turns, || ()).await.unwrap();
+    }
+}

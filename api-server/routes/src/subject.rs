@@ -1,0 +1,45 @@
+//! An event whose terms are looked at or changed.
+
+use std::sync::Arc;
+
+use api_app::access::{self, Act};
+use api_app::app::App;
+use api_app::http::Caller;
+use api_app::layout::Layout;
+use api_base::problem::Problem;
+use rowlock_client::types::{Event, Position};
+use rowlock_client::{Answered, Error};
+
+use crate::best_available::numbers;
+
+/// An event and its layout, for callers who may manage it.
+pub(crate) struct Subject {
+    pub(crate) event: Event,
+    pub(crate) layout: Arc<Layout>,
+}
+
+impl Subject {
+    pub(crate) async fn find(app: &App, id: &str, caller: &Caller) -> Result<Self, Problem> {
+        let event = access::event(app, id, caller, Act::Manage).await?.value;
+        let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
+        Ok(Self { event, layout })
+    }
+
+    /// Numbers of categories by their names.
+    pub(crate) fn categories(&self, field: &str, names: &[String]) -> Result<Vec<u32>, Problem> {
+        let known = self.layout.map.categories.iter().map(|category| category.name.as_str());
+        numbers(field, names, known)
+    }
+
+    pub(crate) fn category_names(&self, numbers: &[u32]) -> Vec<String> {
+        numbers.iter().map(|&number| self.layout.category_name(number).to_owned()).collect()
+    }
+
+    /// Returns the position of the change in the event's history, or why it failed.
+    pub(crate) fn changed(
+        &self,
+        changed: Result<Answered<()>, Error>,
+    ) -> Result<Position, Problem> {
+        Ok(changed.map_err(|error| Problem::of_event(error, self.event.id))?.at)
+    }
+}

@@ -1,0 +1,96 @@
+//! Sums and limits in the terms of an event.
+
+use api_base::money::{Amount, Decimal};
+use api_base::problem::Problem;
+use rowlock_client::terms::{Fee, Sum};
+use rowlock_proto::currency::steps;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::subject::Subject;
+
+/// Returns a limit, which must be at least 1. If it is left out there is none, which is 0 for the cluster.
+pub(crate) fn bound(field: &str, given: Option<u32>) -> Result<u32, Problem> {
+    match given {
+        Some(0) => Err(Problem::field(field, "must be 1 or more; leave it out for no limit")),
+        Some(most) => Ok(most),
+        None => Ok(0),
+    }
+}
+
+pub(crate) const fn shown_bound(bound: u32) -> Option<u32> {
+    if bound == 0 { None } else { Some(bound) }
+}
+
+/// Reads a sum, which must be given in exactly one of the three ways.
+pub(crate) fn sum(
+    field: &str,
+    per_place: Option<&Decimal>,
+    per_booking: Option<&Decimal>,
+    percent: Option<&Decimal>,
+    currency: &str,
+) -> Result<Sum, Problem> {
+    let named = |name: &str| format!("{field}.{name}");
+    let minor = |name: &str, amount: &Decimal| {
+        amount.minor(currency).map_err(|error| Problem::field(&named(name), error))
+    };
+    match (per_place, per_booking, percent) {
+        (Some(amount), None, None) => Ok(Sum::PerPlace(minor("perPlace", amount)?)),
+        (None, Some(amount), None) => Ok(Sum::PerBooking(minor("perBooking", amount)?)),
+        (None, None, Some(part)) => {
+            let part = part.percent().map_err(|error| Problem::field(&named("percent"), error))?;
+            // In currencies where not every minor unit can be charged, a percentage is rounded to an amount that can.
+            let exact = steps(currency.as_bytes()).charged == 1;
+            Ok(if exact { Sum::Share(part) } else { Sum::RoundedShare(part) })
+        }
+        _ => Err(Problem::field(field, "needs exactly one of perPlace, perBooking and percent")),
+    }
+}
+
+/// An amount for each place, for each booking, or in percent.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct SumView {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    per_place: Option<Amount>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    per_booking: Option<Amount>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    percent: Option<Amount>,
+}
+
+impl SumView {
+    pub(crate) fn of(sum: Sum, currency: &str) -> Self {
+        let amount = |minor| Some(Amount::new(minor, currency));
+        let nothing = Self { per_place: None, per_booking: None, percent: None };
+        match sum {
+            Sum::PerPlace(minor) => Self { per_place: amount(minor), ..nothing },
+            Sum::PerBooking(minor) => Self { per_booking: amount(minor), ..nothing },
+            Sum::Share(part) | Sum::RoundedShare(part) => {
+                Self { percent: Some(Amount::percent(part)), ..nothing }
+            }
+        }
+    }
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = EventFee)]
+pub(crate) struct FeeView {
+    name: String,
+    #[serde(flatten)]
+    sum: SumView,
+    categories: Vec<String>,
+}
+
+impl FeeView {
+    pub(crate) fn of(fee: &Fee, subject: &Subject) -> Self {
+        Self {
+            name: fee.name.clone(),
+            sum: SumView::of(fee.sum, &subject.event.spec.currency),
+            categories: subject.category_names(&fee.categories),
+        }
+    }
+}

@@ -1,0 +1,169 @@
+//! Taxes: set by organisers, shown by rate with every booking and refund.
+
+use api_app::app::App;
+use api_app::http::{Caller, Json, Path, reply};
+use api_app::sales::{Rate, Taxed};
+use api_base::money::{Amount, Decimal};
+use api_base::problem::Problem;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_client::key;
+use rowlock_client::terms::Tax;
+use rowlock_client::types::TaxLine;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::fields::{NAME_BYTES_MAX, each, text};
+use crate::subject::Subject;
+
+/// Rates of an event; the core has the same bound.
+const TAXES_MAX: usize = 16;
+
+const fn included() -> bool {
+    true
+}
+
+/// A rate, and what it applies to: everything, unless `categories` or `fees` name something.
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct NewTax {
+    /// Such as VAT.
+    #[schema(min_length = 1, max_length = 255)]
+    name: String,
+    /// With up to three decimal places.
+    #[schema(value_type = f64, minimum = 0, maximum = 100)]
+    percent: Decimal,
+    /// If true, prices and fees include it. If not, it is added to them.
+    #[serde(default = "included")]
+    #[schema(default = true)]
+    included: bool,
+    /// Names of price categories.
+    #[serde(default)]
+    categories: Vec<String>,
+    /// Names of fees.
+    #[serde(default)]
+    fees: Vec<String>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NewTaxes {
+    /// If several apply to a place or a fee, the first counts.
+    #[schema(min_items = 0, max_items = 16)]
+    taxes: Vec<NewTax>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = Tax)]
+pub(crate) struct TaxView {
+    name: String,
+    #[schema(value_type = f64)]
+    percent: Amount,
+    /// True if prices and fees include it. If not, it is added to them.
+    included: bool,
+    /// Price categories that it applies to. Without these and `fees` it applies to everything.
+    categories: Vec<String>,
+    fees: Vec<String>,
+}
+
+impl TaxView {
+    pub(crate) fn of(tax: &Tax, subject: &Subject) -> Self {
+        Self {
+            name: tax.name.clone(),
+            percent: Amount::rate(tax.rate),
+            included: tax.included,
+            categories: subject.category_names(&tax.categories),
+            fees: tax.fees.clone(),
+        }
+    }
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = Taxes)]
+pub(crate) struct TaxesView {
+    taxes: Vec<TaxView>,
+}
+
+/// Amount paid at one rate of tax. In a refund, the price of the returned places.
+#[derive(Serialize, ToSchema)]
+#[schema(as = TaxLine)]
+pub(crate) struct TaxLineView {
+    name: String,
+    #[schema(value_type = f64)]
+    percent: Amount,
+    /// True if the prices include it.
+    included: bool,
+    /// With the tax. Can be negative in the refund of an exchange.
+    #[schema(value_type = f64)]
+    gross: Amount,
+    #[schema(value_type = f64)]
+    tax: Amount,
+}
+
+impl TaxLineView {
+    pub(crate) fn all(lines: &[TaxLine], currency: &str) -> Vec<Self> {
+        let line = |it: &TaxLine| Self {
+            name: it.name.clone(),
+            percent: Amount::rate(it.rate),
+            included: it.included,
+            gross: Amount::signed(it.gross.into(), currency),
+            tax: Amount::signed(it.tax.into(), currency),
+        };
+        lines.iter().map(line).collect()
+    }
+
+    /// Returns a line of a sales report.
+    pub(crate) fn of((name, rate, included): &Rate, sums: &Taxed, currency: &str) -> Self {
+        Self {
+            name: name.clone(),
+            percent: Amount::rate(*rate),
+            included: *included,
+            gross: Amount::signed(sums.gross, currency),
+            tax: Amount::signed(sums.tax, currency),
+        }
+    }
+}
+
+/// Set the taxes of an event.
+///
+/// Replaces all of them, for new bookings. Existing ones keep their taxes.
+///
+/// The tax at each rate is computed once for the whole booking, and rounded half up. The tax of a refund is the
+/// booking's tax with the refunded places, less its tax without them: so the taxes of partial refunds add up.
+#[utoipa::path(put, path = "/events/{eventId}/taxes", tag = "terms", security(("bearer" = [])),
+    request_body = NewTaxes, params(("eventId" = String, Path)),
+    responses((status = 200, description = "The taxes", body = TaxesView),
+        (status = 403, description = "not-allowed: needs the role organiser"),
+        (status = 404, description = "event-not-found"),
+        (status = 409, description = "event-state-conflict, terms-full"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn set(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    body: Json<NewTaxes>,
+) -> Result<Response, Problem> {
+    let subject = Subject::find(&app, &id, &caller).await?;
+    let known = app.inventory.terms(subject.event.id, 0, 0).await?.value.fees;
+    let tax = |field: &str, new: &NewTax| {
+        let named = |name: &str| format!("{field}.{name}");
+        text(&named("name"), &new.name, NAME_BYTES_MAX)?;
+        let rate = new.percent.rate();
+        let rate = rate.map_err(|error| Problem::field(&named("percent"), error))?;
+        let is_known = |name: &String| known.iter().any(|fee| fee.name == *name);
+        if !new.fees.iter().all(is_known) {
+            let what = "has a name that no fee of the event has: set the fees first";
+            return Err(Problem::field(&named("fees"), what));
+        }
+        let categories = subject.categories(&named("categories"), &new.categories)?;
+        let (name, fees, included) = (new.name.clone(), new.fees.clone(), new.included);
+        Ok(Tax { name, rate, included, categories, fees })
+    };
+    let taxes = each("taxes", &body.value.taxes, TAXES_MAX, tax)?;
+    let view = TaxesView { taxes: taxes.iter().map(|tax| TaxView::of(tax, &subject)).collect() };
+    let event = subject.event.id;
+    let changed = app.inventory.set_taxes(event, taxes, caller.user, key::request_key()).await;
+    let at = subject.changed(changed)?;
+    Ok(reply::at(StatusCode::OK, at, &view))
+}

@@ -1,0 +1,290 @@
+//! Terms of sale of an event: sets limits, fees and prices, and shows all terms at once.
+
+use std::collections::BTreeMap;
+
+use api_app::app::App;
+use api_app::http::{Caller, Json, Path, reply};
+use api_base::money::Decimal;
+use api_base::problem::Problem;
+use api_base::query::Query;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_client::key;
+use rowlock_client::terms::{AccessCode, Fee, Limits};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::capacities::CapacityView;
+use crate::channels::ChannelView;
+use crate::events;
+use crate::fields::{NAME_BYTES_MAX, each, text};
+use crate::promotions::PromotionView;
+use crate::returns::RefundPolicyView;
+use crate::subject::Subject;
+use crate::sums::{FeeView, bound, shown_bound, sum};
+use crate::taxes::TaxView;
+use crate::ticket_types::TicketTypeView;
+
+/// Fees of an event; the core has the same bound.
+const FEES_MAX: usize = 32;
+/// Access codes of one page.
+const CODES: u32 = 100;
+const CODES_MAX: u32 = 1_000;
+
+/// Limits for one user or one order. A limit that is left out is unlimited.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schema(as = EventLimits)]
+pub(crate) struct LimitsView {
+    #[schema(minimum = 1)]
+    max_places_per_order: Option<u32>,
+    /// Places that one user can hold at the same time, including those being paid.
+    #[schema(minimum = 1)]
+    max_held_places: Option<u32>,
+    /// Number of unpaid holds after which a user can't hold any more places.
+    #[schema(minimum = 1)]
+    max_lapsed_holds: Option<u32>,
+    /// Refuses holds that leave a single seat between others, where that can be avoided.
+    #[serde(default)]
+    no_single_seats: bool,
+}
+
+impl LimitsView {
+    const fn of(limits: Limits) -> Self {
+        Self {
+            max_places_per_order: shown_bound(limits.places_per_order_max),
+            max_held_places: shown_bound(limits.held_places_max),
+            max_lapsed_holds: shown_bound(limits.lapsed_holds_max),
+            no_single_seats: limits.no_single_seats,
+        }
+    }
+}
+
+/// Set the limits of an event.
+///
+/// Replaces all of them: a limit that is left out is removed. Places that are held stay held.
+#[utoipa::path(put, path = "/events/{eventId}/limits", tag = "terms", security(("bearer" = [])),
+    request_body = LimitsView, params(("eventId" = String, Path)),
+    responses((status = 200, description = "The limits", body = LimitsView),
+        (status = 403, description = "not-allowed: needs the role organiser"),
+        (status = 404, description = "event-not-found"),
+        (status = 409, description = "event-state-conflict"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn set_limits(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    body: Json<LimitsView>,
+) -> Result<Response, Problem> {
+    let subject = Subject::find(&app, &id, &caller).await?;
+    let new = body.value;
+    let limits = Limits {
+        places_per_order_max: bound("maxPlacesPerOrder", new.max_places_per_order)?,
+        held_places_max: bound("maxHeldPlaces", new.max_held_places)?,
+        lapsed_holds_max: bound("maxLapsedHolds", new.max_lapsed_holds)?,
+        no_single_seats: new.no_single_seats,
+    };
+    let event = subject.event.id;
+    let changed = app.inventory.set_limits(event, limits, caller.user, key::request_key()).await;
+    let at = subject.changed(changed)?;
+    Ok(reply::at(StatusCode::OK, at, &LimitsView::of(limits)))
+}
+
+/// A fee on top of the prices: exactly one of `perPlace`, `perBooking` and `percent`.
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct NewFee {
+    #[schema(min_length = 1, max_length = 255)]
+    name: String,
+    #[schema(value_type = Option<f64>, minimum = 0)]
+    per_place: Option<Decimal>,
+    #[schema(value_type = Option<f64>, minimum = 0)]
+    per_booking: Option<Decimal>,
+    /// Of the price after the discount.
+    #[schema(value_type = Option<f64>, minimum = 0, maximum = 100)]
+    percent: Option<Decimal>,
+    /// Names of the price categories that it applies to. All unless given.
+    #[serde(default)]
+    categories: Vec<String>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NewFees {
+    #[schema(min_items = 0, max_items = 32)]
+    fees: Vec<NewFee>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = EventFees)]
+pub(crate) struct FeesView {
+    fees: Vec<FeeView>,
+}
+
+/// Set the fees of an event.
+///
+/// Replaces all of them, for new bookings. Existing ones keep their fees. Fees that a tax names must stay.
+#[utoipa::path(put, path = "/events/{eventId}/fees", tag = "terms", security(("bearer" = [])),
+    request_body = NewFees, params(("eventId" = String, Path)),
+    responses((status = 200, description = "The fees", body = FeesView),
+        (status = 403, description = "not-allowed: needs the role organiser"),
+        (status = 404, description = "event-not-found"),
+        (status = 409, description = "event-state-conflict, terms-full"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn set_fees(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    body: Json<NewFees>,
+) -> Result<Response, Problem> {
+    let subject = Subject::find(&app, &id, &caller).await?;
+    let fee = |field: &str, new: &NewFee| {
+        text(&format!("{field}.name"), &new.name, NAME_BYTES_MAX)?;
+        let currency = &subject.event.spec.currency;
+        let (per_place, per_booking) = (new.per_place.as_ref(), new.per_booking.as_ref());
+        let sum = sum(field, per_place, per_booking, new.percent.as_ref(), currency)?;
+        let categories = subject.categories(&format!("{field}.categories"), &new.categories)?;
+        Ok(Fee { name: new.name.clone(), sum, categories })
+    };
+    let fees = each("fees", &body.value.fees, FEES_MAX, fee)?;
+    // Taxes name fees: without its old name, a fee would go untaxed, and nobody would be told.
+    let terms = app.inventory.terms(subject.event.id, 0, 0).await?.value;
+    let has = |fees: &[Fee], name: &str| fees.iter().any(|fee| fee.name == name);
+    // A tax may still name a fee that was removed earlier.
+    let is_gone = |name: &&String| has(&terms.fees, name) && !has(&fees, name);
+    if let Some(name) = terms.taxes.iter().flat_map(|tax| &tax.fees).find(is_gone) {
+        let what = format!("must keep {name}, which a tax names: change the taxes first");
+        return Err(Problem::field("fees", what));
+    }
+    let view = FeesView { fees: fees.iter().map(|fee| FeeView::of(fee, &subject)).collect() };
+    let event = subject.event.id;
+    let changed = app.inventory.set_fees(event, fees, caller.user, key::request_key()).await;
+    let at = subject.changed(changed)?;
+    Ok(reply::at(StatusCode::OK, at, &view))
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NewPrices {
+    /// A price for each category of the seating plan that has places.
+    #[schema(value_type = BTreeMap<String, f64>)]
+    prices: BTreeMap<String, Decimal>,
+}
+
+/// Change prices during the sale.
+///
+/// Places that are held or sold keep their price.
+#[utoipa::path(put, path = "/events/{eventId}/prices", tag = "terms", security(("bearer" = [])),
+    request_body = NewPrices, params(("eventId" = String, Path)),
+    responses((status = 200, description = "The event", body = events::EventView),
+        (status = 403, description = "not-allowed: needs the role organiser"),
+        (status = 404, description = "event-not-found"),
+        (status = 409, description = "event-state-conflict"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn reprice(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    body: Json<NewPrices>,
+) -> Result<Response, Problem> {
+    let subject = Subject::find(&app, &id, &caller).await?;
+    let currency = &subject.event.spec.currency;
+    let prices = events::prices(&body.value.prices, &subject.layout, currency)?;
+    let event = subject.event.id;
+    let changed = app.inventory.reprice(event, prices, caller.user, key::request_key()).await;
+    subject.changed(changed)?;
+    events::shown(&app, event, StatusCode::OK).await
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = AccessCode)]
+struct CodeView {
+    code: String,
+    channel: String,
+    /// Limit of bookings that can use it.
+    max_uses: Option<u32>,
+    /// Bookings that use it.
+    uses: u32,
+    revoked: bool,
+}
+
+impl CodeView {
+    fn of(it: AccessCode) -> Self {
+        let AccessCode { code, channel, uses_max, uses, revoked } = it;
+        Self { code, channel, max_uses: shown_bound(uses_max), uses, revoked }
+    }
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = EventTerms)]
+pub(crate) struct TermsView {
+    event_id: String,
+    limits: LimitsView,
+    fees: Vec<FeeView>,
+    taxes: Vec<TaxView>,
+    ticket_types: Vec<TicketTypeView>,
+    capacities: Vec<CapacityView>,
+    /// Refund policy of new bookings. Missing if nothing can be returned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refund_policy: Option<RefundPolicyView>,
+    promotions: Vec<PromotionView>,
+    channels: Vec<ChannelView>,
+    /// One page of access codes.
+    codes: Vec<CodeView>,
+    /// Send it as `cursor` for the next page of codes. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
+}
+
+/// Get the terms of sale of an event.
+///
+/// Limits, fees, taxes, ticket types, capacities, refund policy, promotions and channels. Access codes come in pages.
+#[utoipa::path(get, path = "/events/{eventId}/terms", tag = "terms", security(("bearer" = [])),
+    params(("eventId" = String, Path),
+        ("limit" = Option<u32>, Query, minimum = 1, maximum = 1000, description = "How many access codes a page has; 100 by default"),
+        ("cursor" = Option<String>, Query, description = "nextCursor of the previous page")),
+    responses((status = 200, description = "The terms", body = TermsView),
+        (status = 403, description = "not-allowed: needs the role organiser"),
+        (status = 404, description = "event-not-found"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn get(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    query: Query,
+) -> Result<Response, Problem> {
+    let subject = Subject::find(&app, &id, &caller).await?;
+    let limit = query.limit(CODES, CODES_MAX)?;
+    let unknown = |_| Problem::field("cursor", "must be the nextCursor of an earlier answer");
+    let after = query.get("cursor").map(str::parse::<u32>).transpose().map_err(unknown)?;
+    let after = after.unwrap_or(0);
+    let found = app.inventory.terms(subject.event.id, after, limit).await?;
+    let terms = found.value;
+    let currency = &subject.event.spec.currency;
+    let promotions = terms.promotions.iter();
+    let channels = terms.channels.iter();
+    let next = u32::try_from(terms.codes.len()).unwrap_or(u32::MAX).saturating_add(after);
+    let view = TermsView {
+        event_id: subject.event.id.to_string(),
+        limits: LimitsView::of(terms.limits),
+        fees: terms.fees.iter().map(|fee| FeeView::of(fee, &subject)).collect(),
+        taxes: terms.taxes.iter().map(|tax| TaxView::of(tax, &subject)).collect(),
+        ticket_types: TicketTypeView::all(&terms, &subject),
+        capacities: CapacityView::all(&terms, &subject.event.spec.time_zone),
+        refund_policy: terms.refund_policy.map(|policy| RefundPolicyView::of(policy, currency)),
+        promotions: promotions
+            .map(|(promotion, uses)| PromotionView::of(promotion, Some(*uses), &subject))
+            .collect(),
+        channels: channels
+            .map(|(channel, places, kept)| {
+                ChannelView::of(channel, &subject).with_use(*places, kept, &subject)
+            })
+            .collect(),
+        codes: terms.codes.into_iter().map(CodeView::of).collect(),
+        next_cursor: terms.more_codes.then(|| next.to_string()),
+    };
+    Ok(reply::at(StatusCode::OK, found.at, &view))
+}

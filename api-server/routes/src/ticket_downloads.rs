@@ -1,0 +1,365 @@
+//! Tickets as documents: to print, to show on a phone, to put into a calendar.
+
+use std::time::Duration;
+
+use api_app::app::App;
+use api_app::find;
+use api_app::http::{Caller, Path, reply};
+use api_app::language::language_on_paper;
+use api_app::layout::{Layout, SeatLabel};
+use api_app::seller::Seller;
+use api_base::i18n::{Language, t};
+use api_base::places::{BookedPlace, is_barred, item, places};
+use api_base::problem::Problem;
+use api_base::query::Query;
+use api_base::time;
+use api_documents::tickets::calendar::{self, Visit as Entry};
+use api_documents::tickets::pdf::{self, Paper};
+use api_documents::tickets::printed::Printed;
+use api_documents::tickets::wallet::Visit;
+use api_documents::tickets::{self, Undrawn, apple};
+use axum::extract::State;
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use maud::{DOCTYPE, Markup, html};
+use rowlock_client::Answered;
+use rowlock_client::types::{Booking, BookingState, Event, EventState, TicketId, UserId};
+use rowlock_proto::ErrorCode;
+use serde_json::json;
+
+use crate::tickets::{TicketView, is_void, stub_of, ticket_view, usable};
+use crate::values;
+
+/// Download a ticket.
+#[utoipa::path(get, path = "/tickets/{ticketId}/download", tag = "tickets",
+    security(("bearer" = [])),
+    params(("ticketId" = String, Path),
+        ("format" = Option<values::TicketFormat>, Query, description = "html by default. Wallets only work where they are set up"),
+        ("paper" = Option<values::Paper>, Query, description = "a4 by default")),
+    responses((status = 200, description = "The ticket", content(
+            (String = "text/html"), (Vec<u8> = "application/pdf"), (String = "image/svg+xml"),
+            (Vec<u8> = "image/png"), (String = "text/calendar"),
+            (Vec<u8> = "application/vnd.apple.pkpass"),
+            (serde_json::Value = "application/json"))),
+        (status = 404, description = "ticket-not-found"),
+        (status = 409, description = "ticket-void"),
+        (status = 422, description = "invalid: unknown format or paper size")))]
+pub(crate) async fn ticket(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    query: Query,
+) -> Result<Response, Problem> {
+    let wanted = query.get("format").unwrap_or("html");
+    let paper = paper_of(&query)?;
+    if wanted == "html" {
+        return page(&app, &caller, &id, false).await;
+    }
+    let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
+    let booking = find::booking_of(&app, ticket).await?.value;
+    let found = app.inventory.event(booking.event).await?;
+    let number = u32::from(ticket.item());
+    if wanted == "ics" && is_called_off(&booking, &found.value, caller.user, Some(number)) {
+        return Ok(entry(&found, &id, vec![t!("Booking {0}", booking.id.reference())]));
+    }
+    let event = &found.value;
+    let place = usable(&booking, ticket, caller.user)?;
+    let layout = find::layout_of(&app, booking.event).await?;
+    let language = language_on_paper(&app, event).await;
+    let printed = language.say(|| printed(&app, event, &booking, &layout, place));
+    match wanted {
+        "pdf" => language.say(|| {
+            let title = format!("{} · {}", printed.event, printed.place());
+            pdf(&[printed], &title, paper, &id)
+        }),
+        "svg" => {
+            let drawn = tickets::svg(&printed.code).map_err(undrawn)?;
+            Ok(document("image/svg+xml", &format!("{id}.svg"), drawn.into_bytes()))
+        }
+        "png" => {
+            let drawn = tickets::png(&printed.code).map_err(undrawn)?;
+            Ok(document("image/png", &format!("{id}.png"), drawn))
+        }
+        "google-wallet" => {
+            let wallet = app.wallet.as_ref().ok_or_else(|| {
+                Problem::field("format", "can't be google-wallet: this server has no key for it")
+            })?;
+            let visit = visit_of(event, place, &printed);
+            let link = wallet.link(&visit, time::now_ms() / 1_000).await.map_err(|error| {
+                tracing::error!(%error, "make a pass for Google Wallet");
+                let what =
+                    "Google Wallet does not take the ticket now; the ticket is valid without it";
+                Problem::new(ErrorCode::Unavailable, what)
+            })?;
+            let mut response = reply::json(StatusCode::OK, &json!({"saveUrl": link}));
+            let never = HeaderValue::from_static("private, no-store");
+            response.headers_mut().insert(header::CACHE_CONTROL, never);
+            Ok(response)
+        }
+        "apple-wallet" => {
+            let wallet = app.apple_wallet.as_ref().ok_or_else(|| {
+                Problem::field(
+                    "format",
+                    "can't be apple-wallet: this server has no certificate for it",
+                )
+            })?;
+            let now = Duration::from_millis(time::now_ms());
+            let pass = wallet.pass(&visit_of(event, place, &printed), now).map_err(|error| {
+                tracing::error!(%error, "make a pass");
+                Problem::internal()
+            })?;
+            Ok(document(apple::MEDIA_TYPE, &format!("{id}.pkpass"), pass))
+        }
+        "ics" => {
+            let notes =
+                language.say(|| vec![printed.place(), t!("Booking {0}", printed.reference)]);
+            Ok(entry(&found, &id, notes))
+        }
+        _ => {
+            let what = "must be html, pdf, svg, png, ics, google-wallet or apple-wallet";
+            Err(Problem::field("format", what))
+        }
+    }
+}
+
+fn visit_of<'a>(event: &Event, place: BookedPlace<'_>, printed: &'a Printed) -> Visit<'a> {
+    let starts = time::local(event.spec.date_ms, &event.spec.time_zone);
+    let event = event.id.to_string();
+    Visit { event, starts, version: place.version(), printed }
+}
+
+/// Download all tickets of a booking.
+///
+/// One file with the tickets that the caller holds.
+#[utoipa::path(get, path = "/bookings/{bookingId}/download", tag = "bookings",
+    security(("bearer" = [])),
+    params(("bookingId" = String, Path, description = "An id or a booking reference"),
+        ("format" = Option<values::BookingFormat>, Query, description = "pdf by default"),
+        ("paper" = Option<values::Paper>, Query, description = "a4 by default")),
+    responses((status = 200, description = "The tickets", content(
+            (Vec<u8> = "application/pdf"), (String = "text/calendar"))),
+        (status = 404, description = "booking-not-found"),
+        (status = 409, description = "booking-state-conflict: it has no tickets, or not yet"),
+        (status = 422, description = "invalid: unknown format or paper size")))]
+pub(crate) async fn booking(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    query: Query,
+) -> Result<Response, Problem> {
+    whole(&app, &caller, &id, query.get("format").unwrap_or("pdf"), paper_of(&query)?).await
+}
+
+/// Returns the ticket's page, for its holder. `in_shop` adds a link back to the shop, which a saved file can't have.
+pub async fn page(
+    app: &App,
+    caller: &Caller,
+    id: &str,
+    in_shop: bool,
+) -> Result<Response, Problem> {
+    let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
+    let booking = find::booking_of(app, ticket).await?.value;
+    let place = usable(&booking, ticket, caller.user)?;
+    let event = app.inventory.event(booking.event).await?.value;
+    let layout = find::layout_of(app, booking.event).await?;
+    let view = ticket_view(app, &booking, &layout, place, caller.user);
+    let seller = Seller::of(app, &event).await;
+    // Users who got the ticket by transfer can't see the booking.
+    let is_buyer = booking.user == caller.user;
+    let back = if is_buyer { format!("/bookings/{}", booking.id) } else { "/bookings".to_owned() };
+    let back = in_shop.then_some(back);
+    Ok(markup(&event, &booking, &view, seller.as_ref(), back.as_deref()).into_response())
+}
+
+/// Returns a ticket as a page that prints well and needs no other files. `back` leads to the shop.
+fn markup(
+    event: &Event,
+    booking: &Booking,
+    view: &TicketView,
+    seller: Option<&Seller>,
+    back: Option<&str>,
+) -> Markup {
+    let spec = &event.spec;
+    let style = "body{font:16px/1.5 system-ui,sans-serif;margin:2rem auto;max-width:30rem;padding:0 1rem;color:#1c1b22}\
+                 article{border:2px solid #1c1b22;border-radius:12px;padding:1.5rem}\
+                 h1{font-size:1.4rem;line-height:1.25;text-wrap:balance;margin:0 0 .25rem}\
+                 img{display:block;margin:1rem auto .5rem;width:min(100%,280px)}.show{text-align:center;margin:0 0 1rem}\
+                 dl{display:flex;flex-wrap:wrap;gap:.5rem 2rem;border-top:1px solid #ccc;padding-top:1rem;margin:0 0 1rem}\
+                 dt{color:#666;font-size:.85rem}dd{margin:0;font-size:1.4rem;line-height:1.2;font-weight:700}\
+                 .test{background:#b3261e;color:#fff;text-align:center;font-weight:700;letter-spacing:.3em;border-radius:6px;margin:0 0 1rem}\
+                 small{display:block;color:#666;overflow-wrap:anywhere}\
+                 nav{margin:1rem;text-align:center}a{color:#1f5f4a}@media print{nav{display:none}}";
+    html! {
+        (DOCTYPE)
+        html lang=(Language::now().tag()) {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                title { (t!("Ticket")) " · " (spec.name) }
+                link rel="icon" href="data:,";
+                style { (maud::PreEscaped(style)) }
+            }
+            body {
+                @if let Some(back) = back { nav { a href=(back) { (t!("← My tickets")) } } }
+                main {
+                    article {
+                        @if view.test { p.test { "TEST" } }
+                        h1 { (spec.name) }
+                        strong { (time::at_hall(spec.date_ms, &spec.time_zone)) }
+                        div { (spec.venue_name) ", " (spec.city) }
+                        @if let Some(code) = &view.qr_code {
+                            img src=(code) alt=(t!("The ticket's QR code"));
+                            p.show { (t!("Show this code at the door.")) }
+                        }
+                        dl {
+                            div { dt { (t!("Section")) } dd { (view.seat.section) } }
+                            @if !view.seat.row.is_empty() {
+                                div { dt { (t!("Row")) } dd { (view.seat.row) } }
+                                div { dt { (t!("Seat")) } dd { (view.seat.marked_number) } }
+                            }
+                            @if let Some(ticket_type) = &view.ticket_type {
+                                div { dt { (t!("Ticket")) } dd { (ticket_type) } }
+                            }
+                        }
+                        @if let Some(seller) = seller { small { (seller.name()) } }
+                        small { (t!("Booking {0}", booking.id.reference())) }
+                        small { (view.ticket_id) }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Returns the document of a booking, for holders of its tickets.
+pub async fn whole(
+    app: &App,
+    caller: &Caller,
+    id: &str,
+    format: &str,
+    paper: Paper,
+) -> Result<Response, Problem> {
+    let booking = find::booking(app, id).await?.value;
+    let found = app.inventory.event(booking.event).await?;
+    let reference = booking.id.reference().to_string();
+    if format == "ics" && is_called_off(&booking, &found.value, caller.user, None) {
+        return Ok(entry(&found, &reference, vec![t!("Booking {0}", reference)]));
+    }
+    let its: Vec<_> = held_by(&booking, caller.user).collect();
+    if its.is_empty() && booking.user != caller.user {
+        return Err(Problem::booking_not_found());
+    }
+    if booking.state != BookingState::Confirmed || its.is_empty() {
+        let what = "the booking has no valid tickets that you hold";
+        return Err(Problem::new(ErrorCode::BookingStateConflict, what));
+    }
+    let event = &found.value;
+    let layout = find::layout_of(app, booking.event).await?;
+    language_on_paper(app, event).await.say(|| {
+        let printed: Vec<_> =
+            its.into_iter().map(|place| printed(app, event, &booking, &layout, place)).collect();
+        match format {
+            "pdf" => {
+                pdf(&printed, &format!("{} · {reference}", event.spec.name), paper, &reference)
+            }
+            "ics" => {
+                let mut notes: Vec<_> = printed.iter().map(Printed::place).collect();
+                notes.push(t!("Booking {0}", reference));
+                Ok(entry(&found, &reference, notes))
+            }
+            _ => Err(Problem::field("format", "must be pdf or ics")),
+        }
+    })
+}
+
+/// True if the event was cancelled and `user` held a ticket of the booking, or of that place. The ticket is void, but
+/// the user's calendar may still have the visit.
+fn is_called_off(booking: &Booking, event: &Event, user: UserId, place: Option<u32>) -> bool {
+    let mut passed_on = booking.extras.tickets.iter().filter(|it| it.holder.is_some());
+    let had = match place {
+        Some(place) => {
+            let ticket = passed_on.find(|ticket| ticket.place == place);
+            ticket.and_then(|ticket| ticket.holder).unwrap_or(booking.user) == user
+        }
+        None => booking.user == user || passed_on.any(|ticket| ticket.holder == Some(user)),
+    };
+    event.state == EventState::Cancelled && booking.confirmed_ms != 0 && had
+}
+
+/// Returns the places whose valid tickets this user holds.
+fn held_by(booking: &Booking, user: UserId) -> impl Iterator<Item = BookedPlace<'_>> {
+    let valid = booking.state == BookingState::Confirmed && !is_barred(booking);
+    places(booking).filter(move |place| {
+        valid && place.holder(booking) == user && !is_void(booking, place.number)
+    })
+}
+
+pub fn paper_of(query: &Query) -> Result<Paper, Problem> {
+    Paper::parse(query.get("paper").unwrap_or("a4"))
+        .ok_or_else(|| Problem::field("paper", "must be a4 or phone"))
+}
+
+fn printed(
+    app: &App,
+    event: &Event,
+    booking: &Booking,
+    layout: &Layout,
+    place: BookedPlace<'_>,
+) -> Printed {
+    let stub = stub_of(booking, place);
+    let seat = SeatLabel::of_place(layout, place.kind);
+    Printed {
+        event: event.spec.name.clone(),
+        when: time::for_people(event.spec.date_ms, &event.spec.time_zone),
+        venue: event.spec.venue_name.clone(),
+        city: event.spec.city.clone(),
+        section: seat.section,
+        row: seat.row,
+        seat: seat.marked_number,
+        ticket_type: place.ticket_type.to_owned(),
+        reference: booking.id.reference().to_string(),
+        ticket: booking.id.ticket(item(place.number)).to_string(),
+        code: app.tickets.code(&stub),
+        test: stub.test,
+    }
+}
+
+fn pdf(printed: &[Printed], title: &str, paper: Paper, name: &str) -> Result<Response, Problem> {
+    let bytes = pdf::pdf(printed, title, paper).map_err(|error| undrawn(error.into()))?;
+    Ok(document("application/pdf", &format!("{name}.pdf"), bytes))
+}
+
+fn entry(found: &Answered<Event>, name: &str, notes: Vec<String>) -> Response {
+    let event = &found.value;
+    let visit = Entry {
+        uid: format!("{name}@rowlock"),
+        revision: event.revision,
+        made_ms: found.at.log_time_ms,
+        starts_ms: event.spec.date_ms,
+        lasts_ms: event.life.lasts_ms,
+        event: &event.spec.name,
+        venue: &event.spec.venue_name,
+        city: &event.spec.city,
+        notes,
+        cancelled: event.state == EventState::Cancelled,
+    };
+    let text = calendar::ics(&visit).into_bytes();
+    document("text/calendar; charset=utf-8", &format!("{name}.ics"), text)
+}
+
+fn undrawn(error: Undrawn) -> Problem {
+    tracing::error!(%error, "draw a ticket");
+    Problem::internal()
+}
+
+/// Returns a file to download. `name` is made of our own ids.
+pub(crate) fn document(kind: &'static str, name: &str, bytes: Vec<u8>) -> Response {
+    let mut response = (StatusCode::OK, bytes).into_response();
+    let headers = response.headers_mut();
+    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
+    if let Ok(kept_as) = HeaderValue::from_str(&format!("attachment; filename=\"{name}\"")) {
+        headers.insert(header::CONTENT_DISPOSITION, kept_as);
+    }
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("private, no-store"));
+    response
+}

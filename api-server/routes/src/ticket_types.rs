@@ -1,0 +1,251 @@
+//! Ticket types, such as adult, child and carer. And all that a buyer pays, at a glance.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use api_app::app::App;
+use api_app::find;
+use api_app::http::caller::MaybeCaller;
+use api_app::http::{Caller, Json, Path, reply};
+use api_app::layout::Layout;
+use api_app::max_age::MaxAge;
+use api_base::money::{Amount, Decimal};
+use api_base::problem::Problem;
+use api_base::time;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_client::key;
+use rowlock_client::terms::{EventTerms, TicketType, TypePrice};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::events;
+use crate::fields::{NAME_BYTES_MAX, each, name, text};
+use crate::subject::Subject;
+use crate::sums::{FeeView, bound, shown_bound};
+use crate::taxes::TaxView;
+
+/// Ticket types of an event, and bytes of a name; the core has the same bounds.
+const TYPES_MAX: usize = 32;
+const TYPE_BYTES_MAX: usize = 64;
+
+/// A ticket type. Its price is `percent` of that of the category, or `prices`.
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct NewTicketType {
+    #[schema(min_length = 1, max_length = 64)]
+    name: String,
+    /// Text for buyers that says who can have it.
+    #[schema(max_length = 255)]
+    condition: Option<String>,
+    /// Of the category's price. 100 unless this or `prices` is given.
+    #[schema(value_type = Option<f64>, minimum = 0, maximum = 100)]
+    percent: Option<Decimal>,
+    /// A price for each category of the seating plan that has places.
+    #[schema(value_type = Option<BTreeMap<String, f64>>)]
+    prices: Option<BTreeMap<String, Decimal>>,
+    /// Limit of tickets of this type that a booking can have. Unlimited unless given.
+    #[schema(minimum = 1)]
+    max_per_booking: Option<u32>,
+    /// For those who accompany wheelchair users: a booking can have as many of them as it has wheelchair
+    /// places.
+    #[serde(default)]
+    companion: bool,
+}
+
+impl NewTicketType {
+    fn read(&self, field: &str, subject: &Subject) -> Result<TicketType, Problem> {
+        let named = |name: &str| format!("{field}.{name}");
+        text(&named("name"), &self.name, TYPE_BYTES_MAX)?;
+        name(&named("name"), &self.name)?;
+        let condition = self.condition.clone().unwrap_or_default();
+        if condition.len() > NAME_BYTES_MAX {
+            let what = format!("may have {NAME_BYTES_MAX} bytes");
+            return Err(Problem::field(&named("condition"), what));
+        }
+        let price = match (&self.percent, &self.prices) {
+            (None, None) => TypePrice::Share(10_000),
+            (Some(part), None) => {
+                let part = part.percent();
+                TypePrice::Share(part.map_err(|it| Problem::field(&named("percent"), it))?)
+            }
+            (None, Some(prices)) => {
+                let currency = &subject.event.spec.currency;
+                TypePrice::Fixed(events::prices(prices, &subject.layout, currency)?)
+            }
+            (Some(_), Some(_)) => {
+                return Err(Problem::field(field, "can have percent or prices, not both"));
+            }
+        };
+        Ok(TicketType {
+            name: self.name.clone(),
+            condition,
+            price,
+            per_booking_max: bound(&named("maxPerBooking"), self.max_per_booking)?,
+            companion: self.companion,
+        })
+    }
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct NewTicketTypes {
+    /// In the order in which buyers see them. Places for which no type is named are of the first.
+    #[schema(min_items = 0, max_items = 32)]
+    ticket_types: Vec<NewTicketType>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = TicketType)]
+pub(crate) struct TicketTypeView {
+    name: String,
+    /// Text for buyers that says who can have it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    condition: Option<String>,
+    /// Of the category's price. Missing if the type has prices of its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    percent: Option<Amount>,
+    /// Price of a place in each category.
+    #[schema(value_type = BTreeMap<String, f64>)]
+    prices: BTreeMap<String, Amount>,
+    max_per_booking: Option<u32>,
+    /// For those who accompany wheelchair users: a booking can have as many as it has wheelchair places.
+    companion: bool,
+    /// Tickets of this type that are left. Missing if it counts towards no capacity.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    available: Option<u32>,
+    /// The days on which it lets in, once each. Missing if it lets in once, on any day.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    dates: Vec<String>,
+}
+
+impl TicketTypeView {
+    pub(crate) fn all(terms: &EventTerms, subject: &Subject) -> Vec<Self> {
+        let zone = &subject.event.spec.time_zone;
+        let view = |(it, prices): &(TicketType, Vec<u64>)| {
+            let days = terms.days_of(&it.name).into_iter();
+            Self {
+                available: terms.tickets_left(&it.name),
+                dates: days.map(|day| time::day(day.from_ms, zone)).collect(),
+                ..Self::of(it, prices, subject)
+            }
+        };
+        terms.ticket_types.iter().map(view).collect()
+    }
+
+    fn of(it: &TicketType, prices: &[u64], subject: &Subject) -> Self {
+        let percent = match &it.price {
+            TypePrice::Share(part) => Some(Amount::percent(*part)),
+            TypePrice::Fixed(_) => None,
+        };
+        Self {
+            name: it.name.clone(),
+            condition: Some(it.condition.clone()).filter(|it| !it.is_empty()),
+            percent,
+            prices: by_category(prices, &subject.layout, &subject.event.spec.currency),
+            max_per_booking: shown_bound(it.per_booking_max),
+            companion: it.companion,
+            available: None,
+            dates: Vec::new(),
+        }
+    }
+}
+
+/// Returns prices by the names of their categories, without those that have no places.
+fn by_category(prices: &[u64], layout: &Layout, currency: &str) -> BTreeMap<String, Amount> {
+    let used: BTreeSet<u8> = layout.categories_with_places();
+    let all = (0_u8..).zip(layout.map.categories.iter().zip(prices));
+    let used = all.filter(|(number, _)| used.contains(number));
+    used.map(|(_, (it, &price))| (it.name.clone(), Amount::new(price, currency))).collect()
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = TicketTypes)]
+pub(crate) struct TicketTypesView {
+    ticket_types: Vec<TicketTypeView>,
+}
+
+/// Set the ticket types of an event.
+///
+/// Such as adult, child and carer. They replace the ones before, for new bookings: existing ones keep
+/// theirs, with their prices. An empty list removes them.
+#[utoipa::path(put, path = "/events/{eventId}/ticket-types", tag = "terms",
+    security(("bearer" = [])), request_body = NewTicketTypes, params(("eventId" = String, Path)),
+    responses((status = 200, description = "The ticket types", body = TicketTypesView),
+        (status = 403, description = "not-allowed: needs the role organiser"),
+        (status = 404, description = "event-not-found"),
+        (status = 409, description = "event-state-conflict, terms-full"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn set(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    body: Json<NewTicketTypes>,
+) -> Result<Response, Problem> {
+    let subject = Subject::find(&app, &id, &caller).await?;
+    let read = |field: &str, new: &NewTicketType| new.read(field, &subject);
+    let types = each("ticketTypes", &body.value.ticket_types, TYPES_MAX, read)?;
+    let mut names = BTreeSet::new();
+    if let Some(twin) = types.iter().position(|it| !names.insert(&it.name)) {
+        return Err(Problem::field(&format!("ticketTypes[{twin}].name"), "is there twice"));
+    }
+    let event = subject.event.id;
+    let changed =
+        app.inventory.set_ticket_types(event, types, caller.user, key::request_key()).await;
+    subject.changed(changed)?;
+    // The cluster calculates the prices of each type.
+    let found = app.inventory.terms(event, 0, 0).await;
+    let found = found.map_err(|error| Problem::from(error).once_done())?;
+    let ticket_types = TicketTypeView::all(&found.value, &subject);
+    Ok(reply::at(StatusCode::OK, found.at, &TicketTypesView { ticket_types }))
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = EventPrices)]
+struct PricesView {
+    event_id: String,
+    currency: String,
+    /// Price of a place in each category.
+    #[schema(value_type = BTreeMap<String, f64>)]
+    prices: BTreeMap<String, Amount>,
+    /// Ticket types of the event. Places for which none is named are of the first. Empty if the event has no types.
+    ticket_types: Vec<TicketTypeView>,
+    /// On top of the prices.
+    fees: Vec<FeeView>,
+    /// If several apply to a place or a fee, the first counts.
+    taxes: Vec<TaxView>,
+}
+
+/// Get the prices of an event.
+///
+/// By category and ticket type, with fees and taxes.
+#[utoipa::path(get, path = "/events/{eventId}/prices", tag = "events",
+    params(("eventId" = String, Path)),
+    responses((status = 200, description = "What a new booking pays", body = PricesView),
+        (status = 404, description = "event-not-found")))]
+pub(crate) async fn prices(
+    State(app): State<App>,
+    MaybeCaller(caller): MaybeCaller,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let id = find::event_id(&id)?;
+    let reads = MaxAge::usual(caller.is_some()).reads(&app, id);
+    let event = reads.event_to_see(caller.as_ref()).await?.value;
+    let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
+    let found = reads.read(|client| async move { client.terms(id, 0, 0).await }).await?;
+    let (terms, subject) = (found.value, Subject { event, layout });
+    let spec = &subject.event.spec;
+    let view = PricesView {
+        event_id: subject.event.id.to_string(),
+        currency: spec.currency.clone(),
+        prices: by_category(&spec.prices, &subject.layout, &spec.currency),
+        ticket_types: TicketTypeView::all(&terms, &subject),
+        fees: terms.fees.iter().map(|fee| FeeView::of(fee, &subject)).collect(),
+        taxes: terms.taxes.iter().map(|tax| TaxView::of(tax, &subject)).collect(),
+    };
+    Ok(reads.told(reply::at(StatusCode::OK, found.at, &view)))
+}

@@ -1,0 +1,331 @@
+//! Tickets of confirmed bookings: shows them, and passes them on.
+
+use api_app::app::App;
+use api_app::find;
+use api_app::http::path::BASE;
+use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
+use api_app::layout::{Layout, SeatLabel};
+use api_base::places::{BookedPlace, is_barred, item, places, shown_type};
+use api_base::problem::Problem;
+use api_base::time;
+use api_documents::tickets::Stub;
+use api_payments::test_mode::is_play_money;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_client::types::{Booking, BookingState, TicketId, UserId};
+use rowlock_client::{Answered, Error, Refusal, subject};
+use rowlock_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use utoipa::ToSchema;
+
+use crate::values;
+
+/// Bytes of the name of a user that a ticket goes to.
+const USER_BYTES_MAX: usize = 255;
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[expect(missing_debug_implementations, reason = "the ticket's code must not be printed")]
+pub struct TicketView {
+    pub ticket_id: String,
+    event_id: String,
+    /// The number of the place in the booking.
+    place: u32,
+    /// A place in a standing area has the name of the area as its section, and no row or number.
+    pub seat: SeatLabel,
+    /// Such as Child. Missing if the event has no ticket types.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ticket_type: Option<String>,
+    #[schema(value_type = values::TicketStatus)]
+    status: &'static str,
+    /// When it was used at a door. Missing for those who passed the ticket on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    redeemed_at: Option<String>,
+    /// The content of the QR code. Missing if the ticket is void or under review, and for those who passed it on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    code: Option<String>,
+    /// The QR code as a data URI of a PNG image.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub qr_code: Option<String>,
+    /// The ticket as a PDF. Other formats are available with another `format`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) download_url: Option<String>,
+    /// Paid in a sandbox. Doors of a shop that takes real money refuse it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub test: bool,
+}
+
+impl TicketView {
+    /// Returns the ticket without everything that lets in at the door.
+    pub(crate) fn uncoded(self) -> Self {
+        Self { code: None, qr_code: None, download_url: None, ..self }
+    }
+}
+
+/// Returns one ticket for each place, in the order of the booking, as its buyer may see them.
+pub fn ticket_views(app: &App, booking: &Booking, layout: &Layout) -> Vec<TicketView> {
+    places(booking).map(|place| ticket_view(app, booking, layout, place, booking.user)).collect()
+}
+
+/// Returns the tickets of a booking that `viewer` holds, who is not its buyer.
+pub(crate) fn tickets_of(
+    app: &App,
+    booking: &Booking,
+    layout: &Layout,
+    viewer: UserId,
+) -> Vec<TicketView> {
+    let its = places(booking).filter(|place| place.holder(booking) == viewer);
+    its.map(|place| ticket_view(app, booking, layout, place, viewer)).collect()
+}
+
+pub(crate) fn ticket_view(
+    app: &App,
+    booking: &Booking,
+    layout: &Layout,
+    place: BookedPlace<'_>,
+    viewer: UserId,
+) -> TicketView {
+    let ticket = booking.id.ticket(item(place.number));
+    // The code is the ticket: a user who passed it on must not get the new one.
+    let holds = place.holder(booking) == viewer;
+    let void = is_void(booking, place.number);
+    let shown = holds && !void && !is_barred(booking);
+    let stub = stub_of(booking, place);
+    let redeemed = place.ticket.and_then(|ticket| ticket.redeemed.as_ref());
+    TicketView {
+        ticket_id: ticket.to_string(),
+        event_id: booking.event.to_string(),
+        place: place.number,
+        seat: SeatLabel::of_place(layout, place.kind),
+        ticket_type: shown_type(place.ticket_type),
+        status: status(booking, place, viewer),
+        redeemed_at: redeemed.filter(|_| shown).map(|(at_ms, _)| time::rfc3339(*at_ms)),
+        code: shown.then(|| app.tickets.code(&stub)),
+        qr_code: shown.then(|| app.tickets.picture(&stub)),
+        download_url: shown
+            .then(|| app.link(&format!("{BASE}/tickets/{ticket}/download?format=pdf"))),
+        test: stub.test,
+    }
+}
+
+/// The state of a ticket as `viewer` sees it, in the API's words.
+pub(crate) fn status(booking: &Booking, place: BookedPlace<'_>, viewer: UserId) -> &'static str {
+    if place.holder(booking) != viewer {
+        "TRANSFERRED"
+    } else if is_void(booking, place.number) {
+        "VOID"
+    } else if is_barred(booking) {
+        "UNDER_REVIEW"
+    } else if place.ticket.is_some_and(|ticket| ticket.redeemed.is_some()) {
+        "REDEEMED"
+    } else {
+        "VALID"
+    }
+}
+
+/// Returns true if the ticket was paid with play money, in a shop that takes real money now.
+pub(crate) fn is_only_play(app: &App, stub: &Stub, booking: &Booking) -> bool {
+    (stub.test || is_play_money(&booking.intent)) && !app.provider.is_test()
+}
+
+/// Returns the contents of the code on the ticket of a place.
+pub(crate) fn stub_of(booking: &Booking, place: BookedPlace<'_>) -> Stub {
+    Stub {
+        ticket: booking.id.ticket(item(place.number)),
+        event: booking.event,
+        seat: place.kind.seat_in_code(),
+        version: place.version(),
+        test: is_play_money(&booking.intent),
+    }
+}
+
+/// Returns the place of a ticket, if its booking is confirmed.
+pub(crate) fn place_of(booking: &Booking, ticket: TicketId) -> Option<BookedPlace<'_>> {
+    let valid = booking.state == BookingState::Confirmed;
+    places(booking).find(|place| valid && place.number == u32::from(ticket.item()))
+}
+
+pub(crate) fn is_void(booking: &Booking, place: u32) -> bool {
+    booking.extras.voids.iter().any(|void| void.place == place)
+}
+
+/// Returns the place of a ticket, if `user` holds it and it is valid.
+pub(crate) fn usable(
+    booking: &Booking,
+    ticket: TicketId,
+    user: UserId,
+) -> Result<BookedPlace<'_>, Problem> {
+    let place = place_of(booking, ticket).filter(|place| place.holder(booking) == user);
+    let place = place.ok_or_else(Problem::ticket_not_found)?;
+    if is_void(booking, place.number) {
+        return Err(Problem::new(ErrorCode::TicketVoid, "the ticket is void"));
+    }
+    if is_barred(booking) {
+        let what = "the organiser is checking the order; the ticket comes once that is done";
+        return Err(Problem::new(ErrorCode::OrderUnderReview, what));
+    }
+    Ok(place)
+}
+
+/// Refuses void and used tickets, which can't be passed on, as the cluster would.
+fn must_be_unused(booking: &Booking, place: BookedPlace<'_>) -> Result<(), Problem> {
+    if is_void(booking, place.number) {
+        return Err(Problem::new(ErrorCode::TicketVoid, "the ticket is void"));
+    }
+    let Some((limit, detail)) = place.ticket.and_then(|ticket| ticket.redeemed.clone()) else {
+        return Ok(());
+    };
+    let (code, seats) = (ErrorCode::TicketRedeemed, Vec::new());
+    Err(Error::Refused(Refusal { code, seats, limit, detail, at: None }).into())
+}
+
+/// Get a ticket of mine.
+#[utoipa::path(get, path = "/tickets/{ticketId}", tag = "tickets", security(("bearer" = [])),
+    params(("ticketId" = String, Path)),
+    responses((status = 200, description = "The ticket", body = TicketView),
+        (status = 404, description = "ticket-not-found")))]
+pub(crate) async fn get(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
+    let found = find::booking_of(&app, ticket).await?;
+    let layout = find::layout_of(&app, found.value.event).await?;
+    let place = place_of(&found.value, ticket);
+    let place = place.filter(|place| place.holder(&found.value) == caller.user);
+    let view = ticket_view(
+        &app,
+        &found.value,
+        &layout,
+        place.ok_or_else(Problem::ticket_not_found)?,
+        caller.user,
+    );
+    Ok(reply::at(StatusCode::OK, found.at, &view))
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct TicketTransfer {
+    /// User id of the recipient. Either this or `email` is required.
+    user_id: Option<String>,
+    /// Verified email address of the recipient's account.
+    email: Option<String>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct TransferView {
+    ticket_id: String,
+    #[schema(value_type = values::TicketStatus)]
+    status: &'static str,
+}
+
+/// Pass a ticket on to another user.
+///
+/// Its old QR code stops working.
+#[utoipa::path(post, path = "/tickets/{ticketId}/transfer", tag = "tickets",
+    security(("bearer" = [])), request_body = TicketTransfer,
+    params(("ticketId" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 200, description = "The ticket has a new holder", body = TransferView),
+        (status = 404, description = "ticket-not-found, user-not-found"),
+        (status = 409, description = "ticket-redeemed, ticket-void, ticket-replaced, \
+            payment-not-captured"),
+        (status = 422, description = "invalid, idempotency-key-reused")))]
+pub(crate) async fn transfer(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+    body: Json<TicketTransfer>,
+) -> Result<Response, Problem> {
+    let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
+    let request = key.request(&caller.subject, &format!("POST /tickets/{ticket}/transfer"));
+    app.recent.check(&request, body.fingerprint)?;
+    let Answered { value: booking, at } = find::booking_of(&app, ticket).await?;
+    let place = place_of(&booking, ticket).ok_or_else(Problem::ticket_not_found)?;
+    let (holder, version) = (place.holder(&booking), place.version());
+    let holds = holder == caller.user;
+    if holds {
+        must_be_unused(&booking, place)?;
+    }
+    // Only holders of the ticket learn if an account exists: they would lose the ticket by asking.
+    let to = match receiver(&app, &body.value).await {
+        Err(problem) if !holds && problem.code() == ErrorCode::UserNotFound => {
+            return Err(Problem::ticket_not_found());
+        }
+        to => to?,
+    };
+    let version = if holds {
+        if to == caller.user {
+            return Err(Problem::invalid("you hold this ticket already"));
+        }
+        version
+    } else if holder == to
+        && version > 0
+        && request.repeatable
+        && app.effects.has(request.key(), at).await?
+    {
+        // A repeat of this request. Other callers are not told who has the ticket.
+        version - 1
+    } else {
+        return Err(Problem::ticket_not_found());
+    };
+    let place = place.number;
+    let key = request.key();
+    let done = app.inventory.transfer_ticket(booking.id, place, version, to, caller.user, key);
+    let at = done.await?.at;
+    let view = TransferView { ticket_id: ticket.to_string(), status: "TRANSFERRED" };
+    Ok(reply::at(StatusCode::OK, at, &view))
+}
+
+async fn receiver(app: &App, to: &TicketTransfer) -> Result<UserId, Problem> {
+    let (user, field) = match (&to.user_id, &to.email) {
+        (Some(name), None) if !name.trim().is_empty() && name.len() <= USER_BYTES_MAX => {
+            (known(app, subject::user_id(name)).await?, "userId")
+        }
+        (Some(_), None) => {
+            return Err(Problem::field("userId", format!("must have 1 to {USER_BYTES_MAX} bytes")));
+        }
+        (None, Some(email)) => (of_address(app, email).await?, "email"),
+        (Some(_), Some(_)) | (None, None) => {
+            return Err(Problem::invalid("exactly one of userId and email is required"));
+        }
+    };
+    user.ok_or_else(|| {
+        let what = match field {
+            "email" => "no account has this verified email address: its user needs an account, and to follow \
+                        the link in the email that verifies the address",
+            _ => "there is no account with this id",
+        };
+        Problem::new(ErrorCode::UserNotFound, what).with("field", json!(field))
+    })
+}
+
+/// Returns the user, if there is one: a ticket that goes to a mistyped name would be lost. Users of other issuers have
+/// no account here, and are recognised by their bookings.
+async fn known(app: &App, user: UserId) -> Result<Option<UserId>, Problem> {
+    match app.inventory.user(user).await {
+        Ok(_) => Ok(Some(user)),
+        Err(Error::Refused(_)) => {
+            let list = app.inventory.user_list(user, None, 0, 1).await?.value;
+            Ok(Some(user).filter(|_| list.total > 0))
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Returns the user with this address. If emails are sent, it must be verified: otherwise whoever registers an address
+/// first would get its owner's tickets.
+async fn of_address(app: &App, email: &str) -> Result<Option<UserId>, Problem> {
+    let user = match app.inventory.user_by_email(email).await {
+        Ok(found) => found.value.id,
+        Err(Error::Refused(_)) => return Ok(None),
+        Err(error) => return Err(error.into()),
+    };
+    let shown = !app.mailer.carries() || app.inventory.account(user).await?.value.verified_ms != 0;
+    Ok(Some(user).filter(|_| shown))
+}

@@ -1,0 +1,109 @@
+//! Users as the API shows them to themselves and to others.
+
+use api_app::app::App;
+use api_base::time;
+use rowlock_client::Error;
+use rowlock_client::types::{Booking, User, UserEntry, UserId};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::values;
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct UserView {
+    pub(crate) id: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<values::UserRole>)]
+    pub(crate) role: Option<&'static str>,
+    pub(crate) email: Option<String>,
+    pub(crate) first_name: String,
+    pub(crate) last_name: String,
+    pub(crate) phone: String,
+    pub(crate) created_at: Option<String>,
+    /// True if the user has followed the link in the verification email.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) email_verified: Option<bool>,
+    /// True if the user also gets text messages about their tickets.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) text_messages: Option<bool>,
+}
+
+impl UserView {
+    pub(crate) fn of(entry: &UserEntry) -> Self {
+        Self {
+            id: entry.id.to_string(),
+            role: None,
+            email: Some(entry.user.email.clone()),
+            first_name: entry.user.first_name.clone(),
+            last_name: entry.user.last_name.clone(),
+            phone: entry.user.phone.clone(),
+            created_at: Some(time::rfc3339(entry.user.created_ms)),
+            email_verified: None,
+            text_messages: None,
+        }
+    }
+}
+
+/// A user, as others see them.
+#[derive(Clone, Default, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct PersonView {
+    pub(crate) user_id: String,
+    /// Missing for users without an account here: those of outside issuers, and those who deleted
+    /// theirs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) email: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) first_name: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) last_name: Option<String>,
+    /// The whole name, also of people without an account.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) name: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) phone: Option<String>,
+    /// The postal address, in lines as on an envelope.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) address: Option<String>,
+}
+
+impl PersonView {
+    pub(crate) async fn of(app: &App, user: UserId) -> Result<Self, Error> {
+        let person = Self { user_id: user.to_string(), ..Self::default() };
+        Ok(match app.inventory.user(user).await {
+            Ok(found) => {
+                let User { email, first_name, last_name, .. } = found.value.user;
+                let name = said(format!("{first_name} {last_name}").trim());
+                let (first_name, last_name) = (Some(first_name), Some(last_name));
+                Self { email: Some(email), first_name, last_name, name, ..person }
+            }
+            Err(Error::Refused(_)) => person,
+            Err(error) => return Err(error),
+        })
+    }
+
+    /// The buyer of a booking that belongs to somebody else.
+    pub(crate) fn of_buyer(booking: &Booking) -> Option<Self> {
+        let buyer = booking.extras.buyer.as_deref()?;
+        Some(Self {
+            user_id: booking.user.to_string(),
+            email: said(&buyer.email),
+            name: said(&buyer.name),
+            phone: said(&buyer.phone),
+            address: said(&buyer.address),
+            ..Self::default()
+        })
+    }
+
+    /// Returns true if one of the parts contains `wanted`, which is in lower case.
+    pub(crate) fn has(&self, wanted: &str) -> bool {
+        let Self { email, name, phone, address, .. } = self;
+        let parts = [email, name, phone, address].into_iter().flatten();
+        parts.into_iter().any(|part| part.to_lowercase().contains(wanted))
+    }
+}
+
+fn said(text: &str) -> Option<String> {
+    Some(text.to_owned()).filter(|text| !text.is_empty())
+}

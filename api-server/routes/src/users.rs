@@ -1,0 +1,199 @@
+//! The caller's own account.
+
+use api_app::accounts;
+use api_app::app::App;
+use api_app::auth::person::{check_name, check_phone};
+use api_app::auth::{emails, phones, sessions};
+use api_app::http::{Caller, IdempotencyKey, Json, reply};
+use api_base::problem::Problem;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use rowlock_client::Error;
+use rowlock_client::types::UserPatch;
+use rowlock_proto::ErrorCode;
+use serde::Deserialize;
+use utoipa::ToSchema;
+
+use crate::auth::TokenView;
+use crate::user_view::UserView;
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct UserChange {
+    #[schema(max_length = 100)]
+    first_name: Option<String>,
+    #[schema(max_length = 100)]
+    last_name: Option<String>,
+    #[schema(max_length = 20)]
+    phone: Option<String>,
+    /// Also send text messages about tickets and waitlists. This needs a phone number that begins
+    /// with `+` and the country code, and a `phoneCode`. Changing the number switches it off.
+    text_messages: Option<bool>,
+    /// The code that `POST /users/me/phone-code` has sent to the phone number.
+    phone_code: Option<String>,
+}
+
+/// Get my account.
+#[utoipa::path(get, path = "/users/me", tag = "accounts", security(("bearer" = [])),
+    responses((status = 200, description = "The account", body = UserView),
+        (status = 401, description = "not-signed-in"),
+        (status = 404, description = "user-not-found: the account was deleted")))]
+pub(crate) async fn me(State(app): State<App>, caller: Caller) -> Result<Response, Problem> {
+    match app.inventory.user(caller.user).await {
+        Ok(found) => {
+            let account = app.inventory.account(caller.user).await?.value;
+            let view = UserView {
+                role: Some(caller.role.as_str()),
+                email_verified: Some(account.verified_ms != 0),
+                text_messages: Some(account.texts),
+                ..UserView::of(&found.value)
+            };
+            Ok(reply::at(StatusCode::OK, found.at, &view))
+        }
+        Err(Error::Refused(_)) if app.inventory.account(caller.user).await?.value.deleted => {
+            Err(Problem::new(ErrorCode::UserNotFound, "the account was deleted"))
+        }
+        // A user of an outside issuer has no account here: their token says who they are.
+        Err(Error::Refused(_)) => {
+            let profile = caller.profile.map(|profile| *profile).unwrap_or_default();
+            let view = UserView {
+                id: caller.subject,
+                role: Some(caller.role.as_str()),
+                email: profile.email,
+                first_name: profile.first_name,
+                last_name: profile.last_name,
+                phone: profile.phone,
+                created_at: None,
+                email_verified: profile.email_verified,
+                text_messages: None,
+            };
+            Ok(reply::json(StatusCode::OK, &view))
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Change my account.
+///
+/// Fields that are left out stay as they are.
+#[utoipa::path(patch, path = "/users/me", tag = "accounts", security(("bearer" = [])),
+    request_body = UserChange,
+    responses((status = 200, description = "The account as it is now", body = UserView),
+        (status = 401, description = "not-signed-in, session-ended"),
+        (status = 404, description = "user-not-found"), (status = 422, description = "invalid")))]
+pub(crate) async fn update(
+    State(app): State<App>,
+    caller: Caller,
+    body: Json<UserChange>,
+) -> Result<Response, Problem> {
+    let UserChange { first_name, last_name, phone, text_messages, phone_code } = body.value;
+    check_name("firstName", first_name.as_deref().unwrap_or(""))?;
+    check_name("lastName", last_name.as_deref().unwrap_or(""))?;
+    check_phone(phone.as_deref().unwrap_or(""))?;
+    sessions::must_live(&app, &caller).await?;
+    let user = app.inventory.user(caller.user).await?.value;
+    let patch = UserPatch { first_name, last_name, phone, password_hash: None };
+    let code = phone_code.as_deref().unwrap_or("");
+    phones::change(&app, &user, patch, text_messages, code).await?;
+    me(State(app), caller).await.map_err(Problem::once_done)
+}
+
+/// Send a code to my phone number.
+///
+/// It switches text messages on: see `phoneCode` of `PATCH /users/me`.
+#[utoipa::path(post, path = "/users/me/phone-code", tag = "accounts", security(("bearer" = [])),
+    responses((status = 202, description = "A text message with the code is on its way"),
+        (status = 404, description = "user-not-found; not-found: this server sends no text messages"),
+        (status = 422, description = "invalid: the account has no phone number that can receive text messages"),
+        (status = 429, description = "rate-limited"),
+        (status = 503, description = "unavailable: text messages can't be sent now")))]
+pub(crate) async fn phone_code(
+    State(app): State<App>,
+    caller: Caller,
+) -> Result<Response, Problem> {
+    let user = app.inventory.user(caller.user).await?.value;
+    phones::send_code(&app, &user).await?;
+    Ok(StatusCode::ACCEPTED.into_response())
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct NewPassword {
+    current_password: String,
+    password: String,
+    /// true: API keys of the account stop working too. By default they continue.
+    #[serde(default)]
+    revoke_api_keys: bool,
+}
+
+/// Change my password.
+///
+/// Ends all sessions. The answer has the tokens of a new one. An email tells the user.
+#[utoipa::path(post, path = "/users/me/password", tag = "accounts", security(("bearer" = [])),
+    request_body = NewPassword,
+    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 200, description = "Tokens", body = TokenView),
+        (status = 403, description = "not-allowed: the current password is wrong"),
+        (status = 404, description = "user-not-found"),
+        (status = 409, description = "credentials-changed"),
+        (status = 422, description = "invalid, idempotency-key-reused")))]
+pub(crate) async fn password(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    body: Json<NewPassword>,
+) -> Result<Response, Problem> {
+    let request = key.request(&caller.subject, "POST /users/me/password");
+    app.recent.check(&request, body.fingerprint)?;
+    let NewPassword { current_password, password, revoke_api_keys } = body.value;
+    let user = caller.user;
+    let session = accounts::change_password(
+        &app,
+        user,
+        current_password,
+        password,
+        revoke_api_keys,
+        &request,
+    );
+    let session = session.await?;
+    Ok(reply::json(StatusCode::OK, &TokenView::of(session)))
+}
+
+/// Send an email to verify my address.
+#[utoipa::path(post, path = "/users/me/verification", tag = "accounts",
+    security(("bearer" = [])),
+    responses((status = 202, description = "An email is on its way"),
+        (status = 404, description = "user-not-found"),
+        (status = 429, description = "rate-limited")))]
+pub(crate) async fn verification(
+    State(app): State<App>,
+    caller: Caller,
+) -> Result<Response, Problem> {
+    let user = app.inventory.user(caller.user).await?.value;
+    emails::ask_verification(&app, &user).await?;
+    Ok(StatusCode::ACCEPTED.into_response())
+}
+
+#[derive(Deserialize, ToSchema)]
+pub(crate) struct AccountDeletion {
+    password: String,
+}
+
+/// Delete my account.
+///
+/// Deletes the name, email address, phone number and password. Bookings stay, under an id that does
+/// not identify the user. If the request fails halfway, repeating it finishes the work.
+#[utoipa::path(delete, path = "/users/me", tag = "accounts", security(("bearer" = [])),
+    request_body = AccountDeletion,
+    responses((status = 204, description = "The account is deleted"),
+        (status = 403, description = "not-allowed: the password is wrong"),
+        (status = 404, description = "user-not-found")))]
+pub(crate) async fn delete(
+    State(app): State<App>,
+    caller: Caller,
+    body: Json<AccountDeletion>,
+) -> Result<Response, Problem> {
+    accounts::delete(&app, caller.user, body.value.password).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}

@@ -1,0 +1,338 @@
+//! Venues and their seating plans.
+
+use api_app::access::{self, Act};
+use api_app::app::App;
+use api_app::find;
+use api_app::http::body::VENUE_BYTES_MAX;
+use api_app::http::cache::Keep;
+use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
+use api_base::position::with_position;
+use api_base::problem::Problem;
+use api_base::query::Query;
+use api_base::time;
+use axum::extract::{FromRequest, Request, State};
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use rowlock_client::types::{Venue, VenueEntry, VenueId};
+use rowlock_client::{Error, key};
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use utoipa::ToSchema;
+
+use crate::plans::{self, PreviewView, Source};
+use crate::seat_maps::seat_map_url;
+use crate::{events, fields};
+
+/// Bytes of an address.
+const ADDRESS_BYTES_MAX: usize = 1_024;
+/// Default and largest number of venues on a page.
+const LISTED: usize = 20;
+const LISTED_MAX: usize = 100;
+/// Largest page number: far behind the end of any list.
+const PAGE_MAX: usize = 1_000_000;
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct NewVenue {
+    #[schema(min_length = 1, max_length = 255)]
+    name: String,
+    #[schema(min_length = 1, max_length = 255)]
+    city: String,
+    #[schema(min_length = 1, max_length = 255)]
+    country: String,
+    #[schema(max_length = 1024)]
+    address: Option<String>,
+    #[schema(minimum = -90, maximum = 90)]
+    latitude: Option<f64>,
+    #[schema(minimum = -180, maximum = 180)]
+    longitude: Option<f64>,
+    /// An IANA time zone such as Europe/Berlin. Tickets and emails show times in it. UTC by
+    /// default.
+    time_zone: Option<String>,
+    /// A seating plan in the format of pretix, with `name`, `categories`, `zones` and `size`. Required
+    /// unless there is a `seatList`.
+    #[schema(value_type = Option<Object>)]
+    seat_map: Option<Box<RawValue>>,
+    /// Elements that such a plan can't express: standing areas, accessible seats, tables, the focus.
+    #[schema(value_type = Option<Object>)]
+    seat_map_companion: Option<Box<RawValue>>,
+    /// Instead of `seatMap`: a list of seats as CSV, one seat a line, with columns for section, row
+    /// and seat.
+    seat_list: Option<String>,
+    /// The organisation that the venue belongs to, for good. Only that organisation can hold events
+    /// there.
+    organisation_id: Option<String>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct VenueView {
+    id: String,
+    name: String,
+    city: String,
+    country: String,
+    address: String,
+    latitude: Option<f64>,
+    longitude: Option<f64>,
+    time_zone: String,
+    capacity: u32,
+    seat_map_url: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    organisation_id: Option<String>,
+}
+
+impl VenueView {
+    fn of(app: &App, entry: &VenueEntry) -> Self {
+        let VenueEntry { id, venue } = entry;
+        #[expect(clippy::cast_precision_loss, reason = "degrees have nine digits here")]
+        let degrees = |e6: i64| e6 as f64 / 1e6;
+        Self {
+            id: id.to_string(),
+            name: venue.name.clone(),
+            city: venue.city.clone(),
+            country: venue.country.clone(),
+            address: venue.address.clone(),
+            latitude: venue.position_e6.map(|(latitude, _)| degrees(latitude)),
+            longitude: venue.position_e6.map(|(_, longitude)| degrees(longitude)),
+            time_zone: time::zone_name(&venue.time_zone),
+            capacity: venue.capacity,
+            seat_map_url: seat_map_url(app, *id),
+            organisation_id: venue.organisation.map(|id| id.to_string()),
+        }
+    }
+}
+
+fn degrees(field: &str, value: f64, limit: f64) -> Result<i64, Problem> {
+    if !value.is_finite() || value.abs() > limit {
+        return Err(Problem::field(field, format!("must be between -{limit} and {limit}")));
+    }
+    #[expect(clippy::cast_possible_truncation, reason = "at most 180 million")]
+    let e6 = (value * 1e6).round() as i64;
+    Ok(e6)
+}
+
+fn position(latitude: Option<f64>, longitude: Option<f64>) -> Result<Option<(i64, i64)>, Problem> {
+    match (latitude, longitude) {
+        (Some(latitude), Some(longitude)) => Ok(Some((
+            degrees("latitude", latitude, 90.0)?,
+            degrees("longitude", longitude, 180.0)?,
+        ))),
+        (None, None) => Ok(None),
+        (Some(_), None) => Err(Problem::field("longitude", "must come with latitude")),
+        (None, Some(_)) => Err(Problem::field("latitude", "must come with longitude")),
+    }
+}
+
+/// Returns a time zone as it is stored: UTC is empty.
+fn time_zone(name: &str) -> Result<String, Problem> {
+    let zone = time::zone(name).ok_or_else(|| {
+        Problem::field("timeZone", "must be an IANA time zone such as Europe/Berlin or UTC")
+    })?;
+    Ok(if zone == "UTC" { String::new() } else { zone })
+}
+
+/// Checks the name, city, country and address of a venue.
+fn check_words(name: &str, city: &str, country: &str, address: &str) -> Result<(), Problem> {
+    fields::name("name", name)?;
+    fields::name("city", city)?;
+    fields::name("country", country)?;
+    if address.len() > ADDRESS_BYTES_MAX {
+        return Err(Problem::field("address", format!("may have {ADDRESS_BYTES_MAX} bytes")));
+    }
+    Ok(())
+}
+
+/// Create a venue with its seating plan.
+///
+/// With `dryRun` nothing is created: the answer shows how the seating plan was understood.
+#[utoipa::path(post, path = "/venues", tag = "venues", security(("bearer" = [])),
+    request_body = NewVenue,
+    params(("dryRun" = Option<bool>, Query, description = "true: only read the seating plan"),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 201, description = "The venue", body = VenueView),
+        (status = 200, description = "With `dryRun`: the seating plan", body = PreviewView<'_>),
+        (status = 403, description = "not-allowed"),
+        (status = 422, description = "invalid, seat-map-invalid, idempotency-key-reused")))]
+pub(crate) async fn create(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    query: Query,
+    request: Request,
+) -> Result<Response, Problem> {
+    let dry_run = query.flag("dryRun")?;
+    // Refuses callers who can't create any venue before 32 MiB are read.
+    if !access::may_manage_any(&app, &caller).await? {
+        return Err(Act::Manage.not_allowed());
+    }
+    let body = Json::<NewVenue, VENUE_BYTES_MAX>::from_request(request, &()).await?;
+    let organisation = access::owner(&app, &caller, body.value.organisation_id.as_deref()).await?;
+    let request = key.request(&caller.subject, "POST /venues");
+    if !dry_run {
+        app.recent.check(&request, body.fingerprint)?;
+    }
+    let new = body.value;
+    let address = new.address.unwrap_or_default();
+    check_words(&new.name, &new.city, &new.country, &address)?;
+    let position_e6 = position(new.latitude, new.longitude)?;
+    let time_zone = new.time_zone.as_deref().map(time_zone).transpose()?.unwrap_or_default();
+    let source =
+        Source { map: new.seat_map, companion: new.seat_map_companion, list: new.seat_list };
+    let read = source.read().await?;
+    if dry_run {
+        let drawn = tokio::task::spawn_blocking(move || plans::preview(read)).await;
+        let drawn = drawn.map_err(|_| Problem::internal())?.map_err(|error| {
+            tracing::error!(%error, "write the preview of a seating plan");
+            Problem::internal()
+        })?;
+        return Ok(([(header::CONTENT_TYPE, "application/json")], drawn).into_response());
+    }
+    let (map, bytes) = (read.map, read.bytes);
+    let seats = u32::try_from(map.seat_count()).unwrap_or(u32::MAX);
+    let capacity = map.areas.iter().fold(seats, |sum, area| sum.saturating_add(area.capacity));
+    let id = VenueId(request.id());
+    let hash = app.inventory.put_seat_map(id.slot(), &bytes, caller.user).await?;
+    let venue = Venue {
+        name: new.name,
+        city: new.city,
+        country: new.country,
+        address,
+        position_e6,
+        map: hash,
+        capacity,
+        time_zone,
+        organisation,
+    };
+    let entry = VenueEntry { id, venue };
+    let key = request.with_body(&body.fingerprint).key();
+    // The id comes from the request: an existing venue that differs was changed since, or was made from another body.
+    let made = match app.inventory.venue(id).await {
+        Ok(found) if found.value == entry => found,
+        Ok(found) if request.repeatable && app.effects.has(key, found.at).await? => found,
+        Ok(_) => return Err(Problem::key_reused()),
+        Err(Error::Refused(_)) => {
+            let doc = entry.venue.clone();
+            let put = app.inventory.put_venue(id, doc, caller.user, key).await?;
+            put.map(|()| entry)
+        }
+        Err(error) => return Err(error.into()),
+    };
+    Ok(reply::at(StatusCode::CREATED, made.at, &VenueView::of(&app, &made.value)))
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct VenueChange {
+    #[schema(min_length = 1, max_length = 255)]
+    name: Option<String>,
+    #[schema(min_length = 1, max_length = 255)]
+    city: Option<String>,
+    #[schema(min_length = 1, max_length = 255)]
+    country: Option<String>,
+    /// An empty text removes it.
+    #[schema(max_length = 1024)]
+    address: Option<String>,
+    /// Together with `longitude`.
+    #[schema(minimum = -90, maximum = 90)]
+    latitude: Option<f64>,
+    #[schema(minimum = -180, maximum = 180)]
+    longitude: Option<f64>,
+    /// An IANA time zone such as Europe/Berlin.
+    time_zone: Option<String>,
+}
+
+/// Change a venue.
+///
+/// Also changes the place of its upcoming events, as far as you manage them. The seating plan and
+/// the organisation can't change.
+#[utoipa::path(patch, path = "/venues/{venueId}", tag = "venues", security(("bearer" = [])),
+    request_body = VenueChange, params(("venueId" = String, Path)),
+    responses((status = 200, description = "The venue as it is now", body = VenueView),
+        (status = 403, description = "not-allowed: needs the role organiser"),
+        (status = 404, description = "venue-not-found"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn update(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    body: Json<VenueChange>,
+) -> Result<Response, Problem> {
+    let VenueEntry { id, venue } = access::venue(&app, &id, &caller).await?.value;
+    let change = body.value;
+    let venue = Venue {
+        name: change.name.unwrap_or(venue.name),
+        city: change.city.unwrap_or(venue.city),
+        country: change.country.unwrap_or(venue.country),
+        address: change.address.unwrap_or(venue.address),
+        position_e6: position(change.latitude, change.longitude)?.or(venue.position_e6),
+        time_zone: match &change.time_zone {
+            Some(name) => time_zone(name)?,
+            None => venue.time_zone,
+        },
+        ..venue
+    };
+    check_words(&venue.name, &venue.city, &venue.country, &venue.address)?;
+    let put = app.inventory.put_venue(id, venue.clone(), caller.user, key::request_key()).await?;
+    let entry = VenueEntry { id, venue };
+    events::follow_venue(&app, &entry, &caller).await.map_err(Problem::once_done)?;
+    Ok(reply::at(StatusCode::OK, put.at, &VenueView::of(&app, &entry)))
+}
+
+#[derive(Serialize, ToSchema)]
+struct VenuesView {
+    /// Ordered by name.
+    venues: Vec<VenueView>,
+    /// Over all pages.
+    total: usize,
+}
+
+/// List the venues where I can hold events.
+#[utoipa::path(get, path = "/venues", tag = "venues", security(("bearer" = [])),
+    params(("q" = Option<String>, Query, description = "Part of the name or city"),
+        ("page" = Option<usize>, Query, minimum = 1, maximum = 1000000, description = "From 1"),
+        ("limit" = Option<usize>, Query, minimum = 1, maximum = 100, description = "How many a page has; 20 by default")),
+    responses((status = 200, description = "One page", body = VenuesView),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn list(
+    State(app): State<App>,
+    caller: Caller,
+    query: Query,
+) -> Result<Response, Problem> {
+    let limit = query.limit(LISTED, LISTED_MAX)?;
+    let page: usize = query.number("page")?.unwrap_or(1);
+    if !(1..=PAGE_MAX).contains(&page) {
+        return Err(Problem::field("page", format!("must be 1 to {PAGE_MAX}")));
+    }
+    let skip = page - 1;
+    let part = query.get("q").unwrap_or("").trim().to_lowercase();
+    let mut its = Vec::new();
+    for entry in app.inventory.venues().await? {
+        let (venue, has) = (&entry.venue, |text: &str| text.to_lowercase().contains(&part));
+        if (has(&venue.name) || has(&venue.city))
+            && access::may(&app, &caller, Act::Manage, venue.organisation).await?
+        {
+            its.push(entry);
+        }
+    }
+    its.sort_by(|a, b| (&a.venue.name, a.id).cmp(&(&b.venue.name, b.id)));
+    let shown = its.iter().skip(skip.saturating_mul(limit)).take(limit);
+    let venues = shown.map(|entry| VenueView::of(&app, entry)).collect();
+    Ok(reply::json(StatusCode::OK, &VenuesView { venues, total: its.len() }))
+}
+
+/// Get a venue.
+#[utoipa::path(get, path = "/venues/{venueId}", tag = "venues",
+    params(("venueId" = String, Path),
+        ("If-None-Match" = Option<String>, Header, description = "The ETag of an earlier answer")),
+    responses((status = 200, description = "The venue", body = VenueView),
+        (status = 304, description = "Not modified"),
+        (status = 404, description = "venue-not-found")))]
+pub(crate) async fn get(
+    State(app): State<App>,
+    Path(id): Path<String>,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    let found = find::venue(&app, &id).await?;
+    let reply = reply::kept(&headers, &VenueView::of(&app, &found.value), Keep::Minutes);
+    Ok(with_position(reply, found.at))
+}

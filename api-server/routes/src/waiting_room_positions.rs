@@ -1,0 +1,273 @@
+//! Users' places in a waiting room: entering, position and admission.
+//!
+//! Admitted users hold places as usual; the cluster knows who they are.
+
+use api_app::app::App;
+use api_app::broadcasters::message::Message;
+use api_app::http::cache::{self, Keep};
+use api_app::http::{Caller, IdempotencyKey, Path, reply};
+use api_app::live::wait;
+use api_app::{access, find};
+use api_base::problem::Problem;
+use api_base::query::Query;
+use api_base::time;
+use axum::extract::State;
+use axum::extract::ws::WebSocketUpgrade;
+use axum::extract::ws::rejection::WebSocketUpgradeRejection;
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
+use futures_util::stream::{self, BoxStream};
+use rowlock_client::queue::{QueuePlace, QueueStanding};
+use rowlock_client::types::{EventId, RequestKey, UserId};
+use rowlock_client::{Answered, Error, Refusal, key};
+use rowlock_proto::ErrorCode;
+use serde::Serialize;
+use serde_json::json;
+use utoipa::ToSchema;
+
+use crate::holds::NO_BODY;
+use crate::live::{as_events, no_handshake, over_socket, until_stopped};
+use crate::values;
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = QueuePlace)]
+pub(crate) struct PlaceView {
+    event_id: String,
+    /// The number of the entry, from 0, in the order of entering. The draw is computed from it.
+    entry: u32,
+    #[schema(value_type = values::QueuePlaceStatus)]
+    status: &'static str,
+    /// From 1, among those who wait.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    position: Option<u32>,
+    /// Seconds at the current pace. Missing if that can't be estimated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    estimated_wait: Option<u64>,
+    /// Identifies the place where no other token can be sent, as `?token=`. Only in the answer to
+    /// entering; entering again gives a new one for the same place.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    token: Option<String>,
+    /// The pass of an admitted user: a JWT that can be checked with `/.well-known/jwks.json`.
+    /// Bookings can include it, but don't have to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    session_token: Option<String>,
+    /// Seconds that are left to hold places.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expires_in: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expires_at: Option<String>,
+}
+
+const fn status(standing: QueueStanding) -> &'static str {
+    match standing {
+        QueueStanding::InDraw => "IN_DRAW",
+        QueueStanding::Waiting => "WAITING",
+        QueueStanding::Admitted => "ADMITTED",
+        QueueStanding::Over => "OVER",
+        QueueStanding::Left => "LEFT",
+    }
+}
+
+impl PlaceView {
+    fn of(app: &App, place: &QueuePlace, now_ms: u64) -> Self {
+        let QueuePlace { event, user, admitted_until_ms: until_ms, .. } = *place;
+        let admitted = place.standing == QueueStanding::Admitted;
+        Self {
+            event_id: event.to_string(),
+            entry: place.entry,
+            status: status(place.standing),
+            position: Some(place.position).filter(|position| *position != 0),
+            estimated_wait: place.wait_ms.map(|wait_ms| wait_ms.div_ceil(1_000)),
+            token: None,
+            session_token: admitted.then(|| app.tokens.pass(event, user, until_ms)),
+            expires_in: admitted.then(|| until_ms.saturating_sub(now_ms) / 1_000),
+            expires_at: admitted.then(|| time::rfc3339(until_ms)),
+        }
+    }
+}
+
+/// Enters the caller into the waiting room. A caller who has a place keeps it.
+pub async fn enter(
+    app: &App,
+    caller: &Caller,
+    event: EventId,
+    key: RequestKey,
+    proof: Option<&str>,
+) -> Result<Answered<QueuePlace>, Problem> {
+    access::may_buy(app, caller).await?;
+    app.gate.pass(&app.tokens, (caller.user, event), proof)?;
+    match app.inventory.join_queue(event, caller.user, key).await {
+        Ok(joined) => Ok(joined),
+        // Elsewhere this code means that a user may have no more places.
+        Err(Error::Refused(Refusal { code: ErrorCode::LimitExceeded, limit, .. })) => {
+            let what = format!("one user can enter this waiting room {limit} times");
+            Err(Problem::new(ErrorCode::LimitExceeded, what).with("maxEntries", json!(limit)))
+        }
+        Err(error) => Err(access::refused(app, caller, event, error).await),
+    }
+}
+
+/// Enter the waiting room.
+///
+/// Users who have a place keep it. While very many enter, the answer can be `proof-needed` with a `challenge` as ALTCHA
+/// defines it: solve it, and send the same request with `proof`.
+#[utoipa::path(post, path = "/events/{eventId}/queue/place", tag = "queue",
+    security(("bearer" = [])),
+    params(("eventId" = String, Path),
+        ("proof" = Option<String>, Query, description = "Solution of the `challenge`: what ALTCHA's widget gives"),
+        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    responses((status = 201, description = "The caller's place", body = PlaceView),
+        (status = 403, description = "not-allowed: the shop asks for a confirmed email address; proof-needed"),
+        (status = 404, description = "event-not-found, queue-not-found"),
+        (status = 409, description = "queue-not-open, queue-closed, queue-full, sale-closed, limit-exceeded: the caller \
+            has entered too often")))]
+pub(crate) async fn join(
+    State(app): State<App>,
+    caller: Caller,
+    key: IdempotencyKey,
+    Path(id): Path<String>,
+    query: Query,
+) -> Result<Response, Problem> {
+    let event = access::known_event(&app, &id, Some(&caller)).await?.id;
+    let request = key.request(&caller.subject, &format!("POST /events/{event}/queue/place"));
+    app.recent.check(&request, NO_BODY)?;
+    let token_ms = app.inventory.queue(event).await?.value.rules.token_ms;
+    let joined = enter(&app, &caller, event, request.key(), query.get("proof")).await?;
+    let now_ms = joined.at.log_time_ms.max(time::now_ms());
+    let token = app.tokens.queue_token(event, caller.user, now_ms.saturating_add(token_ms));
+    let view = PlaceView { token: Some(token), ..PlaceView::of(&app, &joined.value, now_ms) };
+    Ok(reply::created(joined.at, &view, &format!("/events/{event}/queue/place")))
+}
+
+/// Returns the user whose place is asked for: that of the queue token, or the caller.
+fn whose(
+    app: &App,
+    event: EventId,
+    caller: Result<Caller, Problem>,
+    query: &Query,
+) -> Result<UserId, Problem> {
+    match query.get("token") {
+        None => Ok(caller?.user),
+        Some(token) => {
+            let found = app.tokens.queue_user(event, token);
+            found.map_err(|error| Problem::new(ErrorCode::NotSignedIn, error.words()))
+        }
+    }
+}
+
+/// Get my place in the waiting room.
+///
+/// Its position, the estimated wait, and the pass once the user is admitted.
+#[utoipa::path(get, path = "/events/{eventId}/queue/place", tag = "queue", security(("bearer" = [])),
+    params(("eventId" = String, Path),
+        ("token" = Option<String>, Query, description = "The `token` of the place, instead of an access token")),
+    responses((status = 200, description = "The place", body = PlaceView),
+        (status = 404, description = "event-not-found, queue-not-joined")))]
+pub(crate) async fn mine(
+    State(app): State<App>,
+    caller: Result<Caller, Problem>,
+    Path(id): Path<String>,
+    query: Query,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    let event = find::event_id(&id)?;
+    let user = whose(&app, event, caller, &query)?;
+    let found = app.replicas.queue_place(event, user, false).await?;
+    let now_ms = found.at.log_time_ms.max(time::now_ms());
+    let reply = reply::at(StatusCode::OK, found.at, &PlaceView::of(&app, &found.value, now_ms));
+    // With a queue token, the address alone identifies the user, so nobody may cache the answer.
+    Ok(cache::keep(&headers, reply, "", Keep::Never))
+}
+
+/// Leave the waiting room.
+///
+/// Repeating it changes nothing.
+#[utoipa::path(delete, path = "/events/{eventId}/queue/place", tag = "queue",
+    security(("bearer" = [])), params(("eventId" = String, Path)),
+    responses((status = 204, description = "The caller has left"),
+        (status = 404, description = "event-not-found, queue-not-found, queue-not-joined"),
+        (status = 409, description = "queue-closed")))]
+pub(crate) async fn leave(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let event = access::known_event(&app, &id, Some(&caller)).await?.id;
+    let left = app.inventory.leave_queue(event, caller.user, key::request_key()).await;
+    let left = left.map_err(|error| Problem::of_event(error, event))?;
+    Ok(reply::no_content(left.at))
+}
+
+/// Returns the messages for a waiting user, beginning with the current place.
+async fn messages(
+    app: &App,
+    event: EventId,
+    user: UserId,
+) -> Result<BoxStream<'static, Message>, Problem> {
+    if !app.boards.has_line(event) {
+        // Fails if the user has no place: then no line is started either.
+        app.replicas.queue_place(event, user, false).await?;
+    }
+    let mut waiter = wait(app, event, user)?;
+    waiter.begin(&app.replicas).await?;
+    let told = stream::unfold((app.clone(), waiter), move |(app, mut waiter)| async move {
+        let told = waiter.next(&app.replicas).await?;
+        let (kind, mut value) = match &told.place {
+            Some(place) => ("place", json!(PlaceView::of(&app, place, time::now_ms()))),
+            None => ("closed", json!({"eventId": event.to_string()})),
+        };
+        value["type"] = json!(kind);
+        let message = Message { revision: told.revision, kind, text: value.to_string().into() };
+        Some((message, (app, waiter)))
+    });
+    Ok(until_stopped(app, told))
+}
+
+/// Follow my place as server-sent events.
+///
+/// Each event `place` has the same data as `GET /events/{eventId}/queue/place`; the first comes at
+/// once. The last event is `closed`: there is no waiting room any more, and everybody can hold
+/// places.
+#[utoipa::path(get, path = "/events/{eventId}/queue/stream", tag = "queue",
+    security(("bearer" = [])),
+    params(("eventId" = String, Path),
+        ("token" = Option<String>, Query, description = "The `token` of the place, for browsers that can't send a header here"),
+        ("max" = Option<u64>, Query, description = "End the stream after so many messages")),
+    responses((status = 200, description = "The messages", body = String,
+            content_type = "text/event-stream"),
+        (status = 404, description = "event-not-found, queue-not-joined")))]
+pub(crate) async fn stream(
+    State(app): State<App>,
+    caller: Result<Caller, Problem>,
+    Path(id): Path<String>,
+    query: Query,
+) -> Result<Response, Problem> {
+    let event = find::event_id(&id)?;
+    let user = whose(&app, event, caller, &query)?;
+    let max = query.number::<usize>("max")?.unwrap_or(usize::MAX);
+    Ok(as_events(messages(&app, event, user).await?, max))
+}
+
+/// Follow my place over a WebSocket.
+///
+/// The same messages as `GET /events/{eventId}/queue/stream`, each a text frame.
+#[utoipa::path(get, path = "/events/{eventId}/queue/socket", tag = "queue",
+    security(("bearer" = [])),
+    params(("eventId" = String, Path),
+        ("token" = Option<String>, Query, description = "The `token` of the place, instead of an access token")),
+    responses((status = 101, description = "The messages follow"),
+        (status = 400, description = "malformed: not a WebSocket handshake"),
+        (status = 404, description = "event-not-found, queue-not-joined")))]
+pub(crate) async fn socket(
+    State(app): State<App>,
+    caller: Result<Caller, Problem>,
+    Path(id): Path<String>,
+    query: Query,
+    upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
+) -> Result<Response, Problem> {
+    let event = find::event_id(&id)?;
+    let user = whose(&app, event, caller, &query)?;
+    let upgrade = upgrade.map_err(|_| no_handshake())?;
+    Ok(over_socket(upgrade, messages(&app, event, user).await?))
+}

@@ -1,0 +1,312 @@
+//! Data that changes thousands of times a second, beside the index: the number of places left of each event.
+//!
+//! Documents have the data of events; the counts are added when a search is answered, so that a hold changes a number
+//! and not a document.
+
+use std::collections::HashMap;
+
+use api_base::place_counts::Places;
+use rowlock_client::types::EventId;
+
+use crate::words::squeezed_all;
+
+/// Events that count as hot: those whose seats changed last.
+const HOT_MAX: usize = 100;
+/// 100%, in hundredths of a percent.
+const WHOLE: u64 = 10_000;
+
+/// Availability of an event, in steps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Availability {
+    High,
+    Medium,
+    Low,
+    SoldOut,
+}
+
+impl Availability {
+    /// Returns the availability if `left` of `total` places are left: under a tenth is low, under a half medium.
+    pub fn of(left: u32, total: u32) -> Self {
+        let (left, total) = (u64::from(left), u64::from(total));
+        if left == 0 {
+            Self::SoldOut
+        } else if left * 10 < total {
+            Self::Low
+        } else if left * 2 < total {
+            Self::Medium
+        } else {
+            Self::High
+        }
+    }
+
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::High => "HIGH",
+            Self::Medium => "MEDIUM",
+            Self::Low => "LOW",
+            Self::SoldOut => "SOLD_OUT",
+        }
+    }
+}
+
+/// An event whose seats are followed.
+#[derive(Clone, Debug)]
+pub(crate) struct Entry {
+    id: EventId,
+    pub(crate) counts: Places,
+    /// Revision of the shard at which the counts were read.
+    revision: u64,
+    /// Number of the last change of its seats, counted over all events.
+    touched: u64,
+    /// Numbers of its city and category; `None`: not in public searches.
+    listed: Option<(u32, u32)>,
+}
+
+impl Entry {
+    /// Returns the share of places taken, in hundredths of a percent: events that sell fast are popular.
+    pub(crate) fn popularity(&self) -> u64 {
+        let taken = u64::from(self.counts.held) + u64::from(self.counts.sold);
+        (taken * WHOLE).checked_div(u64::from(self.counts.total)).unwrap_or(0).min(WHOLE)
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Live {
+    entries: Vec<Entry>,
+    numbers: HashMap<EventId, u32>,
+    touches: u64,
+    pub(crate) cities: Names,
+    pub(crate) categories: Names,
+    /// By their ids.
+    pub(crate) organisations: Names,
+}
+
+impl Live {
+    pub(crate) fn number(&self, event: EventId) -> Option<u32> {
+        self.numbers.get(&event).copied()
+    }
+
+    pub(crate) fn get(&self, number: u32) -> Option<&Entry> {
+        self.entries.get(usize::try_from(number).ok()?)
+    }
+
+    /// Stores the event as it was at `revision`. Returns false if a newer version is known.
+    pub(crate) fn put(
+        &mut self,
+        event: EventId,
+        revision: u64,
+        counts: Places,
+        listed: Option<(&str, &str)>,
+    ) -> bool {
+        let listed = listed
+            .map(|(city, category)| (self.cities.number(city), self.categories.number(category)));
+        let number = match self.numbers.get(&event) {
+            Some(&number) => number,
+            None => self.add(event),
+        };
+        let Some(entry) = self.entries.get_mut(index(number)) else { return false };
+        if entry.revision > revision {
+            return false;
+        }
+        let before = std::mem::replace(&mut entry.listed, listed);
+        (entry.revision, entry.counts) = (revision, counts);
+        self.list(before, listed);
+        true
+    }
+
+    /// Stores the counts of the event at `revision`, unless newer ones are known. Returns false if the event is
+    /// unknown.
+    pub(crate) fn recount(&mut self, event: EventId, revision: u64, counts: Places) -> bool {
+        let Some(number) = self.number(event) else { return false };
+        let Some(entry) = self.entries.get_mut(index(number)) else { return false };
+        if revision >= entry.revision {
+            (entry.revision, entry.counts) = (revision, counts);
+        }
+        true
+    }
+
+    /// Adds an event from a document on disk.
+    pub(crate) fn restore(
+        &mut self,
+        event: EventId,
+        revision: u64,
+        counts: Places,
+        listed: Option<(u32, u32)>,
+    ) -> u32 {
+        let number = self.add(event);
+        if let Some(entry) = self.entries.get_mut(index(number)) {
+            (entry.revision, entry.counts, entry.listed) = (revision, counts, listed);
+        }
+        self.list(None, listed);
+        number
+    }
+
+    fn add(&mut self, id: EventId) -> u32 {
+        let number = u32::try_from(self.entries.len()).unwrap_or(u32::MAX);
+        let counts = Places::default();
+        self.entries.push(Entry { id, counts, revision: 0, touched: 0, listed: None });
+        self.numbers.insert(id, number);
+        number
+    }
+
+    fn list(&mut self, before: Option<(u32, u32)>, after: Option<(u32, u32)>) {
+        if let Some((city, category)) = after {
+            self.cities.count(city, 1);
+            self.categories.count(category, 1);
+        }
+        if let Some((city, category)) = before {
+            self.cities.count(city, -1);
+            self.categories.count(category, -1);
+        }
+    }
+
+    /// Changes the counts of an event whose places changed hands at `revision`. Returns false if the event has to be
+    /// read: it is unknown, or some of its places are reserved for channels, and changes don't say if it was those.
+    pub(crate) fn adjust(
+        &mut self,
+        event: EventId,
+        revision: u64,
+        change: impl FnOnce(&mut Places),
+    ) -> bool {
+        self.touches += 1;
+        let touched = self.touches;
+        let Some(number) = self.number(event) else { return false };
+        let Some(entry) = self.entries.get_mut(index(number)) else { return false };
+        entry.touched = touched;
+        if revision > entry.revision {
+            entry.revision = revision;
+            change(&mut entry.counts);
+        }
+        entry.counts.kept.is_none()
+    }
+
+    /// Events of which some seats are held.
+    pub(crate) fn held(&self) -> Vec<EventId> {
+        self.entries.iter().filter(|entry| entry.counts.held > 0).map(|entry| entry.id).collect()
+    }
+
+    /// Returns the events whose seats changed last, each with the number of places left.
+    pub(crate) fn hot(&self) -> Vec<(EventId, u32)> {
+        let touched = self.entries.iter().filter(|entry| entry.touched > 0);
+        let mut hot: Vec<_> = touched.collect();
+        hot.sort_unstable_by_key(|entry| u64::MAX - entry.touched);
+        hot.truncate(HOT_MAX);
+        hot.into_iter().map(|entry| (entry.id, entry.counts.for_all())).collect()
+    }
+}
+
+fn index(number: u32) -> usize {
+    usize::try_from(number).unwrap_or(usize::MAX)
+}
+
+/// Names with their numbers, compared without accents, case and hyphens. Numbers are never reused, so there is one for
+/// each name that organisers ever wrote.
+#[derive(Debug, Default)]
+pub(crate) struct Names {
+    by_key: HashMap<String, u32>,
+    /// Each name as it was written first, with the number of events that have it.
+    all: Vec<(String, u32)>,
+}
+
+impl Names {
+    pub(crate) fn number(&mut self, name: &str) -> u32 {
+        let mut keys = squeezed_all(name);
+        if keys.is_empty() {
+            keys.push(String::new());
+        }
+        let known = keys.iter().find_map(|key| self.known(key));
+        let number = known.unwrap_or_else(|| {
+            self.all.push((name.to_owned(), 0));
+            u32::try_from(self.all.len() - 1).unwrap_or(u32::MAX)
+        });
+        for key in keys {
+            self.by_key.entry(key).or_insert(number);
+        }
+        number
+    }
+
+    /// Finds the number of a name by any of its spellings.
+    pub(crate) fn find(&self, name: &str) -> Option<u32> {
+        squeezed_all(name).iter().find_map(|key| self.known(key))
+    }
+
+    /// Returns the number of a name that `squeezed` has normalised already.
+    pub(crate) fn known(&self, key: &str) -> Option<u32> {
+        self.by_key.get(key).copied()
+    }
+
+    pub(crate) fn name(&self, number: u32) -> &str {
+        self.all.get(index(number)).map_or("", |(name, _)| name)
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.all.len()
+    }
+
+    fn count(&mut self, number: u32, change: i32) {
+        if let Some((_, events)) = self.all.get_mut(index(number)) {
+            *events = events.saturating_add_signed(change);
+        }
+    }
+
+    /// Names that some event has.
+    pub(crate) fn in_use(&self) -> impl Iterator<Item = &str> {
+        self.all.iter().filter(|(_, events)| *events > 0).map(|(name, _)| name.as_str())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HALF: Places = Places { total: 10, free: 5, held: 2, sold: 3, kept: None };
+
+    #[test]
+    fn older_news_changes_nothing() {
+        let (mut live, event) = (Live::default(), EventId(7));
+        assert!(live.put(event, 5, HALF, Some(("New York", "music"))));
+        assert!(!live.put(event, 4, Places::default(), None));
+        // Redelivered: known, and not counted again.
+        assert!(live.adjust(event, 5, |counts| counts.free = 0));
+        let entry = live.get(live.number(event).unwrap()).unwrap();
+        assert_eq!((entry.counts, entry.popularity()), (HALF, 5_000));
+        assert!(live.adjust(event, 6, |counts| counts.free = 0));
+        assert_eq!(live.hot(), [(event, 0)]);
+        assert!(!live.adjust(EventId(8), 9, |_| {}));
+        // The feed doesn't say if reserved places were taken, so the event has to be read.
+        live.put(event, 7, Places { kept: Some(5), ..HALF }, None);
+        assert!(!live.adjust(event, 8, |counts| counts.free = 4));
+        assert_eq!(live.hot(), [(event, 0)]);
+    }
+
+    #[test]
+    fn names_are_in_use_as_long_as_some_event_has_them() {
+        let (mut live, event) = (Live::default(), EventId(7));
+        live.put(event, 1, HALF, Some(("São Paulo", "music")));
+        live.put(event, 2, HALF, Some(("sao-paulo", "Sports")));
+        assert_eq!(live.cities.in_use().collect::<Vec<_>>(), ["São Paulo"]);
+        assert_eq!(live.categories.in_use().collect::<Vec<_>>(), ["Sports"]);
+        live.put(event, 3, HALF, None);
+        assert_eq!(live.cities.in_use().count(), 0);
+    }
+
+    #[test]
+    fn names_are_found_without_the_letters_that_a_keyboard_lacks() {
+        for (written, typed) in [("München", "Muenchen"), ("Zuerich", "Zürich"), ("Malmö", "malmo")]
+        {
+            let mut names = Names::default();
+            let number = names.number(written);
+            assert_eq!((names.find(typed), names.number(typed)), (Some(number), number), "{typed}");
+            assert_eq!(names.find("???"), None);
+        }
+    }
+
+    #[test]
+    fn availability_has_four_words() {
+        let word = |left| Availability::of(left, 100);
+        assert_eq!(word(0), Availability::SoldOut);
+        assert_eq!(word(9), Availability::Low);
+        assert_eq!(word(10), Availability::Medium);
+        assert_eq!(word(50), Availability::High);
+    }
+}

@@ -1,0 +1,218 @@
+//! The columns of one segment as plain arrays, read once: a search looks at them millions of times.
+//!
+//! A segment never changes, so neither do its columns; documents that were deleted since are in the
+//! view (`view.rs`). Documents stand in the order of their dates, so a range of dates is a slice.
+
+use std::ops::Range;
+use std::sync::{PoisonError, RwLock};
+
+use api_base::place_counts::Places;
+use rowlock_client::types::{EventId, EventState};
+use tantivy::{DocId, SegmentReader};
+
+use crate::availability::{Live, Names};
+use crate::cards::Cards;
+use crate::schema::{
+    CATEGORY, CITY, ORGANISATION, PRICES, ahead_of, id_of, kept_of, number, state_of, unpacked,
+};
+
+/// The number of an event that the index no longer knows: its document was deleted.
+const GONE: u32 = u32::MAX;
+
+#[derive(Debug)]
+pub(crate) struct Columns {
+    pub(crate) dates: Vec<u64>,
+    pub(crate) ids: Vec<EventId>,
+    /// Number of the event in [`Live`].
+    pub(crate) live: Vec<u32>,
+    pub(crate) cities: Vec<u32>,
+    pub(crate) categories: Vec<u32>,
+    pub(crate) cheapest: Vec<u64>,
+    pub(crate) dearest: Vec<u64>,
+    /// All prices of each event. They stay in the file, since few events need them.
+    prices: tantivy::columnar::Column<u64>,
+    /// UTC offset of each place in minutes; none: all are on UTC.
+    ahead: Option<Vec<i32>>,
+    pub(crate) positions: Vec<Option<(i32, i32)>>,
+    pub(crate) states: Vec<EventState>,
+    /// Number of each event's organisation. Events without one have a number too.
+    pub(crate) organisations: Vec<u32>,
+    pub(crate) sale_starts: Vec<u64>,
+    /// The few events that are sold after they have begun, with the end of their sale.
+    sold_late: Vec<(usize, u64)>,
+    /// Events that are found after they have begun, and until when.
+    found_late: Vec<(usize, u64)>,
+    pub(crate) cards: Cards,
+}
+
+impl Columns {
+    /// Reads the columns. Adds events to `live` that are unknown there, as after a start from disk. Slow work is done
+    /// before `live` is locked.
+    pub(crate) fn read(segment: &SegmentReader, live: &RwLock<Live>) -> tantivy::Result<Self> {
+        let numbers = |name| numbers(segment, name);
+        let ids = numbers(number::ID_HIGH)?.into_iter().zip(numbers(number::ID_LOW)?);
+        let ids: Vec<EventId> = ids.map(|(high, low)| id_of(high, low)).collect();
+        let (cities, categories) = (Column::read(segment, CITY)?, Column::read(segment, CATEGORY)?);
+        let organisations = Column::read(segment, ORGANISATION)?;
+        let revisions = numbers(number::REVISION)?;
+        let counts = [number::TOTAL, number::FREE, number::HELD, number::SOLD].map(numbers);
+        let [total, free, held, sold] = counts;
+        let (total, free, held, sold) = (total?, free?, held?, sold?);
+        let kept = numbers(number::KEPT)?;
+        let positions = numbers(number::POSITION)?.into_iter().map(|position| {
+            let (latitude, longitude) = unpacked(position)?;
+            Some((i32::try_from(latitude).ok()?, i32::try_from(longitude).ok()?))
+        });
+        let mut columns = Self {
+            dates: numbers(number::DATE)?,
+            live: Vec::with_capacity(ids.len()),
+            ids,
+            cities: Vec::new(),
+            categories: Vec::new(),
+            cheapest: numbers(number::CHEAPEST)?,
+            dearest: numbers(number::DEAREST)?,
+            prices: segment.fast_fields().u64(PRICES)?,
+            ahead: Some(numbers(number::AHEAD)?.into_iter().map(ahead_of).collect())
+                .filter(|ahead: &Vec<i32>| ahead.iter().any(|&minutes| minutes != 0)),
+            positions: positions.collect(),
+            states: numbers(number::STATE)?.into_iter().map(state_of).collect(),
+            organisations: Vec::new(),
+            sale_starts: numbers(number::SALE_START)?,
+            sold_late: late(numbers(number::SOLD_UNTIL)?),
+            found_late: late(numbers(number::FOUND_UNTIL)?),
+            cards: Cards::read(segment)?,
+        };
+        let mut live = live.write().unwrap_or_else(PoisonError::into_inner);
+        columns.cities = cities.numbered(&mut live.cities);
+        columns.categories = categories.numbered(&mut live.categories);
+        columns.organisations = organisations.numbered(&mut live.organisations);
+        let at = |column: &[u64], doc: usize| {
+            u32::try_from(column.get(doc).copied().unwrap_or(0)).unwrap_or(u32::MAX)
+        };
+        let places = columns.cities.iter().copied().zip(columns.categories.iter().copied());
+        let documents = (0..).zip(columns.ids.iter().zip(revisions).zip(places)).enumerate();
+        for (index, (doc, ((&id, revision), place))) in documents {
+            let number = match live.number(id) {
+                Some(number) => number,
+                None if segment.is_deleted(doc) => GONE,
+                None => {
+                    let counts = Places {
+                        total: at(&total, index),
+                        free: at(&free, index),
+                        held: at(&held, index),
+                        sold: at(&sold, index),
+                        kept: kept.get(index).copied().and_then(kept_of),
+                    };
+                    let listed = columns.is_public(index).then_some(place);
+                    live.restore(id, revision, counts, listed)
+                }
+            };
+            columns.live.push(number);
+        }
+        Ok(columns)
+    }
+
+    /// Returns true if everybody may find the document.
+    pub(crate) fn is_public(&self, index: usize) -> bool {
+        self.states.get(index).is_some_and(|state| is_public(*state))
+    }
+
+    /// Returns the documents whose dates are between the two.
+    pub(crate) fn between(&self, from_ms: u64, to_ms: u64) -> Range<usize> {
+        let start = self.dates.partition_point(|&date| date < from_ms);
+        start..self.dates.partition_point(|&date| date <= to_ms).max(start)
+    }
+
+    /// Returns a range of documents before the date that includes all events that are not over then; empty if there
+    /// are none.
+    pub(crate) fn still_on(&self, at_ms: u64) -> Range<usize> {
+        let end = self.between(at_ms, u64::MAX).start;
+        let first = self.found_late.iter().find(|&&(_, until_ms)| until_ms > at_ms);
+        first.map_or(end, |&(index, _)| index.min(end))..end
+    }
+
+    /// Returns true if a document's event has begun before the date and is not over then.
+    pub(crate) fn is_on(&self, index: usize, at_ms: u64) -> bool {
+        until(&self.found_late, index).is_some_and(|until_ms| until_ms > at_ms)
+    }
+
+    /// Returns the end of a document's sale: when the event begins, or later if the sale ends after that.
+    pub(crate) fn ends_ms(&self, index: usize) -> Option<u64> {
+        until(&self.sold_late, index).or_else(|| self.dates.get(index).copied())
+    }
+
+    /// Returns true if the clock of some place differs from UTC.
+    pub(crate) const fn has_clocks(&self) -> bool {
+        self.ahead.is_some()
+    }
+
+    /// Returns the date of a document, and the local time of its place then, as if that were UTC.
+    pub(crate) fn date_there(&self, index: usize) -> Option<(u64, u64)> {
+        let date_ms = *self.dates.get(index)?;
+        let ahead_min = self.ahead.as_ref().and_then(|ahead| ahead.get(index)).copied();
+        let ahead_ms = i64::from(ahead_min.unwrap_or(0)) * 60_000;
+        Some((date_ms, date_ms.saturating_add_signed(ahead_ms)))
+    }
+
+    /// Returns true if some seat of the document costs between the two.
+    pub(crate) fn costs(&self, index: usize, min: u64, max: u64) -> bool {
+        let doc = DocId::try_from(index).unwrap_or(DocId::MAX);
+        doc < self.prices.num_docs()
+            && self.prices.values_for_doc(doc).any(|price| (min..=max).contains(&price))
+    }
+}
+
+/// Returns the documents that have a time in the column, in order.
+fn late(column: Vec<u64>) -> Vec<(usize, u64)> {
+    column.into_iter().enumerate().filter(|&(_, until_ms)| until_ms != 0).collect()
+}
+
+fn until(late: &[(usize, u64)], index: usize) -> Option<u64> {
+    let at = late.binary_search_by_key(&index, |&(index, _)| index).ok()?;
+    late.get(at).map(|&(_, until_ms)| until_ms)
+}
+
+fn numbers(segment: &SegmentReader, name: &str) -> tantivy::Result<Vec<u64>> {
+    let column = segment.fast_fields().u64(name)?.first_or_default_col(0);
+    Ok((0..segment.max_doc()).map(|doc| column.get_val(doc)).collect())
+}
+
+/// A column of names: the distinct names, and the index of each document's name.
+struct Column {
+    names: Vec<String>,
+    documents: Vec<usize>,
+}
+
+impl Column {
+    fn read(segment: &SegmentReader, field: &str) -> tantivy::Result<Self> {
+        let size = segment.max_doc();
+        let Some(column) = segment.fast_fields().str(field)? else {
+            return Ok(Self { names: Vec::new(), documents: (0..size).map(|_| 0).collect() });
+        };
+        let mut names = Vec::with_capacity(column.num_terms());
+        for (_, ord) in (0..column.num_terms()).zip(0..) {
+            let mut name = String::new();
+            column.ord_to_str(ord, &mut name)?;
+            names.push(name);
+        }
+        let ord = |doc| column.ords().first(doc).and_then(|ord| usize::try_from(ord).ok());
+        let documents = (0..size).map(|doc| ord(doc).unwrap_or(usize::MAX)).collect();
+        Ok(Self { names, documents })
+    }
+
+    /// Returns the number in `names` of each document's name.
+    fn numbered(&self, names: &mut Names) -> Vec<u32> {
+        let numbers: Vec<u32> = self.names.iter().map(|name| names.number(name)).collect();
+        let nameless = names.number("");
+        let number = |ord: &usize| numbers.get(*ord).copied().unwrap_or(nameless);
+        self.documents.iter().map(number).collect()
+    }
+}
+
+/// Returns true if everybody may see an event in this state.
+pub(crate) const fn is_public(state: EventState) -> bool {
+    match state {
+        EventState::Published | EventState::Paused | EventState::Ended => true,
+        EventState::Draft | EventState::Cancelled => false,
+    }
+}

@@ -1,0 +1,415 @@
+//! The search index: takes events from the feed, and answers searches.
+//!
+//! ```text
+//!  feed, routes ──put──> queue ──keeper: commit──> shelf (tantivy) ──> view <── searches
+//!       └───────count──> live (places left) ───────────────────────────────────────┘
+//! ```
+//!
+//! Locks are taken in this order, and held briefly: shelf (only the keeper), queue, live, view.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+use anyhow::Context as _;
+use api_base::place_counts::{Places, places};
+use api_base::time;
+use rowlock_client::types::{Event, EventId, ShardId, VenueId};
+use tokio::sync::Notify;
+
+use crate::availability::{Availability, Live};
+use crate::columns::is_public;
+use crate::find::{self, Facets, Sieve};
+use crate::lag::{Lag, LagNow};
+use crate::matcher::Word;
+use crate::order::{Cursor, Sort};
+use crate::query::Wanted;
+use crate::schema::{CardText, Fields};
+use crate::staff::Inside;
+use crate::storage::{Identity, Shelf};
+use crate::view::View;
+
+/// Limit of documents that wait for a commit; beyond it, reads of whole shards pause.
+const QUEUE_MAX: usize = 20_000;
+
+/// An event on a page of search results.
+#[derive(Clone, Debug)]
+pub struct Hit {
+    pub id: EventId,
+    pub card: CardText,
+    pub availability: Availability,
+    pub metres: Option<u64>,
+    /// Only present for people who work with events.
+    pub inside: Option<Inside>,
+}
+
+/// One page of search results.
+#[derive(Debug, Default)]
+pub struct Found {
+    pub hits: Vec<Hit>,
+    pub total: usize,
+    /// Cursor of the next page; none if this is the last.
+    pub next: Option<String>,
+    pub facets: Option<Facets>,
+    /// True if no event had the words as they were written, so typos were allowed.
+    pub typos: bool,
+}
+
+/// Changes that wait to be committed.
+#[derive(Debug, Default)]
+struct Queue {
+    /// Latest version of each event, with its revision.
+    events: BTreeMap<EventId, (Event, u64)>,
+    /// Times of the changes that wait here.
+    made_ms: Vec<u64>,
+    positions: Vec<Option<u64>>,
+    /// Shards that were read.
+    read: BTreeSet<u32>,
+}
+
+#[derive(Debug)]
+pub struct Index {
+    fields: Fields,
+    is_kept: bool,
+    shelf: Mutex<Shelf>,
+    queue: Mutex<Queue>,
+    live: RwLock<Live>,
+    view: RwLock<Arc<View>>,
+    lag: Lag,
+    /// Shards that were read and can be searched, and the number of all shards.
+    ready: Mutex<(BTreeSet<u32>, u32)>,
+    /// Notified when something waits to be committed.
+    pub news: Notify,
+    /// Notified when a commit is urgent.
+    pub hurry: Notify,
+    /// Notified when there is room in the queue.
+    room: Notify,
+    /// True if the index can't be written any more, and falls behind.
+    has_failed: AtomicBool,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Returns true if the event is in lists: archived ones are in none.
+const fn is_listed(event: &Event) -> bool {
+    event.life.archived_ms == 0
+}
+
+impl Index {
+    /// Returns an index that only exists in memory.
+    pub fn in_memory(identity: Identity) -> anyhow::Result<Self> {
+        let (schema, fields) = Fields::new();
+        Self::of(fields, Shelf::in_memory(schema, identity)?)
+    }
+
+    /// Returns an index that is stored in `dir`. An existing one is used again if it is of this cluster.
+    pub fn in_directory(dir: &Path, identity: Identity) -> anyhow::Result<Self> {
+        let (schema, fields) = Fields::new();
+        Self::of(fields, Shelf::in_directory(dir, &schema, identity)?)
+    }
+
+    fn of(fields: Fields, shelf: Shelf) -> anyhow::Result<Self> {
+        let live = RwLock::default();
+        let view = View::of(&shelf.reader, None, &live).context("read the columns of the index")?;
+        let positions = shelf.positions.clone();
+        let shards = u32::try_from(positions.len()).unwrap_or(u32::MAX);
+        Ok(Self {
+            fields,
+            is_kept: shelf.is_kept,
+            shelf: Mutex::new(shelf),
+            queue: Mutex::new(Queue { positions, ..Queue::default() }),
+            live,
+            view: RwLock::new(Arc::new(view)),
+            lag: Lag::default(),
+            ready: Mutex::new((BTreeSet::new(), shards)),
+            news: Notify::new(),
+            hurry: Notify::new(),
+            has_failed: AtomicBool::new(false),
+            room: Notify::new(),
+        })
+    }
+
+    fn live(&self) -> RwLockReadGuard<'_, Live> {
+        self.live.read().unwrap_or_else(PoisonError::into_inner)
+    }
+    fn live_mut(&self) -> RwLockWriteGuard<'_, Live> {
+        self.live.write().unwrap_or_else(PoisonError::into_inner)
+    }
+    fn view(&self) -> Arc<View> {
+        Arc::clone(&self.view.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Returns true if the index is kept on disk.
+    pub const fn is_kept(&self) -> bool {
+        self.is_kept
+    }
+
+    /// Puts the event as it was at `revision` of its shard, unless a newer version is known.
+    pub fn put(&self, event: Event, revision: u64) {
+        let mut queue = lock(&self.queue);
+        let listed = (is_listed(&event) && is_public(event.state))
+            .then_some((event.spec.city.as_str(), event.spec.category.as_str()));
+        // Within the queue's lock, so that the queue and `live` have the same latest version.
+        if !self.live_mut().put(event.id, revision, places(&event), listed) {
+            return;
+        }
+        queue.events.insert(event.id, (event, revision));
+        drop(queue);
+        self.news.notify_one();
+    }
+
+    /// Does the same as [`put`](Self::put) for an event of which only the seats have changed. No document is written,
+    /// unless the event is unknown.
+    pub fn count(&self, event: Event, revision: u64) {
+        if !self.live_mut().recount(event.id, revision, places(&event)) {
+            self.put(event, revision);
+        }
+    }
+
+    /// Records that the event which was put last has a change from `made_ms`.
+    pub fn made(&self, made_ms: u64) {
+        self.lag.waits(made_ms);
+        lock(&self.queue).made_ms.push(made_ms);
+        self.news.notify_one();
+    }
+
+    /// Waits until there is room in the queue.
+    pub async fn room(&self) {
+        loop {
+            let room = self.room.notified();
+            if lock(&self.queue).events.len() < QUEUE_MAX {
+                return;
+            }
+            self.hurry.notify_one();
+            room.await;
+        }
+    }
+
+    /// Changes the counts of an event whose seats changed hands at `revision`. Returns false if the event has to be
+    /// read.
+    pub fn adjust(&self, event: EventId, revision: u64, change: impl FnOnce(&mut Places)) -> bool {
+        self.live_mut().adjust(event, revision, change)
+    }
+
+    /// Returns the revision from which the feed of a shard continues; `None`: the shard has to be read.
+    pub fn position(&self, shard: ShardId) -> Option<u64> {
+        let index = usize::try_from(shard.0).ok()?;
+        lock(&self.queue).positions.get(index).copied().flatten()
+    }
+
+    /// Notes that the index was given all changes of the shard up to `revision`.
+    pub fn is_at(&self, shard: ShardId, revision: u64) {
+        let mut queue = lock(&self.queue);
+        let index = usize::try_from(shard.0).ok();
+        if let Some(position) = index.and_then(|index| queue.positions.get_mut(index)) {
+            *position = Some(revision);
+        }
+    }
+
+    pub fn heard(&self, shard: ShardId) {
+        self.lag.heard(shard.0);
+    }
+
+    pub fn shard_is_read(&self, shard: ShardId) {
+        lock(&self.queue).read.insert(shard.0);
+        self.hurry_if_all_are_read();
+        self.news.notify_one();
+    }
+
+    /// Asks for a commit if all shards were read: the index is complete after it.
+    fn hurry_if_all_are_read(&self) {
+        let read = lock(&self.queue).read.len();
+        let ready = lock(&self.ready);
+        let all = usize::try_from(ready.1).unwrap_or(usize::MAX);
+        if read > 0 && read + ready.0.len() >= all {
+            self.hurry.notify_one();
+        }
+    }
+
+    /// Returns true if every shard was read once, and can be searched.
+    pub fn is_whole(&self) -> bool {
+        let ready = lock(&self.ready);
+        !self.has_failed.load(Ordering::Relaxed)
+            && ready.0.len() >= usize::try_from(ready.1).unwrap_or(usize::MAX)
+    }
+
+    /// Marks the index as failed. Searches go on with the data that it has, but this server is no longer ready.
+    pub fn fail(&self) {
+        self.has_failed.store(true, Ordering::Relaxed);
+    }
+
+    /// Releases the directory for the next process. Searches go on.
+    pub fn close(&self) {
+        lock(&self.shelf).close();
+    }
+
+    /// Events of a venue that begin at `from_ms` or later.
+    pub fn at_venue(&self, venue: VenueId, from_ms: u64) -> tantivy::Result<Vec<EventId>> {
+        let waits =
+            |(event, _): &&(Event, u64)| event.spec.venue == venue && event.spec.date_ms >= from_ms;
+        let queued: BTreeSet<EventId> =
+            lock(&self.queue).events.values().filter(waits).map(|(event, _)| event.id).collect();
+        let mut found = queued;
+        for (_, segment, part) in self.view().parts() {
+            for doc in self.fields.documents_of(segment, venue)? {
+                let begins = usize::try_from(doc).ok().and_then(|at| part.columns.date_there(at));
+                let id = usize::try_from(doc).ok().and_then(|at| part.columns.ids.get(at));
+                if !segment.is_deleted(doc) && begins.is_some_and(|(date_ms, _)| date_ms >= from_ms)
+                {
+                    found.extend(id);
+                }
+            }
+        }
+        Ok(found.into_iter().collect())
+    }
+
+    /// Returns events with seats on hold. After a start, they are those that were on disk.
+    pub fn held(&self) -> Vec<EventId> {
+        self.live().held()
+    }
+
+    /// Makes everything that was put visible to searches. It takes a while, so don't call it on a thread that serves
+    /// requests.
+    pub fn commit(&self) -> tantivy::Result<()> {
+        let mut shelf = lock(&self.shelf);
+        let (events, made_ms, positions, read) = {
+            let mut queue = lock(&self.queue);
+            self.lag.begins();
+            let events = std::mem::take(&mut queue.events);
+            let (made_ms, read) =
+                (std::mem::take(&mut queue.made_ms), std::mem::take(&mut queue.read));
+            (events, made_ms, queue.positions.clone(), read)
+        };
+        self.room.notify_waiters();
+        for (id, (event, revision)) in &events {
+            let document = is_listed(event).then(|| self.fields.document(event, *revision));
+            shelf.replace(self.fields.key(*id), document)?;
+        }
+        // An index in memory needs no commit for positions alone: searches would see no change.
+        if !events.is_empty() || (self.is_kept && positions != shelf.positions) {
+            shelf.commit(positions)?;
+            self.show(&shelf)?;
+        }
+        self.lag.shown(&made_ms);
+        lock(&self.ready).0.extend(read);
+        // A shard that was read during this commit could not yet be counted together with those of the commit.
+        self.hurry_if_all_are_read();
+        Ok(())
+    }
+
+    /// Merges all segments into one: a search then looks into one dictionary. Commits go on meanwhile. Takes seconds.
+    pub fn tidy(&self) -> tantivy::Result<()> {
+        let merge = lock(&self.shelf).merge()?;
+        if let Some(merge) = merge {
+            merge.wait()?;
+            let shelf = lock(&self.shelf);
+            shelf.reader.reload()?;
+            self.show(&shelf)?;
+        }
+        Ok(())
+    }
+
+    /// Bytes of all segments.
+    pub fn bytes(&self) -> tantivy::Result<u64> {
+        lock(&self.shelf).bytes()
+    }
+
+    /// Makes the shelf's segments visible to searches, including merged ones.
+    fn show(&self, shelf: &Shelf) -> tantivy::Result<()> {
+        let view = View::of(&shelf.reader, Some(&self.view()), &self.live)?;
+        *self.view.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(view);
+        Ok(())
+    }
+
+    /// Returns the events whose seats changed last, each with the number of places left.
+    pub fn hot(&self) -> Vec<(EventId, u32)> {
+        self.live().hot()
+    }
+
+    /// Returns the staleness of search results: they have all changes that are older.
+    pub fn age(&self) -> std::time::Duration {
+        self.lag.age()
+    }
+
+    pub fn lag(&self) -> LagNow {
+        self.lag.now(self.view().documents())
+    }
+
+    /// Returns the names that are in use, for the choices that pages offer: cities, then categories.
+    pub fn choices(&self) -> (BTreeSet<String>, BTreeSet<String>) {
+        let live = self.live();
+        let set = |names: &crate::availability::Names| names.in_use().map(str::to_owned).collect();
+        (set(&live.cities), set(&live.categories))
+    }
+
+    /// Searches the index: up to milliseconds of work, without waiting for anything.
+    pub fn search(&self, wanted: &Wanted) -> tantivy::Result<Found> {
+        let typos = wanted.cursor.is_some_and(|cursor| cursor.typos);
+        let found = self.search_with(wanted, typos)?;
+        if found.total > 0 || typos || wanted.words.is_empty() {
+            return Ok(found);
+        }
+        self.search_with(wanted, true)
+    }
+
+    fn search_with(&self, wanted: &Wanted, typos: bool) -> tantivy::Result<Found> {
+        let view = self.view();
+        let (sieve, names) = {
+            let live = self.live();
+            let names = (live.cities.len(), live.categories.len());
+            (Sieve::of(wanted, &live), names)
+        };
+        let Some(sieve) = sieve else {
+            let none = || Facets { cities: Vec::new(), categories: Vec::new() };
+            return Ok(Found { facets: wanted.facets.then(none), ..Found::default() });
+        };
+        let words = wanted.words.iter().map(|word| Word::new(word, typos, &self.fields));
+        let words = words.collect::<tantivy::Result<Vec<_>>>()?;
+        let catch = {
+            let by_places = wanted.backstage.as_ref().is_some_and(|it| it.status.is_some());
+            let live = (wanted.sort == Sort::Popularity || by_places).then(|| self.live());
+            find::find(&view, &self.fields, wanted, &sieve, &words, live.as_deref(), names)?
+        };
+        let mut hits = Vec::with_capacity(catch.page.len());
+        for candidate in &catch.page {
+            let Some(part) = view.part(candidate.part) else { continue };
+            let Ok(index) = usize::try_from(candidate.doc) else { continue };
+            let Some(card) = part.columns.cards.get(index) else { continue };
+            hits.push((
+                (&part.columns, index),
+                Hit {
+                    id: candidate.key.event,
+                    card,
+                    availability: Availability::SoldOut,
+                    metres: sieve.distance(&part.columns, index),
+                    inside: None,
+                },
+            ));
+        }
+        let next = catch
+            .page
+            .last()
+            .filter(|_| catch.more)
+            .map(|last| Cursor { sort: wanted.sort, typos, after: last.key }.text());
+        let (live, now_ms) = (self.live(), time::now_ms());
+        let hits = hits.into_iter().map(|((columns, index), hit)| {
+            let entry = columns.live.get(index).and_then(|&number| live.get(number));
+            let opens_ms = columns.sale_starts.get(index).copied().unwrap_or(0);
+            let availability = entry.map_or(hit.availability, |entry| {
+                Availability::of(entry.counts.left(opens_ms, now_ms), entry.counts.total)
+            });
+            let inside = sieve.seen.as_ref().and_then(|seen| seen.inside(columns, index, &live));
+            Hit { availability, inside, ..hit }
+        });
+        Ok(Found {
+            hits: hits.collect(),
+            total: catch.total,
+            next,
+            facets: wanted.facets.then(|| catch.facets(&live)),
+            typos: typos && catch.total > 0,
+        })
+    }
+}

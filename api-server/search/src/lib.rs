@@ -1,0 +1,40 @@
+//! Event search, with an index that may be deleted at any time, since the shards have all of its data.
+//!
+//! Owns: the documents (tantivy: `schema`, `storage`), the numbers of places left, beside them (`availability`), and the
+//! search request (`query`) and its execution (`matcher`, `find`, [`index`]). `api_app::indexer` keeps all of it in step
+//! with the shards. Must not: be asked whether a seat is free; only the cluster knows that.
+//!
+//! Invariants:
+//! - Only published events are found, except by people who work with them (`staff`).
+//! - An event's counts belong to the shard revision that is stored with them. No change is counted twice; after one
+//!   that can't be counted, the event is read again.
+//! - Pages by cursor neither repeat nor skip an event that was there from the first page to the last and
+//!   whose place in the order did not change meanwhile.
+
+mod availability;
+mod cards;
+mod columns;
+mod find;
+mod geo;
+pub mod index;
+pub mod lag;
+mod matcher;
+mod order;
+mod query;
+mod ranked;
+mod schema;
+mod staff;
+mod storage;
+mod view;
+mod words;
+
+pub use self::availability::Availability;
+pub use self::find::Facets;
+pub use self::index::Found;
+pub use self::index::Hit;
+pub use self::index::Index;
+pub use self::order::Sort;
+pub use self::query::Wanted;
+pub use self::staff::Backstage;
+pub use self::staff::Share;
+pub use self::storage::Identity;

@@ -1,0 +1,308 @@
+//! Finds the documents of a segment that have all required words, and scores them.
+//!
+//! A word matches a document if one of the document's words begins with it; if typos are allowed, also if one nearly
+//! does. The score of a document is the sum of each word's best match. It depends on nothing but the document and the
+//! words: if rare words counted more, as is usual, every new or deleted event would reorder all others, and cursors
+//! would skip or repeat some of them.
+
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+
+use tantivy::postings::{BlockSegmentPostings, TermInfo};
+use tantivy::query::{DfaWrapper, FuzzyTermQuery};
+use tantivy::schema::IndexRecordOption;
+use tantivy::{DocId, InvertedIndexReader, SegmentReader, TERMINATED, Term};
+
+use crate::schema::{Fields, TEXTS};
+use crate::words::Sought;
+
+/// Score of a whole word in the name, in the place or category, and elsewhere; the beginning of a word scores one
+/// less, and a word with a typo [`NEARLY`] in any of them.
+const WHOLE: [u8; TEXTS] = [8, 5, 2];
+const NEARLY: u8 = 1;
+
+/// Shortest word that also matches longer ones that begin with it: an `s` would match half of all events.
+const PREFIX_CHARS_MIN: usize = 2;
+/// Shortest words that may have one typo, and two typos or a missing end. The first letter must always be right.
+const TYPO_CHARS_MIN: usize = 4;
+const TYPOS_CHARS_MIN: usize = 8;
+/// Longest word that may have typos: the automaton that finds them takes 27 KiB a letter, and the two hundred
+/// characters of a search can become three thousand letters.
+const TYPO_CHARS_MAX: usize = 64;
+/// Limit of terms that one word can match in a field of a segment.
+const TERMS_MAX: usize = 5_000;
+/// Documents whose worths are checked together.
+const BLOCK: usize = 64;
+/// Cost of seeking one document, in documents that are read in sequence.
+const SEEK_COST: u64 = 8;
+
+/// Inverted indexes of a segment, one for each text field.
+pub(crate) type Texts = [Arc<InvertedIndexReader>; TEXTS];
+
+pub(crate) fn open_texts(segment: &SegmentReader, fields: &Fields) -> tantivy::Result<Texts> {
+    let [name, place, about] = fields.texts;
+    Ok([
+        segment.inverted_index(name)?,
+        segment.inverted_index(place)?,
+        segment.inverted_index(about)?,
+    ])
+}
+
+/// One word of a search.
+pub(crate) struct Word {
+    text: String,
+    /// Other spellings.
+    others: Vec<String>,
+    /// Documents without an optional word match too, with a lower score.
+    is_needed: bool,
+    typos: Option<DfaWrapper>,
+}
+
+impl std::fmt::Debug for Word {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Word").field("text", &self.text).finish_non_exhaustive()
+    }
+}
+
+impl Word {
+    pub(crate) fn new(sought: &Sought, typos: bool, fields: &Fields) -> tantivy::Result<Self> {
+        let Sought { word: text, others, is_needed } = sought.clone();
+        let chars = text.chars().count();
+        let typos = if typos && is_needed && (TYPO_CHARS_MIN..=TYPO_CHARS_MAX).contains(&chars) {
+            let [name, ..] = fields.texts;
+            let term = Term::from_field_text(name, &text);
+            let query = if chars < TYPOS_CHARS_MIN {
+                FuzzyTermQuery::new(term, 1, true)
+            } else {
+                FuzzyTermQuery::new_prefix(term, 2, true)
+            };
+            Some(query.automaton()?)
+        } else {
+            None
+        };
+        Ok(Self { text, others, is_needed, typos })
+    }
+
+    /// Returns every term of the segment that the word matches.
+    pub(crate) fn terms(&self, fields: &Texts) -> io::Result<Terms> {
+        let mut found = Terms::default();
+        for ((field, index), whole) in (0..).zip(fields).zip(WHOLE) {
+            let dictionary = index.terms();
+            for text in std::iter::once(&self.text).chain(&self.others) {
+                // Optional words are short: as prefixes they would match half of the dictionary.
+                if text.chars().count() < PREFIX_CHARS_MIN || !self.is_needed {
+                    if let Some(term) = dictionary.get(text)? {
+                        found.add(field, whole, term);
+                    }
+                    continue;
+                }
+                let mut begun = dictionary.range().ge(text).into_stream()?;
+                let mut terms = 0;
+                while begun.advance() && begun.key().starts_with(text.as_bytes()) {
+                    let worth = whole - u8::from(begun.key().len() != text.len());
+                    found.add(field, worth, begun.value().clone());
+                    terms += 1;
+                    if terms == TERMS_MAX {
+                        break;
+                    }
+                }
+            }
+            if let Some(typos) = &self.typos {
+                // The first letter is right: that leaves a twentieth of the dictionary to walk through.
+                let first = self.text.bytes().next().unwrap_or(0);
+                let near = dictionary.search(typos).ge([first]).lt([first.saturating_add(1)]);
+                let mut near = near.into_stream()?;
+                let mut terms = 0;
+                while near.advance() && terms < TERMS_MAX {
+                    found.add(field, NEARLY, near.value().clone());
+                    terms += 1;
+                }
+            }
+        }
+        Ok(found)
+    }
+}
+
+/// A term that a word matches: its field, the word's worth there, and the location of its documents.
+type Found = (usize, u8, TermInfo);
+
+/// Terms that one word matches.
+#[derive(Default)]
+pub(crate) struct Terms {
+    pub(crate) all: Vec<Found>,
+    /// Sum of the terms' document counts.
+    documents: u64,
+}
+
+impl Terms {
+    fn add(&mut self, field: usize, worth: u8, term: TermInfo) {
+        self.documents += u64::from(term.doc_freq);
+        self.all.push((field, worth, term));
+    }
+}
+
+/// Returns the documents in `range` that have all required `words`, in order, with their scores.
+pub(crate) fn matches(
+    segment: &SegmentReader,
+    fields: &Fields,
+    words: &[Word],
+    range: Range<DocId>,
+) -> tantivy::Result<Vec<(DocId, u16)>> {
+    let texts = open_texts(segment, fields)?;
+    let mut all = Vec::with_capacity(words.len());
+    for word in words {
+        let terms = word.terms(&texts)?;
+        if !terms.all.is_empty() {
+            all.push((word.is_needed, terms));
+        } else if word.is_needed {
+            return Ok(Vec::new());
+        }
+    }
+    // The rarest word first: only documents that have it are checked for the others.
+    all.sort_by_key(|(is_needed, terms)| (!is_needed, terms.documents));
+    let mut postings = Postings::new(texts, range);
+    let mut rest = all.iter();
+    let Some((_, rarest)) = rest.next() else { return Ok(Vec::new()) };
+    let mut found = postings.documents(rarest)?;
+    for (is_needed, terms) in rest {
+        if found.is_empty() {
+            break;
+        }
+        postings.sift(terms, *is_needed, &mut found)?;
+    }
+    Ok(found)
+}
+
+/// Reads the documents of a range that have certain terms.
+pub(crate) struct Postings {
+    texts: Texts,
+    range: Range<DocId>,
+    /// Reused for its buffers.
+    block: Option<BlockSegmentPostings>,
+}
+
+impl Postings {
+    pub(crate) const fn new(texts: Texts, range: Range<DocId>) -> Self {
+        Self { texts, range, block: None }
+    }
+
+    fn open(&mut self, (field, _, term): &Found) -> io::Result<BlockSegmentPostings> {
+        let Some(index) = self.texts.get(*field) else {
+            return Ok(BlockSegmentPostings::empty());
+        };
+        match self.block.take() {
+            Some(mut block) => {
+                index.reset_block_postings_from_terminfo(term, &mut block)?;
+                Ok(block)
+            }
+            None => index.read_block_postings_from_terminfo(term, IndexRecordOption::Basic),
+        }
+    }
+
+    /// Calls `see` with every document of the term that lies in the range.
+    pub(crate) fn each(&mut self, term: &Found, mut see: impl FnMut(DocId)) -> io::Result<()> {
+        let (start, end) = (self.range.start, self.range.end);
+        let mut block = self.open(term)?;
+        let first = block.seek(start);
+        let mut docs = block.docs().get(first..).unwrap_or_default();
+        loop {
+            for &doc in docs {
+                if doc >= end {
+                    self.block = Some(block);
+                    return Ok(());
+                }
+                see(doc);
+            }
+            block.advance();
+            docs = block.docs();
+            if docs.is_empty() {
+                self.block = Some(block);
+                return Ok(());
+            }
+        }
+    }
+
+    /// Returns the worth of each document in the range; 0: it has none of the terms.
+    fn worths(&mut self, terms: &Terms) -> io::Result<Vec<u8>> {
+        let start = self.range.start;
+        let mut worths = vec![0_u8; self.range.len()];
+        for term in &terms.all {
+            let worth = term.1;
+            self.each(term, |doc| {
+                if let Some(best) = worths.get_mut(place(doc, start)) {
+                    *best = worth.max(*best);
+                }
+            })?;
+        }
+        Ok(worths)
+    }
+
+    fn documents(&mut self, terms: &Terms) -> io::Result<Vec<(DocId, u16)>> {
+        let mut found = Vec::new();
+        if let [only] = terms.all.as_slice() {
+            let worth = u16::from(only.1);
+            self.each(only, |doc| found.push((doc, worth)))?;
+        } else if terms.documents * SEEK_COST < self.range.len() as u64 {
+            for term in &terms.all {
+                self.each(term, |doc| found.push((doc, u16::from(term.1))))?;
+            }
+            // Keeps only the best match of each document.
+            found.sort_unstable_by_key(|&(doc, worth)| (doc, u16::MAX - worth));
+            found.dedup_by_key(|(doc, _)| *doc);
+        } else {
+            let worths = self.worths(terms)?;
+            let blocks = (self.range.start..).step_by(BLOCK).zip(worths.chunks(BLOCK));
+            for (start, block) in blocks {
+                // Most blocks have no match, and are skipped as a whole.
+                if block.iter().fold(0, |all, worth| all | worth) == 0 {
+                    continue;
+                }
+                let some = (start..).zip(block).filter(|(_, worth)| **worth > 0);
+                found.extend(some.map(|(doc, worth)| (doc, u16::from(*worth))));
+            }
+        }
+        Ok(found)
+    }
+
+    /// Raises the scores of documents that have one of the terms. If the terms are required, drops all others.
+    fn sift(
+        &mut self,
+        terms: &Terms,
+        are_needed: bool,
+        found: &mut Vec<(DocId, u16)>,
+    ) -> io::Result<()> {
+        let looks = found.len() as u64 * terms.all.len() as u64;
+        let worths = if looks * SEEK_COST < terms.documents {
+            let mut worths = vec![0_u8; found.len()];
+            for term in &terms.all {
+                let mut block = self.open(term)?;
+                for (&(doc, _), best) in found.iter().zip(&mut worths) {
+                    let at = block.seek(doc);
+                    match block.doc(at) {
+                        TERMINATED => break,
+                        there if there == doc => *best = term.1.max(*best),
+                        _ => {}
+                    }
+                }
+                self.block = Some(block);
+            }
+            worths
+        } else {
+            let (start, all) = (self.range.start, self.worths(terms)?);
+            let worth = |doc| all.get(place(doc, start)).copied().unwrap_or(0);
+            found.iter().map(|&(doc, _)| worth(doc)).collect()
+        };
+        let mut worths = worths.into_iter();
+        found.retain_mut(|(_, score)| {
+            let worth = worths.next().unwrap_or(0);
+            *score = score.saturating_add(u16::from(worth));
+            worth > 0 || !are_needed
+        });
+        Ok(())
+    }
+}
+
+fn place(doc: DocId, start: DocId) -> usize {
+    usize::try_from(doc.saturating_sub(start)).unwrap_or(usize::MAX)
+}

@@ -1,0 +1,236 @@
+//! Parameters of a search, from its query string.
+
+use std::ops::Range;
+
+use api_base::money::Decimal;
+use api_base::problem::Problem;
+use api_base::query::Query;
+use api_base::time;
+
+use crate::columns::Columns;
+use crate::geo::Near;
+use crate::order::{Cursor, Sort};
+use crate::staff::Backstage;
+use crate::words::{Sought, sought};
+
+pub(crate) const LIMIT_MAX: usize = 100;
+const LIMIT: usize = 20;
+const TEXT_CHARS_MAX: usize = 200;
+/// Number of results that can be reached by page number.
+const DEPTH_MAX: usize = 10_000;
+const RADIUS_KM_MAX: f64 = 20_000.0;
+/// Largest difference of any clock from UTC.
+const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+
+#[derive(Clone, Debug)]
+pub struct Wanted {
+    pub words: Vec<Sought>,
+    pub city: String,
+    pub category: String,
+    pub dates: Dates,
+    /// In thousandths of the event's currency.
+    pub(crate) price_min: u64,
+    pub price_max: u64,
+    pub(crate) near: Option<Near>,
+    pub sort: Sort,
+    pub facets: bool,
+    /// From 1.
+    pub page: usize,
+    pub limit: usize,
+    pub cursor: Option<Cursor>,
+    /// Filter for people who work with events; none: a public search.
+    pub(crate) backstage: Option<Backstage>,
+}
+
+/// Dates to search. A day is that of each place, so it begins earlier in the east.
+#[derive(Clone, Copy, Debug)]
+pub struct Dates {
+    from_ms: u64,
+    to_ms: u64,
+    from_is_day: bool,
+    to_is_day: bool,
+    /// True if the search has no first date: an event that has begun matches until it is over.
+    with_begun: bool,
+}
+
+impl Dates {
+    /// Returns ranges of a segment's documents that may match, each with true if its documents have to be checked one
+    /// by one.
+    pub(crate) fn ranges(&self, columns: &Columns) -> [(Range<usize>, bool); 2] {
+        let begun = if self.with_begun { columns.still_on(self.from_ms) } else { 0..0 };
+        [self.range(columns), (begun, true)]
+    }
+
+    fn range(&self, columns: &Columns) -> (Range<usize>, bool) {
+        let (from_ms, to_ms) = (self.from_ms, self.to_ms);
+        if !(self.from_is_day || self.to_is_day) || !columns.has_clocks() {
+            return (columns.between(from_ms, to_ms), false);
+        }
+        let from_ms = if self.from_is_day { from_ms.saturating_sub(DAY_MS) } else { from_ms };
+        let to_ms = if self.to_is_day { to_ms.saturating_add(DAY_MS) } else { to_ms };
+        (columns.between(from_ms, to_ms), true)
+    }
+
+    pub(crate) fn fit(&self, columns: &Columns, index: usize) -> bool {
+        columns.date_there(index).is_some_and(|(date_ms, there_ms)| {
+            let from_ms = if self.from_is_day { there_ms } else { date_ms };
+            let to_ms = if self.to_is_day { there_ms } else { date_ms };
+            let is_on = || self.with_begun && columns.is_on(index, self.from_ms);
+            (from_ms >= self.from_ms || is_on()) && to_ms <= self.to_ms
+        })
+    }
+}
+
+impl Wanted {
+    /// Reads the API's query string. Events before `from_ms` are only found if the query asks for them.
+    pub fn of(query: &Query, from_ms: u64) -> Result<Self, Problem> {
+        let text = query.get("q").unwrap_or("");
+        if text.chars().count() > TEXT_CHARS_MAX {
+            return Err(Problem::field("q", format!("may have {TEXT_CHARS_MAX} characters")));
+        }
+        let near = near(query)?;
+        let dates = dates(query, from_ms)?;
+        let sort = match query.get("sort") {
+            None => Sort::Relevance,
+            Some(word) => Sort::of(word).ok_or_else(|| {
+                let known = "must be relevance, date, price, popularity or distance";
+                Problem::field("sort", known)
+            })?,
+        };
+        if sort == Sort::Distance && near.is_none() {
+            return Err(Problem::field("sort", "distance requires near"));
+        }
+        let limit = query.limit(LIMIT, LIMIT_MAX)?;
+        let page: Option<usize> = query.number("page")?;
+        let cursor = cursor(query, sort)?;
+        if cursor.is_some() && page.is_some() {
+            return Err(Problem::field("page", "can't be combined with cursor"));
+        }
+        let page = page.unwrap_or(1);
+        if page == 0 {
+            return Err(Problem::field("page", "starts at 1"));
+        }
+        if page.saturating_mul(limit) > DEPTH_MAX {
+            let what = format!("goes beyond {DEPTH_MAX} events; use cursor instead");
+            return Err(Problem::field("page", what));
+        }
+        Ok(Self {
+            words: distinct(sought(text)),
+            city: query.get("city").unwrap_or("").to_owned(),
+            category: query.get("category").unwrap_or("").to_owned(),
+            dates,
+            price_min: price(query, "price_min")?.unwrap_or(0),
+            price_max: price(query, "price_max")?.unwrap_or(u64::MAX),
+            near,
+            sort,
+            facets: query.flag("facets")?,
+            page,
+            limit,
+            cursor,
+            backstage: None,
+        })
+    }
+
+    /// Returns the same search for somebody who works with events.
+    pub fn by(self, backstage: Backstage) -> Self {
+        Self { backstage: Some(backstage), ..self }
+    }
+
+    pub const fn is_by_cursor(&self) -> bool {
+        self.cursor.is_some()
+    }
+
+    /// Returns the number of results before the page.
+    pub fn skip(&self) -> usize {
+        self.page.saturating_sub(1).saturating_mul(self.limit)
+    }
+}
+
+fn dates(query: &Query, usual_from_ms: u64) -> Result<Dates, Problem> {
+    let bound = |name: &str, end: bool| {
+        query
+            .get(name)
+            .map(|text| {
+                time::parse_bound(text, end)
+                    .ok_or_else(|| Problem::field(name, "is not a date such as 2026-12-31"))
+            })
+            .transpose()
+    };
+    let from_ms = bound("date_from", false)?;
+    let to_ms = bound("date_to", true)?.unwrap_or(u64::MAX);
+    if from_ms.is_some_and(|from_ms| from_ms > to_ms) {
+        return Err(Problem::field("date_to", "is before date_from"));
+    }
+    let is_day = |name: &str| query.get(name).is_some_and(time::is_day);
+    let (from_is_day, to_is_day) = (is_day("date_from"), is_day("date_to"));
+    let with_begun = from_ms.is_none();
+    let from_ms = from_ms.unwrap_or(usual_from_ms);
+    Ok(Dates { from_ms, to_ms, from_is_day, to_is_day, with_begun })
+}
+
+fn price(query: &Query, name: &str) -> Result<Option<u64>, Problem> {
+    // Three decimal places are the most that a currency has, so no bound is rounded.
+    let minor = |text: &str| Decimal::from_text(text).minor("KWD");
+    query.get(name).map(|text| minor(text).map_err(|error| Problem::field(name, error))).transpose()
+}
+
+fn cursor(query: &Query, sort: Sort) -> Result<Option<Cursor>, Problem> {
+    let Some(text) = query.get("cursor") else { return Ok(None) };
+    let cursor = Cursor::read(text)
+        .ok_or_else(|| Problem::field("cursor", "must be the nextCursor of an earlier answer"))?;
+    if cursor.sort != sort {
+        return Err(Problem::field("cursor", "is from a search with another sort order"));
+    }
+    Ok(Some(cursor))
+}
+
+fn near(query: &Query) -> Result<Option<Near>, Problem> {
+    let number = |text: &str| text.trim().parse::<f64>().ok().filter(|number| number.is_finite());
+    let radius = match query.get("radius_km") {
+        None => None,
+        Some(text) => {
+            let known = number(text).filter(|km| *km > 0.0 && *km <= RADIUS_KM_MAX);
+            let wrong = format!("must be more than 0 and at most {RADIUS_KM_MAX}");
+            Some(known.ok_or_else(|| Problem::field("radius_km", wrong))?)
+        }
+    };
+    let Some(text) = query.get("near") else {
+        return match radius {
+            None => Ok(None),
+            Some(_) => Err(Problem::field("radius_km", "requires near")),
+        };
+    };
+    let read = || {
+        let (latitude, longitude) = text.split_once(',')?;
+        Some((number(latitude)?, number(longitude)?))
+    };
+    let (latitude, longitude) = read().ok_or_else(|| {
+        Problem::field("near", "must be a latitude and a longitude such as 40.75,-73.99")
+    })?;
+    if latitude.abs() > 90.0 {
+        return Err(Problem::field("near", "must have a latitude between -90 and 90"));
+    }
+    if longitude.abs() > 180.0 {
+        return Err(Problem::field("near", "must have a longitude between -180 and 180"));
+    }
+    #[expect(
+        clippy::cast_possible_truncation,
+        clippy::cast_sign_loss,
+        reason = "between 0 and 20 million"
+    )]
+    let radius_m = radius.map(|km| (km * 1_000.0).round() as u64);
+    Ok(Some(Near { latitude, longitude, radius_m }))
+}
+
+/// Keeps each word once, and ten at most, required ones first: each is looked up by itself.
+fn distinct(mut words: Vec<Sought>) -> Vec<Sought> {
+    const WORDS_MAX: usize = 10;
+    words.sort_by_key(|word| !word.is_needed);
+    let mut kept = Vec::new();
+    for word in words {
+        if kept.len() < WORDS_MAX && !kept.contains(&word) {
+            kept.push(word);
+        }
+    }
+    kept
+}

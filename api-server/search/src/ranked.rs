@@ -1,0 +1,90 @@
+//! Documents of a segment that have one word: all are counted, but only the best are looked at.
+//!
+//! A word can only have a few different worths in a document, and documents are sorted by date. So the best are the
+//! first documents in which it is worth the most, and for all others one bit each is enough.
+
+use std::cmp::Reverse;
+use std::ops::Range;
+
+use tantivy::{DocId, SegmentReader};
+
+use crate::matcher::{Postings, Word, open_texts};
+use crate::schema::Fields;
+
+const WORD_BITS: DocId = u64::BITS;
+
+/// A bit for each document of a range.
+struct Bits {
+    start: DocId,
+    words: Vec<u64>,
+}
+
+impl Bits {
+    fn new(range: &Range<DocId>) -> Self {
+        Self { start: range.start, words: vec![0; range.len().div_ceil(64)] }
+    }
+
+    fn set(&mut self, doc: DocId) {
+        let bit = doc.saturating_sub(self.start);
+        let word = usize::try_from(bit / WORD_BITS).ok().and_then(|word| self.words.get_mut(word));
+        if let Some(word) = word {
+            *word |= 1 << (bit % WORD_BITS);
+        }
+    }
+
+    fn count(&self) -> usize {
+        let ones: u32 = self.words.iter().map(|word| word.count_ones()).sum();
+        usize::try_from(ones).unwrap_or(usize::MAX)
+    }
+
+    /// Adds the documents of `more`, and calls `look` with the new ones until it wants no more.
+    fn add(&mut self, more: &Self, mut look: impl FnMut(DocId) -> bool) -> bool {
+        let mut goes_on = true;
+        for (first, (all, more)) in
+            (self.start..).step_by(64).zip(self.words.iter_mut().zip(&more.words))
+        {
+            let mut new = more & !*all;
+            *all |= new;
+            while goes_on && new != 0 {
+                goes_on = look(first + new.trailing_zeros());
+                new &= new - 1;
+            }
+        }
+        goes_on
+    }
+}
+
+/// Returns the number of documents of `range` that have the word, without `hidden` ones. Shows the best to `look` with
+/// their scores, those of equal score by date, until it returns false: none after this one is wanted.
+pub(crate) fn best_first(
+    segment: &SegmentReader,
+    fields: &Fields,
+    word: &Word,
+    range: Range<DocId>,
+    hidden: &[DocId],
+    mut look: impl FnMut(DocId, u16) -> bool,
+) -> tantivy::Result<usize> {
+    let texts = open_texts(segment, fields)?;
+    let mut terms = word.terms(&texts)?.all;
+    terms.sort_by_key(|&(_, worth, _)| Reverse(worth));
+    // Hidden documents count as seen before.
+    let mut seen = Bits::new(&range);
+    hidden.iter().for_each(|doc| seen.set(*doc));
+    let mut postings = Postings::new(texts, range.clone());
+    let mut goes_on = true;
+    for equal in terms.chunk_by(|a, b| a.1 == b.1) {
+        let Some(&(_, worth, _)) = equal.first() else { continue };
+        if goes_on {
+            let mut these = Bits::new(&range);
+            for term in equal {
+                postings.each(term, |doc| these.set(doc))?;
+            }
+            goes_on = seen.add(&these, |doc| look(doc, worth.into()));
+        } else {
+            for term in equal {
+                postings.each(term, |doc| seen.set(doc))?;
+            }
+        }
+    }
+    Ok(seen.count() - hidden.len())
+}

@@ -1,0 +1,405 @@
+//! Schema of an event's document in tantivy: words to find it by, numbers to filter and sort by, and its card for
+//! lists.
+
+use api_base::events::{PriceRange, price_range};
+use api_base::place_counts::places;
+use api_base::{money, time};
+use rowlock_client::types::{Event, EventId, EventState, OrganisationId, VenueId};
+use serde::{Deserialize, Serialize};
+use tantivy::schema::document::{DeserializeError, DocumentDeserialize, DocumentDeserializer};
+use tantivy::schema::{
+    FAST, Field, INDEXED, IndexRecordOption, STORED, Schema, TextFieldIndexing, TextOptions,
+};
+use tantivy::{DocId, DocSet as _, SegmentReader, TERMINATED, TantivyDocument, Term};
+
+use crate::words::{findable, readable};
+
+/// Version of the index format. Increase it with any change of the index's contents: an index of another version is
+/// built again.
+pub(crate) const VERSION: u32 = 9;
+
+/// Columns of numbers, by their names.
+pub(crate) mod number {
+    pub(crate) const ID_HIGH: &str = "id_high";
+    pub(crate) const ID_LOW: &str = "id_low";
+    /// Documents of a segment are sorted by this.
+    pub(crate) const DATE: &str = "date";
+    /// Prices in thousandths of the event's currency.
+    pub(crate) const CHEAPEST: &str = "cheapest";
+    pub(crate) const DEAREST: &str = "dearest";
+    /// See [`super::packed`].
+    pub(crate) const POSITION: &str = "position";
+    /// Revision of the shard at which the counts were read.
+    pub(crate) const REVISION: &str = "revision";
+    pub(crate) const TOTAL: &str = "total";
+    pub(crate) const FREE: &str = "free";
+    pub(crate) const HELD: &str = "held";
+    pub(crate) const SOLD: &str = "sold";
+    /// See [`super::kept_number`].
+    pub(crate) const KEPT: &str = "kept";
+    /// See [`super::state_of`].
+    pub(crate) const STATE: &str = "state";
+    pub(crate) const SALE_START: &str = "sale_start";
+    /// See [`super::ahead_of`].
+    pub(crate) const AHEAD: &str = "ahead";
+
+    /// See [`super::sold_until`].
+    pub(crate) const SOLD_UNTIL: &str = "sold_until";
+
+    /// See [`super::found_until`].
+    pub(crate) const FOUND_UNTIL: &str = "found_until";
+
+    pub(crate) const ALL: [&str; 17] = [
+        ID_HIGH,
+        ID_LOW,
+        DATE,
+        CHEAPEST,
+        DEAREST,
+        POSITION,
+        REVISION,
+        TOTAL,
+        FREE,
+        HELD,
+        SOLD,
+        KEPT,
+        STATE,
+        SALE_START,
+        AHEAD,
+        SOLD_UNTIL,
+        FOUND_UNTIL,
+    ];
+}
+/// All prices of an event, in thousandths too.
+pub(crate) const PRICES: &str = "prices";
+pub(crate) const CITY: &str = "city";
+pub(crate) const CATEGORY: &str = "category";
+/// See [`owner`].
+pub(crate) const ORGANISATION: &str = "organisation";
+
+/// Number of text fields, which are in order of their weight.
+pub(crate) const TEXTS: usize = 3;
+
+/// Data of an event for lists, besides the columns: in the format of the API, so that a reply takes the text of each
+/// member as it stands.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Card {
+    pub name: String,
+    pub venue: String,
+    pub city: String,
+    pub category: String,
+    pub date: String,
+    pub local_date: String,
+    pub time_zone: String,
+    pub price_range: PriceRange,
+    pub currency: String,
+    pub image_url: Option<String>,
+}
+
+/// The text of a [`Card`], as it is stored.
+#[derive(Clone, Debug)]
+pub struct CardText(pub String);
+
+impl CardText {
+    /// Written by [`Fields::document`].
+    pub fn read(&self) -> Card {
+        serde_json::from_str(&self.0).expect("the index keeps what was written, under checksums")
+    }
+}
+
+impl DocumentDeserialize for CardText {
+    /// Nothing else of a document is stored.
+    fn deserialize<'de, D: DocumentDeserializer<'de>>(
+        mut document: D,
+    ) -> Result<Self, DeserializeError> {
+        let card = document.next_field::<String>()?;
+        card.map(|(_, text)| Self(text)).ok_or_else(|| DeserializeError::custom("no card"))
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Fields {
+    id: Field,
+    venue: Field,
+    /// Name; place and category; all else.
+    pub(crate) texts: [Field; TEXTS],
+    numbers: [Field; number::ALL.len()],
+    prices: Field,
+    city: Field,
+    category: Field,
+    organisation: Field,
+    card: Field,
+}
+
+impl Fields {
+    pub(crate) fn new() -> (Schema, Self) {
+        let mut schema = Schema::builder();
+        // Neither frequencies nor lengths: the score of a hit does not depend on other documents.
+        let indexing = TextFieldIndexing::default()
+            .set_tokenizer("whitespace")
+            .set_index_option(IndexRecordOption::Basic)
+            .set_fieldnorms(false);
+        let text = TextOptions::default().set_indexing_options(indexing);
+        let name = TextOptions::default().set_fast("raw");
+        let fields = Self {
+            id: schema.add_bytes_field("id", INDEXED),
+            venue: schema.add_bytes_field("venue", INDEXED),
+            texts: ["name", "place", "about"]
+                .map(|field| schema.add_text_field(field, text.clone())),
+            numbers: number::ALL.map(|field| schema.add_u64_field(field, FAST)),
+            prices: schema.add_u64_field(PRICES, FAST),
+            city: schema.add_text_field(CITY, name.clone()),
+            category: schema.add_text_field(CATEGORY, name.clone()),
+            organisation: schema.add_text_field(ORGANISATION, name),
+            card: schema.add_text_field("card", STORED),
+        };
+        (schema.build(), fields)
+    }
+
+    /// Returns the term that identifies the document of an event.
+    pub(crate) fn key(&self, event: EventId) -> Term {
+        Term::from_field_bytes(self.id, &event.0.to_be_bytes())
+    }
+
+    /// Returns the documents of a segment whose events are at a venue, including deleted ones.
+    pub(crate) fn documents_of(
+        &self,
+        segment: &SegmentReader,
+        venue: VenueId,
+    ) -> tantivy::Result<Vec<DocId>> {
+        let term = Term::from_field_bytes(self.venue, &venue.to_bytes());
+        let words = segment.inverted_index(self.venue)?;
+        let mut found = Vec::new();
+        if let Some(mut postings) = words.read_postings(&term, IndexRecordOption::Basic)? {
+            while postings.doc() != TERMINATED {
+                found.push(postings.doc());
+                postings.advance();
+            }
+        }
+        Ok(found)
+    }
+
+    pub(crate) fn document(&self, event: &Event, revision: u64) -> TantivyDocument {
+        let spec = &event.spec;
+        let counts = places(event);
+        let (min, max) = price_range(spec);
+        let [high, low] = halves(event.id);
+        let numbers = [
+            high,
+            low,
+            spec.date_ms,
+            thousandths(min, &spec.currency),
+            thousandths(max, &spec.currency),
+            packed(spec.position_e6),
+            revision,
+            u64::from(counts.total),
+            u64::from(counts.free),
+            u64::from(counts.held),
+            u64::from(counts.sold),
+            kept_number(counts.kept),
+            number_of(event.state),
+            spec.sale_start_ms,
+            ahead_number(time::ahead_min(spec.date_ms, &spec.time_zone)),
+            sold_until(event),
+            found_until(event),
+        ];
+        let place = [&spec.venue_name, &spec.city, &spec.country, &spec.category];
+        let texts = [
+            findable(&spec.name).join(" "),
+            place.map(|text| findable(text).join(" ")).join(" "),
+            readable(&spec.description).join(" "),
+        ];
+        let card = Card {
+            name: spec.name.clone(),
+            venue: spec.venue_name.clone(),
+            city: spec.city.clone(),
+            category: spec.category.clone(),
+            date: time::rfc3339(spec.date_ms),
+            local_date: time::local(spec.date_ms, &spec.time_zone),
+            time_zone: time::zone_name(&spec.time_zone),
+            price_range: PriceRange::between((min, max), &spec.currency),
+            currency: spec.currency.clone(),
+            image_url: Some(spec.image_url.clone()).filter(|url| !url.is_empty()),
+        };
+        let mut document = TantivyDocument::new();
+        document.add_bytes(self.id, &event.id.0.to_be_bytes());
+        document.add_bytes(self.venue, &spec.venue.to_bytes());
+        for (field, text) in self.texts.into_iter().zip(&texts) {
+            document.add_text(field, text);
+        }
+        for (field, number) in self.numbers.into_iter().zip(numbers) {
+            document.add_u64(field, number);
+        }
+        for &price in &spec.prices {
+            document.add_u64(self.prices, thousandths(price, &spec.currency));
+        }
+        document.add_text(self.city, &spec.city);
+        document.add_text(self.category, &spec.category);
+        document.add_text(self.organisation, owner(spec.organisation));
+        let card = serde_json::to_string(&card).expect("texts and numbers are JSON");
+        document.add_text(self.card, card);
+        document
+    }
+}
+
+/// Returns the owner of an event as indexed: the organisation's id, or nothing.
+pub(crate) fn owner(organisation: Option<OrganisationId>) -> String {
+    organisation.map_or_else(String::new, |id| id.to_string())
+}
+
+/// Returns the end of sale of an event that is still sold after it has begun; 0 for all others.
+const fn sold_until(event: &Event) -> u64 {
+    let ends_ms = event.life.sale_ends_ms;
+    match event.state {
+        EventState::Published | EventState::Paused if ends_ms > event.spec.date_ms => ends_ms,
+        _ => 0,
+    }
+}
+
+/// Returns the end of an event that is still sold after it has begun, or whose end is known; 0 for all others.
+fn found_until(event: &Event) -> u64 {
+    let lasts_ms = event.life.lasts_ms;
+    let ends_ms = match event.state {
+        EventState::Published | EventState::Paused | EventState::Ended if lasts_ms != 0 => {
+            event.spec.date_ms.saturating_add(lasts_ms)
+        }
+        _ => 0,
+    };
+    ends_ms.max(sold_until(event))
+}
+
+const fn number_of(state: EventState) -> u64 {
+    match state {
+        EventState::Draft => 0,
+        EventState::Published => 1,
+        EventState::Paused => 2,
+        EventState::Ended => 3,
+        EventState::Cancelled => 4,
+    }
+}
+
+/// The inverse of [`number_of`]. Unknown numbers become drafts, which the fewest people see.
+pub(crate) const fn state_of(number: u64) -> EventState {
+    match number {
+        1 => EventState::Published,
+        2 => EventState::Paused,
+        3 => EventState::Ended,
+        4 => EventState::Cancelled,
+        _ => EventState::Draft,
+    }
+}
+
+const DAY_MIN: i32 = 24 * 60;
+
+/// Encodes a UTC offset in minutes, which is always less than a day, as a number without a sign.
+fn ahead_number(minutes: i32) -> u64 {
+    u64::try_from(minutes + DAY_MIN).unwrap_or(0)
+}
+
+/// The opposite of [`ahead_number`].
+pub(crate) fn ahead_of(number: u64) -> i32 {
+    i32::try_from(number).map_or(0, |number| number - DAY_MIN)
+}
+
+/// Encodes the number of free places that are reserved: 0 if no place is reserved, otherwise one more than the number.
+fn kept_number(kept: Option<u32>) -> u64 {
+    kept.map_or(0, |kept| u64::from(kept) + 1)
+}
+
+/// The opposite of [`kept_number`].
+pub(crate) fn kept_of(number: u64) -> Option<u32> {
+    number.checked_sub(1).and_then(|kept| u32::try_from(kept).ok())
+}
+
+pub(crate) fn halves(event: EventId) -> [u64; 2] {
+    let [high, low] = [event.0 >> 64, event.0 & u128::from(u64::MAX)];
+    [high, low].map(|half| u64::try_from(half).unwrap_or(u64::MAX))
+}
+
+pub(crate) fn id_of(high: u64, low: u64) -> EventId {
+    EventId(u128::from(high) << 64 | u128::from(low))
+}
+
+/// Returns a price in thousandths: no currency has more than three decimal places.
+fn thousandths(minor: u64, currency: &str) -> u64 {
+    match money::places(currency).unwrap_or(2) {
+        0 => minor.saturating_mul(1_000),
+        2 => minor.saturating_mul(10),
+        _ => minor,
+    }
+}
+
+const LATITUDE_MAX_E6: i64 = 90_000_000;
+const LONGITUDE_MAX_E6: i64 = 180_000_000;
+const NOWHERE: u64 = u64::MAX;
+
+/// Latitude and longitude in one number; [`NOWHERE`] if there are none.
+fn packed(position_e6: Option<(i64, i64)>) -> u64 {
+    let from_zero = |e6: i64, max: i64| u32::try_from(e6.saturating_add(max)).ok();
+    let both = position_e6.and_then(|(latitude, longitude)| {
+        let latitude = from_zero(latitude, LATITUDE_MAX_E6)?;
+        Some((latitude, from_zero(longitude, LONGITUDE_MAX_E6)?))
+    });
+    both.map_or(NOWHERE, |(latitude, longitude)| u64::from(latitude) << 32 | u64::from(longitude))
+}
+
+/// The opposite of [`packed`].
+pub(crate) fn unpacked(position: u64) -> Option<(i64, i64)> {
+    if position == NOWHERE {
+        return None;
+    }
+    let part = |part: u64, max: i64| i64::try_from(part).ok().map(|part| part - max);
+    let latitude = part(position >> 32, LATITUDE_MAX_E6)?;
+    Some((latitude, part(position & u64::from(u32::MAX), LONGITUDE_MAX_E6)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn positions_come_back_as_they_went_in() {
+        for position in
+            [None, Some((0, 0)), Some((-90_000_000, 180_000_000)), Some((40_750_500, -73_993_400))]
+        {
+            assert_eq!(unpacked(packed(position)), position);
+        }
+        assert_eq!(packed(Some((-90_000_001, 0))), NOWHERE);
+    }
+
+    #[test]
+    fn an_id_is_two_halves() {
+        let event = EventId(0x0123_4567_89ab_cdef_0011_2233_4455_6677);
+        let [high, low] = halves(event);
+        assert_eq!(id_of(high, low), event);
+    }
+
+    #[test]
+    fn a_state_comes_back_as_it_went_in() {
+        use EventState::{Cancelled, Draft, Ended, Paused, Published};
+        for state in [Draft, Published, Paused, Ended, Cancelled] {
+            assert_eq!(state_of(number_of(state)), state);
+        }
+    }
+
+    #[test]
+    fn what_is_kept_comes_back_as_it_went_in() {
+        for kept in [None, Some(0), Some(u32::MAX)] {
+            assert_eq!(kept_of(kept_number(kept)), kept);
+        }
+    }
+
+    #[test]
+    fn how_far_a_clock_is_ahead_comes_back_as_it_went_in() {
+        for minutes in [-12 * 60, 0, 5 * 60 + 45, 14 * 60] {
+            assert_eq!(ahead_of(ahead_number(minutes)), minutes);
+        }
+    }
+
+    #[test]
+    fn prices_are_compared_in_thousandths() {
+        assert_eq!(thousandths(5, "JPY"), 5_000);
+        assert_eq!(thousandths(5, "EUR"), 50);
+        assert_eq!(thousandths(5, "KWD"), 5);
+    }
+}

@@ -1,0 +1,230 @@
+//! Normalises words (no accents, case or punctuation), and adds the other spellings that people use.
+
+use deunicode::deunicode;
+
+/// Words of one text that are indexed.
+const WORDS_MAX: usize = 2_000;
+
+/// Optional words of a search, without accents: articles and prepositions in European languages, and words such as
+/// `tickets` that people add. They only raise the score of events that have them.
+const SMALL: &str = "
+    a al alla am an and ao as at au auf aus aux av bei by com con da dal das de dei del della
+    delle dem den der des det di die do dos du e ein eine el em en et for fra fran from fur gli
+    het i il im in l la las le les lo los med met mit n na nel o och oder of og on op or os ou par
+    per por pour sur the to um uma un una und une van vom von voor w with y z zu zum zur
+    biglietti biglietto bilet bilety bilhete bilhetes biljett biljetter billet billets billett
+    billetter boleto boletos concert concerti concerto concerts concierto conciertos
+    eintrittskarten entrada entradas event events gig gigs ingresso ingressos kaarten kaartje
+    kaartjes karte karten koncert konsert konzert konzerte live show shows ticket tickets
+    veranstaltung veranstaltungen";
+
+pub(crate) fn words(text: &str) -> Vec<String> {
+    let plain = deunicode(text).to_lowercase();
+    let words = plain.split(|letter: char| !letter.is_ascii_alphanumeric());
+    words.filter(|word| !word.is_empty()).take(WORDS_MAX).map(str::to_owned).collect()
+}
+
+/// A place or category as one word: `New York`, `new-york` and `NEW YORK` are the same.
+pub(crate) fn squeezed(text: &str) -> String {
+    words(text).concat()
+}
+
+/// Returns all spellings of a place or category as one word: `Münster` is `munster` and `muenster`.
+pub(crate) fn squeezed_all(text: &str) -> Vec<String> {
+    let mut all = vec![squeezed(text)];
+    all.extend(spelled_out(text).map(|text| squeezed(&text)));
+    all.retain(|key| !key.is_empty());
+    all
+}
+
+/// Writes umlauts and their like as two letters, as people do without such keys. `None` if there are none.
+fn spelled_out(text: &str) -> Option<String> {
+    let pair = |letter| match letter {
+        'ä' | 'Ä' => Some("ae"),
+        'ö' | 'Ö' | 'ø' | 'Ø' => Some("oe"),
+        'ü' | 'Ü' => Some("ue"),
+        'å' | 'Å' => Some("aa"),
+        _ => None,
+    };
+    text.contains(|letter| pair(letter).is_some()).then(|| {
+        let mut out = String::with_capacity(text.len());
+        for letter in text.chars() {
+            match pair(letter) {
+                Some(pair) => out.push_str(pair),
+                None => out.push(letter),
+            }
+        }
+        out
+    })
+}
+
+/// A word of a text, with other spellings of it or of the name that it is a part of.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Spelled {
+    word: String,
+    others: Vec<String>,
+}
+
+/// Splits a text into words. Names may contain signs that people leave out (`AC/DC`, `R.E.M.`) or replace by letters
+/// (`P!nk`).
+fn spelled(text: &str) -> impl Iterator<Item = Spelled> {
+    text.split_whitespace().flat_map(|name| {
+        let mut parts = words(name);
+        if parts.is_empty() {
+            // Some names have only signs: `!!!`.
+            let signs: String = deunicode(name).split_whitespace().collect();
+            parts.extend(Some(signs).filter(|signs| !signs.is_empty()));
+        }
+        let pairs = spelled_out(name).map(|name| words(&name)).unwrap_or_default();
+        let whole = words(&with_letters_for_signs(name)).concat();
+        let spell = move |(index, word): (usize, String)| {
+            let others = [pairs.get(index), Some(&whole)].into_iter().flatten();
+            let others = others.filter(|other| !other.is_empty() && **other != word);
+            Spelled { others: others.cloned().collect(), word }
+        };
+        parts.into_iter().enumerate().map(spell).collect::<Vec<_>>()
+    })
+}
+
+fn with_letters_for_signs(name: &str) -> String {
+    let letters: Vec<char> = name.chars().collect();
+    let is_letter = |index: Option<usize>| {
+        index.and_then(|index| letters.get(index)).is_some_and(|letter| letter.is_alphabetic())
+    };
+    let read = |(index, &letter): (usize, &char)| {
+        let (before, behind) = (is_letter(index.checked_sub(1)), is_letter(Some(index + 1)));
+        match letter {
+            '!' if before && behind => 'i',
+            '@' if before && behind => 'a',
+            '$' if before || behind => 's',
+            _ => letter,
+        }
+    };
+    letters.iter().enumerate().map(read).collect()
+}
+
+/// Returns all words under which a name or place is indexed.
+pub(crate) fn findable(text: &str) -> Vec<String> {
+    let words = spelled(text).flat_map(|it| std::iter::once(it.word).chain(it.others));
+    words.take(WORDS_MAX).chain(unspaced(text)).collect()
+}
+
+/// Returns all words under which a description is indexed.
+pub(crate) fn readable(text: &str) -> Vec<String> {
+    words(text).into_iter().chain(unspaced(text)).collect()
+}
+
+/// Letters of Chinese and Japanese, which are written without spaces.
+const fn is_unspaced(letter: char) -> bool {
+    matches!(letter,
+        '々' | '\u{3041}'..='\u{3096}' | '\u{30a1}'..='\u{30fa}' | 'ー' | '\u{3400}'..='\u{9fff}'
+        | '\u{f900}'..='\u{faff}' | '\u{20000}'..='\u{3ffff}')
+}
+
+/// Returns each Chinese or Japanese letter of a text, and each pair of neighbours. They stay as they are written,
+/// since each language reads the same letters differently.
+fn unspaced(text: &str) -> Vec<String> {
+    let runs = text.split(|letter: char| !is_unspaced(letter));
+    let words = runs.flat_map(|run| {
+        let pairs = run.chars().zip(run.chars().skip(1)).map(|(a, b)| [a, b].iter().collect());
+        run.chars().map(String::from).chain(pairs).collect::<Vec<_>>()
+    });
+    words.take(WORDS_MAX).collect()
+}
+
+/// A word of a search.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Sought {
+    pub word: String,
+    /// Other spellings, each as good.
+    pub(crate) others: Vec<String>,
+    /// False for optional words.
+    pub(crate) is_needed: bool,
+}
+
+pub(crate) fn sought(text: &str) -> Vec<Sought> {
+    let is_small = |word: &str| {
+        !word.contains(|letter: char| letter.is_ascii_alphanumeric())
+            || SMALL.split_ascii_whitespace().any(|small| small == word)
+    };
+    let spaced: String = text.chars().map(|it| if is_unspaced(it) { ' ' } else { it }).collect();
+    let all: Vec<Spelled> = spelled(&spaced).collect();
+    let unspaced = text.split(|letter: char| !is_unspaced(letter)).flat_map(|run| {
+        let is_single = run.chars().count() == 1;
+        unspaced(run).into_iter().filter(move |word| is_single || word.chars().count() == 2)
+    });
+    let unspaced: Vec<String> = unspaced.collect();
+    let all_are_small = unspaced.is_empty() && all.iter().all(|it| is_small(&it.word));
+    let sought = all.into_iter().map(|Spelled { word, others }| Sought {
+        is_needed: all_are_small || !is_small(&word),
+        word,
+        others,
+    });
+    let as_written = |word| Sought { word, others: Vec::new(), is_needed: true };
+    sought.chain(unspaced.into_iter().map(as_written)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn accents_case_and_hyphens_do_not_matter() {
+        assert_eq!(words("Dvořák: Così-fan  tutte!"), ["dvorak", "cosi", "fan", "tutte"]);
+        assert_eq!(squeezed("São Paulo"), squeezed("sao-paulo"));
+        assert_eq!(squeezed("New York"), "newyork");
+        assert_eq!(squeezed_all("Zürich"), ["zurich", "zuerich"]);
+        assert_eq!(squeezed_all("???"), [""; 0]);
+    }
+
+    #[test]
+    fn names_are_found_as_people_write_them() {
+        for (name, typed) in [
+            ("AC/DC", "acdc"),
+            ("R.E.M.", "rem"),
+            ("Sinéad O'Connor", "oconnor"),
+            ("P!nk", "pink"),
+            ("Ke$ha", "kesha"),
+            ("$uicideboy$", "suicideboys"),
+            ("Wu-Tang Clan", "wutang"),
+            ("Die Ärzte", "aerzte"),
+            ("Mø", "moe"),
+            ("!!!", "!!!"),
+            ("Panic! at the Disco", "panic"),
+        ] {
+            assert!(
+                findable(name).iter().any(|word| word == typed),
+                "{name}: {:?}",
+                findable(name)
+            );
+        }
+        assert_eq!(findable("Beethoven evening"), ["beethoven", "evening"]);
+    }
+
+    #[test]
+    fn chinese_and_japanese_are_found_as_they_are_written() {
+        let typed = |text| -> Vec<String> { sought(text).into_iter().map(|it| it.word).collect() };
+        assert_eq!(typed("米津玄師"), ["米津", "津玄", "玄師"]);
+        assert_eq!(typed("鯨 live"), ["live", "鯨"]);
+        let named = findable("米津玄師 LIVE");
+        for word in ["米津", "玄師", "米", "live"] {
+            assert!(named.iter().any(|it| it == word), "{word}: {named:?}");
+        }
+        // It is also found by its sounds in Latin letters.
+        assert!(findable("北京").contains(&"beijing".to_owned()), "{:?}", findable("北京"));
+        assert!(!findable("Beyoncé 北京 mit").contains(&"米津".to_owned()));
+    }
+
+    #[test]
+    fn small_words_are_needed_only_if_there_are_no_others() {
+        let needed = |text| -> Vec<String> {
+            sought(text).into_iter().filter(|it| it.is_needed).map(|it| it.word).collect()
+        };
+        assert_eq!(needed("Simon & Garfunkel"), ["simon", "garfunkel"]);
+        assert_eq!(needed("hänsel und gretel"), ["hansel", "gretel"]);
+        assert_eq!(needed("the beatles tickets"), ["beatles"]);
+        assert_eq!(needed("the the"), ["the", "the"]);
+        assert_eq!(needed("!!!"), ["!!!"]);
+        assert_eq!(needed(""), [""; 0]);
+    }
+}

@@ -1,0 +1,121 @@
+//! Signing in and out, and registering.
+
+use api_app::accounts::{self, Registration};
+use api_app::app::App;
+use api_app::auth::sessions::{self, Session};
+use api_app::http::{Caller, IdempotencyKey};
+use api_base::i18n::t;
+use api_base::query::{Query, encode};
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use maud::{Markup, html};
+
+use crate::email_links::refused;
+use crate::redirects::{go_to, next_path};
+use crate::visitor::{Sent, Visitor};
+use crate::{choice, frame};
+
+pub(crate) async fn sign_in_form(visitor: Visitor, query: Query) -> Response {
+    let next = next_path(query.get("next").unwrap_or("/"));
+    let content = sign_in_content(&visitor, next, "");
+    frame::page(&visitor, StatusCode::OK, t!("Sign in"), &content)
+}
+
+fn sign_in_content(visitor: &Visitor, next: &str, email: &str) -> Markup {
+    let content = html! {
+        form.stack method="post" action="/sign-in" {
+            (frame::form_token(visitor))
+            input type="hidden" name="next" value=(next);
+            label { (t!("Email")) input type="email" name="email" required autocomplete="username" value=(email); }
+            label { (t!("Password")) input type="password" name="password" required autocomplete="current-password"; }
+            button.main type="submit" { (t!("Sign in")) }
+        }
+        div.stack.tight {
+            p { a href={ "/forgotten-password?next=" (encode(next)) } { (t!("Forgotten your password?")) } }
+            p { (t!("New here? ")) a href={ "/register?next=" (encode(next)) } { (t!("Register")) } }
+            p { (t!("Bought without an account? ")) a href="/find-booking" { (t!("Find your booking")) } }
+        }
+    };
+    frame::card(t!("Sign in"), &content)
+}
+
+pub(crate) async fn sign_in(State(app): State<App>, sent: Sent) -> Response {
+    let (next, email) = (next_path(sent.get("next")), sent.get("email"));
+    match accounts::sign_in(&app, email, sent.password(), &IdempotencyKey(None)).await {
+        Ok(session) => signed_in(&app, &sent.visitor, &session, next).await,
+        Err(problem) => {
+            let form = sign_in_content(&sent.visitor, next, email);
+            refused(&sent.visitor, &problem, t!("Sign in"), &form)
+        }
+    }
+}
+
+pub(crate) async fn register_form(visitor: Visitor, query: Query) -> Response {
+    let next = next_path(query.get("next").unwrap_or("/"));
+    let content = register_content(&visitor, next, ["", "", ""]);
+    frame::page(&visitor, StatusCode::OK, t!("Register"), &content)
+}
+
+fn register_content(visitor: &Visitor, next: &str, [first, last, email]: [&str; 3]) -> Markup {
+    let content = html! {
+        form.stack method="post" action="/register" {
+            (frame::form_token(visitor))
+            input type="hidden" name="next" value=(next);
+            label { (t!("Email")) input type="email" name="email" required autocomplete="username" value=(email); }
+            label { (t!("Password, at least eight characters"))
+                input type="password" name="password" required minlength="8" autocomplete="new-password"; }
+            label { (t!("First name")) (frame::optional())
+                input name="first_name" autocomplete="given-name" value=(first); }
+            label { (t!("Last name")) (frame::optional())
+                input name="last_name" autocomplete="family-name" value=(last); }
+            button.main type="submit" { (t!("Register")) }
+        }
+        p { (t!("Have an account? ")) a href={ "/sign-in?next=" (encode(next)) } { (t!("Sign in")) } }
+    };
+    frame::card(t!("Register"), &content)
+}
+
+pub(crate) async fn register(State(app): State<App>, sent: Sent) -> Response {
+    let next = next_path(sent.get("next"));
+    let (first, last, email) = (sent.get("first_name"), sent.get("last_name"), sent.get("email"));
+    let registration = Registration {
+        email: email.to_owned(),
+        password: sent.password(),
+        first_name: first.to_owned(),
+        last_name: last.to_owned(),
+        phone: String::new(),
+    };
+    let request = IdempotencyKey(None).request("", "POST /auth/register");
+    match accounts::register(&app, registration, &request).await {
+        Ok(session) => signed_in(&app, &sent.visitor, &session, next).await,
+        Err(problem) => {
+            let content = register_content(&sent.visitor, next, [first, last, email]);
+            refused(&sent.visitor, &problem, t!("Register"), &content)
+        }
+    }
+}
+
+async fn signed_in(app: &App, visitor: &Visitor, session: &Session, next: &str) -> Response {
+    let next = match app.tokens.verify(&session.access) {
+        Ok(token) => choice::go_on(app, visitor, &Caller::of(token), next).await,
+        Err(_) => next.to_owned(),
+    };
+    let mut response = go_to(&next);
+    visitor.start_session(&mut response, &session.access);
+    response
+}
+
+pub(crate) async fn sign_out(State(app): State<App>, sent: Sent) -> Response {
+    if let Some(caller) = &sent.visitor.caller
+        && let Err(problem) = sessions::end(&app, caller, false).await
+    {
+        tracing::warn!(code = problem.code().as_str(), "end a session");
+    }
+    let mut response = sent.visitor.remember(go_to("/"));
+    sent.visitor.end_session(&mut response);
+    sent.visitor.forget_hold(&mut response);
+    // The next person at this computer must not see the tickets of a guest's booking either.
+    sent.visitor.forget_order(&mut response);
+    response
+}

@@ -1,0 +1,242 @@
+//! Renders a booking's page: the checkout, what became of it, and the tickets.
+
+use api_app::app::App;
+use api_app::auth::orders;
+use api_app::http::Caller;
+use api_app::layout::Layout;
+use api_app::receipts::{Subject, subjects};
+use api_app::seller::Seller;
+use api_app::{access, bill, find};
+use api_base::i18n::t;
+use api_base::problem::Problem;
+use api_base::time;
+use api_routes::booking_view::remaining_s;
+use api_routes::tickets::ticket_views;
+use axum::response::Response;
+use maud::{Markup, html};
+use rowlock_client::types::{Booking, BookingState, Event, EventState};
+
+use crate::frame::{self, Notice};
+use crate::visitor::Visitor;
+use crate::{cards, checkout, more_time, order, returns};
+
+pub(crate) async fn render(
+    app: &App,
+    visitor: &Visitor,
+    caller: &Caller,
+    id: &str,
+    notice: Option<&Notice>,
+) -> Result<Response, Problem> {
+    let found = access::own_booking(app, id, caller).await?;
+    let booking = &found.value;
+    let event = app.inventory.event(booking.event).await?.value;
+    let layout = find::layout_of(app, booking.event).await?;
+    let fees = bill::fees_of(&app.inventory, booking).await;
+    let seller = Seller::of(app, &event).await;
+    let head = order::head(&event, seller.as_ref());
+    let bill = order::bill(booking, &layout, &fees);
+    // A free booking needs no card, and no provider takes a payment of 0.
+    let cards = (booking.total != 0)
+        .then(|| app.provider.card_form(booking.total, &booking.currency))
+        .flatten();
+    let papers = || receipt_links(app, booking, &event);
+    let (title, content) = match booking.state {
+        BookingState::Held | BookingState::Paying | BookingState::Capturing => {
+            let asks = caller.order.is_some() && orders::address(booking).is_none();
+            let payment = if asks {
+                checkout::introduction(app, visitor, booking).await
+            } else {
+                checkout::ways(app, visitor, booking, cards.as_ref())
+            };
+            let order = html! {
+                (head) (bill) (promotion(visitor, booking))
+                div.stack.tight {
+                    p.small.soft { (returns::words(booking, &event)) }
+                    @if let Some(seller) = &seller { (seller.terms()) }
+                }
+            };
+            (t!("Checkout"), checkout(app, visitor, (booking, &event), (&order, &payment)))
+        }
+        BookingState::Confirmed => {
+            let by_desk =
+                caller.order.is_some() && booking.extras.money.as_ref().is_some_and(|it| it.direct);
+            let returns = (!by_desk).then(|| returns::form(visitor, booking, &event, &layout));
+            let content = html! {
+                (tickets(app, booking, &layout, &head))
+                section.card.narrow.stack {
+                    h2 { (t!("Your booking")) }
+                    (bill)
+                    (returns::refunds(booking))
+                    div.line { (papers()) }
+                }
+                @if let Some(returns) = returns { (returns) }
+            };
+            (t!("Your tickets"), content)
+        }
+        BookingState::Released => {
+            (t!("Given back"), gone(t!("You gave these seats back."), &event))
+        }
+        BookingState::Expired => {
+            let words = t!("The time for these seats is over; nothing was charged.");
+            (t!("Time is over"), gone(words, &event))
+        }
+        BookingState::RefundDue => {
+            let words = t!("The payment came too late and is given back.");
+            (t!("Refunded"), gone(words, &event))
+        }
+        BookingState::Refunded if event.state == EventState::Cancelled => {
+            (t!("Cancelled"), called_off(booking, &event, &papers()))
+        }
+        BookingState::Refunded => {
+            let content = html! {
+                (gone(t!("These tickets were refunded."), &event))
+                div.line.narrow { (papers()) }
+            };
+            (t!("Refunded"), content)
+        }
+    };
+    let content = html! { (frame::told(notice)) (content) };
+    let mut page = frame::page(visitor, Notice::status_of(notice), title, &content);
+    visitor.note_hold(&mut page, booking);
+    Ok(match &cards {
+        Some(cards) => cards::with_policy(page, cards),
+        None => page,
+    })
+}
+
+fn checkout(
+    app: &App,
+    visitor: &Visitor,
+    (booking, event): (&Booking, &Event),
+    (order, payment): (&Markup, &Markup),
+) -> Markup {
+    let left = remaining_s(booking, time::now_ms());
+    let path = format!("/bookings/{}", booking.id);
+    html! {
+        section.card.checkout {
+            div.stack {
+                h1 { (t!("Checkout")) }
+                p.clock {
+                    (t!("Seats held for "))
+                    (frame::countdown(booking.expires_ms, &event.spec.time_zone, left, &path))
+                    "."
+                }
+                (more_time::form(visitor, booking))
+            }
+            div.stack.order { (order) }
+            div.stack {
+                @if app.provider.is_test() {
+                    p.notice.warn.small {
+                        (t!("This shop takes play money: no card is charged, and the tickets are marked TEST."))
+                    }
+                }
+                (payment)
+                form method="post" action={ (path) "/release" } {
+                    (frame::form_token(visitor))
+                    button.text type="submit" { (t!("Cancel, and give up the seats")) }
+                }
+            }
+        }
+    }
+}
+
+fn promotion(visitor: &Visitor, booking: &Booking) -> Markup {
+    let code = &booking.extras.promotion;
+    html! {
+        form method="post" action={ "/bookings/" (booking.id) "/promotion" } {
+            (frame::form_token(visitor))
+            @if code.is_empty() {
+                details {
+                    summary { (t!("Do you have a promotion code?")) }
+                    div.line {
+                        label.grow { (t!("Promotion code"))
+                            input name="code" maxlength="64" required autocomplete="off"; }
+                        button type="submit" { (t!("Apply")) }
+                    }
+                }
+            } @else {
+                (t!("Promotion code")) " " strong { (code) } " · "
+                button.text type="submit" { (t!("Remove")) }
+            }
+        }
+    }
+}
+
+/// Links to the receipt and the credit notes, if there are any.
+fn receipt_links(app: &App, booking: &Booking, event: &Event) -> Markup {
+    let words = |subject| match subject {
+        Subject::Sale => t!("Receipt (PDF)"),
+        Subject::Payment(_) => t!("Receipt for the difference (PDF)"),
+        Subject::Refund(_) => t!("Credit note (PDF)"),
+    };
+    html! {
+        @for subject in subjects(app, booking, event) {
+            a.button href={ "/bookings/" (booking.id) "/" (subject.file()) } { (words(subject)) }
+        }
+    }
+}
+
+fn tickets(app: &App, booking: &Booking, layout: &Layout, head: &Markup) -> Markup {
+    let path = format!("/bookings/{}", booking.id);
+    let views = ticket_views(app, booking, layout);
+    html! {
+        section.card.narrow.stack {
+            h1 { (t!("Your tickets")) }
+            p {
+                (t!("Thank you. Booking ")) strong.nowrap { (booking.id.reference()) } (t!(" is confirmed."))
+                @if let Some(email) = orders::address(booking) {
+                    " " (t!("The tickets are on their way to {0}, too.", email))
+                }
+            }
+            (head)
+            @if views.iter().any(|view| view.qr_code.is_some()) {
+                p.notice { (t!("Show these codes at the door, on your phone or on paper.")) }
+            }
+            div.line {
+                a.button href={ (path) "/tickets.pdf" } { (t!("Print (PDF)")) }
+                a.button href={ (path) "/tickets.pdf?paper=phone" } { (t!("Phone (PDF)")) }
+                a.button href={ (path) "/visit.ics" } { (t!("Add to calendar")) }
+            }
+        }
+        ul.plain.tickets {
+            @for view in &views {
+                li.ticket {
+                    @if let Some(code) = &view.qr_code {
+                        img src=(code) alt=(t!("Code of the ticket for {0}", view.seat.words())) width="220" height="220";
+                    }
+                    div {
+                        @if view.test { p.test { "TEST" } }
+                        p.strong { (view.seat.section) }
+                        @if !view.seat.row.is_empty() {
+                            p { (t!("Row {0} · Seat {1}", view.seat.row, view.seat.seat_number)) }
+                        }
+                        @if view.qr_code.is_some() {
+                            p { a href={ "/tickets/" (view.ticket_id) } { (t!("View ticket")) } }
+                        } @else {
+                            p { (t!("You passed this ticket on.")) }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn called_off(booking: &Booking, event: &Event, papers: &Markup) -> Markup {
+    let content = html! {
+        p { (t!("This event was cancelled, and your tickets were refunded.")) }
+        div.line {
+            a.button href={ "/bookings/" (booking.id) "/visit.ics" } { (t!("Update your calendar")) }
+            (papers)
+        }
+    };
+    frame::card(&event.spec.name, &content)
+}
+
+fn gone(words: &str, event: &Event) -> Markup {
+    let content = html! {
+        p { (words) }
+        p { a.button.main href={ "/events/" (event.id) } { (t!("Choose other seats")) } }
+    };
+    frame::card(&event.spec.name, &content)
+}

@@ -1,0 +1,181 @@
+//! The seats and standing places that a visitor has chosen on an event's page. They can stand in the page's address,
+//! so that they are still chosen after signing in or after a refusal.
+//!
+//! ```text
+//! /events/{eventId}?section=Stalls&seats=12.13&areas=0x2&hold={nonce}-{proof}
+//! ```
+//!
+//! `hold` asks to hold the places, and proves that this visitor's browser sent the form: a link from elsewhere can't
+//! hold seats for a visitor who signs in.
+
+use api_app::app::App;
+use api_app::find;
+use api_app::http::{Caller, IdempotencyKey};
+use api_base::places::{AreaId, PlaceKind};
+use api_base::problem::Problem;
+use api_base::query::{Query, encode};
+use api_routes::{bookings, seat_ids};
+use rowlock_client::Answered;
+use rowlock_client::types::{Booking, Cart, EventId};
+use rowlock_proto::SeatId;
+use sha2::{Digest, Sha256};
+
+use crate::visitor::{Sent, Visitor};
+
+/// Separator that no name of a ticket type contains.
+const BETWEEN_TYPES: &str = "\n";
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Choice {
+    /// The section of a big hall that is shown.
+    pub(crate) section: Option<String>,
+    pub(crate) seats: Vec<u32>,
+    /// Area and number of places.
+    pub(crate) areas: Vec<(u32, u32)>,
+    /// Names of the ticket types, one for each place. Empty if the visitor was not asked.
+    pub(crate) types: Vec<String>,
+    /// Access code, such as for a presale. Empty if there is none.
+    pub(crate) code: String,
+}
+
+impl Choice {
+    /// Reads the choice from the address of an event's page, and leaves out what is malformed.
+    pub(crate) fn of_query(query: &Query) -> Self {
+        let list = |name| query.get(name).unwrap_or("").split('.').take(seat_ids::SEATS_MAX);
+        let area = |text: &str| {
+            let (area, count) = text.split_once('x')?;
+            Some((area.parse().ok()?, count.parse().ok()?))
+        };
+        Self {
+            section: query.get("section").map(str::to_owned),
+            seats: list("seats").filter_map(|seat| seat.parse().ok()).collect(),
+            areas: list("areas").filter_map(area).collect(),
+            types: query
+                .get("types")
+                .map(|text| text.split(BETWEEN_TYPES).map(str::to_owned).collect())
+                .unwrap_or_default(),
+            code: query.get("code").unwrap_or("").to_owned(),
+        }
+    }
+
+    /// Reads the choice from a form, and says if something in it is wrong.
+    pub(crate) fn of_form(sent: &Sent, event: EventId) -> (Self, Result<(), Problem>) {
+        let section = Some(sent.get("section")).filter(|section| !section.is_empty());
+        let seat = |id: &String| id.parse::<SeatId>().ok()?.index_in(event);
+        let ids = sent.all("seat");
+        // Seats of other sections, which the script names by number.
+        let others = sent.get("seats").split('.').filter_map(|seat| seat.parse().ok());
+        let mut seats: Vec<u32> = ids.iter().filter_map(seat).collect();
+        let others: Vec<u32> = others.filter(|seat| !seats.contains(seat)).collect();
+        seats.extend(others.into_iter().take(seat_ids::SEATS_MAX));
+        let mut choice = Self {
+            section: section.map(str::to_owned),
+            seats,
+            areas: Vec::new(),
+            types: sent.all("type"),
+            code: sent.get("code").to_owned(),
+        };
+        let mut checked = Ok(());
+        for (name, value) in sent.fields() {
+            let area = name.parse::<AreaId>().ok().and_then(|area| area.index_in(event));
+            match (area, value.trim().parse()) {
+                (None, _) | (_, Ok(0)) => {}
+                (Some(area), Ok(count)) => choice.areas.push((area, count)),
+                (Some(_), Err(_)) if value.trim().is_empty() => {}
+                (Some(_), Err(_)) => {
+                    checked = Err(Problem::invalid(
+                        "the number of standing places must be a whole number",
+                    ));
+                }
+            }
+        }
+        if !ids.is_empty() {
+            checked = checked.and(seat_ids::seats_of(event, &ids).map(drop));
+        }
+        (choice, checked)
+    }
+
+    /// Returns the seats, then the places in areas.
+    pub(crate) fn places(&self) -> impl Iterator<Item = PlaceKind> {
+        let standing = self.areas.iter();
+        let standing =
+            standing.flat_map(|&(area, count)| (0..count).map(move |_| PlaceKind::Area(area)));
+        self.seats.iter().map(|&seat| PlaceKind::Seat(seat)).chain(standing)
+    }
+
+    /// Returns the address of the event's page with these places chosen.
+    pub(crate) fn path(&self, event: EventId) -> String {
+        let seats: Vec<String> = self.seats.iter().map(u32::to_string).collect();
+        let areas: Vec<String> =
+            self.areas.iter().map(|(area, count)| format!("{area}x{count}")).collect();
+        let section = self.section.as_deref().unwrap_or("");
+        let all = [
+            ("section", section),
+            ("seats", &seats.join(".")),
+            ("areas", &areas.join(".")),
+            ("types", &self.types.join(BETWEEN_TYPES)),
+            ("code", &self.code),
+        ];
+        let set = all.iter().filter(|(_, value)| !value.is_empty());
+        let set: Vec<String> =
+            set.map(|(name, value)| format!("{name}={}", encode(value))).collect();
+        let query = if set.is_empty() { String::new() } else { format!("?{}", set.join("&")) };
+        format!("/events/{event}{query}")
+    }
+
+    /// Like `path`, for a visitor who has to sign in before the places are held.
+    pub(crate) fn path_to_hold(
+        &self,
+        app: &App,
+        visitor: &Visitor,
+        event: EventId,
+        nonce: &str,
+    ) -> String {
+        let path = self.path(event);
+        if self.seats.is_empty() && self.areas.is_empty() {
+            return path;
+        }
+        let proof = visitor.proof(app, &format!("{path} {nonce}"));
+        format!("{path}&hold={}-{proof}", encode(nonce))
+    }
+
+    /// Holds the places. A form that is sent twice makes one booking; other places make another.
+    pub(crate) async fn hold(
+        &self,
+        app: &App,
+        caller: &Caller,
+        event: EventId,
+        nonce: &str,
+    ) -> Result<Answered<Booking>, Problem> {
+        let (seats, areas, types) = (self.seats.clone(), self.areas.clone(), self.types.clone());
+        if seats.is_empty() && areas.is_empty() {
+            seat_ids::seats_of(event, &[])?;
+        }
+        let code = Some(self.code.as_str()).filter(|code| !code.is_empty());
+        let chosen = format!("{seats:?} {areas:?} {types:?} {code:?}");
+        let chosen = hex::encode(&Sha256::digest(chosen)[..8]);
+        let cart = Cart { seats, areas, types, ..Cart::default() };
+        let key = IdempotencyKey(Some(format!("page-{nonce}-{chosen}")));
+        let request = key.request(&caller.subject, "POST /bookings");
+        bookings::hold(app, caller, event, cart, code, &request).await
+    }
+}
+
+/// Returns the page for a visitor who has just signed in as `caller` and wanted to go to `next`. Seats that they had
+/// chosen are held now. If they can't be, the event's page shows which are left.
+pub(crate) async fn go_on(app: &App, visitor: &Visitor, caller: &Caller, next: &str) -> String {
+    let Some((path, wish)) = next.split_once("&hold=") else { return next.to_owned() };
+    let parts = path.strip_prefix("/events/").and_then(|rest| rest.split_once('?'));
+    let Some((event, query)) = parts else { return path.to_owned() };
+    let (Ok(event), Ok(query)) = (find::event_id(event), Query::parse(query)) else {
+        return path.to_owned();
+    };
+    let (nonce, proof) = wish.split_once('-').unwrap_or((wish, ""));
+    if proof != visitor.proof(app, &format!("{path} {nonce}")) {
+        return path.to_owned();
+    }
+    match Choice::of_query(&query).hold(app, caller, event, nonce).await {
+        Ok(booking) => format!("/bookings/{}", booking.value.id),
+        Err(_) => path.to_owned(),
+    }
+}

@@ -1,0 +1,359 @@
+//! One event: what it is, its seats, and the form that holds them.
+
+use api_app::app::App;
+use api_app::auth::orders;
+use api_app::http::Path;
+use api_app::layout::Layout;
+use api_app::max_age::MaxAge;
+use api_app::seller::Seller;
+use api_app::{bill, find};
+use api_base::i18n::{number, t};
+use api_base::places::{AreaId, PlaceKind};
+use api_base::problem::Problem;
+use api_base::query::{Query, encode};
+use api_base::{events, money, place_counts, time};
+use api_routes::seat_ids::SEATS_MAX;
+use api_routes::seats;
+use axum::extract::State;
+use axum::response::Response;
+use maud::{Markup, html};
+use rowlock_client::types::{Event, SeatState, Seats};
+use rowlock_proto::ErrorCode;
+
+use crate::choice::Choice;
+use crate::frame::{self, Notice};
+use crate::order::place_words;
+use crate::redirects::{go_to, sign_in_first};
+use crate::visitor::{Sent, Visitor};
+use crate::waiting_room::Room;
+use crate::{picker, ticket_types};
+
+pub(crate) async fn show(
+    State(app): State<App>,
+    visitor: Visitor,
+    Path(id): Path<String>,
+    query: Query,
+) -> Result<Response, Problem> {
+    render(&app, &visitor, &id, &Choice::of_query(&query), None).await
+}
+
+async fn render(
+    app: &App,
+    visitor: &Visitor,
+    id: &str,
+    choice: &Choice,
+    notice: Option<&Notice>,
+) -> Result<Response, Problem> {
+    let id = find::event_id(id)?;
+    // After a refused form, the visitor has to see current seats to understand the reason.
+    let reads = MaxAge::usual(visitor.is_known || notice.is_some()).reads(app, id);
+    let found = seats::find(&reads, visitor.caller.as_ref()).await?;
+    let seats = &found.seats.value;
+    let event = &seats.event;
+    let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
+    let room = Room::before(&reads, visitor, event).await?;
+    let seller = Seller::of(app, event).await;
+    let terms = reads.read(|client| async move { client.terms(id, 0, 0).await }).await;
+    // If the fees can't be read, the shop sells on without their names.
+    let fees = terms.map(|found| found.value.fees).unwrap_or_default();
+    let fees = bill::on_top(&fees, &layout, &event.spec.currency);
+    let now_ms = time::now_ms();
+    let state = events::status(event, place_counts::places_left(event, now_ms), now_ms);
+    // A presale begins earlier, and its reserved places remain when all others are sold.
+    let has_presale = matches!(state, "UPCOMING" | "SOLD_OUT");
+    let may_hold = (state == "ON_SALE" || (has_presale && !choice.code.is_empty()))
+        && room.as_ref().is_none_or(Room::lets_in);
+    let section = choice.section.as_deref();
+    let held = visitor.held.filter(|(_, event)| *event == seats.event.id);
+    let takes_guests = orders::may_buy(app).is_ok();
+    let gone = gone(choice, seats, &layout);
+    let content = html! {
+        @if let Some((booking, _)) = held {
+            p.notice.above {
+                span { (t!("You hold places for this event. "))
+                    a href={ "/bookings/" (booking) } { (t!("Go on to the checkout")) } }
+            }
+        }
+        @if gone.is_empty() {
+            (frame::told(notice))
+        } @else {
+            (frame::notice(&t!(
+                "Someone was quicker. No longer free: {0}. Whatever else you chose is still chosen.",
+                gone.join("; ")
+            )))
+        }
+        (head(event, state, seller.as_ref()))
+        @if let Some(room) = &room { (room.sign(event.id)) }
+        @if may_hold {
+            (seat_form(visitor, (seats, &layout), choice, visitor.caller.is_some() || takes_guests))
+        } @else {
+            @if has_presale {
+                form method="get" action={ "/events/" (event.id) } {
+                    @if let Some(section) = section { input type="hidden" name="section" value=(section); }
+                    details {
+                        summary { (t!("Do you have an access code?")) }
+                        (access_code(""))
+                        button type="submit" { (t!("Choose seats")) }
+                    }
+                }
+            }
+            (picker::view(event, &layout, &seats.states, section, None))
+        }
+        (about(event, &fees, may_hold))
+    };
+    Ok(reads.told(frame::page(visitor, Notice::status_of(notice), &event.spec.name, &content)))
+}
+
+/// Name, date, venue and seller.
+fn head(event: &Event, state: &str, seller: Option<&Seller>) -> Markup {
+    let spec = &event.spec;
+    let places = place_counts::places(event);
+    let picture = Some(&spec.image_url).filter(|url| url.starts_with("https://"));
+    html! {
+        header.event-head {
+            @if let Some(picture) = picture { img.poster src=(picture) alt=""; }
+            div.stack.tight {
+                h1 { (spec.name) }
+                p.strong { (time::at_hall(spec.date_ms, &spec.time_zone)) }
+                p.soft { (spec.venue_name) ", " (spec.city)
+                    @if let Some(seller) = seller { " · " (seller.name()) }
+                }
+                @match state {
+                    "ON_SALE" => {
+                        // The number of free places is only shown once it is low.
+                        @if places.for_all().saturating_mul(4) < places.total {
+                            p { span.badge.warn { (t!("{0} of {1} tickets left", number(places.for_all()), number(places.total))) } }
+                        }
+                    }
+                    "UPCOMING" => {
+                        p.notice { (t!("The sale opens on {0}.", time::for_people(spec.sale_start_ms, &spec.time_zone))) }
+                    }
+                    "SOLD_OUT" => {
+                        p.notice.warn {
+                            span { strong { (t!("Sold out")) } " · "
+                                a href={ "/events/" (event.id) "/waitlist" } { (t!("Join the waitlist")) } }
+                        }
+                    }
+                    "PAUSED" => {
+                        p.notice.warn {
+                            span { strong { (t!("The sale is paused")) }
+                                @if !event.life.pause_reason.is_empty() { ": " (event.life.pause_reason) } }
+                        }
+                    }
+                    "CANCELLED" => { p.notice.danger { strong { (t!("Cancelled")) } } }
+                    "DRAFT" => { p.notice.warn { (t!("Draft: only organisers see this.")) } }
+                    _ => { p.notice { (t!("This event is over.")) } }
+                }
+            }
+        }
+    }
+}
+
+/// Returns all other details. They stand below the seats, which come first on a phone.
+fn about(event: &Event, fees: &str, may_hold: bool) -> Markup {
+    let (spec, life) = (&event.spec, &event.life);
+    let clock = |ms| time::soon(ms, &spec.time_zone);
+    let place = format!("{}, {}, {}", spec.venue_name, spec.city, spec.country);
+    let map = match spec.position_e6 {
+        Some((latitude, longitude)) => {
+            let (latitude, longitude) = (degrees(latitude), degrees(longitude));
+            format!("?mlat={latitude}&mlon={longitude}#map=17/{latitude}/{longitude}")
+        }
+        None => format!("search?query={}", encode(&place)),
+    };
+    html! {
+        section.about.stack {
+            @if may_hold {
+                p { (t!("Not enough seats together? "))
+                    a href={ "/events/" (event.id) "/waitlist" } { (t!("Join the waitlist")) } }
+            }
+            @if !fees.is_empty() { p #fees { (fees) } }
+            h2 { (t!("About the event")) }
+            @if !spec.description.is_empty() { p.lines { (spec.description) } }
+            dl.facts {
+                @if life.doors_before_ms != 0 {
+                    dt { (t!("Doors")) } dd { (clock(spec.date_ms.saturating_sub(life.doors_before_ms))) }
+                }
+                dt { (t!("Begins")) } dd { (time::for_people(spec.date_ms, &spec.time_zone)) }
+                @if life.lasts_ms != 0 {
+                    dt { (t!("Ends")) } dd { (clock(spec.date_ms.saturating_add(life.lasts_ms))) }
+                }
+                dt { (t!("Where")) }
+                dd { (place) " · "
+                    a href={ "https://www.openstreetmap.org/" (map) } target="_blank" rel="noopener noreferrer" { (t!("Map")) } }
+            }
+        }
+    }
+}
+
+/// Formats millionths of a degree as maps expect them.
+fn degrees(millionths: i64) -> String {
+    let sign = if millionths < 0 { "-" } else { "" };
+    let millionths = millionths.unsigned_abs();
+    format!("{sign}{}.{:06}", millionths / 1_000_000, millionths % 1_000_000)
+}
+
+fn access_code(code: &str) -> Markup {
+    html! {
+        label { (t!("Access code")) input name="code" maxlength="64" value=(code) autocomplete="off"; }
+    }
+}
+
+/// `may_hold`: the visitor need not sign in first.
+fn seat_form(
+    visitor: &Visitor,
+    (seats, layout): (&Seats, &Layout),
+    choice: &Choice,
+    may_hold: bool,
+) -> Markup {
+    let (event, section) = (&seats.event, choice.section.as_deref());
+    let stands = section.is_none() && !layout.map.areas.is_empty();
+    html! {
+        form.seats method="post" action={ "/events/" (event.id) "/hold" } {
+            (frame::form_token(visitor))
+            (frame::nonce())
+            @if let Some(section) = section { input type="hidden" name="section" value=(section); }
+            div.choosing {
+                @if layout.map.seat_count() > 0 {
+                    (picker::view(event, layout, &seats.states, section, Some(choice)))
+                }
+                @if stands {
+                    (standing(event, layout, &choice.areas))
+                } @else {
+                    @for (area, count) in &choice.areas {
+                        input type="hidden" name=(AreaId::new(event.id, *area)) value=(count);
+                    }
+                }
+                details open[!choice.code.is_empty()] {
+                    summary { (t!("Do you have an access code?")) }
+                    (access_code(&choice.code))
+                }
+            }
+            // Without a script there is nothing to hold before a section is chosen.
+            div.bar hidden[!stands && !picker::shows_seats(layout, section) && choice.seats.is_empty()] {
+                output #chosen { (t!("Choose your seats")) }
+                button.main type="submit" {
+                    @if may_hold { (t!("Go to checkout")) } @else { (t!("Sign in to hold seats")) }
+                }
+            }
+            @if may_hold && visitor.caller.is_none() {
+                noscript { button.text type="submit" name="account" value="1" { (t!("Sign in first")) } }
+            }
+        }
+    }
+}
+
+/// Returns the fields for the number of places in each area without seats.
+fn standing(event: &Event, layout: &Layout, chosen: &[(u32, u32)]) -> Markup {
+    let areas = (0..).zip(layout.map.areas.iter().zip(&event.areas));
+    html! {
+        fieldset.standing {
+            legend { (t!("Standing")) }
+            @for (index, (area, counts)) in areas {
+                @let price = event.spec.prices.get(usize::from(area.category)).copied().unwrap_or(0);
+                @let wanted = chosen.iter().find(|(area, _)| *area == index).map_or(0, |(_, count)| *count);
+                label {
+                    span { (area.name) " · " (money::for_people(price, &event.spec.currency)) " · "
+                        (t!("{0} left", number(counts.available()))) }
+                    input type="number" name=(AreaId::new(event.id, index)) min="0" inputmode="numeric"
+                        max=(counts.available()) value=(wanted.min(counts.available()))
+                        data-area=(index) data-price=(price);
+                }
+            }
+        }
+    }
+}
+
+/// Names the chosen places that are gone, in words for people.
+fn gone(choice: &Choice, seats: &Seats, layout: &Layout) -> Vec<String> {
+    let state = |seat: u32| usize::try_from(seat).ok().and_then(|seat| seats.states.get(seat));
+    let taken = |seat: &&u32| state(**seat).is_some_and(|it| *it != SeatState::Available);
+    let taken = choice.seats.iter().filter(taken);
+    let taken = taken.map(|&seat| place_words(layout, PlaceKind::Seat(seat)));
+    let full = choice.areas.iter().filter_map(|&(area, wanted)| {
+        let left = seats.event.areas.get(usize::try_from(area).ok()?)?.available();
+        (left < wanted).then(|| t!("{0} (only {1} left)", layout.area_name(area), left))
+    });
+    taken.chain(full).collect()
+}
+
+/// Holds what was chosen, and goes on to the checkout.
+pub(crate) async fn hold(
+    State(app): State<App>,
+    Path(id): Path<String>,
+    sent: Sent,
+) -> Result<Response, Problem> {
+    let (visitor, nonce) = (&sent.visitor, sent.get("nonce"));
+    let event = find::event_id(&id)?;
+    let (choice, checked) = Choice::of_form(&sent, event);
+    if let Some(section) = sent.find("to") {
+        // The visitor wants to see another section, and keeps the chosen places.
+        let section = Some(section.to_owned()).filter(|section| !section.is_empty());
+        return Ok(go_to(&Choice { section, ..choice }.path(event)));
+    }
+    let count = choice.places().take(SEATS_MAX + 1).count();
+    if checked.is_ok()
+        && choice.types.is_empty()
+        && (1..=SEATS_MAX).contains(&count)
+        && let Some(page) = ticket_types::ask(&app, visitor, &id, (&choice, nonce), None).await?
+    {
+        return Ok(page);
+    }
+    let held = match (checked, &visitor.caller) {
+        (Err(problem), _) => Err(problem),
+        (Ok(()), None) if orders::may_buy(&app).is_err() || !sent.get("account").is_empty() => {
+            return Ok(sign_in_first(&choice.path_to_hold(&app, visitor, event, nonce)));
+        }
+        // Holds the seats first. The checkout then asks who the buyer is.
+        (Ok(()), None) => choice.hold(&app, &visitor.guest(&app, nonce), event, nonce).await,
+        (Ok(()), Some(caller)) => choice.hold(&app, caller, event, nonce).await,
+    };
+    match held {
+        Ok(held) => {
+            let mut response = go_to(&format!("/bookings/{}", held.value.id));
+            if visitor.caller.is_none() {
+                // If an earlier copy of this form made the hold, it may have a buyer by now.
+                let now = app.inventory.booking(held.value.id).await;
+                let now = now.map_err(|error| Problem::from(error).once_done())?.value;
+                let email = orders::address(&now).unwrap_or_default();
+                visitor.remember_order(&mut response, &orders::token(&app, now.id, email));
+            }
+            Ok(response)
+        }
+        Err(problem)
+            if matches!(
+                problem.code,
+                ErrorCode::TicketTypeLimit
+                    | ErrorCode::TicketTypeUnknown
+                    | ErrorCode::CapacityReached
+            ) =>
+        {
+            let again = (&choice, nonce);
+            match ticket_types::ask(&app, visitor, &id, again, Some(&problem)).await? {
+                Some(page) => Ok(page),
+                None => render(&app, visitor, &id, &choice, Some(&Notice::from(&problem))).await,
+            }
+        }
+        Err(problem) => {
+            let words = match problem.code {
+                ErrorCode::SeatTaken => {
+                    t!("Someone was quicker, and gave the seats back: try again.")
+                }
+                ErrorCode::NoSeats => t!("Choose at least one seat."),
+                ErrorCode::QueuePassNeeded => t!("It is not your turn, or not any more."),
+                ErrorCode::SingleSeatLeft => {
+                    t!("Please don't leave a single empty seat: try the seat next to it.")
+                }
+                ErrorCode::SeatKept | ErrorCode::QuotaKept => {
+                    t!("These seats are reserved for people with an access code.")
+                }
+                _ => "",
+            };
+            let mut notice = Notice::from(&problem);
+            if !words.is_empty() {
+                words.clone_into(&mut notice.words);
+            }
+            render(&app, visitor, &id, &choice, Some(&notice)).await
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! The list of events, and the search above it.
+
+use std::sync::Arc;
+
+use api_app::app::App;
+use api_base::i18n::t;
+use api_base::money::{self, Decimal};
+use api_base::position::with_age;
+use api_base::problem::Problem;
+use api_base::query::Query;
+use api_base::{events, time};
+use api_routes::search;
+use api_search::{Availability, Hit, Sort, Wanted};
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use maud::{Markup, html};
+use rowlock_client::types::Event;
+
+use crate::frame;
+use crate::visitor::Visitor;
+
+pub(crate) async fn list(
+    State(app): State<App>,
+    visitor: Visitor,
+    query: Query,
+) -> Result<Response, Problem> {
+    let mut wanted = Wanted::of(&query, time::now_ms())?;
+    if query.get("sort").is_none() {
+        wanted.sort = Sort::Date;
+    }
+    let found = search::found(&app, wanted.clone()).await?;
+    let mut cards = Vec::with_capacity(found.hits.len());
+    for hit in &found.hits {
+        // If the event can't be read now, the index still knows enough to show it.
+        let event = app.events.get(&app.replicas, hit.id).await.ok();
+        cards.push((hit, event));
+    }
+    let content = html! {
+        h1 { (t!("Events")) }
+        (search_form(&app, &query))
+        (hits(&cards, query.get("date_from").is_some()))
+        (pagination(&query, &wanted, found.total))
+    };
+    let page = frame::page(&visitor, StatusCode::OK, t!("Events"), &content);
+    Ok(with_age(page, app.index.age()))
+}
+
+fn search_form(app: &App, query: &Query) -> Markup {
+    let (cities, categories) = app.index.choices();
+    let chosen = |name: &str| query.get(name).unwrap_or("").to_owned();
+    let filters = ["city", "category", "date_from", "date_to", "price_max"];
+    let is_filtered = filters.iter().any(|name| !chosen(name).is_empty());
+    html! {
+        form.search method="get" action="/" role="search" {
+            input type="search" name="q" value=(chosen("q")) placeholder=(t!("Artist, work, venue…")) aria-label=(t!("Search"));
+            button.main type="submit" { (t!("Search")) }
+            details open[is_filtered] {
+                summary { (t!("City, date and price")) }
+                div.filters {
+                    label { (t!("City")) select name="city" {
+                        option value="" { (t!("Anywhere")) }
+                        @for city in &cities { option value=(city) selected[*city == chosen("city")] { (city) } }
+                    } }
+                    label { (t!("Category")) select name="category" {
+                        option value="" { (t!("All")) }
+                        @for category in &categories {
+                            option value=(category) selected[*category == chosen("category")] { (category) }
+                        }
+                    } }
+                    label { (t!("From")) input type="date" name="date_from" value=(chosen("date_from")); }
+                    label { (t!("To")) input type="date" name="date_to" value=(chosen("date_to")); }
+                    label { (t!("Price up to")) input type="number" name="price_max" min="0" step="any" value=(chosen("price_max")); }
+                }
+            }
+        }
+    }
+}
+
+/// Search results, each with its event as it is now.
+type Cards<'a> = [(&'a Hit, Option<Arc<Event>>)];
+
+fn hits(found: &Cards<'_>, dated: bool) -> Markup {
+    html! {
+        @if found.is_empty() {
+            p.empty {
+                @if dated {
+                    (t!("No events match your search. "))
+                } @else {
+                    (t!("No upcoming events match your search. "))
+                }
+                a href="/" { (t!("Clear filters")) }
+            }
+        }
+        ul.plain.events {
+            @for (found, event) in found { li { (hit(found, event.as_deref())) } }
+        }
+    }
+}
+
+/// Returns true if tickets can be bought, a word for the sale, and its style. The word is empty if the event is on
+/// sale and many tickets are left.
+fn state(hit: &Hit, event: Option<&Event>) -> (bool, String, &'static str) {
+    let left = u32::from(hit.availability != Availability::SoldOut);
+    let status = event.map(|event| events::status(event, left, time::now_ms()));
+    let (can_buy, word, look) = match (status, event) {
+        (Some("UPCOMING"), Some(event)) => {
+            let opens = time::short_day(event.spec.sale_start_ms, &event.spec.time_zone);
+            return (false, t!("On sale from {0}", opens), "");
+        }
+        (Some("PAUSED"), _) => (false, t!("Sale paused"), ""),
+        (Some("CANCELLED"), _) => (false, t!("Cancelled"), "danger"),
+        (Some("ENDED"), Some(event)) if is_on(event) => (false, t!("Now on"), ""),
+        (Some("ENDED"), _) => (false, t!("Over"), ""),
+        _ => match hit.availability {
+            Availability::High => (true, "", ""),
+            Availability::Medium => (true, t!("Selling fast"), "warn"),
+            Availability::Low => (true, t!("Few left"), "danger"),
+            Availability::SoldOut => (false, t!("Sold out"), ""),
+        },
+    };
+    (can_buy, word.to_owned(), look)
+}
+
+/// True while the event takes place, though tickets may no longer be sold.
+fn is_on(event: &Event) -> bool {
+    let (begins_ms, now_ms) = (event.spec.date_ms, time::now_ms());
+    (begins_ms..begins_ms.saturating_add(event.life.lasts_ms)).contains(&now_ms)
+}
+
+/// A day as a leaf of a calendar. The same is said in words beside it.
+pub(crate) fn leaf(ms: u64, zone: &str) -> Markup {
+    let [weekday, day, month] = time::leaf(ms, zone);
+    html! { span.leaf aria-hidden="true" { span { (weekday) } b { (day) } span { (month) } } }
+}
+
+fn hit(hit: &Hit, event: Option<&Event>) -> Markup {
+    let card = hit.card.read();
+    let price = |amount: &money::Amount| {
+        let minor = Decimal::from_text(amount.digits()).minor(&card.currency).unwrap_or(0);
+        money::brief(minor, &card.currency)
+    };
+    let (min, max) = (price(&card.price_range.min), price(&card.price_range.max));
+    let (can_buy, word, look) = state(hit, event);
+    let begins_ms = time::parse(&card.date).unwrap_or(0);
+    html! {
+        a.event href={ "/events/" (hit.id) } {
+            (leaf(begins_ms, &card.time_zone))
+            span.what {
+                span.title { (card.name) }
+                span { (time::at_hall(begins_ms, &card.time_zone)) }
+                span.soft { (card.venue) ", " (card.city) }
+            }
+            span.price {
+                span.strong { @if max == min { (min) } @else { (t!("from {0}", min)) } }
+                @if !word.is_empty() { span class={ "badge " (look) } { (word) } }
+                @if can_buy { span.button { (t!("Tickets")) } }
+            }
+            @if let Some(picture) = card.image_url.as_deref().filter(|url| url.starts_with("https://")) {
+                img.picture src=(picture) alt="" loading="lazy" width="96" height="72";
+            }
+        }
+    }
+}
+
+fn pagination(query: &Query, wanted: &Wanted, total: usize) -> Markup {
+    let pages = total.div_ceil(wanted.limit);
+    let link = |page: usize| format!("/?{}", query.with("page", &page.to_string()));
+    html! {
+        @if pages > 1 {
+            nav.pages aria-label=(t!("Pages")) {
+                @if wanted.page > 1 { a.button href=(link(wanted.page - 1)) { (t!("← Earlier")) } }
+                span { (t!("Page {0} of {1}", wanted.page, pages)) }
+                @if wanted.page < pages { a.button href=(link(wanted.page + 1)) { (t!("Later →")) } }
+            }
+        }
+    }
+}

@@ -1,0 +1,233 @@
+//! A seat map in few bytes, for the script that draws it (`web/shop/hall.js`).
+//!
+//! Positions are in centimetres: the first of a row, then the steps from seat to seat. Numbers that count, and marks
+//! and categories that all seats of a row share, are written once. 20,000 seats take about 30 kB on the wire.
+
+use std::iter::once;
+
+use api_app::access;
+use api_app::app::App;
+use api_app::http::cache::{self, Keep};
+use api_app::http::{Path, gzip};
+use api_app::layout::Layout;
+use api_base::problem::Problem;
+use axum::extract::State;
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use flate2::Compression;
+use rowlock_client::types::{Event, SeatState};
+use rowlock_proto::seat_map::{Row, SeatMap};
+use serde::Serialize;
+
+use crate::visitor::Visitor;
+
+const MM: i32 = 10;
+
+#[derive(Serialize)]
+struct HallView<'a> {
+    /// Name and colour.
+    categories: Vec<(&'a str, String)>,
+    focus: Option<(i32, i32)>,
+    /// Name, category, capacity, left, top, width, height.
+    areas: Vec<(&'a str, u8, u32, i32, i32, u32, u32)>,
+    sections: Vec<SectionView<'a>>,
+}
+
+#[derive(Serialize)]
+struct SectionView<'a> {
+    name: &'a str,
+    rows: Vec<RowView<'a>>,
+}
+
+/// Label, steps to the right and down, numbers, categories, and marks if there are any.
+#[derive(Serialize)]
+struct RowView<'a>(&'a str, Vec<i32>, Vec<i32>, Numbers<'a>, Vec<u8>, Option<Vec<u8>>);
+
+#[derive(Debug, PartialEq, Eq, Serialize)]
+#[serde(untagged)]
+enum Numbers<'a> {
+    /// The first number, and the step to the next.
+    Counted(u32, i64),
+    Named(Vec<&'a str>),
+}
+
+impl<'a> Numbers<'a> {
+    fn of(labels: Vec<&'a str>) -> Self {
+        let read = |label: &&str| {
+            let number: Option<u32> = label.parse().ok();
+            // A number that is written differently, such as 007, is a name.
+            number.filter(|number| number.to_string() == **label)
+        };
+        let numbers: Option<Vec<u32>> = labels.iter().map(read).collect();
+        let Some([first, rest @ ..]) = numbers.as_deref() else { return Self::Named(labels) };
+        let step = rest.first().map_or(1, |second| i64::from(*second) - i64::from(*first));
+        let mut pairs = numbers.iter().flatten().zip(rest);
+        if pairs.all(|(one, next)| i64::from(*next) - i64::from(*one) == step) {
+            Self::Counted(*first, step)
+        } else {
+            Self::Named(labels)
+        }
+    }
+}
+
+/// The first position, and the steps from each to the next.
+fn steps(positions: impl Iterator<Item = i32> + Clone) -> Vec<i32> {
+    let positions = positions.map(|mm| mm / MM);
+    let before = once(0).chain(positions.clone());
+    positions.zip(before).map(|(now, before)| now - before).collect()
+}
+
+impl<'a> RowView<'a> {
+    fn of(row: &'a Row) -> Self {
+        let seats = &row.seats;
+        let mut categories: Vec<u8> = seats.iter().map(|seat| seat.category).collect();
+        if categories.windows(2).all(|pair| pair[0] == pair[1]) {
+            categories.truncate(1);
+        }
+        let marks = seats.iter().any(|seat| seat.flags != 0);
+        Self(
+            &row.label,
+            steps(seats.iter().map(|seat| seat.x_mm)),
+            steps(seats.iter().map(|seat| seat.y_mm)),
+            Numbers::of(seats.iter().map(|seat| seat.label.as_str()).collect()),
+            categories,
+            marks.then(|| seats.iter().map(|seat| seat.flags).collect()),
+        )
+    }
+}
+
+impl<'a> HallView<'a> {
+    fn of(map: &'a SeatMap) -> Self {
+        let categories = map.categories.iter();
+        let sections = map.sections.iter();
+        Self {
+            categories: categories.map(|it| (&*it.name, format!("#{:06x}", it.colour))).collect(),
+            focus: map.focus_mm.map(|(x, y)| (x / MM, y / MM)),
+            areas: map
+                .areas
+                .iter()
+                .map(|it| {
+                    let (width, height) = (it.width_mm / 10, it.height_mm / 10);
+                    let (x, y) = (it.x_mm / MM, it.y_mm / MM);
+                    (&*it.name, it.category, it.capacity, x, y, width, height)
+                })
+                .collect(),
+            sections: sections
+                .map(|it| SectionView {
+                    name: &it.name,
+                    rows: it.rows.iter().map(RowView::of).collect(),
+                })
+                .collect(),
+        }
+    }
+}
+
+/// Address of an event's map, for the script. It contains the map's hash, so browsers cache it for good.
+pub(crate) fn path(event: &Event) -> String {
+    format!("/events/{}/hall/{}", event.id, event.spec.map)
+}
+
+/// Returns one letter for each seat: A if it is free.
+pub(crate) fn letters(states: &[SeatState]) -> String {
+    let letter = |state: &SeatState| if *state == SeatState::Available { 'A' } else { '-' };
+    states.iter().map(letter).collect()
+}
+
+pub(crate) async fn show(
+    State(app): State<App>,
+    visitor: Visitor,
+    Path((id, hash)): Path<(String, String)>,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    let event = access::known_event(&app, &id, visitor.caller.as_ref()).await?;
+    let map = event.spec.map;
+    if hash != map.to_string() {
+        return Err(Problem::nothing_here());
+    }
+    let layout = app.layouts.get(&app.inventory, event.id.slot(), map).await?;
+    let is_packed = gzip::is_read(&headers);
+    let tag = format!("\"{map}-hall{}\"", if is_packed { "-gzip" } else { "" });
+    let draw = move || {
+        let hall = written(&layout)?;
+        Ok(if is_packed { gzip::pack(&hall, Compression::best()) } else { hall })
+    };
+    let drawn = app.drawings.get(&tag, draw).await?;
+    let response = ([(header::CONTENT_TYPE, "application/json")], drawn).into_response();
+    let mut response = cache::keep(&headers, response, &tag, Keep::Forever);
+    if is_packed && response.status() == StatusCode::OK {
+        let gzip = HeaderValue::from_static("gzip");
+        response.headers_mut().insert(header::CONTENT_ENCODING, gzip);
+    }
+    response.headers_mut().insert(header::VARY, HeaderValue::from_static("accept-encoding"));
+    Ok(response)
+}
+
+fn written(layout: &Layout) -> serde_json::Result<Vec<u8>> {
+    serde_json::to_vec(&HallView::of(&layout.map))
+}
+
+#[cfg(test)]
+mod tests {
+    use rowlock_proto::seat_map::{Category, Seat, Section, Shape};
+
+    use super::*;
+
+    /// An arena of 20,000 seats in arcs, as regular as real ones.
+    fn arena() -> SeatMap {
+        let seat = |row: u32, place: u32| {
+            let (row, place) = (f64::from(row), f64::from(place));
+            let (angle, radius) = (place / 125.0 * std::f64::consts::TAU, 20_000.0 + row * 850.0);
+            #[expect(clippy::cast_possible_truncation, reason = "a hall is small")]
+            let at = |way: f64| (way * radius) as i32 + 90_000;
+            (at(angle.cos()), at(angle.sin()))
+        };
+        let rows = |section: u32| {
+            (0..40).map(move |row| Row {
+                label: (row + 1).to_string(),
+                shape: Shape::Line,
+                seats: (0..25)
+                    .map(|place| {
+                        let (x_mm, y_mm) = seat(row, section % 5 * 25 + place);
+                        let category = u8::from(row > 20);
+                        let label = (place + 1).to_string();
+                        Seat { label, x_mm, y_mm, category, flags: 0 }
+                    })
+                    .collect(),
+            })
+        };
+        let section =
+            |number: u32| Section { name: format!("Block {number}"), rows: rows(number).collect() };
+        let category = |name: &str| Category { name: name.to_owned(), colour: 0x0033_6699 };
+        SeatMap {
+            width_mm: 180_000,
+            height_mm: 180_000,
+            focus_mm: Some((90_000, 90_000)),
+            categories: vec![category("Lower"), category("Upper")],
+            sections: (0..20).map(section).collect(),
+            areas: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn a_map_of_20000_seats_is_small() {
+        let layout = Layout::new(arena());
+        assert_eq!(layout.map.seat_count(), 20_000);
+        let packed = gzip::pack(&written(&layout).unwrap(), Compression::best()).len();
+        assert!(packed < 120_000, "{packed}");
+    }
+
+    #[test]
+    fn numbers_are_counted_where_they_can_be() {
+        let of = |labels: &[&'static str]| Numbers::of(labels.to_vec());
+        assert_eq!(of(&["7"]), Numbers::Counted(7, 1));
+        assert_eq!(of(&["9", "7", "5"]), Numbers::Counted(9, -2));
+        for named in [&["1", "2", "4"][..], &["01", "02"], &["A1"], &[]] {
+            assert_eq!(of(named), Numbers::Named(named.to_vec()));
+        }
+    }
+
+    #[test]
+    fn positions_are_steps() {
+        assert_eq!(steps([1_000, 1_500, 1_495, -20].into_iter()), [100, 50, -1, -151]);
+    }
+}

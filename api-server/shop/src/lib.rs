@@ -1,0 +1,155 @@
+//! The shop's pages, which work without scripts. Scripts only add comfort: seats that change live, and a clock that
+//! counts down.
+//!
+//! Owns: what is shown and the forms. Must not: do anything that the API can't; both call the same
+//! functions. Sessions are the API's own tokens in a cookie that scripts can't read; every form
+//! carries a token of ours, so that no other site can send it.
+
+mod account;
+mod booking;
+mod booking_page;
+mod cards;
+mod challenge;
+mod checkout;
+mod choice;
+mod email_links;
+mod event;
+mod events;
+mod forms;
+mod frame;
+mod guest;
+mod hall;
+mod invitation;
+mod language;
+mod more_time;
+mod my_tickets;
+mod order;
+mod paid;
+mod pay;
+mod picker;
+mod redirects;
+mod reference;
+mod returns;
+mod ticket_types;
+mod visitor;
+mod waiting;
+mod waiting_room;
+mod waitlist;
+pub mod web;
+
+use api_app::app::App;
+use api_app::http::handler::{get, post};
+use api_app::http::path::BASE;
+use api_app::http::rate_limit;
+use api_app::risk_checks;
+use api_base::i18n::{Language, refusal, t};
+use api_base::problem::MEDIA_TYPE;
+use axum::Router;
+use axum::body::Body;
+use axum::extract::Request;
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::Response;
+use rowlock_proto::ErrorCode;
+use serde_json::Value;
+
+pub use self::redirects::RETURN_PATH;
+
+const PROBLEM_BYTES_MAX: usize = 256 << 10;
+
+/// Requests for pages count towards the same limits of users and addresses as those to the API.
+pub fn router(app: &App) -> Router<App> {
+    Router::new()
+        .route("/", get(events::list))
+        .route("/events/{eventId}", get(event::show))
+        .route("/events/{eventId}/hall/{hash}", get(hall::show))
+        .route("/events/{eventId}/hold", get(redirects::up).merge(post(event::hold)))
+        .route("/events/{eventId}/queue", get(waiting_room::show))
+        .route("/events/{eventId}/queue/enter", get(redirects::up).merge(post(waiting_room::enter)))
+        .route("/events/{eventId}/queue/leave", get(redirects::up).merge(post(waiting_room::leave)))
+        .route("/events/{eventId}/waitlist", get(waitlist::show))
+        .route("/events/{eventId}/waitlist/join", get(redirects::up).merge(post(waitlist::join)))
+        .route("/events/{eventId}/waitlist/leave", get(redirects::up).merge(post(waitlist::leave)))
+        .route(
+            "/events/{eventId}/waitlist/accept",
+            get(redirects::up).merge(post(waitlist::accept)),
+        )
+        .route("/bookings", get(my_tickets::list))
+        .route("/bookings/{bookingId}", get(booking::show))
+        .route("/bookings/{bookingId}/tickets.pdf", get(booking::paper))
+        .route("/bookings/{bookingId}/visit.ics", get(booking::visit))
+        .route("/bookings/{bookingId}/receipt.pdf", get(booking::receipt))
+        .route("/bookings/{bookingId}/extend", get(redirects::up).merge(post(booking::extend)))
+        .route("/bookings/{bookingId}/pay", get(redirects::up).merge(post(pay::pay)))
+        .route("/bookings/{bookingId}/buyer", get(redirects::up).merge(post(guest::introduce)))
+        .route("/bookings/{bookingId}/promotion", get(redirects::up).merge(post(booking::promote)))
+        .route(
+            "/bookings/{bookingId}/ticket-types",
+            get(ticket_types::show).merge(post(ticket_types::set)),
+        )
+        .route("/bookings/{bookingId}/release", get(redirects::up).merge(post(booking::release)))
+        .route("/bookings/{bookingId}/return", get(redirects::up).merge(post(booking::give_back)))
+        .route("/orders/{token}", get(guest::open))
+        .route("/find-booking", get(guest::find_form).merge(post(guest::find)))
+        .route(RETURN_PATH, get(paid::come_back))
+        .route("/tickets/{ticketId}", get(booking::show_ticket))
+        .route(
+            "/sandbox/challenges/{paymentId}",
+            get(challenge::show).merge(post(challenge::answer)),
+        )
+        .route("/reference", get(reference::show))
+        .route("/language/{language}", get(language::choose))
+        .route("/sign-in", get(account::sign_in_form).merge(post(account::sign_in)))
+        .route("/register", get(account::register_form).merge(post(account::register)))
+        .route("/sign-out", get(redirects::up).merge(post(account::sign_out)))
+        .route("/verify-email", get(email_links::verify_form).merge(post(email_links::verify)))
+        .route(
+            "/forgotten-password",
+            get(email_links::forgotten_form).merge(post(email_links::forgotten)),
+        )
+        .route("/reset-password", get(email_links::reset_form).merge(post(email_links::reset)))
+        .route("/join", get(invitation::form).merge(post(invitation::accept)))
+        .layer((
+            from_fn_with_state(app.clone(), visitor::present),
+            from_fn_with_state(app.limiter.clone(), rate_limit::layer),
+            from_fn_with_state(app.clone(), risk_checks::layer),
+        ))
+}
+
+/// Uses the reader's language in pages, letters and documents; programs get the same from the API in all languages.
+/// Shows problems outside the API as pages, to clients that want pages.
+pub async fn problem_as_page(request: Request, next: Next) -> Response {
+    let language = Language::wanted(request.headers());
+    let wants_page = !request.uri().path().starts_with(BASE)
+        && request
+            .headers()
+            .get(header::ACCEPT)
+            .and_then(|value| value.to_str().ok())
+            .is_some_and(|accept| accept.contains("text/html"));
+    let response = language.spoken_by(next.run(request)).await;
+    let is_problem = response
+        .headers()
+        .get(header::CONTENT_TYPE)
+        .is_some_and(|kind| kind.as_bytes() == MEDIA_TYPE.as_bytes());
+    if !wants_page || !is_problem {
+        return response;
+    }
+    let (mut parts, body) = response.into_parts();
+    let read = axum::body::to_bytes(body, PROBLEM_BYTES_MAX).await.unwrap_or_default();
+    let problem: Value = serde_json::from_slice(&read).unwrap_or_default();
+    let word = |name: &str| problem.get(name).and_then(Value::as_str).unwrap_or("").to_owned();
+    let code = ErrorCode::ALL.iter().find(|code| code.as_str() == word("code"));
+    let page = language.say(|| {
+        if parts.status == StatusCode::NOT_FOUND {
+            return frame::problem(t!("Page not found"), t!("The link may be old or incomplete."));
+        }
+        let detail = code.map_or_else(|| word("detail"), |code| refusal(*code, &word("detail")));
+        let title =
+            if language == Language::English { word("title") } else { t!("Sorry").to_owned() };
+        frame::problem(&title, &detail)
+    });
+    let kind = HeaderValue::from_static("text/html; charset=utf-8");
+    parts.headers.insert(header::CONTENT_TYPE, kind);
+    parts.headers.remove(header::CONTENT_LENGTH);
+    Response::from_parts(parts, Body::from(page.into_string()))
+}

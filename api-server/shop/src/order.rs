@@ -1,0 +1,76 @@
+//! Summary of a booking: the event, its places, and what they cost.
+
+use api_app::bill;
+use api_app::layout::{Layout, SeatLabel};
+use api_app::seller::Seller;
+use api_base::i18n::t;
+use api_base::places::{PlaceKind, places};
+use api_base::{money, time};
+use maud::{Markup, html};
+use rowlock_client::terms::Fee;
+use rowlock_client::types::{Booking, Event};
+
+/// The event, when and where it is, and who sells it.
+pub(crate) fn head(event: &Event, seller: Option<&Seller>) -> Markup {
+    let spec = &event.spec;
+    html! {
+        div.stack.tight {
+            h2 { a.quiet href={ "/events/" (event.id) } { (spec.name) } }
+            p.strong { (time::at_hall(spec.date_ms, &spec.time_zone)) }
+            p.soft { (spec.venue_name) ", " (spec.city)
+                @if let Some(seller) = seller { " · " (seller.name()) }
+            }
+        }
+    }
+}
+
+/// A line for each place, fee and discount, and the total.
+pub(crate) fn bill(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Markup {
+    let amount = |minor: i128| money::for_people(minor, &booking.currency);
+    html! {
+        table.bill {
+            tbody {
+                @for place in places(booking) {
+                    tr {
+                        td {
+                            (place_markup(layout, place.kind))
+                            @if !place.ticket_type.is_empty() { " · " (place.ticket_type) }
+                        }
+                        td.number { (amount(place.price.into())) }
+                    }
+                }
+                @for line in bill::lines(booking, layout, fees) {
+                    tr { td { (line.name) } td.number { (amount(line.minor)) } }
+                }
+            }
+            tfoot {
+                // In one cell, since its large letters would otherwise narrow the column of the places above.
+                tr { td colspan="2" { div.total { (t!("Total")) span.number { (amount(booking.total.into())) } } } }
+                @for line in bill::included(booking) {
+                    tr.small.soft { td { (line.name) } td.number { (amount(line.minor)) } }
+                }
+            }
+        }
+    }
+}
+
+/// Keeps the name of a seat on one line.
+fn place_markup(layout: &Layout, kind: PlaceKind) -> Markup {
+    match kind {
+        PlaceKind::Seat(seat) => {
+            let label = SeatLabel::of(layout, seat);
+            html! { (label.section) " · " span.nowrap { (t!("row {0} · seat {1}", label.row, label.marked_number)) } }
+        }
+        PlaceKind::Area(area) => html! { (layout.area_name(area)) },
+    }
+}
+
+pub(crate) fn place_words(layout: &Layout, kind: PlaceKind) -> String {
+    match kind {
+        PlaceKind::Seat(seat) => {
+            let label = SeatLabel::of(layout, seat);
+            t!("{0} · row {1} · seat {2}", label.section, label.row, label.marked_number)
+        }
+        PlaceKind::Area(area) => layout.area_name(area).to_owned(),
+    }
+}

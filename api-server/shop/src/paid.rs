@@ -1,0 +1,84 @@
+//! The page to which PayPal or a bank sends customers back. It continues the payment at once, and leads the customer
+//! to the tickets. Opening it proves nothing, and does no harm if somebody else does: the provider is asked what the
+//! customer has agreed to.
+
+use api_app::access;
+use api_app::app::App;
+use api_app::payment::pay::declined;
+use api_app::payment::reconcile::settle;
+use api_base::i18n::t;
+use api_base::problem::Problem;
+use api_base::query::Query;
+use api_payments::provider::Error;
+use api_payments::saga::Look;
+use api_payments::test_mode::marked;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_client::types::BookingState;
+use rowlock_proto::ErrorCode;
+
+use crate::booking_page::render;
+use crate::frame::Notice;
+use crate::redirects::{RETURN_PATH, go_to, sign_in_first};
+use crate::visitor::Visitor;
+
+pub(crate) async fn come_back(
+    State(app): State<App>,
+    visitor: Visitor,
+    query: Query,
+) -> Result<Response, Problem> {
+    const BOOKING: &str = "booking";
+    // Stripe only names its intent.
+    const INTENT: &str = "payment_intent";
+    let named = [BOOKING, INTENT].into_iter().find_map(|name| Some((name, query.get(name)?)));
+    let (name, id) = named.ok_or_else(Problem::booking_not_found)?;
+    let sign_in = || Ok(sign_in_first(&format!("{RETURN_PATH}?{name}={id}")));
+    if !visitor.is_somebody() {
+        return sign_in();
+    }
+    let booking = if name == BOOKING { id.to_owned() } else { booking_of(&app, id).await? };
+    let Some(caller) = visitor.who_has(&booking) else { return sign_in() };
+    let id = access::own_booking(&app, &booking, caller).await?.value.id;
+    if !app.running.has(id) {
+        settle(&app, id, |_| Look::News).await;
+    }
+    // From here on money may have moved.
+    let now = access::own_booking(&app, &booking, caller).await.map_err(Problem::once_done)?.value;
+    let notice = match now.state {
+        BookingState::Paying | BookingState::Capturing => {
+            let words = t!(
+                "This payment is not finished. If you have confirmed it, look again in a moment; \
+                if not, pay again, in this way or another: you are charged only once."
+            );
+            Notice { status: StatusCode::OK, words: words.to_owned() }
+        }
+        BookingState::Held if !now.decline_reason.is_empty() => {
+            Notice::from(&declined(&now.decline_reason, &now))
+        }
+        BookingState::Held
+        | BookingState::Confirmed
+        | BookingState::Released
+        | BookingState::Expired
+        | BookingState::RefundDue
+        | BookingState::Refunded => return Ok(go_to(&format!("/bookings/{id}"))),
+    };
+    let page = render(&app, &visitor, caller, &booking, Some(&notice)).await;
+    page.map_err(Problem::once_done)
+}
+
+/// Returns the booking that a payment intent pays for. Stripe names the intent without our mark for play money.
+async fn booking_of(app: &App, intent: &str) -> Result<String, Problem> {
+    let own = intent.to_owned();
+    let intent = if app.provider.owns(intent) { own } else { marked(own) };
+    match app.provider.retrieve(&intent).await {
+        Ok(intent) => Ok(intent.booking),
+        Err(Error::NoIntent(_) | Error::Refused(_) | Error::Pending(_)) => {
+            Err(Problem::booking_not_found())
+        }
+        Err(Error::Silent(_) | Error::Down(_)) => {
+            let what = "the payment provider does not answer; look again in a moment";
+            Err(Problem::new(ErrorCode::PaymentProviderDown, what))
+        }
+    }
+}

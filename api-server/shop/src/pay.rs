@@ -1,0 +1,61 @@
+//! Paying on a booking's page: takes the form, and redirects to the customer's bank.
+
+use api_app::app::App;
+use api_app::auth::orders;
+use api_app::http::IdempotencyKey;
+use api_app::payment::pay::{self, Paid, Payment};
+use api_base::i18n::t;
+use api_base::problem::Problem;
+use api_payments::provider::Action;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use maud::html;
+use rowlock_client::types::Booking;
+
+use crate::forms::Order;
+use crate::redirects::go_to;
+use crate::visitor::Visitor;
+use crate::{cards, frame};
+
+pub(crate) async fn pay(State(app): State<App>, order: Order) -> Result<Response, Problem> {
+    let Order { booking, caller, sent } = &order;
+    if caller.order.is_some() && orders::address(booking).is_none() {
+        let problem = Problem::invalid("say first where your tickets go");
+        return order.answer(&app, Err::<(), _>(problem)).await;
+    }
+    let (booking, method) = (booking.id, sent.get("method").to_owned());
+    let key = IdempotencyKey(Some(format!("page-{}-{method}", sent.get("nonce"))));
+    let request = key.request(&caller.subject, &format!("POST /bookings/{booking}/payment"));
+    let (user, fingerprint) = (caller.user, [0; 32]);
+    let payment = Payment { booking, user, method, amount: None, request, fingerprint };
+    match pay::pay(&app, payment).await {
+        Ok(Paid::Action { booking, action }) => {
+            let booking = &booking.value;
+            let cards = app.provider.card_form(booking.total, &booking.currency);
+            Ok(match cards.filter(|_| action.redirect_url.is_empty()) {
+                Some(cards) => cards::question(sent, booking, &action, &cards),
+                None => to_the_bank(&sent.visitor, booking, &action),
+            })
+        }
+        done => order.answer(&app, done).await,
+    }
+}
+
+/// Leads to the customer's bank. With a link, since our forms may only lead to our own pages.
+fn to_the_bank(visitor: &Visitor, booking: &Booking, action: &Action) -> Response {
+    if action.redirect_url.starts_with('/') {
+        return go_to(&action.redirect_url);
+    }
+    let content = html! {
+        p { (t!("You still have to confirm the payment. Your seats are kept meanwhile.")) }
+        @if action.redirect_url.is_empty() {
+            p { (t!("Confirm the payment in your bank's app, then come back to this booking.")) }
+        } @else {
+            p { a.button.main href=(action.redirect_url) rel="noreferrer" { (t!("Confirm the payment")) } }
+        }
+        p { a href={ "/bookings/" (booking.id) } { (t!("Back to the booking")) } }
+    };
+    let title = t!("One more step");
+    frame::page(visitor, StatusCode::OK, title, &frame::card(title, &content))
+}

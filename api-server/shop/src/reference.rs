@@ -1,0 +1,358 @@
+//! The API's reference: its OpenAPI document, for people. One page that needs no script.
+
+use std::collections::BTreeMap;
+
+use api_app::app::App;
+use api_app::http::path::BASE;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use maud::{Markup, html};
+use serde_json::{Map, Value};
+
+use crate::frame;
+use crate::visitor::Visitor;
+
+/// The manual for receivers of webhooks.
+const WEBHOOKS: &str = include_str!("../../../docs/WEBHOOKS.md");
+const CODE_STYLE: &str = "overflow: auto; max-height: 24rem; font-size: .85rem; margin: .4rem 0 1rem; \
+                          padding: .6rem; border: 1px solid var(--line); border-radius: 8px";
+
+const ONE_LINE: &str = "white-space: nowrap";
+
+pub(crate) async fn show(State(app): State<App>, visitor: Visitor) -> Response {
+    let test_cards = if app.provider.is_test() { app.provider.offered() } else { &[] };
+    let page = Page { document: api_routes::openapi(), test_cards };
+    frame::page(&visitor, StatusCode::OK, "API reference", &page.whole())
+}
+
+struct Page<'a> {
+    document: &'a Value,
+    /// Payment methods without real money, and the outcome of a payment with each.
+    test_cards: &'a [(&'static str, &'static str)],
+}
+
+fn members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    value.as_object().into_iter().flat_map(Map::iter)
+}
+
+fn word<'a>(value: &'a Value, name: &str) -> &'a str {
+    value.get(name).and_then(Value::as_str).unwrap_or("")
+}
+
+/// Text in which code stands between backticks.
+fn prose(text: &str) -> Markup {
+    html! {
+        @for (place, part) in text.split('`').enumerate() {
+            @if place % 2 == 1 { code { (part) } } @else { (part) }
+        }
+    }
+}
+
+fn code(text: &str) -> Markup {
+    html! { pre style=(CODE_STYLE) { code { (text) } } }
+}
+
+/// Returns the example of a body, laid out to be read.
+fn example(title: &str, body: &Value) -> Markup {
+    let text = body.get("example").map(|it| serde_json::to_string_pretty(it).unwrap_or_default());
+    html! { @if let Some(text) = text { p { (title) } (code(&text)) } }
+}
+
+/// The part of a guide between a heading and the next, or between two fences of code.
+fn part<'a>(guide: &'a str, from: &str, to: &str) -> &'a str {
+    let rest = guide.split_once(from).map_or("", |(_, rest)| rest);
+    rest.split_once(to).map_or(rest, |(part, _)| part).trim()
+}
+
+impl<'a> Page<'a> {
+    /// Operations by tag, each in the order of the document.
+    fn by_tag(&self) -> BTreeMap<&'a str, Vec<(&'a str, &'a str, &'a Value)>> {
+        let mut tags: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (path, item) in members(&self.document["paths"]) {
+            for (method, operation) in members(item) {
+                let tag = operation.pointer("/tags/0").and_then(Value::as_str).unwrap_or("other");
+                tags.entry(tag).or_default().push((method.as_str(), path.as_str(), operation));
+            }
+        }
+        tags
+    }
+
+    fn whole(&self) -> Markup {
+        let tags = self.by_tag();
+        html! {
+            section.card {
+                h1 { "API reference" }
+                p { (word(&self.document["info"], "description")) }
+                p {
+                    "All paths begin with " code { (BASE) } ". "
+                    a href={ (BASE) "/openapi.json" } { "The OpenAPI document" }
+                    " has the same content, for client generators and other tools."
+                }
+                p.jumps {
+                    @for title in ["tokens", "payments", "webhooks"] { a href={ "#about-" (title) } { (title) } }
+                }
+                p.jumps {
+                    @for tag in tags.keys() { a href={ "#" (tag) } { (tag) } " " }
+                    a href="#errors" { "errors" }
+                }
+            }
+            (self.guides())
+            @for (tag, operations) in &tags {
+                section.card.reference id=(tag) {
+                    h2 { (tag) }
+                    @for (method, path, operation) in operations { (self.operation(method, path, operation)) }
+                }
+            }
+            (self.errors())
+            section.card.reference id="schemas" {
+                h2 { "Schemas" }
+                @for (name, schema) in members(&self.document["components"]["schemas"]) {
+                    details id={ "schema-" (name) } {
+                        summary { code { (name) } }
+                        p { (prose(word(schema, "description"))) }
+                        (self.fields(schema))
+                    }
+                }
+            }
+        }
+    }
+
+    /// Answers the questions that come before the first request.
+    fn guides(&self) -> Markup {
+        let types = &self.document["components"]["schemas"]["WebhookType"];
+        html! {
+            section.card.reference id="about-tokens" {
+                h2 { "Get a token" }
+                p {
+                    "Requests marked " span.token { "token" } " need the header "
+                    code { "Authorization: Bearer …" } ". There are three ways to get a token:"
+                }
+                ul {
+                    li { "Customers: " code { "accessToken" } " in the answer of " code { "POST /auth/register" }
+                        " or " code { "POST /auth/login" } ". It is valid for an hour; "
+                        code { "POST /auth/refresh" } " gives the next one." }
+                    li { "Organisers and doors: whoever runs this server creates a token with "
+                        code { "rowctl token --role organiser --subject USER" } "." }
+                    li { "Programs: an API key from " code { "POST /users/me/api-keys" } " or "
+                        code { "POST /organisations/{organisationId}/api-keys" } ", sent in the same header." }
+                }
+            }
+            section.card.reference id="about-payments" {
+                h2 { "Pay without money" }
+                @if self.test_cards.is_empty() {
+                    p { "This server takes real money, so it has no test cards." }
+                } @else {
+                    p { "This server takes no real money. Send one of these as " code { "paymentMethodId" }
+                        " of " code { "POST /bookings/{bookingId}/payment" } ":" }
+                    table {
+                        thead { tr { th { "paymentMethodId" } th { "result" } } }
+                        tbody { @for (method, result) in self.test_cards {
+                            tr { td { code { (method) } } td { (result) } }
+                        } }
+                    }
+                }
+            }
+            section.card.reference id="about-webhooks" {
+                h2 { "Receive webhooks" }
+                p {
+                    "Create one with " code { "POST /organisations/{organisationId}/webhooks" }
+                    ". It can receive these types of messages: " (listed(types)) "."
+                }
+                p {
+                    "Messages are signed as "
+                    a href="https://www.standardwebhooks.com" { "Standard Webhooks" }
+                    " describes, so its libraries can check them. The same in Python:"
+                }
+                (code(part(WEBHOOKS, "```python", "```")))
+                details {
+                    summary { "The whole guide to webhooks" }
+                    (code(WEBHOOKS))
+                }
+            }
+        }
+    }
+
+    fn errors(&self) -> Markup {
+        let codes =
+            &self.document["components"]["schemas"]["ProblemDocument"]["properties"]["code"];
+        html! {
+            section.card.reference id="errors" {
+                h2 { "Errors" }
+                p {
+                    "Every error is a " a href="#schema-ProblemDocument" { "problem document" }
+                    ". Its " code { "code" } " never changes, so programs can rely on it:"
+                }
+                table {
+                    thead { tr { th { "code" } th { "status" } th { "meaning" } } }
+                    tbody { @for (code, about) in members(&codes["x-codes"]) { tr {
+                        td { code { (code) } }
+                        td { (about["status"]) }
+                        td { (word(about, "title")) }
+                    } } }
+                }
+            }
+        }
+    }
+
+    fn operation(&self, method: &str, path: &str, operation: &Value) -> Markup {
+        let locked = operation.get("security").is_some();
+        let request = &operation["requestBody"]["content"];
+        let answers: BTreeMap<_, _> = members(&operation["responses"]).collect();
+        let good = answers.clone().into_iter().filter(|(status, _)| status.starts_with('2'));
+        html! {
+            details {
+                summary {
+                    strong { (method.to_uppercase()) } " " code { (path) }
+                    @if locked { " " span.token { "token" } }
+                    " " (word(operation, "summary"))
+                }
+                @for paragraph in word(operation, "description").split("\n\n") { p { (prose(paragraph)) } }
+                @if let Some(parameters) = operation["parameters"].as_array() {
+                    table {
+                        thead { tr { th { "parameter" } th { "in" } th { "type" } th { "description" } } }
+                        tbody { @for parameter in parameters { tr {
+                            td { code { (word(parameter, "name")) }
+                                @if parameter["required"] != true { " (optional)" } }
+                            td { (word(parameter, "in")) }
+                            td { (self.kind(&parameter["schema"])) }
+                            td { (prose(word(parameter, "description"))) }
+                        } } }
+                    }
+                }
+                @for (kind, body) in members(request) {
+                    p { "Send " code { (kind) } ": " (self.kind(&body["schema"])) }
+                    (example("Example request:", body))
+                }
+                table {
+                    thead { tr { th { "status" } th { "when" } th { "body" } } }
+                    tbody { @for (status, response) in answers { tr {
+                        td style=(ONE_LINE) { (status) }
+                        td { (prose(word(response, "description"))) }
+                        td style=(ONE_LINE) { @for (kind, body) in members(&response["content"]) {
+                            // The body of errors is the same everywhere, and described once.
+                            @if kind == "application/problem+json" {}
+                            @else if body["schema"].is_null() { code { (kind) } }
+                            @else { (self.kind(&body["schema"])) " " }
+                        } }
+                    } } }
+                }
+                @for (status, response) in good {
+                    (example(&format!("Example answer ({status}):"), &response["content"]["application/json"]))
+                }
+            }
+        }
+    }
+
+    /// Returns the type of a value: a link to its schema, its words, or its type with its bounds.
+    fn kind(&self, schema: &Value) -> Markup {
+        let named = schema["$ref"].as_str().and_then(|path| path.rsplit('/').next());
+        let choices = schema["oneOf"].as_array().or_else(|| schema["anyOf"].as_array());
+        let schemas = &self.document["components"]["schemas"];
+        html! {
+            @if let Some(name) = named {
+                @if schemas[name]["enum"].is_array() { (listed(&schemas[name])) }
+                @else { a href={ "#schema-" (name) } { code { (name) } } }
+            } @else if schema["type"] == "array" {
+                "list of " (self.kind(&schema["items"]))
+            } @else if let Some(choices) = choices {
+                @for (place, choice) in choices.iter().enumerate() {
+                    @if place > 0 { " or " } (self.kind(choice))
+                }
+            } @else {
+                @match schema["type"].as_array() {
+                    Some(types) => (types.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(" or ")),
+                    None => (word(schema, "type")),
+                }
+                @if schema["format"] == "date-time" { " such as 2026-12-31T19:30:00Z" }
+                (bounds(schema))
+            }
+        }
+    }
+
+    fn fields(&self, schema: &Value) -> Markup {
+        let required: Vec<&str> =
+            schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+        html! {
+            @if schema["enum"].is_array() { p { "One of " (listed(schema)) "." } }
+            @for part in schema["allOf"].as_array().into_iter().flatten() {
+                @if part.get("$ref").is_some() { p { "All fields of " (self.kind(part)) } }
+                @else { (self.fields(part)) }
+            }
+            @if schema.get("properties").is_some() {
+                table {
+                    thead { tr { th { "name" } th { "type" } th { "description" } } }
+                    tbody { @for (name, field) in members(&schema["properties"]) { tr {
+                        td { code { (name) } @if !required.contains(&name.as_str()) { " (optional)" } }
+                        td { (self.kind(field)) }
+                        td { (prose(word(field, "description"))) }
+                    } } }
+                }
+            }
+        }
+    }
+}
+
+/// The words that a value may be.
+fn listed(schema: &Value) -> Markup {
+    let words = schema["enum"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    html! { @for (place, word) in words.enumerate() { @if place > 0 { ", " } code { (word) } } }
+}
+
+/// `, 1 to 100`. Bounds that only say how a number is stored are left out.
+fn bounds(schema: &Value) -> Markup {
+    let number = |name: &str| schema.get(name).filter(|it| it.as_u64() < Some(u64::from(u32::MAX)));
+    html! {
+        @match (number("minimum"), number("maximum")) {
+            (Some(least), Some(most)) => { ", " (least) " to " (most) }
+            (Some(least), None) => { ", " (least) " or more" }
+            (None, Some(most)) => { ", at most " (most) }
+            (None, None) => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CARDS: &[(&str, &str)] = &[("pm_card_visa", "succeeds")];
+
+    #[test]
+    fn every_route_and_every_schema_is_on_the_page() {
+        let document = api_routes::openapi();
+        let text = Page { document, test_cards: CARDS }.whole().into_string();
+        for (path, item) in members(&document["paths"]) {
+            assert!(text.contains(&format!("<code>{path}</code>")), "{path}");
+            assert!(members(item).next().is_some());
+        }
+        for (name, _) in members(&document["components"]["schemas"]) {
+            assert!(text.contains(&format!("id=\"schema-{name}\"")), "{name}");
+        }
+        assert!(text.contains("<td><code>seat-taken</code></td><td>409</td>"));
+        for target in text.split("href=\"#").skip(1).filter_map(|rest| rest.split('"').next()) {
+            assert!(text.contains(&format!("id=\"{target}\"")), "a link to {target} leads nowhere");
+        }
+    }
+
+    #[test]
+    fn the_page_says_what_a_first_request_needs() {
+        let document = api_routes::openapi();
+        let text = Page { document, test_cards: CARDS }.whole().into_string();
+        for wanted in [
+            "<code>pm_card_visa</code></td><td>succeeds</td>",
+            "rowctl token --role organiser",
+            "<code>booking.confirmed</code>",
+            "def is_ours(secret, headers, body)",
+            "Example request:",
+            "&quot;paymentMethodId&quot;: &quot;pm_card_visa&quot;",
+            "Example answer (201):",
+            "<code>AVAILABLE</code>, <code>RESERVED</code>, <code>SOLD</code>, <code>BLOCKED</code>",
+            "1 to 100",
+        ] {
+            assert!(text.contains(wanted), "{wanted}");
+        }
+        let none = Page { document, test_cards: &[] }.whole().into_string();
+        assert!(none.contains("This server takes real money"));
+    }
+}

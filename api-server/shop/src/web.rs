@@ -1,0 +1,251 @@
+//! Pages that are rendered in the browser, such as the organisers' desk: the files of `web/`, which use the API like
+//! any other client.
+//!
+//! Owns: how these files are served. `web/NAME/index.html` is the page `/NAME/`. It refers to its scripts and styles
+//! as `/web/…` and is sent with `/web/VERSION/…` instead. The version depends on the content of all files, so browsers
+//! cache them for good. Must not: put anything into a page that depends on the caller.
+//!
+//! A release has the files built in. A development build checks the folder on each request; only the list of pages is
+//! fixed when the server starts.
+
+mod folder;
+mod listing;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, LazyLock, OnceLock};
+
+use api_app::app::App;
+use api_app::http::cache::{self, Keep};
+use api_app::http::{Path, gzip};
+use api_base::problem::Problem;
+use axum::Router;
+use axum::http::{HeaderMap, HeaderValue, header};
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::get;
+use bytes::Bytes;
+use flate2::Compression;
+use sha2::{Digest as _, Sha256};
+
+use self::folder::Folder;
+
+// `FOLDER`: the path of `web/` in a development build. `EMBEDDED`: in a release, all files by their paths below it.
+include!(concat!(env!("OUT_DIR"), "/web.rs"));
+
+const PAGE: &str = "/index.html";
+/// Prefix of scripts and styles in a page.
+const LINK: &str = "\"/web/";
+const VERSION_CHARS: usize = 16;
+
+/// Everything but the pictures of events comes from this server. Inline scripts can't run.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; font-src 'self'; \
+                      img-src 'self' https: data: blob:; media-src 'self' blob:; manifest-src 'self'; \
+                      worker-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+
+/// Exceptions from [`POLICY`] by page.
+fn policy(file: &str) -> HeaderValue {
+    match file.split('/').next() {
+        // Codes are read from the camera's pictures by WebAssembly.
+        Some("door") => {
+            let policy =
+                POLICY.replace("script-src 'self'", "script-src 'self' 'wasm-unsafe-eval'");
+            HeaderValue::from_str(&policy).unwrap_or(HeaderValue::from_static(POLICY))
+        }
+        _ => HeaderValue::from_static(POLICY),
+    }
+}
+
+#[derive(Debug)]
+struct File {
+    kind: &'static str,
+    bytes: Bytes,
+    /// The hash of `bytes`.
+    tag: String,
+    packed: OnceLock<Bytes>,
+}
+
+impl File {
+    fn new(name: &str, bytes: Bytes) -> Self {
+        let tag = hex::encode(&Sha256::digest(&bytes)[..VERSION_CHARS / 2]);
+        Self { kind: kind(name), bytes, tag, packed: OnceLock::new() }
+    }
+
+    fn packed(&self) -> Bytes {
+        self.packed.get_or_init(|| gzip::pack(&self.bytes, Compression::best()).into()).clone()
+    }
+}
+
+#[derive(Debug)]
+struct Site {
+    version: String,
+    files: BTreeMap<String, File>,
+}
+
+impl Site {
+    /// `files` are sorted by name, so that all servers with the same files have the same version.
+    fn new(files: Vec<(String, Bytes)>) -> Self {
+        let mut hash = Sha256::new();
+        for (name, bytes) in &files {
+            hash.update(name);
+            hash.update((bytes.len() as u64).to_be_bytes());
+            hash.update(bytes);
+        }
+        let version = hex::encode(&hash.finalize()[..VERSION_CHARS / 2]);
+        let file = |(name, bytes): (String, Bytes)| {
+            let bytes = match std::str::from_utf8(&bytes) {
+                Ok(text) if name.ends_with(PAGE) => {
+                    text.replace(LINK, &format!("{LINK}{version}/")).into()
+                }
+                _ => bytes,
+            };
+            let file = File::new(&name, bytes);
+            (name, file)
+        };
+        let files = files.into_iter().map(file).collect();
+        Self { version, files }
+    }
+}
+
+#[derive(Debug)]
+enum Source {
+    Embedded(Arc<Site>),
+    Disk(Folder),
+}
+
+impl Source {
+    fn new(folder: Option<&str>, embedded: &[(&str, &'static [u8])]) -> Self {
+        if let Some(path) = folder {
+            return Self::Disk(Folder::new(path.into()));
+        }
+        let files = embedded.iter().map(|&(name, bytes)| (name.to_owned(), bytes.into()));
+        Self::Embedded(Arc::new(Site::new(files.collect())))
+    }
+
+    fn site(&self) -> Result<Arc<Site>, folder::Error> {
+        match self {
+            Self::Embedded(site) => Ok(Arc::clone(site)),
+            Self::Disk(folder) => folder.site(),
+        }
+    }
+}
+
+static SOURCE: LazyLock<Source> = LazyLock::new(|| Source::new(FOLDER, EMBEDDED));
+
+/// Fails if this is a development build whose folder can't be read.
+pub fn check() -> Result<(), folder::Error> {
+    SOURCE.site().map(drop)
+}
+
+fn site() -> Result<Arc<Site>, Problem> {
+    SOURCE.site().map_err(|error| {
+        tracing::error!(error = &error as &dyn std::error::Error, "read the web assets");
+        Problem::internal()
+    })
+}
+
+fn kind(name: &str) -> &'static str {
+    match name.rsplit('.').next().unwrap_or("") {
+        "html" => "text/html; charset=utf-8",
+        "css" => "text/css; charset=utf-8",
+        "js" => "text/javascript; charset=utf-8",
+        "json" | "webmanifest" => "application/json",
+        "svg" => "image/svg+xml",
+        "png" => "image/png",
+        "wasm" => "application/wasm",
+        "woff2" => "font/woff2",
+        _ => "text/plain; charset=utf-8",
+    }
+}
+
+/// Addresses of the files of `web/` that browsers may cache for good.
+#[derive(Debug)]
+pub(crate) struct Links(Option<Arc<Site>>);
+
+impl Links {
+    /// Lists the folder in a development build, so call it once for several links.
+    pub(crate) fn current() -> Self {
+        Self(site().ok())
+    }
+
+    pub(crate) fn to(&self, name: &str) -> String {
+        match &self.0 {
+            Some(site) => format!("/web/{}/{name}", site.version),
+            None => format!("/web/{name}"),
+        }
+    }
+}
+
+pub fn router() -> Router<App> {
+    let site = site();
+    let names = site.iter().flat_map(|site| site.files.keys());
+    let pages = names.filter_map(|name| name.strip_suffix(PAGE));
+    pages.fold(Router::new().route("/web/{*path}", get(asset)), |routes, page| {
+        let (path, index, prefix) =
+            (format!("/{page}/"), format!("{page}{PAGE}"), format!("{page}/"));
+        let home = move || async move { Redirect::to(&path) };
+        let show = move |headers: HeaderMap| async move { send_current(&headers, &index) };
+        // For files that have to be below the page's own path, such as a service worker.
+        let beside = move |Path(path): Path<String>, headers: HeaderMap| async move {
+            send_current(&headers, &format!("{prefix}{path}"))
+        };
+        routes
+            .route(&format!("/{page}"), get(home))
+            .route(&format!("/{page}/"), get(show))
+            .route(&format!("/{page}/{{*path}}"), get(beside))
+    })
+}
+
+async fn asset(Path(path): Path<String>, headers: HeaderMap) -> Result<Response, Problem> {
+    let site = site()?;
+    let (version, rest) = path.split_once('/').unwrap_or(("", &path));
+    if version == site.version {
+        return Ok(send(&site, &headers, rest, Keep::Forever));
+    }
+    // A page from a server with another version gets the files of this one, and must not cache them under that
+    // version.
+    let is_version =
+        version.len() == VERSION_CHARS && version.bytes().all(|byte| byte.is_ascii_hexdigit());
+    Ok(send(&site, &headers, if is_version { rest } else { &path }, Keep::Private))
+}
+
+/// Sends a file whose address has no version.
+fn send_current(request: &HeaderMap, name: &str) -> Result<Response, Problem> {
+    Ok(send(&*site()?, request, name, Keep::Private))
+}
+
+fn send(site: &Site, request: &HeaderMap, name: &str, keep: Keep) -> Response {
+    let Some(file) = site.files.get(name) else { return Problem::nothing_here().into_response() };
+    let is_packed = gzip::is_read(request) && !matches!(file.kind, "image/png" | "font/woff2");
+    let body = if is_packed { file.packed() } else { file.bytes.clone() };
+    let tag = format!("\"{}{}\"", file.tag, if is_packed { "-gzip" } else { "" });
+    let response = ([(header::CONTENT_TYPE, file.kind)], body).into_response();
+    let mut response = cache::keep(request, response, &tag, keep);
+    let headers = response.headers_mut();
+    headers.insert(header::VARY, HeaderValue::from_static("accept-encoding"));
+    headers.insert(header::CONTENT_SECURITY_POLICY, policy(name));
+    if is_packed {
+        headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+    }
+    response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn embedded_files_are_served_like_the_same_files_on_disk() {
+        let embedded: &[(&str, &[u8])] =
+            &[("app.js", b"script"), ("index.css", b"style"), ("z/index.html", b"\"/web/app.js\"")];
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::create_dir(folder.path().join("z")).unwrap();
+        for (name, bytes) in embedded {
+            std::fs::write(folder.path().join(name), bytes).unwrap();
+        }
+        let built_in = Source::new(None, embedded).site().unwrap();
+        let on_disk = Source::new(folder.path().to_str(), &[]).site().unwrap();
+        assert_eq!(built_in.version, on_disk.version);
+        for (name, _) in embedded {
+            assert_eq!(built_in.files[*name].bytes, on_disk.files[*name].bytes, "{name}");
+        }
+    }
+}

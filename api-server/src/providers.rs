@@ -1,0 +1,179 @@
+//! The providers that a configuration names.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::Context;
+use api_base::secret::Secret;
+use api_payments::circuit_breaker::Guarded;
+use api_payments::paypal::{self, PayPal};
+use api_payments::provider::Provider;
+use api_payments::routed::Routed;
+use api_payments::sandbox::Sandbox;
+use api_payments::stripe::signature::SECRETS_MAX;
+use api_payments::stripe::{self, Stripe};
+use api_payments::test_mode::told_apart;
+use api_shop::RETURN_PATH;
+
+use crate::config::{Config, PaymentProvider, StripeCapture};
+
+/// Returns the payment provider. `public_url` has no slash at its end.
+pub(crate) fn provider(config: &Config, public_url: &str) -> anyhow::Result<Arc<dyn Provider>> {
+    let (current, former) = (&config.payment, &config.payment_former);
+    let mut named: Vec<_> = current.iter().chain(former).collect();
+    let count = named.len();
+    named.sort_unstable();
+    named.dedup();
+    anyhow::ensure!(named.len() == count, "--payment and --payment-former name a provider twice");
+    let make = |all: &[PaymentProvider]| {
+        all.iter().map(|&it| one(config, it, public_url)).collect::<anyhow::Result<Vec<_>>>()
+    };
+    let (mut current, former) = (make(current)?, make(former)?);
+    let tests = current.iter().chain(&former).filter(|it| it.is_test()).count();
+    // Tickets that were paid with play money would admit their holders like any others.
+    anyhow::ensure!(
+        tests == 0 || tests == count,
+        "play money and money can't be taken side by side"
+    );
+    if count == 1
+        && let Some(alone) = current.pop()
+    {
+        return Ok(alone);
+    }
+    Ok(Arc::new(Routed::new(current, former)))
+}
+
+fn one(
+    config: &Config,
+    provider: PaymentProvider,
+    public_url: &str,
+) -> anyhow::Result<Arc<dyn Provider>> {
+    Ok(match provider {
+        PaymentProvider::Sandbox => {
+            let ledger = config.sandbox_ledger.as_ref().context("read --sandbox-ledger")?;
+            Arc::new(Sandbox::open(ledger).context("open the sandbox ledger")?)
+        }
+        PaymentProvider::Stripe => {
+            let file = config.stripe_key_file.as_ref().context("read --stripe-key-file")?;
+            let key = secret(file).context("read Stripe's key")?;
+            let stripe = stripe::Config {
+                url: config.stripe_url.clone(),
+                publishable_key: publishable_key(config, &key)?,
+                key,
+                capture_apart: config.stripe_capture == StripeCapture::Apart,
+                return_url: config.stripe_return_url.clone(),
+                call_time_max: stripe::CALL_TIME_MAX,
+                webhook_secrets: webhook_secrets(config)?,
+            };
+            let stripe = Stripe::new(stripe).context("prepare calls to Stripe")?;
+            told_apart(Arc::new(Guarded::new(Arc::new(stripe))))
+        }
+        PaymentProvider::Paypal => {
+            let file = config.paypal_secret_file.as_ref().context("read --paypal-secret-file")?;
+            let return_url = config.paypal_return_url.clone();
+            let paypal = paypal::Config {
+                url: config.paypal_url.clone(),
+                client_id: config.paypal_client_id.clone().context("read --paypal-client-id")?,
+                secret: secret(file).context("read PayPal's secret")?,
+                return_url: return_url.unwrap_or_else(|| format!("{public_url}{RETURN_PATH}")),
+                call_time_max: paypal::CALL_TIME_MAX,
+                webhook_id: config.paypal_webhook_id.clone().unwrap_or_default(),
+            };
+            let paypal = PayPal::new(paypal).context("prepare calls to PayPal")?;
+            told_apart(Arc::new(Guarded::new(Arc::new(paypal))))
+        }
+    })
+}
+
+fn secret(file: &Path) -> anyhow::Result<Secret> {
+    let text = std::fs::read_to_string(file).with_context(|| format!("read {}", file.display()))?;
+    let secret = Secret::new(text.trim());
+    anyhow::ensure!(!secret.is_empty(), "{} is empty", file.display());
+    Ok(secret)
+}
+
+/// Returns the publishable key, if there is one; `secret` is the other half of the pair.
+fn publishable_key(config: &Config, secret: &Secret) -> anyhow::Result<String> {
+    let Some(key) = &config.stripe_publishable_key else { return Ok(String::new()) };
+    // Cards that are entered in Stripe's test mode are unknown in its live mode, and the other way round.
+    let is_live = |key: &str| key.contains("_live_");
+    let fits = key.starts_with("pk_") && is_live(key) == is_live(secret.reveal());
+    anyhow::ensure!(fits, "--stripe-publishable-key does not belong to the secret key");
+    Ok(key.clone())
+}
+
+fn webhook_secrets(config: &Config) -> anyhow::Result<Vec<Secret>> {
+    let Some(file) = &config.stripe_webhook_secret_file else { return Ok(Vec::new()) };
+    let text = std::fs::read_to_string(file).context("read the webhook secrets")?;
+    let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
+    let secrets: Vec<_> = lines.map(Secret::new).collect();
+    let fits = (1..=SECRETS_MAX).contains(&secrets.len());
+    anyhow::ensure!(fits, "{} must have 1 to {SECRETS_MAX} secrets", file.display());
+    Ok(secrets)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    /// Returns the provider for `flags`, which are added to those that every server needs.
+    fn made(flags: &[&str]) -> Result<Arc<dyn Provider>, String> {
+        let dir = tempfile::tempdir().unwrap();
+        let file = |name: &str, text: &str| {
+            let path = dir.path().join(name);
+            std::fs::write(&path, text).unwrap();
+            path.display().to_string()
+        };
+        let paypal = file("paypal", "secret");
+        let stripe = file("stripe", "sk_test_1");
+        let live = file("live", "sk_live_1");
+        let ledger = file("ledger", "");
+        let names =
+            [("PAYPAL", &paypal), ("LIVE", &live), ("STRIPE", &stripe), ("LEDGER", &ledger)];
+        let needed = ["--cluster-endpoints=a", "--token-key=a", "--ticket-key=a"];
+        let flags = flags.iter().map(|flag| {
+            names.iter().fold((*flag).to_owned(), |flag, (name, path)| flag.replace(name, path))
+        });
+        let all = ["rowlock-api"].into_iter().chain(needed).map(str::to_owned).chain(flags);
+        let config = Config::try_parse_from(all).map_err(|error| error.to_string())?;
+        provider(&config, "https://shop.example").map_err(|error| error.to_string())
+    }
+
+    const PAYPAL: [&str; 3] = [
+        "--paypal-client-id=us",
+        "--paypal-secret-file=PAYPAL",
+        "--paypal-url=https://api-m.sandbox.paypal.com",
+    ];
+
+    #[test]
+    fn one_provider_is_itself_and_several_are_side_by_side() {
+        let alone = made(&["--payment=sandbox", "--sandbox-ledger=LEDGER"]).unwrap();
+        assert_eq!(alone.name(), "sandbox");
+        let both = ["--payment=stripe,paypal", "--stripe-key-file=STRIPE"];
+        let both = made(&[&both[..], &PAYPAL].concat()).unwrap();
+        assert!(both.knows_method("paypal") && both.knows_method("pm_card_visa"));
+        assert_eq!(both.up(), [("stripe", true), ("paypal", true)]);
+        let takes = |method, amount| both.can_charge(method, amount, "HUF");
+        assert!(takes("pm_card_visa", 80_050) && !takes("pm_card_visa", 17_499));
+        assert!(takes("paypal", 8_000) && !takes("paypal", 8_050));
+        assert!(both.forgets("test_5O190127TN364715T") && !both.forgets("test_pi_1"));
+        let former = ["--payment=stripe", "--payment-former=paypal", "--stripe-key-file=STRIPE"];
+        let former = made(&[&former[..], &PAYPAL].concat()).unwrap();
+        assert!(!former.knows_method("paypal") && former.owns("test_5O190127TN364715T"));
+    }
+
+    #[test]
+    fn what_does_not_go_together_is_refused() {
+        let twice = made(&["--payment=stripe,stripe", "--stripe-key-file=STRIPE"]).unwrap_err();
+        assert!(twice.contains("twice"), "{twice}");
+        let live = ["--payment=stripe", "--payment-former=paypal", "--stripe-key-file=LIVE"];
+        let mixed = made(&[&live[..], &PAYPAL].concat()).unwrap_err();
+        assert!(mixed.contains("play money"), "{mixed}");
+        let no_secret = made(&["--payment=stripe", "--payment-former=paypal"]).unwrap_err();
+        for flag in ["--stripe-key-file", "--paypal-client-id", "--paypal-secret-file"] {
+            assert!(no_secret.contains(flag), "{no_secret}");
+        }
+    }
+}

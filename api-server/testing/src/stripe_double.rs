@@ -1,0 +1,303 @@
+//! A payment service provider of our own, for tests and fault runs: an HTTP server that speaks as
+//! Stripe does, keeps books, and behaves as badly as it is told to.
+//!
+//! It honours idempotency keys, declines, asks for 3-D Secure, authorises money, charges without answering, and
+//! reports everything by signed events, which its user delivers at will. Must not: be reached by a server that sells.
+
+mod answers;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use api_base::secret::Secret;
+use api_payments::stripe::wire::BOOKING;
+use api_payments::stripe::{CALL_TIME_MAX, Config, Stripe};
+use hmac::{Hmac, KeyInit, Mac};
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+use serde_json::{Value, json};
+use sha2::Sha256;
+
+/// Secret that its webhooks are signed with.
+pub const WEBHOOK_SECRET: &str = "whsec_of_the_fake";
+pub const OLD_WEBHOOK_SECRET: &str = "whsec_of_yesterday";
+pub const PUBLISHABLE_KEY: &str = "pk_test_of_the_fake";
+pub const API_KEY: &str = "sk_test_of_the_fake";
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Status {
+    RequiresPaymentMethod,
+    RequiresConfirmation,
+    RequiresAction,
+    RequiresCapture,
+    Succeeded,
+    Canceled,
+}
+
+#[derive(Clone, Debug)]
+pub struct PspIntent {
+    pub id: String,
+    pub status: Status,
+    pub amount: u64,
+    currency: String,
+    method: String,
+    manual: bool,
+    pub metadata: BTreeMap<String, String>,
+    return_url: Option<String>,
+    error: Option<&'static str>,
+}
+
+#[derive(Clone, Debug)]
+struct PspRefund {
+    id: String,
+    intent: String,
+    amount: u64,
+    status: &'static str,
+    metadata: BTreeMap<String, String>,
+}
+
+/// Fault of one call.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Fault {
+    /// The call is not carried out, and the connection breaks.
+    Lost,
+    /// The call is carried out, and the connection breaks.
+    DoneUnanswered,
+    /// The call is carried out, and never answered.
+    DoneHung,
+    /// The answer is a server error.
+    Broken,
+    /// The answer is that there are too many calls.
+    TooMany,
+    /// The call is carried out at once, and answered so much later.
+    Slow(Duration),
+    /// The connection breaks, and the call is carried out so much later: after newer ones.
+    Late(Duration),
+}
+
+/// Random faults, drawn for each call.
+#[derive(Debug)]
+struct Mood {
+    random: StdRng,
+    /// Number of calls in a thousand that have each fault.
+    faults: Vec<(u32, Fault)>,
+}
+
+impl Mood {
+    fn draw(&mut self) -> Option<Fault> {
+        let mut drawn = self.random.random_range(0..1_000_u32);
+        for &(share, fault) in &self.faults {
+            match drawn.checked_sub(share) {
+                Some(rest) => drawn = rest,
+                None => return Some(fault),
+            }
+        }
+        None
+    }
+}
+
+#[derive(Debug, Default)]
+struct Books {
+    intents: Vec<PspIntent>,
+    refunds: Vec<PspRefund>,
+    disputes: BTreeMap<String, Value>,
+    /// Answers by idempotency key, each with its request.
+    keys: BTreeMap<String, (String, u16, Value)>,
+    /// The present answer repeats an earlier one, under the same key.
+    replayed: bool,
+    /// Number of refunds to refuse.
+    refuse_refunds: u32,
+    /// The account has no money: refunds wait for it.
+    is_broke: bool,
+    faults: VecDeque<(&'static str, Fault)>,
+    mood: Option<Mood>,
+    down: bool,
+    calls: u32,
+    events: Vec<Value>,
+}
+
+/// Totals of a booking by these books.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Account {
+    pub charges: u32,
+    pub charged: u64,
+    pub refunded: u64,
+    /// Authorised, and neither captured nor released.
+    pub set_aside: u64,
+}
+
+/// A cheap handle.
+#[derive(Clone, Debug)]
+pub struct Psp {
+    books: Arc<Mutex<Books>>,
+    pub url: String,
+}
+
+impl Psp {
+    /// Serves on a free port until the runtime ends.
+    pub async fn start() -> std::io::Result<Self> {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
+        let url = format!("http://{}", listener.local_addr()?);
+        let psp = Self { books: Arc::default(), url };
+        let router = answers::router(psp.clone());
+        drop(tokio::spawn(async move {
+            if let Err(error) = axum::serve(listener, router).await {
+                tracing::error!(%error, "the provider's double ended");
+            }
+        }));
+        Ok(psp)
+    }
+
+    /// Returns a client for this provider, as a server has one.
+    pub fn client(&self, capture_apart: bool) -> Stripe {
+        stripe_at(&self.url, capture_apart)
+    }
+
+    fn books<T>(&self, look: impl FnOnce(&mut Books) -> T) -> T {
+        look(&mut self.books.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Makes the next call of this kind fail.
+    pub fn fail_next(&self, deed: &'static str, fault: Fault) {
+        self.books(|books| books.faults.push_back((deed, fault)));
+    }
+
+    /// Refuses so many refunds, each under its key.
+    pub fn refuse_refunds(&self, refunds: u32) {
+        self.books(|books| books.refuse_refunds = refunds);
+    }
+
+    /// Makes refunds wait for money in the account from now on.
+    pub fn set_broke(&self) {
+        self.books(|books| books.is_broke = true);
+    }
+
+    /// Ends the pending refunds with this status.
+    pub fn end_refunds(&self, status: &'static str) {
+        self.books(|books| {
+            books.is_broke = false;
+            books.end_refunds(status);
+        });
+    }
+
+    /// Gives so many of a thousand calls each fault from now on. Empty: none.
+    pub fn fail_now_and_then(&self, seed: u64, faults: &[(u32, Fault)]) {
+        let mood = Mood { random: StdRng::seed_from_u64(seed), faults: faults.to_vec() };
+        self.books(|books| books.mood = Some(mood));
+    }
+
+    /// Answers all calls with a server error while `down` is set.
+    pub fn set_down(&self, down: bool) {
+        self.books(|books| books.down = down);
+    }
+
+    pub fn calls(&self) -> u32 {
+        self.books(|books| books.calls)
+    }
+
+    pub fn intents(&self) -> Vec<PspIntent> {
+        self.books(|books| books.intents.clone())
+    }
+
+    pub fn account(&self, booking: &str) -> Account {
+        self.accounts().remove(booking).unwrap_or_default()
+    }
+
+    /// By booking.
+    pub fn accounts(&self) -> BTreeMap<String, Account> {
+        self.books(|books| {
+            let mut accounts: BTreeMap<String, Account> = BTreeMap::new();
+            for intent in &books.intents {
+                let booking = intent.metadata.get(BOOKING).cloned().unwrap_or_default();
+                let account = accounts.entry(booking).or_default();
+                match intent.status {
+                    Status::Succeeded => {
+                        account.charges += 1;
+                        account.charged += intent.amount;
+                    }
+                    Status::RequiresCapture => account.set_aside += intent.amount,
+                    Status::RequiresPaymentMethod
+                    | Status::RequiresConfirmation
+                    | Status::RequiresAction
+                    | Status::Canceled => {}
+                }
+                account.refunded += books.refunded(&intent.id);
+            }
+            accounts
+        })
+    }
+
+    /// Lets the customers of all waiting intents answer their bank.
+    pub fn authenticate_all(&self, done: bool) {
+        self.books(|books| {
+            for number in 0..books.intents.len() {
+                if books.intents[number].status == Status::RequiresAction {
+                    books.authenticated(number, done);
+                }
+            }
+        });
+    }
+
+    /// Makes a charge for `booking` that no server asked for. Returns its id.
+    pub fn charge_by_hand(&self, booking: &str, amount: u64) -> String {
+        self.books(|books| books.by_hand(booking, amount))
+    }
+
+    /// Charges an intent that was given up, after all.
+    pub fn charge_after_all(&self, intent: &str) {
+        self.books(|books| books.after_all(intent));
+    }
+
+    /// Makes a refund as if in the provider's own pages.
+    pub fn refund_by_hand(&self, intent: &str, amount: u64) {
+        self.books(|books| {
+            let metadata = BTreeMap::new();
+            books.pay_back(intent, amount, metadata);
+        });
+    }
+
+    /// Lets a customer's bank take money back, or return it.
+    pub fn dispute(&self, id: &str, intent: &str, amount: u64, status: &str) {
+        let dispute = json!({"id": id, "object": "dispute", "payment_intent": intent,
+            "amount": amount, "reason": "fraudulent", "status": status, "charge": "ch_1"});
+        self.books(|books| {
+            let kind = match books.disputes.contains_key(id) {
+                false => "charge.dispute.created",
+                true => "charge.dispute.closed",
+            };
+            books.disputes.insert(id.to_owned(), dispute.clone());
+            books.event(kind, dispute);
+        });
+    }
+
+    /// Returns the events so far, oldest first.
+    pub fn events(&self) -> Vec<Value> {
+        self.events_after(0)
+    }
+
+    /// Returns the events after the first `seen`.
+    pub fn events_after(&self, seen: usize) -> Vec<Value> {
+        self.books(|books| books.events.iter().skip(seen).cloned().collect())
+    }
+}
+
+pub fn stripe_at(url: &str, capture_apart: bool) -> Stripe {
+    Stripe::new(Config {
+        url: url.to_owned(),
+        key: Secret::new(API_KEY),
+        publishable_key: PUBLISHABLE_KEY.to_owned(),
+        capture_apart,
+        return_url: String::new(),
+        call_time_max: CALL_TIME_MAX,
+        webhook_secrets: vec![Secret::new(WEBHOOK_SECRET), Secret::new(OLD_WEBHOOK_SECRET)],
+    })
+    .expect("a client that needs no roots")
+}
+
+/// Returns the header that signs `body` at the time `at_s`.
+pub fn signature(secret: &str, at_s: u64, body: &str) -> String {
+    let mut mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("any length is a key");
+    mac.update(format!("{at_s}.{body}").as_bytes());
+    format!("t={at_s},v1={}", hex::encode(mac.finalize().into_bytes()))
+}
