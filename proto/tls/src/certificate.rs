@@ -66,7 +66,7 @@ pub enum Error {
     Unreadable,
 }
 
-/// Identity in a certificate. Shown as `operator/alice`, without the cluster: its own logs need not repeat it.
+/// Identity in a certificate. Displayed as `operator/alice`: a cluster's logs need not repeat the cluster id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     cluster: String,
@@ -100,7 +100,7 @@ impl Identity {
         &self.name
     }
 
-    /// Returns the identity as a certificate has it.
+    /// Returns the identity as the URI that a certificate contains.
     pub fn uri(&self) -> String {
         format!("{SCHEME}{}/{self}", self.cluster)
     }
@@ -126,9 +126,9 @@ pub struct Certificate {
     pub subject: String,
     pub serial: Vec<u8>,
     pub expires_unix_s: u64,
-    /// The same time as text for people, in UTC.
+    /// The same time as readable text, in UTC.
     pub expires: String,
-    /// DNS names and addresses, for programs that want to see them.
+    /// DNS names and IP addresses among the alternative names. Rowlock itself ignores them.
     pub hosts: Vec<String>,
 }
 
@@ -187,7 +187,7 @@ mod tests {
     const CLUSTER: &str = "000102030405060708090a0b0c0d0e0f";
 
     #[test]
-    fn an_identity_is_read_as_it_was_written() {
+    fn identity_round_trips_through_its_uri() {
         for role in Role::ALL {
             let identity = Identity::new(CLUSTER, role, "alice@example.org").unwrap();
             assert_eq!(Identity::from_uri(&identity.uri()), Some(Ok(identity)));
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn what_names_nobody_is_refused() {
+    fn malformed_identity_uri_is_rejected() {
         let read = |rest: &str| Identity::from_uri(&format!("{SCHEME}{rest}")).unwrap();
         assert_eq!(read(CLUSTER), Err(Error::Missing));
         assert_eq!(read(&format!("{CLUSTER}/king/x")), Err(Error::Role("king".to_owned())));

@@ -8,7 +8,7 @@ use tonic::transport::{Channel, Endpoint, Error, Uri};
 use crate::connection::Connection;
 use crate::tls::Tls;
 
-/// A channel that connects when it is first used.
+/// Returns a channel that connects on first use.
 pub fn channel(endpoint: &Endpoint, tls: Option<&Tls>) -> Channel {
     match tls {
         None => endpoint.connect_lazy(),
@@ -20,7 +20,7 @@ pub fn channel(endpoint: &Endpoint, tls: Option<&Tls>) -> Channel {
     }
 }
 
-/// A channel that is connected.
+/// Connects, and returns the channel.
 pub async fn connect(endpoint: &Endpoint, tls: Option<&Tls>) -> Result<Channel, Error> {
     match tls {
         None => endpoint.connect().await,

@@ -17,18 +17,18 @@ use tonic::transport::server::Connected;
 use crate::certificate::Identity;
 use crate::tls::explain;
 
-/// The other end of a connection, which showed a certificate.
+/// The remote end of a TLS connection, with the certificates that it presented.
 #[derive(Debug)]
 pub(crate) struct Peer {
     identity: Identity,
     chain: Vec<CertificateDer<'static>>,
     /// True once the certificate is not accepted any more.
-    cut: AtomicBool,
+    rejected: AtomicBool,
 }
 
 impl Peer {
     pub(crate) fn new(identity: Identity, chain: Vec<CertificateDer<'static>>) -> Self {
-        Self { identity, chain, cut: AtomicBool::new(false) }
+        Self { identity, chain, rejected: AtomicBool::new(false) }
     }
 
     pub(crate) fn identity(&self) -> &Identity {
@@ -39,8 +39,8 @@ impl Peer {
         &self.chain
     }
 
-    pub(crate) fn cut(&self) {
-        self.cut.store(true, Ordering::Relaxed);
+    pub(crate) fn reject(&self) {
+        self.rejected.store(true, Ordering::Relaxed);
     }
 }
 
@@ -94,18 +94,18 @@ impl Connection {
         Self { stream: Stream::Tls(Box::new(stream)), peer: Some(peer), _counted: None }
     }
 
-    /// If the connection has no TLS, it keeps a clone of `plain` for as long as it is open.
+    /// Counts a connection without TLS: it holds a clone of `plain` while it is open.
     #[must_use]
     pub fn counted(self, plain: &Arc<()>) -> Self {
         let is_plain = matches!(self.stream, Stream::Plain(_));
         Self { _counted: is_plain.then(|| Arc::clone(plain)), ..self }
     }
 
-    /// Fails once the certificate is not accepted any more. Checked at each read and write, since an idle connection
-    /// gets nothing anyway.
+    /// Fails once the peer's certificate is no longer accepted. Each read and write checks this; an idle connection
+    /// needs no check, since it carries no data.
     fn check(&self) -> io::Result<()> {
         match &self.peer {
-            Some(peer) if peer.cut.load(Ordering::Relaxed) => Err(io::Error::new(
+            Some(peer) if peer.rejected.load(Ordering::Relaxed) => Err(io::Error::new(
                 io::ErrorKind::ConnectionAborted,
                 "the certificate at the other end does not count any more",
             )),
@@ -139,7 +139,7 @@ impl AsyncRead for Connection {
             Stream::Tls(stream) => Pin::new(stream).poll_read(context, buffer).map_err(|error| {
                 let inner = error.get_ref().and_then(|it| it.downcast_ref::<rustls::Error>());
                 match inner.map(explain) {
-                    Some(told) => io::Error::new(error.kind(), told),
+                    Some(text) => io::Error::new(error.kind(), text),
                     None => error,
                 }
             }),

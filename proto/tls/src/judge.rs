@@ -1,4 +1,4 @@
-//! Decides whether the other side of a handshake is let in.
+//! Verifies the certificate that the other side presents in a TLS handshake.
 
 use std::sync::{Arc, OnceLock};
 
@@ -14,52 +14,52 @@ use crate::material::Material;
 
 /// Reason why a valid certificate is not accepted here.
 #[derive(Debug, thiserror::Error)]
-enum Unfit {
+enum Rejection {
     #[error(transparent)]
-    Nobody(#[from] certificate::Error),
+    NoIdentity(#[from] certificate::Error),
     #[error("it belongs to another cluster, {0}")]
     OtherCluster(String),
     #[error("it belongs to {0}, not to a node")]
-    NoNode(Identity),
+    NotANode(Identity),
 }
 
-impl From<Unfit> for Error {
-    fn from(unfit: Unfit) -> Self {
-        Self::InvalidCertificate(CertificateError::Other(OtherError(Arc::new(unfit))))
+impl From<Rejection> for Error {
+    fn from(rejection: Rejection) -> Self {
+        Self::InvalidCertificate(CertificateError::Other(OtherError(Arc::new(rejection))))
     }
 }
 
-/// Judges the certificate of one handshake, and remembers it, even if it is refused.
-pub(crate) struct Judge {
+/// Verifies the certificate of one handshake. Remembers it, so that a rejection can name its owner.
+pub(crate) struct Verifier {
     pub(crate) material: Arc<Material>,
     pub(crate) seen: Arc<OnceLock<Certificate>>,
 }
 
-impl std::fmt::Debug for Judge {
+impl std::fmt::Debug for Verifier {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Judge").finish_non_exhaustive()
+        f.debug_struct("Verifier").finish_non_exhaustive()
     }
 }
 
-impl Judge {
+impl Verifier {
     fn check(
         &self,
         leaf: &CertificateDer<'_>,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<Identity, Error> {
-        let certificate = Certificate::read(leaf).map_err(Unfit::from)?;
+        let certificate = Certificate::read(leaf).map_err(Rejection::from)?;
         let certificate = self.seen.get_or_init(|| certificate);
-        self.material.trusted.verify_client_cert(leaf, between, now)?;
-        let identity = certificate.identity.clone().map_err(Unfit::from)?;
+        self.material.trusted.verify_client_cert(leaf, intermediates, now)?;
+        let identity = certificate.identity.clone().map_err(Rejection::from)?;
         if identity.cluster() != self.material.identity.cluster() {
-            return Err(Unfit::OtherCluster(identity.cluster().to_owned()).into());
+            return Err(Rejection::OtherCluster(identity.cluster().to_owned()).into());
         }
         Ok(identity)
     }
 }
 
-impl ClientCertVerifier for Judge {
+impl ClientCertVerifier for Verifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         self.material.trusted.root_hint_subjects()
     }
@@ -96,7 +96,7 @@ impl ClientCertVerifier for Judge {
     }
 }
 
-impl ServerCertVerifier for Judge {
+impl ServerCertVerifier for Verifier {
     /// Ignores the name that was dialled: only the role in the certificate counts.
     fn verify_server_cert(
         &self,
@@ -108,7 +108,7 @@ impl ServerCertVerifier for Judge {
     ) -> Result<ServerCertVerified, Error> {
         let identity = self.check(end_entity, intermediates, now)?;
         if identity.role() != Role::Node {
-            return Err(Unfit::NoNode(identity).into());
+            return Err(Rejection::NotANode(identity).into());
         }
         Ok(ServerCertVerified::assertion())
     }

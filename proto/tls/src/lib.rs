@@ -1,16 +1,16 @@
-//! TLS between the processes of a cluster. Both sides show a certificate with their identity.
+//! TLS between the processes of a cluster. Both sides present a certificate with their identity.
 //!
 //! Owns: how a certificate names a cluster and a role ([`certificate`]), the three files of a process and their reload
-//! ([`Tls`]), the file by which a node gets them ([`token`]), the check of the other side ([`judge`]), and the
+//! ([`Tls`]), the file by which a node gets them ([`token`]), the verification of the other side ([`judge`]), and the
 //! connections that gRPC runs on ([`Connection`], [`channel`]). Must not: know what a role may call (that is the
 //! node's), or make certificates (that is rowctl's).
 //!
 //! Invariants:
 //! - A certificate is refused if the CA has not signed it, if it is out of date or revoked, or if it belongs to
 //!   another cluster. Only a node's certificate may answer as a server.
-//! - Hosts and addresses don't count: nodes move, and their certificates stay valid.
-//! - Changed files apply to all connections from then on. Files that don't fit together change nothing.
-//! - If the CA file changes, connections end if it does not accept their certificates any more.
+//! - Host names and addresses are not verified: nodes move, and their certificates stay valid.
+//! - Changed files apply to all later connections. Files that don't match one another are ignored.
+//! - If the CA file changes, connections whose certificates it no longer accepts are closed.
 
 pub mod certificate;
 mod channel;

@@ -18,7 +18,7 @@ use crate::tls::explain;
 /// Files with a process's certificates, all in PEM.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Files {
-    /// Certificates of the CA, and lists of those that it revoked.
+    /// The CA's certificates and its revocation lists.
     pub ca: PathBuf,
     /// The process's own certificate, followed by intermediate ones if there are any.
     pub cert: PathBuf,
@@ -30,7 +30,7 @@ pub struct Files {
 const ENVIRONMENT: [&str; 3] = ["ROWLOCK_TLS_CA", "ROWLOCK_TLS_CERT", "ROWLOCK_TLS_KEY"];
 
 impl Files {
-    /// Returns the files that the environment names. `None`: it names none.
+    /// Returns the files that the environment names, or `None` if no variable is set.
     pub fn from_env(read: impl Fn(&str) -> Option<OsString>) -> Result<Option<Self>, Error> {
         let named = ENVIRONMENT.map(|name| read(name).filter(|it| !it.is_empty()));
         match named.map(|name| name.map(PathBuf::from)) {
@@ -69,7 +69,7 @@ pub enum Error {
 /// Contents of the files at one time.
 pub(crate) struct Material {
     pub(crate) provider: Arc<CryptoProvider>,
-    /// Checks chains of both sides: a node's certificate is good for serving and for calling.
+    /// Verifies chains of both clients and servers: a node uses one certificate in both roles.
     pub(crate) trusted: Arc<dyn ClientCertVerifier>,
     pub(crate) own: Arc<CertifiedKey>,
     pub(crate) identity: Identity,
@@ -90,9 +90,9 @@ impl Material {
         let mut roots = RootCertStore::empty();
         let mut ca_expires_unix_s = u64::MAX;
         for authority in authorities {
-            let about = Certificate::read(&authority)
+            let parsed = Certificate::read(&authority)
                 .map_err(|why| Error::Certificate { path: ca.clone(), why })?;
-            ca_expires_unix_s = ca_expires_unix_s.min(about.expires_unix_s);
+            ca_expires_unix_s = ca_expires_unix_s.min(parsed.expires_unix_s);
             let added = roots.add(authority);
             added.map_err(|why| Error::Ca { ca: ca.clone(), why: why.to_string() })?;
         }
@@ -108,17 +108,17 @@ impl Material {
                 .map_err(|why| Error::Ca { ca: ca.clone(), why: why.to_string() })?;
 
         let chain: Vec<CertificateDer<'static>> = sections(cert, &read(cert)?)?;
-        let Some((leaf, between)) = chain.split_first() else {
+        let Some((leaf, intermediates)) = chain.split_first() else {
             return Err(Error::Lacks { path: cert.clone(), what: "certificate" });
         };
-        let unfit = |why| Error::Certificate { path: cert.clone(), why };
-        let certificate = Certificate::read(leaf).map_err(unfit)?;
-        let identity = certificate.identity.clone().map_err(unfit)?;
+        let invalid = |why| Error::Certificate { path: cert.clone(), why };
+        let certificate = Certificate::read(leaf).map_err(invalid)?;
+        let identity = certificate.identity.clone().map_err(invalid)?;
         let now = UnixTime::now();
         if certificate.expires_unix_s < now.as_secs() {
             return Err(Error::Expired { cert: cert.clone(), on: certificate.expires });
         }
-        trusted.verify_client_cert(leaf, between, now).map_err(|why| Error::Stranger {
+        trusted.verify_client_cert(leaf, intermediates, now).map_err(|why| Error::Stranger {
             ca: ca.clone(),
             cert: cert.clone(),
             why: explain(&why),
@@ -131,7 +131,7 @@ impl Material {
             }
             Err(why) => return Err(Error::Form { path: key.clone(), why: why.to_string() }),
         };
-        warn_if_open(key);
+        warn_if_world_readable(key);
         let own = CertifiedKey::from_der(chain, private, &provider).map_err(|why| Error::Key {
             cert: cert.clone(),
             key: key.clone(),
@@ -146,21 +146,22 @@ fn read(path: &Path) -> Result<Vec<u8>, Error> {
     std::fs::read(path).map_err(|source| Error::Read { path: path.to_owned(), source })
 }
 
-/// Everything of one kind in a PEM file.
+/// Parses all sections of one type in a PEM file.
 fn sections<T: PemObject>(path: &Path, bytes: &[u8]) -> Result<Vec<T>, Error> {
     let found: Result<_, _> = T::pem_slice_iter(bytes).collect();
     found.map_err(|why| Error::Form { path: path.to_owned(), why: why.to_string() })
 }
 
 #[cfg(unix)]
-fn warn_if_open(key: &Path) {
+fn warn_if_world_readable(key: &Path) {
     use std::os::unix::fs::PermissionsExt as _;
-    let is_open = std::fs::metadata(key).is_ok_and(|file| file.permissions().mode() & 0o007 != 0);
-    if is_open {
+    let is_world_readable =
+        std::fs::metadata(key).is_ok_and(|file| file.permissions().mode() & 0o007 != 0);
+    if is_world_readable {
         let path = key.display();
         tracing::warn!(%path, "every user of this machine can read a key; set its mode to 0600");
     }
 }
 
 #[cfg(not(unix))]
-const fn warn_if_open(_key: &Path) {}
+const fn warn_if_world_readable(_key: &Path) {}

@@ -17,14 +17,14 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use crate::certificate::{Certificate, Identity, Role};
 use crate::connection::{Connection, Peer};
-use crate::judge::Judge;
+use crate::judge::Verifier;
 use crate::material::{Error, Files, Material};
 
-const LOOK_INTERVAL: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// First byte of a TLS handshake. HTTP/2 without TLS begins with a letter.
 const HANDSHAKE: u8 = 22;
 const HTTP_2: &[u8] = b"h2";
-/// Name that is in no certificate: nodes are recognised by their role.
+/// Placeholder server name. No certificate contains it: nodes are recognised by their role.
 const ANY_NODE: &str = "node.invalid";
 
 /// Expiry times of certificates, in seconds since 1970.
@@ -39,7 +39,7 @@ pub struct Expiry {
 pub struct Refused {
     /// The identity in their certificate, if they sent one.
     pub who: Option<String>,
-    /// Empty if the other side just went away.
+    /// Empty if the other side only closed the connection.
     pub why: String,
 }
 
@@ -75,9 +75,9 @@ impl fmt::Debug for Tls {
 }
 
 impl Tls {
-    /// Reads the files, and from then on looks for changes every other second.
+    /// Reads the files, and then polls them for changes every two seconds.
     pub fn open(files: Files) -> Result<Self, Error> {
-        let seen = Stamp::of(&files);
+        let seen = FileVersions::of(&files);
         let current = RwLock::new(Arc::new(Material::load(&files)?));
         let shared = Arc::new(Shared { files, current, peers: Mutex::default() });
         let weak = Arc::downgrade(&shared);
@@ -88,8 +88,8 @@ impl Tls {
         Ok(Self { shared, is_optional: false })
     }
 
-    /// Also accepts connections without TLS, and opens them to nodes that have none: for a cluster that is changing
-    /// over to TLS.
+    /// Also accepts plaintext connections, and falls back to plaintext for nodes without TLS. This is for a cluster
+    /// that is migrating to TLS.
     #[must_use]
     pub fn optional(self) -> Self {
         Self { is_optional: true, ..self }
@@ -106,11 +106,11 @@ impl Tls {
         if identity.cluster() == cluster && identity.role() == role {
             return Ok(());
         }
-        let told = |cluster: &str, role| format!("the role {role} in cluster {cluster}");
+        let text = |cluster: &str, role| format!("the role {role} in cluster {cluster}");
         Err(Error::Wrong {
             cert: self.shared.files.cert.clone(),
-            is: told(identity.cluster(), identity.role()),
-            wanted: told(cluster, role),
+            is: text(identity.cluster(), identity.role()),
+            wanted: text(cluster, role),
         })
     }
 
@@ -134,22 +134,22 @@ impl Tls {
             Ok(_) | Err(_) => return Err(Refused { who: None, why: String::new() }),
         }
         let (material, seen) = (self.shared.material(), Arc::new(OnceLock::new()));
-        let judge = Judge { material: Arc::clone(&material), seen: Arc::clone(&seen) };
+        let verifier = Verifier { material: Arc::clone(&material), seen: Arc::clone(&seen) };
         let mut config = ServerConfig::builder_with_provider(Arc::clone(&material.provider))
             .with_protocol_versions(&[&TLS13])
             .expect("the provider has suites of TLS 1.3")
-            .with_client_cert_verifier(Arc::new(judge))
+            .with_client_cert_verifier(Arc::new(verifier))
             .with_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(&material.own))));
         config.alpn_protocols = vec![HTTP_2.to_vec()];
-        // Sessions can't be resumed: they would show no certificate again, and a revoked one would go on.
+        // Session resumption is off: a resumed session presents no certificate, so a revoked one would keep working.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
         match TlsAcceptor::from(Arc::new(config)).accept(tcp).await {
             Ok(stream) => {
-                let peer = self.shared.meet(&material, stream.get_ref().1, &seen);
+                let peer = self.shared.register_peer(&material, stream.get_ref().1, &seen);
                 Ok(Connection::tls(stream.into(), peer))
             }
-            // A node that stops, or connects in another way, breaks the handshake off in the middle.
+            // A node that stops, or falls back to plaintext, aborts the handshake.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof && seen.get().is_none() => {
                 Err(Refused { who: None, why: String::new() })
             }
@@ -157,15 +157,15 @@ impl Tls {
         }
     }
 
-    /// The client's side: a connection to the node at `address`, which is a host and a port.
+    /// Connects as a client to the node at `address` (`host:port`).
     pub(crate) async fn connect(&self, address: &str) -> io::Result<Connection> {
         let (material, seen) = (self.shared.material(), Arc::new(OnceLock::new()));
-        let judge = Judge { material: Arc::clone(&material), seen: Arc::clone(&seen) };
+        let verifier = Verifier { material: Arc::clone(&material), seen: Arc::clone(&seen) };
         let mut config = ClientConfig::builder_with_provider(Arc::clone(&material.provider))
             .with_protocol_versions(&[&TLS13])
             .expect("the provider has suites of TLS 1.3")
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(judge))
+            .with_custom_certificate_verifier(Arc::new(verifier))
             .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(&material.own))));
         config.alpn_protocols = vec![HTTP_2.to_vec()];
         config.resumption = Resumption::disabled();
@@ -173,7 +173,7 @@ impl Tls {
         let name = ServerName::try_from(ANY_NODE).expect("it is a DNS name");
         match TlsConnector::from(Arc::new(config)).connect(name, dial(address).await?).await {
             Ok(stream) => {
-                let peer = self.shared.meet(&material, stream.get_ref().1, &seen);
+                let peer = self.shared.register_peer(&material, stream.get_ref().1, &seen);
                 Ok(Connection::tls(stream.into(), peer))
             }
             Err(error) if self.is_optional && seen.get().is_none() => {
@@ -196,15 +196,15 @@ impl Shared {
         Arc::clone(&self.current.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Remembers the identity of the other end, for as long as the connection lasts.
-    fn meet(
+    /// Registers the other end of a new connection, so that it is verified again after a reload.
+    fn register_peer(
         &self,
-        by: &Arc<Material>,
+        verified_with: &Arc<Material>,
         session: &CommonState,
         seen: &OnceLock<Certificate>,
     ) -> Arc<Peer> {
         let identity = seen.get().and_then(|certificate| certificate.identity.clone().ok());
-        let identity = identity.expect("the judge let nobody pass without one");
+        let identity = identity.expect("the verifier requires an identity");
         let chain = session.peer_certificates().map(<[_]>::to_vec).unwrap_or_default();
         let peer = Arc::new(Peer::new(identity, chain));
         {
@@ -212,11 +212,10 @@ impl Shared {
             peers.retain(|peer| peer.strong_count() > 0);
             peers.push(Arc::downgrade(&peer));
         }
-        // The files may have changed since the handshake began, and the other peers may have been checked again before
-        // this one was added.
+        // A reload during the handshake may have verified all registered peers before this one was added.
         let now = self.material();
-        if !Arc::ptr_eq(by, &now) {
-            judge_again(&now, &peer);
+        if !Arc::ptr_eq(verified_with, &now) {
+            reverify(&now, &peer);
         }
         peer
     }
@@ -226,7 +225,7 @@ impl Shared {
         let material = match Material::load(&self.files) {
             Ok(material) => Arc::new(material),
             Err(error) => {
-                let error = chain(&error);
+                let error = with_causes(&error);
                 tracing::error!(error, "the new certificates can't be used; the old ones stay");
                 return;
             }
@@ -236,18 +235,18 @@ impl Shared {
         tracing::info!(who = %material.identity, until, "certificates were read again");
         let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
         for peer in peers.iter().filter_map(Weak::upgrade) {
-            judge_again(&material, &peer);
+            reverify(&material, &peer);
         }
     }
 }
 
 /// Ends the connection of a peer whose certificate is not accepted any more.
-fn judge_again(material: &Material, peer: &Peer) {
-    let Some((leaf, between)) = peer.chain().split_first() else { return };
-    if let Err(error) = material.trusted.verify_client_cert(leaf, between, UnixTime::now()) {
+fn reverify(material: &Material, peer: &Peer) {
+    let Some((leaf, intermediates)) = peer.chain().split_first() else { return };
+    if let Err(error) = material.trusted.verify_client_cert(leaf, intermediates, UnixTime::now()) {
         let why = explain(&error);
         tracing::warn!(who = %peer.identity(), why, "a connection ends");
-        peer.cut();
+        peer.reject();
     }
 }
 
@@ -257,10 +256,10 @@ fn refused(error: &io::Error, seen: &OnceLock<Certificate>) -> Refused {
     Refused { who, why: inner.map_or_else(|| error.to_string(), explain) }
 }
 
-/// Explains an error to somebody who knows certificates and not this program.
+/// Explains a TLS error in terms that an operator knows.
 pub(crate) fn explain(error: &rustls::Error) -> String {
     use rustls::Error as E;
-    let told = match error {
+    let text = match error {
         E::NoCertificatesPresented => "it shows no certificate",
         E::InvalidMessage(InvalidMessage::InvalidContentType) => "it does not use TLS",
         E::InvalidCertificate(wrong) => match wrong {
@@ -277,34 +276,34 @@ pub(crate) fn explain(error: &rustls::Error) -> String {
         }
         other => return other.to_string(),
     };
-    told.to_owned()
+    text.to_owned()
 }
 
-/// An error with its causes.
-fn chain(error: &dyn std::error::Error) -> String {
+/// Formats an error with its causes.
+fn with_causes(error: &dyn std::error::Error) -> String {
     let causes = std::iter::successors(error.source(), |error| error.source());
     causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
 }
 
 /// Modification times and lengths of the files.
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct Stamp([Option<(SystemTime, u64)>; 3]);
+struct FileVersions([Option<(SystemTime, u64)>; 3]);
 
-impl Stamp {
+impl FileVersions {
     fn of(files: &Files) -> Self {
-        let stamp = |path: &Path| {
+        let version = |path: &Path| {
             let file = std::fs::metadata(path).ok()?;
             Some((file.modified().ok()?, file.len()))
         };
-        Self([&files.ca, &files.cert, &files.key].map(|path| stamp(path)))
+        Self([&files.ca, &files.cert, &files.key].map(|path| version(path)))
     }
 }
 
-fn watch(shared: &Weak<Shared>, mut seen: Stamp) {
+fn watch(shared: &Weak<Shared>, mut seen: FileVersions) {
     loop {
-        std::thread::sleep(LOOK_INTERVAL);
+        std::thread::sleep(POLL_INTERVAL);
         let Some(shared) = shared.upgrade() else { return };
-        let now = Stamp::of(&shared.files);
+        let now = FileVersions::of(&shared.files);
         // Files that are written one after the other are read when the last one is there.
         if now != seen {
             seen = now;

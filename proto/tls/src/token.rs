@@ -1,4 +1,4 @@
-//! A join token: one file with all that a new node needs to find its cluster and to be let in.
+//! A join token: one file with everything that a new node needs to find its cluster and authenticate.
 //!
 //! ```text
 //! cluster=6f1d8a52c0e94b7fa3d5e2b1908c7d64
@@ -28,7 +28,7 @@ impl fmt::Debug for Pem {
     }
 }
 
-/// See the module.
+/// Contents of a join token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Token {
     pub cluster: String,
@@ -40,7 +40,7 @@ pub struct Token {
     pub pem: Option<Pem>,
 }
 
-/// Why a text is no join token.
+/// Error for a text that is not a complete join token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("it is no join token, or a part of it is missing: `rowctl node join-token` makes one")]
 pub struct NoToken;
@@ -83,8 +83,8 @@ fn split(pem: &str) -> Option<Pem> {
     let (ends, end) = pem.match_indices(KEY_ENDS).nth(1)?;
     let (cert, rest) = pem.split_at(pem[..begins].rfind(PEM_BEGINS)?);
     let (key, ca) = rest.split_at(ends + end.len() - cert.len());
-    let is_whole = [cert, ca].iter().all(|part| part.contains("-----END "));
-    is_whole.then(|| Pem { cert: cert.to_owned(), key: key.to_owned(), ca: ca.to_owned() })
+    let is_complete = [cert, ca].iter().all(|part| part.contains("-----END "));
+    is_complete.then(|| Pem { cert: cert.to_owned(), key: key.to_owned(), ca: ca.to_owned() })
 }
 
 #[cfg(test)]
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_read_as_it_was_written() {
+    fn token_round_trips_through_text() {
         let pem = Pem {
             cert: block("CERTIFICATE").repeat(2),
             key: block("EC PRIVATE KEY"),
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn half_a_token_is_none() {
+    fn truncated_token_is_rejected() {
         let head = "cluster=6f1d\nnode=4\nlisten=h:1\njoin=h:2\n";
         let whole = [&block("CERTIFICATE"), &block("PRIVATE KEY"), &block("CERTIFICATE")];
         let whole = whole.map(String::as_str).concat();
