@@ -69,7 +69,7 @@ pub async fn repair(addr: &str) -> anyhow::Result<RepairClient<Channel>> {
 }
 
 /// A node's message, without the terms of the protocol.
-pub fn told(status: Status) -> anyhow::Error {
+pub fn status_error(status: Status) -> anyhow::Error {
     let text = status.message().to_owned();
     if text.is_empty() { status.into() } else { anyhow::Error::msg(text) }
 }

@@ -148,7 +148,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_shard_is_sound_once_its_voters_are_where_they_should_be() {
+    fn shard_is_healthy_once_its_voters_match_the_placement() {
         let mut view = view();
         assert_eq!(
             [0, 1].map(|it| view.standing(it)),

@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn servers_are_named_as_everywhere() {
+    fn server_addresses_are_parsed() {
         let read = |text| Server::parse(text, 4222).map(|it| (it.host, it.port));
         assert_eq!(read("nats"), Some(("nats".to_owned(), 4222)));
         assert_eq!(read("10.0.0.1:99"), Some(("10.0.0.1".to_owned(), 99)));

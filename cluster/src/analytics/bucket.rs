@@ -102,9 +102,9 @@ impl Bucket {
         let answer = sender.send_request(request.body(Full::new(Bytes::from(body)))?).await?;
         let status = answer.status();
         if !status.is_success() {
-            let told = answer.into_body().collect().await?.to_bytes();
-            let told = String::from_utf8_lossy(&told).chars().take(WORDS_MAX).collect::<String>();
-            bail!("{status}: {told}");
+            let text = answer.into_body().collect().await?.to_bytes();
+            let text = String::from_utf8_lossy(&text).chars().take(WORDS_MAX).collect::<String>();
+            bail!("{status}: {text}");
         }
         Ok(())
     }
@@ -157,7 +157,7 @@ mod tests {
 
     /// The first example in AWS's description of the signature.
     #[test]
-    fn requests_are_signed_as_aws_says() {
+    fn signature_matches_the_aws_example() {
         let host = "examplebucket.s3.amazonaws.com".to_owned();
         let bucket = Bucket {
             server: Server { host: host.clone(), port: 443 },

@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_journal_goes_on_after_its_last_whole_line() {
+    fn journal_resumes_after_its_last_complete_line() {
         let dir = tempfile::tempdir().unwrap();
         let shard = ShardId(3);
         let mut journal = Journal::open(dir.path(), shard).unwrap();
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn a_day_without_a_whole_line_hides_none_of_the_days_before() {
+    fn empty_day_does_not_hide_earlier_days() {
         let dir = tempfile::tempdir().unwrap();
         let shard = ShardId(3);
         let days = [step(4, 5), step(7, DAY_MS), step(8, 2 * DAY_MS)];

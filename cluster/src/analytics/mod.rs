@@ -1,4 +1,4 @@
-//! The sales funnel as data: who came how far, when, and for how much. Written as Parquet, by day.
+//! Exports the sales funnel: each buyer's steps, with times and amounts. Written as Parquet, by day.
 //!
 //! ```text
 //!   change feed of a shard --steps--> DIR/journal/2026-12-22/shard-0003.jsonl

@@ -454,7 +454,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_sold_counts_whatever_the_booking_has_by_now() {
+    fn sale_is_exported_as_it_was_despite_later_changes() {
         let names = vec!["Stalls".to_owned(), "Floor".to_owned()];
         let hall = Arc::new(Hall { names, seats: vec![0], areas: vec![1] });
         let event = Event { hall, ..Event::default() };

@@ -154,10 +154,10 @@ impl Follower {
                 Ok(())
             }
             Err(error) => {
-                let told = anyhow!("write to {}: {error}", self.dir.display());
+                let failure = anyhow!("write to {}: {error}", self.dir.display());
                 self.failed = Some(error);
                 self.done.notify_one();
-                Err(told)
+                Err(failure)
             }
         }
     }

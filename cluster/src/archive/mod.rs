@@ -93,7 +93,7 @@ pub(crate) fn own(root: &Path, cluster: [u8; 16]) -> anyhow::Result<File> {
 
 /// Returns how much can be read of a file that begins with the revision `first`: the bytes of its sound changes, and
 /// the revision that would follow. For fuzzing the reader.
-pub fn sound_part(first: u64, file: Vec<u8>) -> (usize, u64) {
+pub fn valid_prefix(first: u64, file: Vec<u8>) -> (usize, u64) {
     let mut segment = Segment::of(first, file);
     while matches!(segment.advance(), Ok(Some(_))) {}
     segment.position()

@@ -29,7 +29,7 @@ fn read(archive: &Archive, after: u64) -> Vec<u64> {
 }
 
 #[test]
-fn what_was_written_is_read_from_anywhere_over_many_files() {
+fn changes_are_read_from_any_revision_across_segments() {
     let dir = tempfile::tempdir().unwrap();
     let archive = archive(&dir);
     let mut writer = Writer::open(&archive.shard(SHARD)).unwrap().with_full(50);
@@ -45,7 +45,7 @@ fn what_was_written_is_read_from_anywhere_over_many_files() {
 }
 
 #[test]
-fn a_file_that_was_cut_anywhere_goes_on_after_its_last_whole_change() {
+fn truncated_segment_resumes_after_its_last_complete_change() {
     let dir = tempfile::tempdir().unwrap();
     let archive = archive(&dir);
     let shard = archive.shard(SHARD);
@@ -65,7 +65,7 @@ fn a_file_that_was_cut_anywhere_goes_on_after_its_last_whole_change() {
 }
 
 #[test]
-fn gaps_and_damage_are_shown() {
+fn gaps_and_corruption_are_reported() {
     let dir = tempfile::tempdir().unwrap();
     let archive = archive(&dir);
     let shard = archive.shard(SHARD);
@@ -89,7 +89,7 @@ fn gaps_and_damage_are_shown() {
 }
 
 #[test]
-fn an_archive_is_of_one_cluster_and_has_one_writer() {
+fn archive_refuses_another_cluster_and_a_second_writer() {
     let dir = tempfile::tempdir().unwrap();
     let held = archive(&dir);
     let second = Archive::open_to_write(dir.path(), [7; 16]).unwrap_err();

@@ -29,7 +29,7 @@ impl Writer {
     pub(super) fn open(dir: &Path) -> io::Result<Self> {
         fs::create_dir_all(dir)?;
         let mut writer = Self { dir: dir.to_owned(), file: None, last: 0, full: FULL_BYTES };
-        let sealed = sealed(dir)?;
+        let checksum_path = checksum_path(dir)?;
         let mut files = segments(dir)?;
         while let Some((first, path)) = files.pop() {
             let mut segment = Segment::open(first, &path)?;
@@ -41,7 +41,7 @@ impl Writer {
                 continue;
             }
             writer.last = next - 1;
-            if !sealed.contains(&name(first)) {
+            if !checksum_path.contains(&name(first)) {
                 let file = OpenOptions::new().append(true).open(&path)?;
                 file.set_len(len as u64)?;
                 file.sync_all()?;
@@ -101,7 +101,7 @@ impl Writer {
     /// Closes the current file and begins another.
     fn begin(&mut self, first: u64) -> io::Result<()> {
         if let Some((full, ..)) = self.file.take() {
-            self.seal(full)?;
+            self.finish_segment(full)?;
         }
         let path = self.dir.join(name(first));
         let file = OpenOptions::new().append(true).create_new(true).open(path)?;
@@ -112,7 +112,7 @@ impl Writer {
     }
 
     /// Notes the hash of a file that is full, as `sha256sum` does.
-    fn seal(&self, first: u64) -> io::Result<()> {
+    fn finish_segment(&self, first: u64) -> io::Result<()> {
         let name = name(first);
         let hash = Sha256::digest(fs::read(self.dir.join(&name))?);
         let mut sums = OpenOptions::new().append(true).create(true).open(self.dir.join(SUMS))?;
@@ -122,7 +122,7 @@ impl Writer {
 }
 
 /// Files that are full, by name.
-fn sealed(dir: &Path) -> io::Result<BTreeSet<String>> {
+fn checksum_path(dir: &Path) -> io::Result<BTreeSet<String>> {
     Ok(sums(dir)?.into_iter().map(|(name, _)| name).collect())
 }
 

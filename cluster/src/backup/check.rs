@@ -77,7 +77,7 @@ fn hash(path: &Path, progress: &ProgressBar) -> std::io::Result<(u64, String)> {
 
 /// Report of `rowlock-node audit-backup` on one file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-pub struct Audited {
+pub struct FileReport {
     pub error: Option<String>,
     pub violations: Vec<String>,
     pub events: u64,
@@ -87,7 +87,7 @@ pub struct Audited {
 }
 
 #[derive(Deserialize)]
-struct Together {
+struct CrossShardReport {
     missing: Vec<String>,
 }
 
@@ -98,7 +98,7 @@ pub fn audit(
     files: &[&str],
     scratch: &Path,
     progress: &ProgressBar,
-) -> anyhow::Result<(Vec<Audited>, Vec<String>)> {
+) -> anyhow::Result<(Vec<FileReport>, Vec<String>)> {
     progress.set_length(files.len() as u64);
     let mut child = Command::new(process::beside("rowlock-node")?)
         .args(["audit-backup", "--scratch"])
@@ -116,7 +116,7 @@ pub fn audit(
             audited.push(serde_json::from_str(&line).context("read what rowlock-node says")?);
             progress.inc(1);
         } else {
-            missing = Some(serde_json::from_str::<Together>(&line)?.missing);
+            missing = Some(serde_json::from_str::<CrossShardReport>(&line)?.missing);
         }
     }
     let ended = child.wait().context("wait for rowlock-node")?;

@@ -54,7 +54,7 @@ pub async fn create(
         Source::open(client, shard, replicas)
     });
     let sources = try_join_all(opening).await?;
-    let mut pace = Pace { began: Instant::now(), bytes: 0, plan: plan.clone() };
+    let mut pace = RateLimiter { began: Instant::now(), bytes: 0, plan: plan.clone() };
     let mut saved = Vec::new();
     for (number, source) in (1..).zip(sources) {
         let of = addresses.len();
@@ -71,12 +71,12 @@ pub async fn create(
     partial.finish(&manifest, dir)?;
     // Only tells nodes the age of the last backup: a node that is down learns of the next one.
     let began_unix_ms = u64::try_from(began.as_millisecond()).unwrap_or(0);
-    let told = map.nodes.iter().map(|node| async move {
+    let reported = map.nodes.iter().map(|node| async move {
         let mut node = admin::backup(&node.addr).await?;
         node.finished(v1::BackupFinished { began_unix_ms }).await?;
         anyhow::Ok(())
     });
-    for error in join_all(told).await.into_iter().filter_map(Result::err) {
+    for error in join_all(reported).await.into_iter().filter_map(Result::err) {
         tracing::warn!(error = format!("{error:#}"), "tell a node of the backup");
     }
     Ok(manifest)
@@ -147,13 +147,13 @@ impl Drop for Partial {
 }
 
 /// Limits the bytes per second, and shows the progress.
-struct Pace {
+struct RateLimiter {
     began: Instant,
     bytes: u64,
     plan: Plan,
 }
 
-impl Pace {
+impl RateLimiter {
     async fn count(&mut self, bytes: usize) {
         self.bytes += bytes as u64;
         self.plan.progress.inc(bytes as u64);
@@ -183,7 +183,7 @@ impl Source {
         Ok(Self { shard, replicas, min_index, moment, parts })
     }
 
-    async fn save(mut self, dir: &Path, pace: &mut Pace) -> anyhow::Result<Shard> {
+    async fn save(mut self, dir: &Path, pace: &mut RateLimiter) -> anyhow::Result<Shard> {
         let mut attempts = 1;
         loop {
             let error = match write(&mut self.parts, &dir.join(file_of(self.shard.0)), pace).await {
@@ -222,8 +222,8 @@ async fn ask(
             // A connection of its own: a stream that nobody reads yet must not hold up the others.
             let mut node = admin::backup(addr).await?;
             let request = v1::SaveShardRequest { shard: shard.0, min_index };
-            let mut parts = node.save(request).await.map_err(admin::told)?.into_inner();
-            let first = parts.message().await.map_err(admin::told)?;
+            let mut parts = node.save(request).await.map_err(admin::status_error)?.into_inner();
+            let first = parts.message().await.map_err(admin::status_error)?;
             let moment = first.and_then(|first| first.moment).context("it sent no moment")?;
             anyhow::Ok((moment, parts))
         };
@@ -245,7 +245,7 @@ enum Broken {
 async fn write(
     parts: &mut Streaming<v1::SavedPart>,
     path: &Path,
-    pace: &mut Pace,
+    pace: &mut RateLimiter,
 ) -> Result<(u64, String), Broken> {
     let here = |error: std::io::Error| {
         Broken::Here(anyhow::Error::new(error).context(format!("write {}", path.display())))
@@ -255,7 +255,9 @@ async fn write(
     loop {
         let next = tokio::time::timeout(CHUNK_WAIT_MAX, parts.message()).await;
         let next = next.map_err(|_| Broken::There(anyhow::anyhow!("the node sends nothing")))?;
-        let Some(part) = next.map_err(|status| Broken::There(admin::told(status)))? else { break };
+        let Some(part) = next.map_err(|status| Broken::There(admin::status_error(status)))? else {
+            break;
+        };
         framed.clear();
         backup::write_chunk(&part.chunk, &mut framed).map_err(here)?;
         hash.update(&framed);

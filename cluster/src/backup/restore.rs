@@ -58,7 +58,7 @@ pub async fn begin(endpoints: &[String], dir: &Path, output: Output) -> anyhow::
     let (size, shards) = (mib(manifest.bytes()), manifest.shards.len());
     output.note(&format!("restoring {shards} shards ({size})"));
     progress.reset();
-    let map = patiently(|| admin::map(endpoints)).await?;
+    let map = with_retries(|| admin::map(endpoints)).await?;
     let shards = restore(&map, dir, &manifest, &progress).await?;
     progress.finish_and_clear();
     Ok(Restored { cluster: hex::encode(&map.cluster), shards })
@@ -81,7 +81,7 @@ async fn restore(
         manifest.shards.len(),
         map.shards.len()
     );
-    let before = patiently(|| statuses(map)).await?;
+    let before = with_retries(|| statuses(map)).await?;
     let left = unrestored(manifest, &before)?;
     progress.set_length(left.iter().map(|shard| shard.bytes).sum());
     for shard in left {
@@ -96,7 +96,7 @@ async fn restore(
     copied(map, manifest, progress).await
 }
 
-async fn patiently<T, F>(ask: impl Fn() -> F) -> anyhow::Result<T>
+async fn with_retries<T, F>(ask: impl Fn() -> F) -> anyhow::Result<T>
 where
     F: Future<Output = anyhow::Result<T>>,
 {
@@ -168,7 +168,7 @@ async fn send(addr: &str, dir: &Path, shard: &Shard, progress: &ProgressBar) -> 
     });
     let parts = stream::once(async move { head }).chain(chunks);
     let mut node = admin::backup(addr).await?;
-    node.restore(parts).await.map_err(admin::told)?;
+    node.restore(parts).await.map_err(admin::status_error)?;
     Ok(())
 }
 
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn only_shards_that_have_never_been_are_restored() {
+    fn only_uninitialised_shards_are_restored() {
         let there = backup::REVISIONS_SKIPPED + 7;
         assert_eq!(left([(0, 0), (0, 0)]).unwrap(), [0, 1]);
         assert_eq!(left([(0, 0), (2, there)]).unwrap(), [0], "it goes on where it broke off");

@@ -12,7 +12,7 @@ fn open(dir: &Path, issued: &Issued) -> Result<Tls, rowlock_tls::Error> {
 }
 
 #[test]
-fn what_the_ca_issues_is_good_until_it_is_revoked() {
+fn issued_certificate_is_valid_until_revoked() {
     let dir = tempfile::tempdir().unwrap();
     let dir = &dir.path().join("certs");
     let (authority, is_new) = Authority::create(dir, CLUSTER, 3650).unwrap();
@@ -49,7 +49,7 @@ fn what_the_ca_issues_is_good_until_it_is_revoked() {
 }
 
 #[test]
-fn a_certificate_ends_with_its_ca_and_is_renewed_with_its_hosts() {
+fn certificate_expires_with_its_ca_and_renewal_keeps_its_hosts() {
     let dir = tempfile::tempdir().unwrap();
     let (authority, _) = Authority::create(dir.path(), CLUSTER, 10).unwrap();
     let api = authority.identity(Role::Api, "shop").unwrap();
@@ -64,7 +64,7 @@ fn a_certificate_ends_with_its_ca_and_is_renewed_with_its_hosts() {
 }
 
 #[test]
-fn a_new_ca_takes_over_from_one_that_has_revoked() {
+fn ca_with_revocations_can_be_rotated() {
     let dir = tempfile::tempdir().unwrap();
     let (both, mut authorities, mut nodes) = (dir.path().join("both.crt"), String::new(), vec![]);
     for name in ["old", "new"] {

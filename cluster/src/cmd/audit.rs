@@ -53,7 +53,7 @@ struct Which {
 
 /// A head, as it is kept in a file.
 #[derive(Debug, Serialize, Deserialize)]
-struct Kept {
+struct SavedHead {
     event: String,
     head: String,
     changes: u64,
@@ -63,7 +63,7 @@ struct Kept {
 #[derive(Debug, Serialize)]
 struct Verified {
     #[serde(flatten)]
-    head: Kept,
+    head: SavedHead,
     /// Changes that were looked at.
     looked_at: u64,
     matches: bool,
@@ -102,21 +102,21 @@ pub async fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
     Ok(matches)
 }
 
-fn read_kept(file: &Path, event: EventId) -> anyhow::Result<AuditHead> {
+fn read_saved_head(file: &Path, event: EventId) -> anyhow::Result<AuditHead> {
     let text = std::fs::read_to_string(file).with_context(|| format!("read {}", file.display()))?;
-    let kept: Kept = serde_json::from_str(&text).context("read a head")?;
-    if kept.event != event.to_string() {
-        bail!("the head in {} is of event {}", file.display(), kept.event);
+    let saved: SavedHead = serde_json::from_str(&text).context("read a head")?;
+    if saved.event != event.to_string() {
+        bail!("the head in {} is of event {}", file.display(), saved.event);
     }
     let mut head = [0; 32];
-    hex::decode_to_slice(&kept.head, &mut head).context("read a head")?;
-    Ok(AuditHead { head, changes: kept.changes, revision: kept.revision })
+    hex::decode_to_slice(&saved.head, &mut head).context("read a head")?;
+    Ok(AuditHead { head, changes: saved.changes, revision: saved.revision })
 }
 
 /// Follows the feed up to the cluster's head.
 async fn verify(client: &Client, which: &Which, shown: bool) -> anyhow::Result<Verified> {
     let event = which.event;
-    let from = which.since.as_deref().map(|file| read_kept(file, event)).transpose()?;
+    let from = which.since.as_deref().map(|file| read_saved_head(file, event)).transpose()?;
     let (expected, event_no) = client.audit_head(event).await.context("ask for the head")?.value;
     let mut chain = Chain::from(event, event_no, from.unwrap_or_default());
     let begin = chain.head().revision;
@@ -156,7 +156,7 @@ async fn verify(client: &Client, which: &Which, shown: bool) -> anyhow::Result<V
     }
     let AuditHead { head, changes, revision } = chain.head();
     let matches = (head, changes) == (expected.head, expected.changes);
-    let head = Kept { event: event.to_string(), head: hex::encode(head), changes, revision };
+    let head = SavedHead { event: event.to_string(), head: hex::encode(head), changes, revision };
     Ok(Verified { head, looked_at: revision.saturating_sub(begin), matches, trail })
 }
 
@@ -176,12 +176,12 @@ fn line(change: &Change) -> Line {
 fn text(verified: &Verified) -> String {
     let Verified { head, looked_at, matches, trail } = verified;
     let is = if *matches { "is the cluster's" } else { "IS NOT THE CLUSTER'S" };
-    let told = format!(
+    let summary = format!(
         "head {} at revision {} over {} changes {is}; {looked_at} changes of the shard were looked at",
         head.head, head.revision, head.changes
     );
     if trail.is_empty() {
-        return told;
+        return summary;
     }
     let rows = trail.iter().map(|line| {
         vec![
@@ -193,5 +193,5 @@ fn text(verified: &Verified) -> String {
         ]
     });
     let head = ["REVISION", "TIME_MS", "PRINCIPAL", "COMMAND", "CHANGE"];
-    format!("{}\n\n{told}", table(&head, rows))
+    format!("{}\n\n{summary}", table(&head, rows))
 }

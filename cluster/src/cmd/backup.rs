@@ -8,7 +8,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::Context;
 use crate::admin;
-use crate::backup::check::{self, Audited};
+use crate::backup::check::{self, FileReport};
 use crate::backup::create::{Plan, create};
 use crate::backup::restore::{Restored, begin};
 use crate::backup::{Manifest, mib};
@@ -167,7 +167,7 @@ fn verify(dir: &Path, scratch: Option<&Path>, context: &Context) -> anyhow::Resu
     let shards = manifest.shards.iter().map(|shard| {
         let found = of(&shard.file);
         let sound = found.filter(|found| found.error.is_none());
-        if let Some(Audited { error, violations, .. }) = found {
+        if let Some(FileReport { error, violations, .. }) = found {
             problems
                 .extend(error.iter().chain(violations).map(|it| format!("{}: {it}", shard.file)));
         }

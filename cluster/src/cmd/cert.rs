@@ -200,19 +200,19 @@ pub fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
         Action::Issue { role, name, hosts, days } => {
             let authority = Authority::open(&dir)?;
             let issued = authority.issue(&authority.identity(role, &name)?, &hosts, days)?;
-            output.show(&Shown::from(issued), told)?;
+            output.show(&Shown::from(issued), describe)?;
         }
         Action::Renew { role: Some(role), name: Some(name), all: _, hosts, days } => {
             let authority = Authority::open(&dir)?;
             let hosts = (!hosts.is_empty()).then_some(&hosts[..]);
             let issued = authority.renew(&authority.identity(role, &name)?, hosts, days)?;
-            output.show(&Shown::from(issued), told)?;
+            output.show(&Shown::from(issued), describe)?;
         }
         Action::Renew { days, .. } => {
             let authority = Authority::open(&dir)?;
             let there = certs::list(&dir)?.into_iter().filter(|it| !it.is_revoked);
             for identity in there.filter_map(|it| it.certificate.identity.ok()) {
-                output.show(&Shown::from(authority.renew(&identity, None, days)?), told)?;
+                output.show(&Shown::from(authority.renew(&identity, None, days)?), describe)?;
             }
         }
         Action::Revoke { role, name } => {
@@ -246,7 +246,7 @@ pub fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
     Ok(true)
 }
 
-fn told(shown: &Shown) -> String {
+fn describe(shown: &Shown) -> String {
     let what = if shown.new == Some(true) { "made" } else { "there already" };
     let key = shown.key.as_ref().map_or_else(String::new, |key| format!(" and {}", key.display()));
     format!("{}{key}: {what}, good until {}", shown.certificate.display(), shown.expires)

@@ -199,7 +199,7 @@ mod tests {
     use crate::members::tests::view;
 
     #[test]
-    fn a_move_is_shown_with_what_is_left_of_it() {
+    fn move_is_shown_with_its_remaining_entries() {
         let shards = shards(&view());
         let states: Vec<&str> = shards.iter().map(|shard| shard.state.as_str()).collect();
         assert_eq!(states, ["ok", "moving: 700 entries left"]);

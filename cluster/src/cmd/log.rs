@@ -61,7 +61,7 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
             let request =
                 v1::ReadLogRequest { shard, from: from.unwrap_or(around), count, details };
             let mut client = admin::repair(&replica.addr).await?;
-            let found = client.read_log(request).await.map_err(admin::told)?.into_inner();
+            let found = client.read_log(request).await.map_err(admin::status_error)?.into_inner();
             let entries: Vec<_> = found.entries.into_iter().map(Entry::of).collect();
             context.output.show(&entries, |entries| text(entries))?;
             Ok(true)
@@ -73,7 +73,7 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
                 let mut node = admin::repair(&replica.addr).await?;
                 let emptied = node.empty_entry(v1::EmptyEntryRequest { shard, index }).await;
                 let what = || format!("node {}; run this again once it can", replica.node);
-                emptied.map_err(admin::told).with_context(what)?;
+                emptied.map_err(admin::status_error).with_context(what)?;
             }
             let nodes = replicas.iter().map(|replica| replica.node).collect();
             context.output.show(&Skipped { shard, index, nodes }, |skipped| {
@@ -117,8 +117,8 @@ async fn replicas(map: &v1::ClusterMap, shard: u32) -> anyhow::Result<Vec<Replic
     .await
 }
 
-/// Refuses an entry that does not halt the shard, or that a replica has applied. One that was just started may have
-/// applied more than it says, and told callers: only if most are halted is the entry to blame, and not a machine.
+/// Refuses an entry that does not halt the shard, or that a replica has applied. A replica that has just restarted may
+/// have applied and acknowledged more than it reports, so a majority must be halted to show that the entry is at fault.
 fn check(replicas: &[Replica], shard: u32, index: u64) -> anyhow::Result<()> {
     if let Some(ahead) = replicas.iter().find(|it| it.status.applied_index >= index) {
         bail!(
@@ -208,7 +208,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_entry_that_halts_a_shard_is_left_out() {
+    fn only_an_entry_that_halts_the_shard_may_be_skipped() {
         let replica = |node, role: &str, applied_index| Replica {
             node,
             addr: String::new(),

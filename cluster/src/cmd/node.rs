@@ -337,7 +337,7 @@ mod tests {
     use crate::members::tests::view;
 
     #[test]
-    fn nodes_are_shown_with_what_they_have_and_should_have() {
+    fn node_list_shows_actual_and_desired_replicas() {
         let shown = text(&nodes(&view()));
         let words = |line: usize| {
             shown.lines().nth(line).unwrap().split_whitespace().collect::<Vec<_>>().join(" ")
@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_names_the_nodes_that_stay() {
+    fn join_token_lists_only_remaining_nodes() {
         let token = token(&view(), 4, None).unwrap();
         assert_eq!((token.node, token.join), (4, vec!["h:1".to_owned(), "h:2".to_owned()]));
         assert_eq!(token.listen, "0.0.0.0:4", "a name is nothing to listen on");
@@ -357,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_printed_for_a_shell_is_one_word() {
+    fn printed_arguments_are_shell_quoted() {
         assert_eq!(quoted("/data/one-1"), "/data/one-1");
         assert_eq!(quoted("it's mine"), r"'it'\''s mine'");
     }

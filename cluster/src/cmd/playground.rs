@@ -153,7 +153,7 @@ async fn up(args: Args, context: &Context) -> anyhow::Result<bool> {
     let page = started.apis.first().map(|api| format!("http://{}/", api.http));
     let desk = page.as_deref().and_then(|page| desk(page, &directory));
     let shown = Started { nodes: started.nodes, apis: started.apis, page, desk };
-    let told = context.output.show(&shown, |shown| {
+    let reported = context.output.show(&shown, |shown| {
         let page = shown.page.iter().map(|page| format!(" Page: {page}"));
         let desk =
             shown.desk.iter().map(|desk| format!("\nThe organisers' desk, signed in: {desk}"));
@@ -162,7 +162,7 @@ async fn up(args: Args, context: &Context) -> anyhow::Result<bool> {
             .chain(desk)
             .collect::<String>()
     });
-    if let Err(error) = told {
+    if let Err(error) = reported {
         stop::stop(&directory).await?;
         return Err(error);
     }
@@ -173,7 +173,7 @@ async fn up(args: Args, context: &Context) -> anyhow::Result<bool> {
     tokio::select! {
         _ = interrupt.recv() => {}
         _ = terminate.recv() => {}
-        () = tell_of_deaths(&directory, context.output) => {}
+        () = report_exited_processes(&directory, context.output) => {}
     }
     context.output.note("stopping");
     stop::stop(&directory).await?;
@@ -189,8 +189,8 @@ fn desk(page: &str, directory: &Directory) -> Option<String> {
 
 /// Reports once of each process that it has ended by itself, and where to read why. Continues, since the others may
 /// still serve, and a node can be started again. Returns when the playground was stopped from elsewhere.
-async fn tell_of_deaths(directory: &Directory, output: Output) {
-    let mut told = BTreeSet::new();
+async fn report_exited_processes(directory: &Directory, output: Output) {
+    let mut reported = BTreeSet::new();
     loop {
         tokio::time::sleep(LOOK).await;
         let running = match state::read(directory) {
@@ -199,7 +199,7 @@ async fn tell_of_deaths(directory: &Directory, output: Output) {
             Err(_) => continue,
         };
         for (pid, what) in stop::ended(directory, &running) {
-            if told.insert(pid) {
+            if reported.insert(pid) {
                 output.note(&what);
             }
         }

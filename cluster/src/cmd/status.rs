@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_is_clean_only_if_nobody_has_to_look_at_it() {
+    fn status_is_clean_only_without_problems() {
         check(|_| (), &[]);
         check(|nodes| nodes[1] = None, &["node 2 does not answer"]);
         let refuse = |node: &mut Option<v1::StatusReply>, it| {

@@ -229,12 +229,12 @@ async fn export(args: &ExportArgs, context: &Context) -> anyhow::Result<bool> {
         }
         None => context.output.line(&plan)?,
     }
-    let kept = match &args.companion {
+    let destination = match &args.companion {
         Some(file) => format!("kept in {}", file.display()),
         None => "lost without --companion".to_owned(),
     };
     for what in dropped {
-        context.output.note(&format!("not in the plan: {what}; {kept}"));
+        context.output.note(&format!("not in the plan: {what}; {destination}"));
     }
     Ok(true)
 }

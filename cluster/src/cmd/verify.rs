@@ -232,7 +232,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn replicas_that_answer_are_compared_whoever_else_is_away() {
+    fn reachable_replicas_are_compared_despite_unreachable_ones() {
         let digest = |revision, applied_index, byte| {
             let digest = vec![byte; 32].into();
             v1::DigestReply { revision, applied_index, digest, log_time_ms: 0 }

@@ -86,11 +86,11 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
         return Err(Usage("--until-idle needs a playground's --data".to_owned()).into());
     }
     let client = context.connect().await?;
-    let patient = client.with_call_timeout(UNMEASURED_MAX);
-    let (source, after, events) = prepare(args, &patient).await?;
+    let slow_client = client.with_call_timeout(UNMEASURED_MAX);
+    let (source, after, events) = prepare(args, &slow_client).await?;
     let callers = callers(args, context, &client)?;
     let ends = match args.ending {
-        Some(count) => Some(ending_holds(args, &patient, &callers, count).await?),
+        Some(count) => Some(ending_holds(args, &slow_client, &callers, count).await?),
         None => None,
     };
     let meter = match args.until_idle {
@@ -109,7 +109,7 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
         Source::Hot { .. } => events,
     };
     context.output.note("reading everything back");
-    let found = audit::audit(&patient, &touched, &measured.seen.kept).await?;
+    let found = audit::audit(&slow_client, &touched, &measured.seen.kept).await?;
     let ending = ends.map(|ends| ends.look(std::mem::take(&mut measured.seen.answers)));
     report(args, context, &measured, (found, ending, cost))
 }

@@ -11,7 +11,7 @@ use super::{Seen, subject};
 /// Violations of the room's promises. All 0: it kept its word.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct Wrong {
-    /// People who were let in before somebody with an earlier place in the draw.
+    /// People who were admitted before somebody with an earlier position in the draw.
     pub out_of_order: u64,
     /// Bookings of people who had no turn when they were made.
     pub without_turn: u64,
@@ -19,7 +19,7 @@ pub struct Wrong {
     pub double_sales: u64,
 }
 
-/// Returns the number of people who were let in before somebody who stood before them, and was let in later.
+/// Returns the number of people who were admitted before somebody ahead of them.
 pub fn out_of_order(draw: &Draw, people: &[Seen]) -> u64 {
     let mut steps: BTreeMap<u64, Vec<u32>> = BTreeMap::new();
     for seen in people {
@@ -27,7 +27,7 @@ pub fn out_of_order(draw: &Draw, people: &[Seen]) -> u64 {
             steps.entry(admitted_ms).or_default().push(draw.place(entry));
         }
     }
-    // From the last admission backwards: nobody may have a later place than somebody who was let in after them.
+    // Going backwards from the last admission: nobody may have a later position than somebody admitted after them.
     let (mut wrong, mut first_later) = (0, u32::MAX);
     for places in steps.into_values().rev() {
         wrong += places.iter().filter(|place| **place > first_later).count() as u64;
@@ -71,12 +71,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn somebody_who_was_let_in_too_early_is_found() {
+    fn early_admission_is_detected() {
         let draw = Draw { seed: [3; 32], entries: 6 };
         let mut people: Vec<Seen> = (0..6)
             .map(|entry| Seen {
                 entry: Some(entry),
-                // Two people are let in at a time.
+                // Two people are admitted at a time.
                 admitted_ms: Some(1_000 + u64::from(draw.place(entry) / 2)),
                 ..Seen::default()
             })

@@ -26,7 +26,7 @@ pub struct Part {
     /// People arrive evenly from `from_ms` on, within `within_ms`.
     pub from_ms: u64,
     pub within_ms: u64,
-    /// People who were not let in by then go home.
+    /// People who were not admitted by then go home.
     pub until_ms: u64,
     /// Time that one has for buying.
     pub pass_ms: u64,
@@ -49,7 +49,7 @@ pub enum End {
     GaveUp,
     /// Found too few seats, and waits for returns.
     OnWaitlist,
-    /// Was let in, and a request failed again and again.
+    /// Was admitted, and a request failed again and again.
     Failed,
 }
 

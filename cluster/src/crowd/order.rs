@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn everybody_has_a_place_of_their_own() {
+    fn draw_positions_are_unique() {
         for entries in [1, 2, 3, 10, 1_000] {
             let draw = Draw { seed: seed(&[7; 32], b"public"), entries };
             let places: BTreeSet<u32> = (0..entries).map(|entry| draw.place(entry)).collect();

@@ -66,7 +66,7 @@ pub async fn live(caller: Caller, part: &Part, number: u32) -> Seen {
     seen
 }
 
-/// Returns the time at which the person with this place was let in.
+/// Returns the time at which the person with this place was admitted.
 fn admitted_ms(place: &Value, part: &Part) -> Option<u64> {
     let until = place["expiresAt"].as_str().filter(|_| place["status"] == "ADMITTED")?;
     let until: jiff::Timestamp = until.parse().ok()?;

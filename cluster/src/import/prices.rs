@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn prices_that_cannot_be_are_refused() {
+    fn invalid_prices_are_refused() {
         check("Stalls=1,Balcony=2", "EUR", Err("the rule has no price for 'Gallery'"));
         check("base=20,step=-15", "EUR", Err("'Gallery' would cost -1000 minor units"));
         check("*=1.5", "JPY", Err("an amount has more decimals than JPY has (0)"));

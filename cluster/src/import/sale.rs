@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_rule_is_refused() {
+    fn invalid_rule_is_refused() {
         for wrong in
             ["", "90", "d-before", "-1d-before", "9y-before", "1969-01-01", "99999999w-before"]
         {

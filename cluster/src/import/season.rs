@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn a_season_is_read_by_the_clock_of_its_hall() {
+    fn season_times_are_in_the_venue_time_zone() {
         let text = "\u{feff}Datum;Uhrzeit;Heim;Gast;Halle;Preis A;Preis\n\
                     27.03.2027;19:30;Whales;Hawks;Arena;24,50;12 €\n\
                     Sa, 03.04.2027;19.30 Uhr;Whales;Bears;Arena;;\n";
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn dates_are_read_in_any_order_that_is_sure() {
+    fn unambiguous_date_formats_are_accepted() {
         let days = |dates: &[&str]| -> Vec<String> {
             let lines = dates.iter().zip(0..).map(|(date, n)| format!("{date},19:30,Show {n}\n"));
             let text = format!("date,time,name\n{}", lines.collect::<String>());

@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_come_before_the_star() {
+    fn named_rule_takes_precedence_over_the_wildcard() {
         let venue = VenueId(7);
         let rule: VenueRule =
             format!("Hall, The=2200; Park={venue};*=300").parse().expect("a rule");

@@ -49,7 +49,7 @@ pub fn operator(directory: &Directory) -> anyhow::Result<Option<Files>> {
 }
 
 /// Returns the operator's files for `playground.json`.
-pub fn told(directory: &Directory) -> OperatorFiles {
+pub fn operator_files(directory: &Directory) -> OperatorFiles {
     let Files { ca, cert, key } = files(&directory.certs(), Role::Operator, OPERATOR);
     OperatorFiles { ca, cert, key }
 }

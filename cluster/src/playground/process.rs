@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_a_killed_process_held_is_free_when_it_is_gone() {
+    async fn killed_process_has_released_its_resources_once_gone() {
         use nix::sys::wait::waitpid;
         let dir = tempfile::tempdir().expect("make a directory");
         let args = ["600.25".to_owned()];

@@ -63,7 +63,7 @@ pub async fn start(directory: &Directory, request: &Request) -> anyhow::Result<R
         if let Some(files) = certs::operator(directory)? {
             admin::act_as(Tls::open(files)?);
         }
-        running.tls = Some(certs::told(directory));
+        running.tls = Some(certs::operator_files(directory));
     }
     let started = start_all(directory, request, &mut plan, &mut running).await;
     if let Err(error) = started {

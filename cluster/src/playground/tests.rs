@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn a_directory_has_one_name_before_and_after_it_is_made() {
+fn path_is_the_same_before_and_after_creation() {
     let place = tempfile::tempdir().unwrap();
     let real = place.path().canonicalize().unwrap();
     let link = real.join("link");
@@ -14,7 +14,7 @@ fn a_directory_has_one_name_before_and_after_it_is_made() {
 }
 
 #[test]
-fn a_relative_name_means_the_place_that_the_caller_stands_in() {
+fn relative_path_is_resolved_from_the_working_directory() {
     let here = std::env::current_dir().unwrap().canonicalize().unwrap();
     assert_eq!(Directory::new(Path::new("nowhere/pg")).root(), here.join("nowhere/pg"));
 }

@@ -1,4 +1,4 @@
-//! Events that a broker refuses for good as they are: kept in a file, until somebody has made room for them.
+//! Dead-letter file: events that a broker refuses permanently wait here until an operator republishes them.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn letters_stay_until_they_are_dealt_with() {
+    fn dead_letters_stay_until_they_are_settled() {
         let dir = tempfile::tempdir().unwrap();
         let letters = DeadLetters::new(dir.path().join("letters.jsonl"));
         assert_eq!(letters.read().unwrap(), []);

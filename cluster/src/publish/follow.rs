@@ -46,12 +46,12 @@ pub async fn publish(
         Ok(Publisher { broker, writer, dead_letters, metrics, events: 0 })
     };
     let all = follow(client, feeds, stop, begin).await?;
-    let told = |Followed { shard, revision, work }: Followed<Publisher>| Published {
+    let summarize = |Followed { shard, revision, work }: Followed<Publisher>| Published {
         shard: shard.0,
         events: work.events,
         revision,
     };
-    Ok(all.into_iter().map(told).collect())
+    Ok(all.into_iter().map(summarize).collect())
 }
 
 /// Publishes the events of one shard.

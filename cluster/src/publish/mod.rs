@@ -1,4 +1,4 @@
-//! Tells message brokers what happens in the cluster.
+//! Publishes the cluster's changes to message brokers.
 //!
 //! ```text
 //!   change feed of a shard --> consumer `events-nats` --> CloudEvents --> broker

@@ -27,7 +27,7 @@ const TIME_MAX: Duration = Duration::from_secs(30);
 /// minutes.
 const IDLE_MAX: Duration = Duration::from_secs(60);
 /// Retention of a stream that we make: seven days, as Kafka's topics have.
-const KEPT_NS: u64 = 7 * 24 * 60 * 60 * 1_000_000_000;
+const MAX_AGE_NS: u64 = 7 * 24 * 60 * 60 * 1_000_000_000;
 /// "message size exceeds maximum allowed": the stream's own limit.
 const TOO_LONG: u32 = 10_054;
 /// An answer is a line of JSON, or a list of streams.
@@ -225,7 +225,7 @@ impl Connection {
             return Ok(());
         }
         let stream = json!({"name": topic, "subjects": [subjects], "retention": "limits", "storage": "file",
-            "num_replicas": 1, "max_age": KEPT_NS});
+            "num_replicas": 1, "max_age": MAX_AGE_NS});
         let made = self.ask(&format!("$JS.API.STREAM.CREATE.{topic}"), &stream).await;
         made.context("create a stream").map(|_| ())
     }
@@ -343,11 +343,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn two_events_of_a_booking_are_never_under_way_together() {
+    fn events_of_one_booking_are_never_in_flight_together() {
         let event = |id: &str, subject: &str| -> Event {
-            let told = json!({"specversion": "1.0", "id": id, "source": "", "type": "", "subject": subject,
+            let json_event = json!({"specversion": "1.0", "id": id, "source": "", "type": "", "subject": subject,
                 "time": "", "datacontenttype": "", "sequence": "", "data": {}});
-            serde_json::from_value(told).unwrap()
+            serde_json::from_value(json_event).unwrap()
         };
         let of = [("1", "a"), ("2", "b"), ("3", "a"), ("4", "a"), ("5", "b")];
         let events = of.map(|(id, subject)| event(id, subject));

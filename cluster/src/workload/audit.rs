@@ -30,7 +30,7 @@ pub async fn audit(
         .map(|&event| async move {
             let bookings = client.all_bookings(event).await.context("read bookings back")?;
             let seats = client.seats(event).await.context("read seats back")?.value;
-            let found = judge(&bookings, &seats.states);
+            let found = count_violations(&bookings, &seats.states);
             let live = bookings.into_iter().filter(is_live);
             Ok::<_, anyhow::Error>((found, live.map(|b| (b.id, b.seats)).collect()))
         })
@@ -66,7 +66,7 @@ fn is_live(booking: &Booking) -> bool {
     }
 }
 
-fn judge(bookings: &[Booking], states: &[SeatState]) -> Found {
+fn count_violations(bookings: &[Booking], states: &[SeatState]) -> Found {
     let mut found = Found::default();
     let mut owners: Vec<Vec<BookingState>> = vec![Vec::new(); states.len()];
     for booking in bookings.iter().filter(|booking| is_live(booking)) {
@@ -125,11 +125,11 @@ mod tests {
         use BookingState::{Confirmed, Held, Released};
         use SeatState::{Available, Sold};
         let clean = [booking(&[0, 1], Confirmed), booking(&[1, 2], Released)];
-        assert_eq!(judge(&clean, &[Sold, Sold, Available]), Found::default());
+        assert_eq!(count_violations(&clean, &[Sold, Sold, Available]), Found::default());
         let twice = [booking(&[0, 1], Confirmed), booking(&[1, 2], Held)];
-        let found = judge(&twice, &[Sold, Sold, SeatState::Held]);
+        let found = count_violations(&twice, &[Sold, Sold, SeatState::Held]);
         assert_eq!((found.double_sales, found.mismatches), (1, 1));
-        let free = judge(&[booking(&[0], Confirmed)], &[Available]);
+        let free = count_violations(&[booking(&[0], Confirmed)], &[Available]);
         assert_eq!((free.double_sales, free.mismatches), (0, 1));
     }
 }

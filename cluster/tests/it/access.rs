@@ -66,7 +66,7 @@ fn start(data: &Path) -> Place {
 }
 
 #[tokio::test]
-async fn strangers_get_no_answer_and_roles_only_their_own_calls() {
+async fn unauthenticated_callers_are_refused_and_roles_are_enforced() {
     require_servers();
     let dir = tempfile::tempdir().unwrap();
     let _running = Running(dir.path());
@@ -99,8 +99,8 @@ async fn strangers_get_no_answer_and_roles_only_their_own_calls() {
     let refused = node.stop(v1::StopRequest {}).await.unwrap_err();
     assert_eq!(refused.code(), Code::PermissionDenied, "{refused}");
     place.logged(&["call refused", "api/shop", "Cluster/Stop"]);
-    let looker = authority.issue(&identity(Role::ReadOnly, "screen"), &[], 1).unwrap();
-    let mut node = ClusterClient::new(place.channel(&looker).await);
+    let read_only = authority.issue(&identity(Role::ReadOnly, "screen"), &[], 1).unwrap();
+    let mut node = ClusterClient::new(place.channel(&read_only).await);
     assert!(node.status(v1::StatusRequest {}).await.is_ok());
     assert!(node.stop(v1::StopRequest {}).await.is_err());
 }

@@ -7,7 +7,7 @@ use crate::playground::{Running, client, free_ports, json};
 use crate::{require_servers, rowctl};
 
 #[tokio::test]
-async fn what_the_feeds_said_is_kept_and_audits_read_it() {
+async fn archive_stores_the_feeds_and_serves_audits() {
     require_servers();
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("cluster");
@@ -20,9 +20,9 @@ async fn what_the_feeds_said_is_kept_and_audits_read_it() {
     let event = setup::events(&client, 4, 500, &ProgressBar::hidden()).await.unwrap()[0];
     let event = event.to_string();
 
-    let kept = dir.path().join("archive");
-    let kept = kept.to_str().unwrap();
-    let archive = ["feed", "archive", kept, "--once"];
+    let archive_dir = dir.path().join("archive");
+    let archive_dir = archive_dir.to_str().unwrap();
+    let archive = ["feed", "archive", archive_dir, "--once"];
     let written = |shards: serde_json::Value| {
         shards
             .as_array()
@@ -35,15 +35,15 @@ async fn what_the_feeds_said_is_kept_and_audits_read_it() {
     let holds = ["workload", "hotseats", "--clients", "4", "--seconds", "300"];
     json(&holds, &data);
     assert!(written(json(&archive, &data)) > 250);
-    let checked = json(&["feed", "check", kept], &data);
+    let checked = json(&["feed", "check", archive_dir], &data);
     for shard in checked.as_array().unwrap() {
         assert_eq!((&shard["from"], &shard["changes"]), (&1.into(), &shard["to"]), "{shard}");
     }
-    let verified = json(&["audit", "verify", &event, "--from", kept], &data);
+    let verified = json(&["audit", "verify", &event, "--from", archive_dir], &data);
     assert_eq!(verified["matches"], true);
     let revision = verified["revision"].to_string();
     let show = ["audit", "show", &event, "--at-revision", &revision];
-    let shown = json(&[&show[..], &["--from", kept]].concat(), &data);
+    let shown = json(&[&show[..], &["--from", archive_dir]].concat(), &data);
     assert_eq!(shown, json(&show, &data));
     assert_eq!(shown["state"], "Published");
 

@@ -57,12 +57,12 @@ fn flip(file: &Path) {
 }
 
 #[tokio::test]
-async fn a_backup_under_load_begins_a_cluster_of_another_size() {
+async fn backup_under_load_restores_into_a_cluster_of_another_size() {
     require_servers();
     let dir = tempfile::tempdir().unwrap();
-    let (old, new, kept) =
+    let (old, new, backup_dir) =
         (dir.path().join("old"), dir.path().join("new"), dir.path().join("kept"));
-    let (kept_name, old_name) = (kept.to_str().unwrap(), old.to_str().unwrap());
+    let (backup_name, old_name) = (backup_dir.to_str().unwrap(), old.to_str().unwrap());
     let running = Running(&old);
     let grpc = free_ports().to_string();
     json(&["playground", "--apis", "0", "--grpc-port", &grpc, "--detach"], &old);
@@ -78,27 +78,27 @@ async fn a_backup_under_load_begins_a_cluster_of_another_size() {
         .stdout(std::process::Stdio::piped())
         .spawn()
         .unwrap();
-    let created = json(&["backup", "create", kept_name], &old);
+    let created = json(&["backup", "create", backup_name], &old);
     assert_eq!(created["shards"].as_array().unwrap().len(), 3);
     let load = load.wait_with_output().unwrap();
     let load: Value = serde_json::from_slice(&load.stdout).unwrap();
     assert_eq!(load["double_sales"], 0, "{load}");
-    let (code, text) = said(&["backup", "create", kept_name, "--data", old_name]);
+    let (code, text) = said(&["backup", "create", backup_name, "--data", old_name]);
     assert!(code == Some(1) && text.contains("overwrites nothing"), "{text}");
-    let (code, text) = said(&["backup", "restore", kept_name, "--data", old_name]);
+    let (code, text) = said(&["backup", "restore", backup_name, "--data", old_name]);
     assert!(code == Some(1) && text.contains("the id of the old one"), "{text}");
 
     // Without any cluster.
     drop(running);
     fs::remove_dir_all(&old).unwrap();
-    let verified = json(&["backup", "verify", kept_name], dir.path());
+    let verified = json(&["backup", "verify", backup_name], dir.path());
     assert_eq!(verified["ok"], true, "{verified}");
     assert!(sum(&verified, "bookings") >= before.len() as u64);
 
     let _running = Running(&new);
     let grpc = ports::reserve(5).to_string();
     let start = ["playground", "--nodes", "5", "--apis", "0", "--grpc-port", &grpc, "--detach"];
-    json(&[&start[..], &["--restore", kept_name]].concat(), &new);
+    json(&[&start[..], &["--restore", backup_name]].concat(), &new);
     let report = json(&["verify"], &new);
     assert_eq!(report["ok"], true, "{report}");
     assert_eq!(sum(&report, "bookings"), sum(&verified, "bookings"));
@@ -127,14 +127,14 @@ async fn a_backup_under_load_begins_a_cluster_of_another_size() {
         );
     }
     let name = new.to_str().unwrap();
-    let (code, text) = said(&["backup", "restore", kept_name, "--data", name]);
+    let (code, text) = said(&["backup", "restore", backup_name, "--data", name]);
     assert!(code == Some(1) && text.contains("nothing was changed"), "{text}");
 
-    flip(&kept.join("shard-0001.snapshot"));
-    let (code, text) = said(&["backup", "verify", kept_name]);
+    flip(&backup_dir.join("shard-0001.snapshot"));
+    let (code, text) = said(&["backup", "verify", backup_name]);
     assert_eq!(code, Some(1));
     assert!(text.contains("shard-0001.snapshot is damaged: its SHA-256 is"), "{text}");
-    flip(&kept.join("manifest.json"));
-    let (code, text) = said(&["backup", "verify", kept_name]);
+    flip(&backup_dir.join("manifest.json"));
+    let (code, text) = said(&["backup", "verify", backup_name]);
     assert!(code == Some(1) && text.contains("manifest.json is damaged"), "{text}");
 }

@@ -89,8 +89,8 @@ async fn presale(house: &House) {
         (format!("{friends}/codes"), json!({"codes": ["sesame"], "maxUses": 1})),
         (format!("{base}/promotions"), json!({"code": "HALF", "percent": 50, "maxUses": 1})),
     ] {
-        let (status, told) = house.shop.call(Method::POST, &path, &house.organiser, body).await;
-        assert!(status.is_success(), "{path}: {told}");
+        let (status, reported) = house.shop.call(Method::POST, &path, &house.organiser, body).await;
+        assert!(status.is_success(), "{path}: {reported}");
     }
     let all = json!({"eventId": event, "seatIds": seats[1..]});
     assert_eq!(code(&house.book(&house.ben, all, 409).await), "order-limit-exceeded");
@@ -149,7 +149,7 @@ async fn sold_at_the_desk(house: &House, event: &str, seats: &[String]) -> Strin
 }
 
 /// Cancels an event: everybody is refunded in full, and the event's sums show it.
-async fn called_off(house: &House) {
+async fn cancellation(house: &House) {
     let event = event(&house.shop, &house.organiser).await;
     let seats = house.shop.seats(&event).await;
     let by_cash = sold_at_the_desk(house, &event, &seats).await;
@@ -197,7 +197,7 @@ async fn p6_a_house_runs_a_season_over_two_servers_and_three_nodes() {
     waiting_room(&house).await;
     presale(&house).await;
     waitlist(&house).await;
-    called_off(&house).await;
+    cancellation(&house).await;
     agrees(&house.shop, &house.organiser, data).await;
     assert_eq!(rowctl_json(&["verify"], data)["ok"], true);
 }

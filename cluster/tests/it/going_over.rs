@@ -1,4 +1,4 @@
-//! A cluster without TLS gets it while it sells, step by step as docs/COMPATIBILITY.md says.
+//! Migrates a cluster to TLS while it sells, by the steps in docs/COMPATIBILITY.md.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -97,7 +97,7 @@ impl Nodes {
 }
 
 #[test]
-fn a_cluster_goes_over_to_tls_while_it_sells() {
+fn cluster_migrates_to_tls_while_it_sells() {
     require_servers();
     let dir = tempfile::tempdir().unwrap();
     let (dir, port) = (dir.path().to_owned(), free_ports());

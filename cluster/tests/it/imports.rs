@@ -28,10 +28,10 @@ fn a_seat_list_is_shown_as_it_was_understood() {
     assert_eq!(refused.status.code(), Some(1));
     assert!(error.contains("line 4") && error.contains("\"Süd\" in windows-1252"), "{error}");
 
-    let told = dry_run("venue", &file, &["--name", "Saal", "--encoding", "windows-1252"]);
-    assert_eq!(told["columns"], json!({"section": "Block", "row": "Reihe", "seat": "Platz"}));
+    let reported = dry_run("venue", &file, &["--name", "Saal", "--encoding", "windows-1252"]);
+    assert_eq!(reported["columns"], json!({"section": "Block", "row": "Reihe", "seat": "Platz"}));
     let best = ["Süd, row 2, seats 1 to 2", "Süd, row 1, seats 1 to 2", "Süd, row 3, seat 1"];
-    assert_eq!((&told["seats"], &told["best_rows"]), (&json!(5), &json!(best)));
+    assert_eq!((&reported["seats"], &reported["best_rows"]), (&json!(5), &json!(best)));
 }
 
 #[test]
@@ -41,9 +41,10 @@ fn a_season_is_shown_as_it_was_understood() {
     let season = "\u{feff}date;time;home;away;price\n27.03.2027;19:30;Whales;Hawks;24,50\n";
     std::fs::write(&file, season).unwrap();
     let halls = ["--map-by-venue", "*=300", "--currency", "EUR"];
-    let told = dry_run("event", &file, &[&halls[..], &["--time-zone", "Europe/Berlin"]].concat());
-    assert_eq!((&told["events_created"], &told["refused"]), (&json!(1), &json!([])));
-    assert_eq!(told["columns"][0], "date=date");
+    let reported =
+        dry_run("event", &file, &[&halls[..], &["--time-zone", "Europe/Berlin"]].concat());
+    assert_eq!((&reported["events_created"], &reported["refused"]), (&json!(1), &json!([])));
+    assert_eq!(reported["columns"][0], "date=date");
     let unknown = dry_run("event", &file, &halls);
     let reason = unknown["refused"][0].as_str().unwrap();
     assert!(

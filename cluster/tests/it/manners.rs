@@ -72,7 +72,7 @@ const CATALOGUE: &str = r#"{"programs": [{"id": "p", "orchestra": "New York Phil
     "Date": "2027-03-06T05:00:00Z", "Time": "7:30PM"}]}]}"#;
 
 #[test]
-fn an_import_takes_concerts_of_a_day_by_the_clock_of_their_place() {
+fn import_selects_concerts_by_their_local_date() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("concerts.json");
     std::fs::write(&file, CATALOGUE).unwrap();

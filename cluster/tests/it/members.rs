@@ -1,4 +1,4 @@
-//! The life of a cluster in short: nodes come, go, and are lost, while it sells.
+//! Membership changes under load: nodes are added, removed and replaced while the cluster sells.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -142,10 +142,10 @@ async fn p10_nodes_come_and_go_and_are_lost_while_tickets_are_sold() {
         "{unknown} of {}",
         held.len()
     );
-    let mut kept = BTreeSet::new();
+    let mut stored = BTreeSet::new();
     for &event in &events {
-        kept.extend(buyers.all_bookings(event).await.unwrap().into_iter().map(|it| it.id));
+        stored.extend(buyers.all_bookings(event).await.unwrap().into_iter().map(|it| it.id));
     }
-    assert!(held.iter().all(|id| kept.contains(id)), "what was acknowledged is there");
+    assert!(held.iter().all(|id| stored.contains(id)), "what was acknowledged is there");
     assert_eq!(json(&["verify"], data)["ok"], true);
 }

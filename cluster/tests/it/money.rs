@@ -1,5 +1,5 @@
 //! P6 with real processes and a third-party payment provider: an API server is killed in the middle of payments, and
-//! another one goes on. In the end the provider's books and the cluster's must agree.
+//! another one goes on. In the end the provider's ledger and the cluster's must agree.
 
 use std::fs::File;
 use std::path::Path;
@@ -67,9 +67,9 @@ impl Bank {
         self.list("payment_intents?limit=100").await
     }
 
-    /// Returns the number of a booking's charges, their sum, and the sums refunded and only set aside.
+    /// Returns the number of a booking's charges, their sum, and the sums refunded and only authorised.
     async fn account(&self, booking: &str) -> [u64; 4] {
-        let [mut charges, mut charged, mut refunded, mut set_aside] = [0; 4];
+        let [mut charges, mut charged, mut refunded, mut authorised] = [0; 4];
         for intent in self.intents().await {
             if intent["metadata"]["rowlock_booking"] != booking {
                 continue;
@@ -84,11 +84,11 @@ impl Bank {
                     refunded +=
                         refunds.iter().map(|it| it["amount"].as_u64().unwrap()).sum::<u64>();
                 }
-                "requires_capture" => set_aside += amount,
+                "requires_capture" => authorised += amount,
                 _ => {}
             }
         }
-        [charges, charged, refunded, set_aside]
+        [charges, charged, refunded, authorised]
     }
 }
 
@@ -234,7 +234,7 @@ async fn settled(customer: &Caller, server: u16, booking: &str) -> bool {
 }
 
 #[tokio::test]
-async fn p6_a_server_that_is_killed_in_the_middle_of_payments_leaves_both_books_equal() {
+async fn p6_ledgers_match_after_a_server_is_killed_during_payments() {
     require_servers();
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path();

@@ -30,10 +30,10 @@ pub(crate) fn free_ports() -> u16 {
 
 /// Returns a client of the playground in `data`, made from `playground.json` as other programs do.
 pub(crate) async fn client(data: &Path) -> Client {
-    let told = std::fs::read(data.join("playground.json")).unwrap();
-    let told: Value = serde_json::from_slice(&told).unwrap();
-    let endpoints = vec![told["nodes"][0]["grpc"].as_str().unwrap().to_owned()];
-    let file = |name: &str| told["tls"][name].as_str().unwrap().into();
+    let state = std::fs::read(data.join("playground.json")).unwrap();
+    let state: Value = serde_json::from_slice(&state).unwrap();
+    let endpoints = vec![state["nodes"][0]["grpc"].as_str().unwrap().to_owned()];
+    let file = |name: &str| state["tls"][name].as_str().unwrap().into();
     let tls = Tls::open(Files { ca: file("ca"), cert: file("cert"), key: file("key") }).unwrap();
     let config = Config { endpoints, call_timeout: PATIENCE, connect_timeout: PATIENCE };
     Client::connect_with(config, Some(tls)).await.unwrap()

@@ -148,7 +148,7 @@ fn in_order(messages: &[Value]) -> BTreeMap<String, usize> {
 }
 
 #[tokio::test]
-async fn events_reach_brokers_that_were_down_and_long_ones_wait_for_room() {
+async fn events_survive_broker_downtime_and_oversized_ones_are_dead_lettered() {
     require_servers();
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("cluster");

@@ -1,5 +1,5 @@
-//! The whole life of a booking over HTTP, through two API servers in turn and three nodes: found, chosen, held, paid
-//! at the third try, transferred, admitted once, and refunded in two parts.
+//! The whole lifecycle of a booking over HTTP, through two API servers in turn and three nodes: found, chosen, held,
+//! paid at the third try, transferred, admitted once, and refunded in two parts.
 
 use std::time::Instant;
 
@@ -50,7 +50,7 @@ async fn bought(shop: &Shop, event: &str, seats: &[String], anna: &str) -> Value
 }
 
 #[tokio::test]
-async fn p6_a_booking_goes_its_whole_way_over_two_servers_and_three_nodes() {
+async fn p6_booking_lifecycle_works_over_two_servers_and_three_nodes() {
     require_servers();
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path();

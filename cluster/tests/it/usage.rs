@@ -64,6 +64,6 @@ fn stopping_what_does_not_run_is_no_failure() {
     assert_eq!(output.status.code(), Some(0));
     assert_eq!(String::from_utf8_lossy(&output.stdout).trim(), r#"{"stopped":false}"#);
     let output = rowctl(&["playground", "stop", "--data", data]);
-    let told = String::from_utf8_lossy(&output.stdout);
-    assert!(told.contains("nothing was running in") && told.contains(data), "{told}");
+    let reported = String::from_utf8_lossy(&output.stdout);
+    assert!(reported.contains("nothing was running in") && reported.contains(data), "{reported}");
 }

@@ -29,7 +29,7 @@ impl Moment {
 }
 
 #[derive(Debug, Serialize)]
-struct Was {
+struct PastState {
     event: String,
     /// Revision of the shard's last change that is included.
     revision: u64,
@@ -113,7 +113,7 @@ impl Booking {
     }
 }
 
-impl Was {
+impl PastState {
     fn of(event: EventId, was: &EventAsOf) -> Self {
         let user = |id: &BookingId| Some(was.bookings.get(id)?.user?.to_string());
         let seat = |(seat, state): (u32, SeatAsOf)| {
@@ -149,29 +149,30 @@ pub(super) async fn show(
 ) -> anyhow::Result<bool> {
     let client = context.connect().await?;
     let shard = client.shard_of(event.slot());
-    let kept = archive.map(|dir| anyhow::Ok(Archive::open(dir)?.changes(shard, 0)?)).transpose()?;
-    let kept = kept.into_iter().flatten();
-    let was = client.event_as_of_with(event, until, kept).await;
+    let archived =
+        archive.map(|dir| anyhow::Ok(Archive::open(dir)?.changes(shard, 0)?)).transpose()?;
+    let archived = archived.into_iter().flatten();
+    let was = client.event_as_of_with(event, until, archived).await;
     let was = was.context("fold the event's changes")?;
-    context.output.show(&Was::of(event, &was), text)?;
+    context.output.show(&PastState::of(event, &was), text)?;
     Ok(true)
 }
 
-fn text(was: &Was) -> String {
-    let Was { event, revision, time_ms, state, seats, bookings, .. } = was;
+fn text(was: &PastState) -> String {
+    let PastState { event, revision, time_ms, state, seats, bookings, .. } = was;
     let state = state.as_deref().unwrap_or("not there yet");
     let let_in = bookings.iter().flat_map(|booking| &booking.tickets);
     let let_in = let_in.filter(|ticket| ticket.door.is_some()).count();
     let refunds = || bookings.iter().flat_map(|booking| &booking.refunds);
     let refunded: u64 = refunds().map(|refund| refund.amount).sum();
     let owed: u64 = refunds().filter(|refund| !refund.paid).map(|refund| refund.amount).sum();
-    let told = format!(
+    let summary = format!(
         "event {event} at revision {revision}, time {time_ms}: {state}\n\
          {} bookings were ever made, {let_in} tickets let in, {refunded} refunded in minor units ({owed} not yet paid)",
         bookings.len()
     );
     if seats.is_empty() {
-        return told;
+        return summary;
     }
     let none = || "-".to_owned();
     let rows = seats.iter().map(|seat| {
@@ -182,5 +183,5 @@ fn text(was: &Was) -> String {
             seat.user.clone().unwrap_or_else(none),
         ]
     });
-    format!("{}\n\n{told}", table(&["SEAT", "STATE", "BOOKING", "USER"], rows))
+    format!("{}\n\n{summary}", table(&["SEAT", "STATE", "BOOKING", "USER"], rows))
 }

@@ -45,7 +45,7 @@ pub(super) async fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
 pub(super) fn check_dir(dir: &Path, context: &Context) -> anyhow::Result<bool> {
     let checked = check(&Archive::open(dir)?)?;
     let clean = checked.iter().all(Checked::is_clean);
-    context.output.show(&checked, |checked| told(checked))?;
+    context.output.show(&checked, |checked| describe(checked))?;
     Ok(clean)
 }
 
@@ -55,7 +55,7 @@ fn written(all: &[Followed]) -> String {
     table(&["SHARD", "WRITTEN", "NEWEST"], all.iter().map(row))
 }
 
-fn told(all: &[Checked]) -> String {
+fn describe(all: &[Checked]) -> String {
     let rows = all.iter().map(|it| {
         let missing: u64 = it.gaps.iter().map(|(from, to)| to - from + 1).sum();
         let numbers = [it.from, it.to, it.changes, missing].map(|number| number.to_string());

@@ -199,7 +199,7 @@ impl Again {
 pub(super) async fn again(args: AgainArgs, context: &Context) -> anyhow::Result<bool> {
     let mut broker = args.target.broker()?();
     let done = match (args.dead_letters, args.shard, args.from, args.to) {
-        (Some(file), ..) => letters(&mut *broker, &DeadLetters::new(file)).await?,
+        (Some(file), ..) => republish_dead_letters(&mut *broker, &DeadLetters::new(file)).await?,
         (None, Some(shard), Some(from), Some(to)) if from <= to => {
             let client = context.connect().await?;
             if shard >= client.shard_count() {
@@ -216,7 +216,10 @@ pub(super) async fn again(args: AgainArgs, context: &Context) -> anyhow::Result<
     Ok(done.refused == 0)
 }
 
-async fn letters(broker: &mut dyn Broker, file: &DeadLetters) -> anyhow::Result<Again> {
+async fn republish_dead_letters(
+    broker: &mut dyn Broker,
+    file: &DeadLetters,
+) -> anyhow::Result<Again> {
     let letters = file.read()?;
     let mut done = Again::default();
     for step in letters.chunks(STEP_MAX) {
@@ -224,7 +227,7 @@ async fn letters(broker: &mut dyn Broker, file: &DeadLetters) -> anyhow::Result<
         let left = broker.store(&events).await?;
         done.published += events.len() - left.len();
         done.refused += left.len();
-        // The letters of this step are the first in the file: those refused again go to the end.
+        // This step's dead letters are the first in the file. Those that are refused again are appended at the end.
         file.settle(step.len(), &left)?;
     }
     Ok(done)
@@ -241,16 +244,16 @@ async fn range(
     let mut done = Again::default();
     let mut step = Vec::new();
     let mut next = from;
-    let mut kept = archive.map(|archive| archive.changes(shard, from - 1)).transpose()?;
+    let mut archived = archive.map(|archive| archive.changes(shard, from - 1)).transpose()?;
     let mut feed = client.watch(shard, from - 1);
     let newest = client.consumers(shard).await?.at.revision;
     if archive.is_none() && to > newest {
         bail!("shard {} has only come to revision {newest}", shard.0);
     }
     while next <= to {
-        let found: Vec<Change> = match &mut kept {
-            Some(kept) => {
-                kept.take(STEP_MAX).collect::<Result<_, _>>().context("read the archive")?
+        let found: Vec<Change> = match &mut archived {
+            Some(archived) => {
+                archived.take(STEP_MAX).collect::<Result<_, _>>().context("read the archive")?
             }
             None => {
                 let batch = feed.next().await;
@@ -261,7 +264,7 @@ async fn range(
             Some(first) if first.revision != next => {
                 bail!("changes {next} to {} are missing in the archive", first.revision - 1);
             }
-            None if kept.is_some() => bail!("the archive ends before change {next}"),
+            None if archived.is_some() => bail!("the archive ends before change {next}"),
             Some(_) | None => {}
         }
         next += found.len() as u64;

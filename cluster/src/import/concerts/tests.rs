@@ -50,7 +50,7 @@ fn a_hall_is_drawn_once_for_each_venue() {
 }
 
 #[test]
-fn rules_that_name_what_is_not_there_are_wrong() {
+fn rule_for_an_unknown_name_is_refused() {
     let check = |venues: &str, prices: &str, expected: &str| {
         let error = drafts(&[concert(0, "A")], &terms(venues, prices), &BTreeMap::new(), 0)
             .expect_err("a wrong rule");
@@ -66,7 +66,7 @@ fn rules_that_name_what_is_not_there_are_wrong() {
 }
 
 #[test]
-fn a_venue_that_is_there_lends_its_seats_and_place() {
+fn existing_venue_provides_seats_and_location() {
     let map = hall::draw(10).expect("a hall");
     let details = VenueDetails {
         name: "Ours".to_owned(),

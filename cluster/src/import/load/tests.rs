@@ -96,7 +96,7 @@ async fn run(target: &Fake, publish: bool) -> Result<Loaded, Error> {
 }
 
 #[tokio::test]
-async fn a_repeated_import_makes_nothing_twice() {
+async fn repeated_import_creates_no_duplicates() {
     let fake = Fake::default();
     let first = run(&fake, true).await.expect("it serves");
     assert_eq!((first.venues_created, first.events_created, first.published), (1, 2, 2));
@@ -118,7 +118,7 @@ async fn a_venue_that_moved_is_updated_and_not_new() {
 }
 
 #[tokio::test]
-async fn an_import_that_was_cut_off_is_finished_by_the_next() {
+async fn interrupted_import_is_completed_by_the_next() {
     let mut fake = Fake { down: true, ..Fake::default() };
     run(&fake, true).await.expect_err("publishing is not possible");
     fake.down = false;
@@ -127,7 +127,7 @@ async fn an_import_that_was_cut_off_is_finished_by_the_next() {
 }
 
 #[tokio::test]
-async fn unknown_outcomes_are_asked_for_again() {
+async fn unknown_outcomes_are_retried() {
     let fake = Fake { unknown: Mutex::new(TRIES_MAX - 1), ..Fake::default() };
     assert_eq!(run(&fake, false).await.expect("it serves").events_created, 2);
     let fake = Fake { unknown: Mutex::new(TRIES_MAX), ..Fake::default() };

@@ -30,7 +30,7 @@ fn read_all(calendar: &Calendar) -> Vec<Result<Concert, Refused>> {
 }
 
 #[test]
-fn each_concert_begins_at_its_place_s_time() {
+fn concert_starts_in_its_local_time_zone() {
     let concerts = read_all(&Calendar::default());
     let begins: Vec<_> =
         concerts.iter().flatten().map(|concert| concert.begins.to_string()).collect();
@@ -62,7 +62,7 @@ fn dates_move_by_years_and_weeks() {
 }
 
 #[test]
-fn concerts_have_names_for_people() {
+fn concerts_get_readable_names() {
     let concerts = read_all(&Calendar::default());
     let names: Vec<_> = concerts.iter().flatten().map(|concert| concert.name.as_str()).collect();
     assert_eq!(
@@ -104,7 +104,7 @@ fn capitals_become_titles() {
 }
 
 #[test]
-fn what_is_no_catalogue_is_refused() {
+fn invalid_catalogue_is_refused() {
     for wrong in ["", "[]", "{}", r#"{"programs": [{"id": 1}]}"#] {
         concerts(wrong, &Calendar::default()).expect_err(wrong);
     }

@@ -105,32 +105,36 @@ impl Connection {
         name: &str,
         password: &str,
     ) -> anyhow::Result<()> {
-        let hello = SaslHandshakeRequest::default().with_mechanism(text(mechanism.name()));
-        let hello: SaslHandshakeResponse = self.ask((ApiKey::SaslHandshake, SASL), &hello).await?;
-        if hello.error_code != 0 {
-            let known: Vec<&str> = hello.mechanisms.iter().map(|it| it.as_str()).collect();
+        let client_first = SaslHandshakeRequest::default().with_mechanism(text(mechanism.name()));
+        let client_first: SaslHandshakeResponse =
+            self.ask((ApiKey::SaslHandshake, SASL), &client_first).await?;
+        if client_first.error_code != 0 {
+            let known: Vec<&str> = client_first.mechanisms.iter().map(|it| it.as_str()).collect();
             bail!("the server knows {} and not {}", known.join(", "), mechanism.name());
         }
         let Some(hash) = mechanism.hash() else {
-            let told = self.authenticate(format!("\0{name}\0{password}")).await;
-            return told.map(|_| ());
+            let response = self.authenticate(format!("\0{name}\0{password}")).await;
+            return response.map(|_| ());
         };
         let mut scram =
             Scram::new(hash, name, password, &format!("{:032x}", rand::random::<u128>()));
         let challenge = self.authenticate(scram.first()).await?;
         let proof = scram.proof(&challenge)?;
-        let told = self.authenticate(proof).await?;
-        scram.check(&told)
+        let response = self.authenticate(proof).await?;
+        scram.check(&response)
     }
 
     async fn authenticate(&mut self, said: String) -> anyhow::Result<String> {
         let request = SaslAuthenticateRequest::default().with_auth_bytes(Bytes::from(said));
-        let told: SaslAuthenticateResponse =
+        let response: SaslAuthenticateResponse =
             self.ask((ApiKey::SaslAuthenticate, SASL), &request).await?;
-        if let Some(error) = ResponseError::try_from_code(told.error_code) {
-            bail!("{}", told.error_message.map_or_else(|| error.to_string(), |it| it.to_string()));
+        if let Some(error) = ResponseError::try_from_code(response.error_code) {
+            bail!(
+                "{}",
+                response.error_message.map_or_else(|| error.to_string(), |it| it.to_string())
+            );
         }
-        Ok(String::from_utf8(told.auth_bytes.to_vec())?)
+        Ok(String::from_utf8(response.auth_bytes.to_vec())?)
     }
 
     pub(super) async fn metadata(&mut self, topic: &str) -> anyhow::Result<MetadataResponse> {

@@ -267,7 +267,7 @@ mod tests {
 
     /// The values of Kafka's own tests.
     #[test]
-    fn keys_go_where_others_send_them() {
+    fn partitioning_matches_other_kafka_clients() {
         for (key, expected) in [
             ("21", -973_932_308),
             ("foobar", -790_332_482),

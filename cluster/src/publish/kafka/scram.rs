@@ -126,11 +126,11 @@ impl Scram {
     }
 
     /// Refuses a server that does not know the password too.
-    pub(super) fn check(&self, told: &str) -> anyhow::Result<()> {
-        if let Some(error) = told.strip_prefix("e=") {
+    pub(super) fn check(&self, response: &str) -> anyhow::Result<()> {
+        if let Some(error) = response.strip_prefix("e=") {
             bail!("the server says {error}");
         }
-        match told.split(',').next() == Some(&self.expected) {
+        match response.split(',').next() == Some(&self.expected) {
             true => Ok(()),
             false => bail!("the server does not know the password itself"),
         }
@@ -143,7 +143,7 @@ mod tests {
 
     /// The example of RFC 7677.
     #[test]
-    fn a_password_is_proved_as_the_standard_says() {
+    fn scram_matches_the_rfc_example() {
         let hash = Mechanism::ScramSha256.hash().unwrap();
         let mut scram = Scram::new(hash, "user", "pencil", "rOprNGfwEbeRWgbNEkqO");
         assert_eq!(scram.first(), "n,,n=user,r=rOprNGfwEbeRWgbNEkqO");
