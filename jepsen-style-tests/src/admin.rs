@@ -349,7 +349,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn replicas_are_in_their_places_once_the_newest_record_and_all_leaders_say_so() {
+    fn placement_is_settled_once_record_and_leaders_agree() {
         let placements = vec![v1::Placement { nodes: vec![3, 1] }];
         let record = |epoch| v1::ClusterRecord {
             epoch,

@@ -1,6 +1,6 @@
 //! The API servers of a run: processes of the shipped binary, on the clients' side of the proxies.
 //!
-//! Owns: their keys, ports, command lines and lives. Must not: decide when one dies, or ask anything.
+//! Owns: their keys, ports, command lines and processes. Must not: decide when one dies, or ask anything.
 //!
 //! Invariants:
 //! - A process that ends without having been killed is a finding.
@@ -87,7 +87,7 @@ impl ApiServers {
         self.servers.iter().map(|server| server.listen).collect()
     }
 
-    /// Starts a server that is not running. It remembers nothing of its earlier life.
+    /// Starts a server that is not running. It keeps no state from its previous run.
     pub fn restart(&mut self, number: usize) -> Result<(), Error> {
         let layout = &self.layout;
         let Some(server) = self.servers.get_mut(number) else { return Ok(()) };

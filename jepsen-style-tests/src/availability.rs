@@ -391,7 +391,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quantiles_are_of_what_there_is() {
+    fn quantiles_use_only_existing_samples() {
         let waits = (1..=200).map(Duration::from_millis).collect();
         let found = latencies(waits, 3);
         assert_eq!((found.p50_ms, found.p99_ms, found.longest_ms), (100.0, 198.0, 200.0));
@@ -400,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn who_waited_for_nothing_has_waited() {
+    fn unanswered_call_counts_as_waiting() {
         let due = Instant::now();
         let sample = |ok, ms| {
             let end = due + Duration::from_millis(ms);

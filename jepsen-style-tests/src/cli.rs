@@ -19,7 +19,7 @@ use tracing_subscriber::EnvFilter;
 
 use crate::faults::Kind;
 use crate::history;
-use crate::judge::judge;
+use crate::judge::analyze;
 use crate::report::{NOT_BUILT, Source, Verdict};
 use crate::run::{self, Options};
 use crate::tools::{Tool, Tools};
@@ -534,10 +534,10 @@ fn check(files: &[PathBuf]) -> Verdict {
     for file in files {
         let name = file.display().to_string();
         let (of, replay) = (Source::Run(name.clone()), format!("rowlock-jepsen check {name}"));
-        match judge(file, &BTreeMap::new()) {
-            Ok(judged) => {
-                verdict.operations += judged.tally.total;
-                for violation in &judged.violations {
+        match analyze(file, &BTreeMap::new()) {
+            Ok(checked) => {
+                verdict.operations += checked.counts.total;
+                for violation in &checked.violations {
                     verdict.fail(&of, &replay, violation);
                 }
             }
@@ -582,18 +582,21 @@ mod tests {
     }
 
     #[test]
-    fn a_run_that_can_not_be_carried_out_is_told_and_the_next_begins() {
+    fn failed_run_is_reported_and_the_next_starts() {
         let mut verdict = Verdict::new("h".into());
         let failed = Some(Err(run::Error::Start("nobody leads".to_owned())));
         assert!(take(&mut verdict, 7, "again", failed).is_continue());
         assert!(take(&mut verdict, 8, "again", None).is_break());
         assert!(!verdict.ok);
-        let told: Vec<&str> = verdict.failures.iter().map(|it| it.what.as_str()).collect();
-        assert!(told[0].contains("nobody leads") && told[1].contains("interrupted"), "{told:?}");
+        let reported: Vec<&str> = verdict.failures.iter().map(|it| it.what.as_str()).collect();
+        assert!(
+            reported[0].contains("nobody leads") && reported[1].contains("interrupted"),
+            "{reported:?}"
+        );
     }
 
     #[test]
-    fn a_file_that_is_no_history_is_told() {
+    fn invalid_history_file_is_reported() {
         let verdict = check(&["/nowhere.jsonl".into()]);
         assert!(!verdict.ok && verdict.failures[0].what.contains("history"), "{verdict:?}");
     }

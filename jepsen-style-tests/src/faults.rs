@@ -391,7 +391,7 @@ mod tests {
     }
 
     #[test]
-    fn what_begins_when_callers_have_left_has_not_happened() {
+    fn fault_after_the_workload_is_dropped() {
         let fault = |kind, start_ns| {
             let (target, end_ns) = ("1".to_owned(), start_ns + 5);
             Fault { kind, target, start_ns, end_ns }

@@ -1,7 +1,7 @@
 //! The history of a run: what clients asked, what they were told, and when.
 //!
 //! Owns: the lines of a history file, their writer and reader, and the pairing of an invocation
-//! with its completion. Must not: judge whether a history is correct.
+//! with its completion. Must not: check whether a history is correct.
 //!
 //! ```text
 //! {"process":3,"type":"invoke","f":"hold","key":"evt-…","value":{…},"time_ns":120}

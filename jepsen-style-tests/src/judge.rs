@@ -1,4 +1,4 @@
-//! Judges a history and the records beside it, from the files alone.
+//! Checks a history and the records beside it, from the files alone.
 //!
 //! Owns: which record goes to which check. Must not: talk to a cluster.
 
@@ -8,7 +8,7 @@ use std::path::Path;
 
 use serde::de::DeserializeOwned;
 
-use crate::checker::coverage::Tally;
+use crate::checker::coverage::Counts;
 use crate::checker::deadline::{Timed, Way};
 use crate::checker::feed::Evidence;
 use crate::checker::record::{self, End, Line};
@@ -27,20 +27,20 @@ type Check<A, T, C> = fn(&[Line<A, T, C>]) -> Vec<Violation>;
 
 /// Result of checking a history.
 #[derive(Debug, Default)]
-pub struct Judgement {
+pub struct Analysis {
     pub operations: Vec<Operation>,
     pub violations: Vec<Violation>,
     /// Number of calls done, or feed lines shown, of each workload that has a record.
     pub answered: BTreeMap<Workload, usize>,
-    pub tally: Tally,
+    pub counts: Counts,
     /// When callers asked and were answered, over all workloads.
     pub asked: Vec<Asked>,
 }
 
 /// Runs every check. `ends` are the last revisions of the shards, as far as they are known.
-pub fn judge(path: &Path, ends: &BTreeMap<u32, u64>) -> Result<Judgement, history::Error> {
+pub fn analyze(path: &Path, ends: &BTreeMap<u32, u64>) -> Result<Analysis, history::Error> {
     let faults = FaultLog::read(&FaultLog::path_of(path))?;
-    let mut found = Judgement::default();
+    let mut found = Analysis::default();
     found.take(Workload::Cart, &history::read(path)?)?;
     let registers = record::path_of(path, Workload::SeatRegister.as_str());
     if registers.is_file() {
@@ -75,13 +75,13 @@ pub fn judge(path: &Path, ends: &BTreeMap<u32, u64>) -> Result<Judgement, histor
     }
     // A single simulation may get little done because of its faults.
     if faults.recorded && faults.unrest.is_empty() {
-        found.violations.extend(coverage::check(found.tally, &faults));
+        found.violations.extend(coverage::check(found.counts, &faults));
     }
     Ok(found)
 }
 
-impl Judgement {
-    /// Takes the operations of a history, which are judged together with those of all others.
+impl Analysis {
+    /// Takes the operations of a history, which are checked together with those of all others.
     fn take(&mut self, workload: Workload, entries: &[Entry]) -> Result<(), history::Error> {
         self.violations.extend(deadline::check(entries, Way::Cluster));
         self.asked.extend(history::asked(entries));
@@ -97,14 +97,14 @@ impl Judgement {
     fn count(&mut self, operations: &[Operation]) -> usize {
         let mut done = 0;
         for operation in operations.iter().filter(|operation| !operation.value.last) {
-            self.tally.count(operation.outcome);
+            self.counts.count(operation.outcome);
             done += usize::from(operation.outcome == Outcome::Done);
         }
         done
     }
 
     /// Carts over HTTP. Their answers don't name the place within a log entry, so they can't be replayed; the rest of
-    /// their positions is judged.
+    /// their positions is checked.
     fn over_http(&mut self, path: &Path, faults: &FaultLog) -> Result<(), history::Error> {
         let entries = history::read(path)?;
         self.violations.extend(deadline::check(&entries, Way::Http));
@@ -140,7 +140,7 @@ impl Judgement {
 
     /// Counts a request. Returns true if it was done.
     fn hear(&mut self, asked: Asked) -> bool {
-        self.tally.count(asked.outcome);
+        self.counts.count(asked.outcome);
         self.asked.push(asked);
         asked.outcome == Outcome::Done
     }

@@ -1,7 +1,7 @@
 //! Fault injection against real clusters, and checkers for what they did.
 //!
 //! Owns: starting nodes as processes behind our own proxies, faults by a seeded schedule, a workload that records its
-//! answers, and the judgement of that record; [`sim`], whole clusters in one thread under virtual time; and [`model`],
+//! answers, and the checkers of that record; [`sim`], whole clusters in one thread under virtual time; and [`model`],
 //! small systems that are explored exhaustively. Must not: reach into a process other than by its flags, signals,
 //! network, disk and system calls; and no checker may share code with the inventory.
 //!

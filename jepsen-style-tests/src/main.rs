@@ -1,4 +1,4 @@
-//! `rowlock-jepsen`: hands over to [`rowlock_jepsen::cli`].
+//! `rowlock-jepsen`: calls [`rowlock_jepsen::cli`].
 
 use std::process::ExitCode;
 

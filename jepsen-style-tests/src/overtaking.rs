@@ -52,8 +52,8 @@ impl Overtaking {
     pub fn begin(ports: &[u16]) -> Result<Self, String> {
         let queue = open().map_err(|error| format!("no queue of packets: {error}"))?;
         let stop = Arc::new(AtomicBool::new(false));
-        let told = Arc::clone(&stop);
-        let thread = Some(std::thread::spawn(move || hold_back(queue, &told)));
+        let reported = Arc::clone(&stop);
+        let thread = Some(std::thread::spawn(move || hold_back(queue, &reported)));
         let overtaking = Self { ports: ports.to_vec(), stop, thread };
         lead("-A", ports)?;
         Ok(overtaking)

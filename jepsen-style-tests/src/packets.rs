@@ -15,7 +15,7 @@ use std::io;
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::time::Duration;
 
-use crate::spaces::{command, told};
+use crate::spaces::{command, reported};
 
 /// Any name is free, since the run has a network of its own.
 const TABLE: &str = "inet rowlock";
@@ -86,7 +86,7 @@ impl Loss {
 
     /// Lets all packets pass again. Returns the number that were lost.
     pub fn end(mut self) -> Result<u64, String> {
-        let listed = told("nft", &["list", "table", "inet", "rowlock"]);
+        let listed = reported("nft", &["list", "table", "inet", "rowlock"]);
         self.close()?;
         Ok(taken(&listed?))
     }

@@ -1,10 +1,10 @@
 //! One run: a cluster, its clients, its faults, and the verdict on what was recorded.
 //!
-//! Owns: the order of the steps. Must not: judge; the checkers do that.
+//! Owns: the order of the steps. Must not: check results; the checkers do that.
 //!
 //! Invariants:
 //! - All faults are healed, all holds over, and the cluster settled before the last reads.
-//! - The history file itself is judged, as anybody else would read it.
+//! - The history file itself is checked, as anybody else would read it.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -22,17 +22,17 @@ use crate::checker::deadline::CALL_TIMEOUT;
 use crate::checker::{Violation, coverage, final_state};
 use crate::faults::{FaultLog, Kind};
 use crate::history::{self, Operation};
-use crate::judge::{Judgement, judge};
+use crate::judge::{Analysis, analyze};
 use crate::nemesis::{self, Played, schedule};
 use crate::recorder::{Clock, Recorder};
 use crate::report::page;
 use crate::supervisor::{Cluster, Layout};
 use crate::tools::{self, Tool, Tools};
 use crate::workload::choice::Workload;
-use crate::workload::company::Company;
-use crate::workload::party::{self, Grounds};
+use crate::workload::company::SideWorkloads;
+use crate::workload::party::{self, WorkloadEnv};
 use crate::workload::stage::{Bounds, HOLDS_END, Stages};
-use crate::workload::{Manners, Shared, Worker, final_read, front};
+use crate::workload::{CallerProfile, Shared, Worker, final_read, front};
 use crate::{admin, supervisor};
 
 /// Separates the random numbers for events from all others.
@@ -142,7 +142,7 @@ impl Kinds {
     }
 }
 
-/// Carries out one run and judges it.
+/// Carries out one run and checks it.
 pub async fn run(options: Options) -> Result<Outcome, Error> {
     let mut kinds = Kinds::of(&options);
     let mut cluster = start(&options, &kinds.scheduled).await?;
@@ -154,7 +154,7 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
         .map_err(|error| Error::Start(format!("no event could be made: {error}")))?;
     let history = options.dir.join("history.jsonl");
     let clock = Clock::start();
-    let grounds = Grounds {
+    let env = WorkloadEnv {
         clients: clients.clone(),
         seed: options.seed,
         clock,
@@ -165,11 +165,11 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
         kill_apis: kinds.kill_apis,
         faults: Arc::default(),
     };
-    let mut company = Company::start(&grounds, &options.workloads).await?;
+    let mut side_workloads = SideWorkloads::start(&env, &options.workloads).await?;
     let shared = Arc::new(Shared {
         recorder: Recorder::create(&history, clock)?,
         stages,
-        manners: Manners { sent_max: SENT_MAX, ..Manners::default() },
+        profile: CallerProfile { sent_max: SENT_MAX, ..CallerProfile::default() },
         processes: AtomicU64::new(0),
         pace: Duration::from_secs(1) * u32::try_from(options.workers).unwrap_or(1)
             / options.rate.max(1),
@@ -186,8 +186,8 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
     while let Some(ended) = workers.join_next().await {
         ended?;
     }
-    company.leave().await?;
-    faults.append(&mut grounds.faults.lock().unwrap_or_else(PoisonError::into_inner));
+    side_workloads.leave().await?;
+    faults.append(&mut env.faults.lock().unwrap_or_else(PoisonError::into_inner));
     faults.sort_by_key(|fault| fault.start_ns);
     let scheduled = steps.iter().map(|step| step.kind);
     let mut log = FaultLog {
@@ -201,9 +201,9 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
     kinds.not_run.extend(log.drop_late().into_iter().map(|kind| (kind, NO_TIME.to_owned())));
     log.write(&FaultLog::path_of(&history))?;
 
-    findings.extend(end(&mut cluster, &clients[0], &shared, &mut company).await);
+    findings.extend(end(&mut cluster, &clients[0], &shared, &mut side_workloads).await);
     let ends = admin::revisions(&cluster.direct_addresses()).await;
-    findings.extend(company.close(&ends, FOLLOWED_MAX).await?);
+    findings.extend(side_workloads.close(&ends, FOLLOWED_MAX).await?);
     findings.extend(cluster.panics());
     let shared =
         Arc::try_unwrap(shared).map_err(|_| Error::Start("a worker is left".to_owned()))?;
@@ -225,15 +225,15 @@ struct Ended {
     not_run: BTreeMap<Kind, String>,
 }
 
-/// Judges a run, and makes its page.
+/// Checks a run, and makes its page.
 fn conclude(options: &Options, ended: Ended) -> Result<Outcome, Error> {
     let Ended { history, findings, missed, ends, log, not_run } = ended;
-    let Judgement { operations, mut violations, mut answered, tally, asked } =
-        judge(&history, &ends)?;
+    let Analysis { operations, mut violations, mut answered, counts, asked } =
+        analyze(&history, &ends)?;
     // The feed is followed in every run, but counts as a workload only if followers come and go.
     let watches = options.workloads.contains(&Workload::Watch);
     answered.retain(|workload, _| watches || *workload != Workload::Watch);
-    let rate = tally.rate(options.length);
+    let rate = counts.rate(options.length);
     let mut all: Vec<Violation> =
         findings.into_iter().map(|what| Violation::new("cluster", what)).collect();
     all.append(&mut violations);
@@ -258,7 +258,7 @@ fn conclude(options: &Options, ended: Ended) -> Result<Outcome, Error> {
     };
     page::write(&page, &asked, &about)?;
     Ok(Outcome {
-        operations: tally.total,
+        operations: counts.total,
         rate,
         workloads: answered,
         faults: log.counts(),
@@ -287,7 +287,7 @@ async fn start(options: &Options, kinds: &[Kind]) -> Result<Cluster, Error> {
     let mut cluster = Cluster::start(layout, options.seed).await?;
     admin::settled(&cluster.direct_addresses(), cluster.shards(), SETTLE_MAX)
         .await
-        .map_err(|error| Error::Start(format!("{error}; {:?}", cluster.fallen())))?;
+        .map_err(|error| Error::Start(format!("{error}; {:?}", cluster.crashed())))?;
     Ok(cluster)
 }
 
@@ -348,7 +348,7 @@ async fn end(
     cluster: &mut Cluster,
     client: &Client,
     shared: &Shared,
-    company: &mut Company,
+    side_workloads: &mut SideWorkloads,
 ) -> Vec<String> {
     let mut findings = Vec::new();
     let direct = cluster.direct_addresses();
@@ -359,7 +359,7 @@ async fn end(
     if let Err(error) = admin::settled(&direct, cluster.shards(), SETTLE_MAX).await {
         findings.push(format!("not settled after the last fault: {error}"));
     }
-    findings.extend(company.read_last(client, FINAL_READS_MAX).await);
+    findings.extend(side_workloads.read_last(client, FINAL_READS_MAX).await);
     tokio::time::sleep_until(holds_end).await;
     let deadline = Instant::now() + FINAL_READS_MAX;
     for stage in shared.stages.all() {
@@ -370,7 +370,7 @@ async fn end(
         }
     }
     findings.extend(admin::compare(&direct, cluster.shards(), COMPARE_MAX).await);
-    findings.extend(cluster.fallen());
+    findings.extend(cluster.crashed());
     findings
 }
 

@@ -26,11 +26,11 @@ pub fn enter() -> Result<(), String> {
 
 /// Runs a tool to its end. An error contains the tool's output.
 pub(crate) fn command(program: &str, args: &[&str]) -> Result<(), String> {
-    told(program, args).map(drop)
+    reported(program, args).map(drop)
 }
 
 /// The same, but returns the tool's output.
-pub(crate) fn told(program: &str, args: &[&str]) -> Result<String, String> {
+pub(crate) fn reported(program: &str, args: &[&str]) -> Result<String, String> {
     let output =
         Command::new(program).args(args).output().map_err(|error| format!("{program}: {error}"))?;
     if output.status.success() {

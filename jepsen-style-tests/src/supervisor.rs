@@ -1,6 +1,6 @@
 //! The node processes of a run.
 //!
-//! Owns: their disks, clocks, ports, command lines and lives. Must not: decide when one dies.
+//! Owns: their disks, clocks, ports, command lines and processes. Must not: decide when one dies.
 //!
 //! Invariants:
 //! - Every path into a node goes through the proxies: a node is told the proxies' addresses for its
@@ -354,7 +354,7 @@ impl Cluster {
     }
 
     /// Returns nodes that ended although nobody killed them, with the end of their logs.
-    pub fn fallen(&mut self) -> Vec<String> {
+    pub fn crashed(&mut self) -> Vec<String> {
         let mut found = Vec::new();
         for (&node, entry) in &mut self.nodes {
             let Some(child) = &mut entry.child else { continue };
@@ -368,7 +368,7 @@ impl Cluster {
     }
 
     /// Returns the end of a node's log.
-    pub fn last_words(&self, node: u64) -> String {
+    pub fn last_log_lines(&self, node: u64) -> String {
         tail(&self.log_path(node))
     }
 

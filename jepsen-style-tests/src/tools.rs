@@ -193,17 +193,17 @@ fn calls() -> Result<(), String> {
 }
 
 fn clocks(library: &Path) -> Result<(), String> {
-    let told = Command::new("date")
+    let reported = Command::new("date")
         .arg("+%Y")
         .env("LD_PRELOAD", library)
         .env("FAKETIME", "+4000d")
         .output()
         .map_err(|error| format!("date: {error}"))?;
     let there = Command::new("date").arg("+%Y").output().map_err(|error| error.to_string())?;
-    if told.status.success() && told.stdout != there.stdout {
+    if reported.status.success() && reported.stdout != there.stdout {
         return Ok(());
     }
-    Err(format!("libfaketime: {}", String::from_utf8_lossy(&told.stderr).trim()))
+    Err(format!("libfaketime: {}", String::from_utf8_lossy(&reported.stderr).trim()))
 }
 
 #[cfg(test)]
@@ -211,7 +211,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_missing_tool_is_told_with_its_reason() {
+    fn missing_tool_is_reported_with_its_reason() {
         let tools = Tools::none();
         assert_eq!(tools.why_not(Kind::PowerCut), Some("not asked for"));
         assert_eq!(tools.why_not(Kind::KillLeader), None);

@@ -1,4 +1,4 @@
-//! Linearizability from outside: judged by real time and answers, not by what servers say about their log.
+//! Linearizability from outside: checked by real time and answers, not by what servers say about their log.
 //!
 //! Events are independent of one another, so each is searched alone. Within an event, holds of several seats are
 //! atomic, so seats are not independent. Only if no request names more than one seat is each seat searched alone.
@@ -30,12 +30,12 @@ pub(super) fn event(
     order: Order,
 ) -> Vec<Violation> {
     let Some(seats) = by_seat(operations) else {
-        return judge(check, &format!("event {key}"), operations, order).into_iter().collect();
+        return verify(check, &format!("event {key}"), operations, order).into_iter().collect();
     };
     let mut found = Vec::new();
     for (seat, operations) in &seats {
         let operations: Vec<&Operation> = operations.iter().collect();
-        found.extend(judge(check, &format!("event {key}, seat {seat}"), &operations, order));
+        found.extend(verify(check, &format!("event {key}, seat {seat}"), &operations, order));
     }
     found
 }
@@ -83,7 +83,7 @@ fn by_seat(operations: &[&Operation]) -> Option<BTreeMap<u32, Vec<Operation>>> {
 }
 
 /// Returns the violation of one event or seat, if there is one.
-fn judge(
+fn verify(
     check: &'static str,
     name: &str,
     operations: &[&Operation],

@@ -112,14 +112,14 @@ pub struct Counts {
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Told {
+pub enum Response {
     Nothing,
     Booking(Booking),
     Last { counts: Counts, bookings: Vec<Booking> },
 }
 
-pub type Line = record::Line<Ask, Told, ()>;
-type Event<'a> = record::Event<'a, Ask, Told, ()>;
+pub type Line = record::Line<Ask, Response, ()>;
+type Event<'a> = record::Event<'a, Ask, Response, ()>;
 
 /// Returns everything that was given out too often, and sums that are wrong.
 pub fn check(lines: &[Line]) -> Vec<Violation> {
@@ -137,7 +137,7 @@ pub fn check(lines: &[Line]) -> Vec<Violation> {
         spans.iter().for_each(|span| order(span, &terms, &mut tell));
         limits(&spans, &terms, &mut tell);
         for call in &event.calls {
-            if let Some(Told::Last { counts, bookings }) = call.end.done() {
+            if let Some(Response::Last { counts, bookings }) = call.end.done() {
                 sums(counts, bookings, &terms, &mut tell);
                 promises(&event, bookings, &mut tell);
             }
@@ -165,7 +165,8 @@ struct Span<'a> {
 fn spans<'a>(event: &Event<'a>, ttl_ms: u64) -> Vec<Span<'a>> {
     let mut spans: BTreeMap<&str, Span<'a>> = BTreeMap::new();
     for call in &event.calls {
-        if let (Ask::Hold { code, .. }, Some(Told::Booking(booking))) = (&call.ask, call.end.done())
+        if let (Ask::Hold { code, .. }, Some(Response::Booking(booking))) =
+            (&call.ask, call.end.done())
         {
             let code = code.as_deref();
             let due_ns = call.start_ns + ttl_ms * NANOS_PER_MILLI;
@@ -214,7 +215,7 @@ fn order(span: &Span<'_>, terms: &Terms, tell: &mut impl FnMut(String)) {
 type Measure = fn(&Span<'_>) -> (u64, u64, u32);
 
 fn limits(spans: &[Span<'_>], terms: &Terms, tell: &mut impl FnMut(String)) {
-    let mut judge = |what: String, most: u32, spans: &[&Span<'_>], measure: Measure| {
+    let mut verify = |what: String, most: u32, spans: &[&Span<'_>], measure: Measure| {
         let at_once = most_at_once(spans.iter().map(|span| measure(span)));
         if at_once > u64::from(most) {
             tell(format!("{at_once} {what} at one time, where {most} may be"));
@@ -226,25 +227,25 @@ fn limits(spans: &[Span<'_>], terms: &Terms, tell: &mut impl FnMut(String)) {
     let held: Measure = |span| (span.from_ns, span.held_ns, span.booking.count());
     let all: Measure = |span| (span.from_ns, span.until_ns, span.booking.count());
     let every: Vec<&Span<'_>> = spans.iter().collect();
-    judge("places of the area".to_owned(), terms.capacity, &every, places);
-    judge("uses of the promotion".to_owned(), terms.uses_max, &every, uses);
+    verify("places of the area".to_owned(), terms.capacity, &every, places);
+    verify("uses of the promotion".to_owned(), terms.uses_max, &every, uses);
     let by_code: Vec<&Span<'_>> = spans.iter().filter(|span| span.code.is_some()).collect();
-    judge("places by access codes".to_owned(), terms.channel_max, &by_code, all);
+    verify("places by access codes".to_owned(), terms.channel_max, &by_code, all);
     let mut codes: BTreeMap<&str, Vec<&Span<'_>>> = BTreeMap::new();
     for span in by_code {
         codes.entry(span.code.unwrap_or_default()).or_default().push(span);
     }
     for (code, spans) in codes {
-        judge(format!("bookings by code {code}"), terms.code_uses_max, &spans, booked);
+        verify(format!("bookings by code {code}"), terms.code_uses_max, &spans, booked);
     }
     let mut users: BTreeMap<&str, Vec<&Span<'_>>> = BTreeMap::new();
     for span in spans {
         users.entry(&span.booking.user).or_default().push(span);
     }
     for (user, spans) in users {
-        judge(format!("places on hold of {user}"), terms.held_max, &spans, held);
-        judge(format!("places of {user}"), terms.user_max, &spans, all);
-        judge(format!("uses of {user}"), terms.uses_per_user_max, &spans, uses);
+        verify(format!("places on hold of {user}"), terms.held_max, &spans, held);
+        verify(format!("places of {user}"), terms.user_max, &spans, all);
+        verify(format!("uses of {user}"), terms.uses_per_user_max, &spans, uses);
     }
 }
 
@@ -314,7 +315,7 @@ fn early(event: &Event<'_>, spans: &[Span<'_>], tell: &mut impl FnMut(String)) {
 }
 
 /// The booking that a call is about.
-fn about(call: &Call<Ask, Told>) -> Option<&str> {
+fn about(call: &Call<Ask, Response>) -> Option<&str> {
     match &call.ask {
         Ask::Promote { booking }
         | Ask::Pay { booking }
@@ -329,17 +330,17 @@ fn about(call: &Call<Ask, Told>) -> Option<&str> {
 fn promises(event: &Event<'_>, bookings: &[Booking], tell: &mut impl FnMut(String)) {
     let last: BTreeMap<&str, BookingState> =
         bookings.iter().map(|booking| (booking.id.as_str(), booking.state)).collect();
-    let has = |id: &str, is_one: fn(&Call<Ask, Told>) -> bool| {
+    let has = |id: &str, is_one: fn(&Call<Ask, Response>) -> bool| {
         event.calls.iter().any(|call| about(call) == Some(id) && is_one(call))
     };
     // A refund has several steps: a step that was never proposed may come after one that was done.
-    let is_refund = |call: &Call<Ask, Told>| {
+    let is_refund = |call: &Call<Ask, Response>| {
         matches!(call.ask, Ask::Refund { .. }) && !matches!(call.end, End::Refused(_))
     };
     let is_payment =
-        |call: &Call<Ask, Told>| matches!(call.ask, Ask::Pay { .. }) && call.end.may_be_paid();
+        |call: &Call<Ask, Response>| matches!(call.ask, Ask::Pay { .. }) && call.end.may_be_paid();
     for call in &event.calls {
-        if let Some(Told::Booking(booking)) = call.end.done()
+        if let Some(Response::Booking(booking)) = call.end.done()
             && !last.contains_key(booking.id.as_str())
         {
             tell(format!("acknowledged, and not on record at the end: {booking:?}"));
@@ -386,8 +387,8 @@ mod tests {
         ttl_ms: 1,
     };
 
-    fn call(ask: Ask, told: Told, start_ns: u64) -> Line {
-        let (of, end) = ("evt".to_owned(), End::Done(told));
+    fn call(ask: Ask, response: Response, start_ns: u64) -> Line {
+        let (of, end) = ("evt".to_owned(), End::Done(response));
         record::Line::Call(Call {
             of,
             ask,
@@ -407,16 +408,16 @@ mod tests {
 
     fn hold(id: &str, user: &str, seats: u32, places: u32, start_ns: u64) -> Line {
         let ask = Ask::Hold { user: user.to_owned(), code: None };
-        call(ask, Told::Booking(booking(id, user, seats, places)), start_ns)
+        call(ask, Response::Booking(booking(id, user, seats, places)), start_ns)
     }
 
     fn by_code(code: &str, id: &str, seats: u32) -> Line {
         let ask = Ask::Hold { user: id.to_owned(), code: Some(code.to_owned()) };
-        call(ask, Told::Booking(booking(id, id, seats, 0)), 10)
+        call(ask, Response::Booking(booking(id, id, seats, 0)), 10)
     }
 
     fn of(ask: fn(String) -> Ask, booking: &str, start_ns: u64) -> Line {
-        call(ask(booking.to_owned()), Told::Nothing, start_ns)
+        call(ask(booking.to_owned()), Response::Nothing, start_ns)
     }
 
     fn pay(booking: String) -> Ask {
@@ -439,14 +440,14 @@ mod tests {
         let over = Booking { state: BookingState::Expired, ..booking("c", "bert", 3, 0) };
         let counts = Counts { available: 10, places_sold: 2, uses: 1, ..Counts::default() };
         vec![
-            call(Ask::Open(TERMS), Told::Nothing, 0),
+            call(Ask::Open(TERMS), Response::Nothing, 0),
             hold("a", "anna", 0, 2, 10),
             of(promote, "a", 20),
             of(pay, "a", 30),
             hold("b", "bert", 2, 1, 10),
             of(|booking| Ask::Release { booking }, "b", 40),
             hold("c", "bert", 3, 0, 50),
-            call(Ask::Last, Told::Last { counts, bookings: vec![sold, back, over] }, 90),
+            call(Ask::Last, Response::Last { counts, bookings: vec![sold, back, over] }, 90),
         ]
     }
 
@@ -464,9 +465,9 @@ mod tests {
     }
 
     #[test]
-    fn access_codes_that_let_in_too_many_are_found() {
+    fn overused_access_code_is_found() {
         let found = |lines: [Line; 2]| {
-            let opened = call(Ask::Open(TERMS), Told::Nothing, 0);
+            let opened = call(Ask::Open(TERMS), Response::Nothing, 0);
             check(&[[opened].as_slice(), &lines].concat())
         };
         assert_eq!(found([by_code("x", "d", 1), by_code("y", "e", 1)]), []);
@@ -477,7 +478,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_asked_for_is_found() {
+    fn unrequested_booking_is_found() {
         let changed = |change: fn(&mut Vec<Line>)| {
             let mut lines = good();
             change(&mut lines);
@@ -486,8 +487,9 @@ mod tests {
         let unpaid = changed(|lines| drop(lines.remove(3)));
         assert!(unpaid[0].contains("nobody can have paid"), "{unpaid:?}");
         let back = changed(|lines| {
-            let record::Line::Call(Call { end: End::Done(Told::Last { bookings, .. }), .. }) =
-                &mut lines[7]
+            let record::Line::Call(Call {
+                end: End::Done(Response::Last { bookings, .. }), ..
+            }) = &mut lines[7]
             else {
                 panic!("the last read");
             };
@@ -509,7 +511,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_given_out_too_often_is_found() {
+    fn exceeded_limit_is_found() {
         refused(hold("d", "dora", 0, 2, 60), "4 places of the area at one time");
         refused(hold("d", "dora", 4, 0, 60), "an order may have 3 places");
         refused(hold("d", "bert", 1, 0, 60), "4 places on hold of bert");
@@ -519,6 +521,6 @@ mod tests {
         refused(hold("d", "dora", 1, 0, 60), "not on record at the end");
         let counts = Counts { available: 9, held: 1, places_sold: 2, uses: 1, ..Counts::default() };
         let bookings = vec![];
-        refused(call(Ask::Last, Told::Last { counts, bookings }, 95), "its bookings");
+        refused(call(Ask::Last, Response::Last { counts, bookings }, 95), "its bookings");
     }
 }

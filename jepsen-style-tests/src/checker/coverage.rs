@@ -19,13 +19,13 @@ pub const UNKNOWN_PERCENT_MAX: usize = 5;
 
 /// Outcomes of operations, over all workloads.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Tally {
+pub struct Counts {
     pub total: usize,
     pub done: usize,
     pub unknown: usize,
 }
 
-impl Tally {
+impl Counts {
     pub fn count(&mut self, ended: Outcome) {
         self.total += 1;
         match ended {
@@ -43,15 +43,15 @@ impl Tally {
 }
 
 /// Returns a violation for each scheduled fault that never happened, and for too few or too uncertain answers.
-pub fn check(tally: Tally, faults: &FaultLog) -> Vec<Violation> {
+pub fn check(counts: Counts, faults: &FaultLog) -> Vec<Violation> {
     let mut found = Vec::new();
     for kind in faults.missing() {
         found.push(Violation::new(CHECK, format!("fault {kind} was scheduled and never happened")));
     }
-    if tally.total == 0 {
+    if counts.total == 0 {
         found.push(Violation::new(CHECK, "no operations".to_owned()));
     }
-    found.extend(of_counts(tally.total, tally.done, tally.unknown));
+    found.extend(of_counts(counts.total, counts.done, counts.unknown));
     found
 }
 
@@ -79,8 +79,9 @@ pub fn idle<'a, W: Ord + std::fmt::Display + 'a>(
 /// Returns a violation if callers asked often and nothing was ever done, so that the checks of such answers showed
 /// nothing.
 pub fn unheard(who: &str, asked: usize, done: usize) -> Option<Violation> {
-    let told = || Violation::new(CHECK, format!("{who} asked {asked} times, and nothing was done"));
-    (asked >= HEARD_AFTER && done == 0).then(told)
+    let reported =
+        || Violation::new(CHECK, format!("{who} asked {asked} times, and nothing was done"));
+    (asked >= HEARD_AFTER && done == 0).then(reported)
 }
 
 /// Returns the fault of a run of `total` operations, if it has one.
@@ -101,8 +102,8 @@ mod tests {
 
     #[test]
     fn a_run_of_few_operations_a_second_is_refused() {
-        let tally = Tally { total: 59_999, ..Tally::default() };
-        let rate = tally.rate(Duration::from_secs(120));
+        let counts = Counts { total: 59_999, ..Counts::default() };
+        let rate = counts.rate(Duration::from_secs(120));
         assert_eq!(rate, 499);
         assert!(slow(rate, 500).is_some() && slow(rate, 0).is_none());
     }
@@ -110,7 +111,7 @@ mod tests {
     #[test]
     fn a_run_of_few_answers_is_refused() {
         let log = FaultLog { recorded: true, ..FaultLog::default() };
-        let wrong = |done, unknown| check(Tally { total: 100, done, unknown }, &log).len();
+        let wrong = |done, unknown| check(Counts { total: 100, done, unknown }, &log).len();
         assert_eq!((wrong(30, 5), wrong(29, 5), wrong(30, 6)), (0, 1, 1));
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! A caller's seats and places stay its own until it gives them back, or their time is over, or for good once they are
 //! sold. From that alone it follows that no seat belongs to two callers at once, and that no area is overfull. Nothing
-//! is sold that nobody may have paid, and only what is sold is let in.
+//! is sold that nobody may have paid, and only what is sold is admitted.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -70,7 +70,7 @@ pub struct Line {
     pub places: u32,
     #[serde(default)]
     pub ttl_ms: u64,
-    /// Door at which a ticket was shown; of a last look: at which it was let in.
+    /// Door at which a ticket was shown; of a last look: at which it was admitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub door: Option<String>,
     /// True if the last read shows the booking as sold.
@@ -405,7 +405,7 @@ mod tests {
     }
 
     #[test]
-    fn p7_a_ticket_let_in_at_two_doors() {
+    fn p7_a_ticket_admitted_at_two_doors() {
         refused(|lines| lines[9].outcome = Outcome::Done, "let in 2 times");
     }
 
@@ -496,7 +496,7 @@ mod tests {
     }
 
     #[test]
-    fn who_got_no_answer_may_have_come_in() {
+    fn unanswered_scan_may_have_admitted() {
         let mut lines = good();
         lines[8].outcome = Outcome::Refused;
         lines[8].refused = Some(TICKET_REDEEMED.to_owned());

@@ -138,7 +138,7 @@ pub fn check(entries: &[Entry], way: Way) -> Vec<Violation> {
         entries.iter().filter(|entry| entry.value.last).map(|entry| entry.process).collect();
     let mut open: BTreeMap<u64, (u64, Function)> = BTreeMap::new();
     let mut found = Vec::new();
-    let mut judge = |process: u64, f: Function, start_ns: u64, end_ns: u64, what: &str| {
+    let mut verify = |process: u64, f: Function, start_ns: u64, end_ns: u64, what: &str| {
         let took_ns = end_ns.saturating_sub(start_ns);
         if is_late(took_ns, way.time_max(f == Function::Confirm)) {
             let what = format!("process {process} {f:?} at {start_ns} ns {what} {took_ns} ns");
@@ -149,12 +149,12 @@ pub fn check(entries: &[Entry], way: Way) -> Vec<Violation> {
         if entry.kind == Kind::Invoke {
             open.insert(entry.process, (entry.time_ns, entry.f));
         } else if let Some((start_ns, f)) = open.remove(&entry.process) {
-            judge(entry.process, f, start_ns, entry.time_ns, "took");
+            verify(entry.process, f, start_ns, entry.time_ns, "took");
         }
     }
     let end_ns = entries.last().map_or(0, |entry| entry.time_ns);
     for (process, (start_ns, f)) in open {
-        judge(process, f, start_ns, end_ns, "has no answer after");
+        verify(process, f, start_ns, end_ns, "has no answer after");
     }
     found
 }
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_more_time_is_not_late() {
+    fn call_with_a_longer_deadline_is_not_late() {
         assert_eq!(late(Function::Confirm, Kind::Ok, false), [], "three calls");
         assert_eq!(late(Function::Read, Kind::Ok, true), [], "a last look");
     }

@@ -6,16 +6,16 @@
 //! ```text
 //! nothing --hold--> held --confirm--> sold
 //!    |                |--release----> released
-//!    '--refused       '--time-------> lapsed
+//!    '--refused       '--time-------> expired
 //! ```
 //!
 //! Requests with one key are one *grant*: the first that takes effect decides, and the others repeat its answer. Time
-//! is nondeterministic: a held grant may lapse at any moment after its promise ends, so it is taken to have lapsed
+//! is nondeterministic: a held grant may expire at any moment after its promise ends, so it is taken to have expired
 //! when an answer says so, and not before.
 //!
 //! Invariants:
 //! - P1, P2: a grant is held only if every one of its seats is free, and all of them go together.
-//! - P5: no grant lapses before the time of its request plus its duration, nor, in the order of the log, before the
+//! - P5: no grant expires before the time of its request plus its duration, nor, in the order of the log, before the
 //!   log time that was promised.
 
 use std::collections::BTreeMap;
@@ -35,10 +35,10 @@ struct Grant {
     owner: Option<String>,
     seats: Vec<usize>,
     booking: Option<String>,
-    /// The earliest moment at which the hold may have lapsed.
-    lapse_ns: u64,
+    /// The earliest moment at which the hold may have expired.
+    expiry_ns: u64,
     /// The same in log time, if the answer told it.
-    lapse_log_ms: Option<u64>,
+    expiry_log_ms: Option<u64>,
     /// When the first payment was asked for: from then on the hold may be in payment.
     payment_ns: Option<u64>,
     /// Key of the payment and of the release that were asked for.
@@ -177,13 +177,13 @@ impl EventModel {
         (model, kept)
     }
 
-    fn may_lapse(&self, grant: usize, op: usize, before_ns: u64) -> bool {
+    fn may_expire(&self, grant: usize, op: usize, before_ns: u64) -> bool {
         let grant = &self.grants[grant];
-        let log = match (grant.lapse_log_ms, self.at.get(op).copied().flatten()) {
+        let log = match (grant.expiry_log_ms, self.at.get(op).copied().flatten()) {
             (Some(due), Some(at)) => at.log_time_ms >= due,
             _ => true,
         };
-        before_ns >= grant.lapse_ns && log
+        before_ns >= grant.expiry_ns && log
     }
 
     /// Returns true if `seat` is free, or becomes free because its hold may be over. Returns false if it is surely
@@ -191,16 +191,16 @@ impl EventModel {
     fn clear(&self, state: &mut State, seat: usize, op: usize, before_ns: u64) -> bool {
         match state.seats[seat] {
             None => true,
-            Some(grant) => self.lapse(state, grant, op, before_ns),
+            Some(grant) => self.expire(state, grant, op, before_ns),
         }
     }
 
-    fn lapse(&self, state: &mut State, grant: usize, op: usize, before_ns: u64) -> bool {
-        let lapses = state.phases[grant] == Phase::Held && self.may_lapse(grant, op, before_ns);
-        if lapses {
+    fn expire(&self, state: &mut State, grant: usize, op: usize, before_ns: u64) -> bool {
+        let expires = state.phases[grant] == Phase::Held && self.may_expire(grant, op, before_ns);
+        if expires {
             self.enter(state, grant, Phase::Lapsed);
         }
-        lapses
+        expires
     }
 
     /// Moves `grant` to `phase` and its seats with it.
@@ -285,7 +285,7 @@ impl EventModel {
                 Phase::Nothing | Phase::Refused | Phase::Sold | Phase::Lapsed => false,
             },
             Action::TooLate { grant } => {
-                state.phases[grant] == Phase::Lapsed || self.lapse(state, grant, op, before_ns)
+                state.phases[grant] == Phase::Lapsed || self.expire(state, grant, op, before_ns)
             }
             Action::Conflict { grant } => match state.phases[grant] {
                 Phase::Sold | Phase::Released | Phase::Lapsed => true,
@@ -305,7 +305,7 @@ impl EventModel {
                 BookingState::Confirmed => state.phases[grant] == Phase::Sold,
                 BookingState::Released => state.phases[grant] == Phase::Released,
                 BookingState::Expired => {
-                    state.phases[grant] == Phase::Lapsed || self.lapse(state, grant, op, before_ns)
+                    state.phases[grant] == Phase::Lapsed || self.expire(state, grant, op, before_ns)
                 }
                 // No payment is captured here, so none is ever owed or given back.
                 BookingState::RefundDue | BookingState::Refunded | BookingState::Capturing => false,
@@ -383,7 +383,7 @@ impl Grants {
         let value = &operation.value;
         // A request without a key can't be repeated: it is a grant of its own.
         let name = value.request_id.clone().unwrap_or_else(|| format!("#{}", self.list.len()));
-        let lapse_ns = value.ttl_ms.map_or(u64::MAX, |ttl_ms| {
+        let expiry_ns = value.ttl_ms.map_or(u64::MAX, |ttl_ms| {
             operation.invoke_ns.saturating_add(ttl_ms.saturating_mul(NANOS_PER_MILLI))
         });
         let index = *self.by_request.entry(name).or_insert_with(|| {
@@ -392,8 +392,8 @@ impl Grants {
                 owner: value.owner.clone(),
                 seats: indexes(&value.seats),
                 booking: None,
-                lapse_ns,
-                lapse_log_ms: None,
+                expiry_ns,
+                expiry_log_ms: None,
                 payment_ns: None,
                 confirm_key: None,
                 release_key: None,
@@ -402,11 +402,11 @@ impl Grants {
             self.list.len() - 1
         });
         let grant = &mut self.list[index];
-        grant.lapse_ns = grant.lapse_ns.min(lapse_ns);
+        grant.expiry_ns = grant.expiry_ns.min(expiry_ns);
         match operation.outcome {
             Outcome::Done => {
                 grant.answer.get_or_insert(Answer::Granted);
-                grant.lapse_log_ms = grant.lapse_log_ms.or(value.expires_ms);
+                grant.expiry_log_ms = grant.expiry_log_ms.or(value.expires_ms);
                 if let Some(booking) = &value.booking {
                     grant.booking.get_or_insert_with(|| booking.clone());
                     self.by_booking.entry(booking.clone()).or_insert(index);

@@ -2,7 +2,7 @@
 //!
 //! The promise begins with the request for the hold at the earliest: an end that is known before that moment plus the
 //! hold's duration is early, whatever any clock said. A hold outlives its bound if after that it is still shown, sold
-//! or released, or if its seats are still refused to others. Lateness is judged only if no fault overlaps the time
+//! or released, or if its seats are still refused to others. Lateness is checked only if no fault overlaps the time
 //! that the hold had to end.
 
 use std::collections::BTreeMap;
@@ -77,11 +77,11 @@ pub fn check(operations: &[Operation], faults: &FaultLog) -> Vec<Violation> {
             hold.touched_ns = hold.touched_ns.min(operation.invoke_ns);
         }
     }
-    let bookings = operations.iter().filter_map(|operation| judge(operation, &holds, faults));
+    let bookings = operations.iter().filter_map(|operation| verify(operation, &holds, faults));
     bookings.chain(seats(operations, &asked, &holds, faults)).collect()
 }
 
-fn judge(
+fn verify(
     operation: &Operation,
     holds: &BTreeMap<&str, Hold<'_>>,
     faults: &FaultLog,
@@ -96,20 +96,20 @@ fn judge(
     let looks = done && operation.looks();
     let ended = (looks && seen == Some(BookingState::Expired))
         || operation.value.refused.as_deref() == Some(BOOKING_EXPIRED);
-    let told = |check: &'static str, what: &str| {
+    let reported = |check: &'static str, what: &str| {
         let what = format!("{what}: {}; held by {}", describe(operation), describe(hold.operation));
         Some(Violation::new(check, what))
     };
     if ended && return_ns < hold.asked_ns.saturating_add(hold.ttl_ns) {
-        return told(CHECK, "ended before its time");
+        return reported(CHECK, "ended before its time");
     }
     let live = looks && seen == Some(BookingState::Held) && !hold.paid;
     if live && is_late(hold.due_ns(), operation.invoke_ns, faults) {
-        return told(LATE, "still held past its bound");
+        return reported(LATE, "still held past its bound");
     }
     let changed = done && matches!(operation.f, Function::Confirm | Function::Release);
     if changed && is_late(hold.due_ns(), hold.touched_ns, faults) {
-        return told(LATE, "sold or given back past its bound");
+        return reported(LATE, "sold or given back past its bound");
     }
     None
 }

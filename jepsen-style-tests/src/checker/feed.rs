@@ -397,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_gone_on_all_replicas_is_told_apart() {
+    fn compacted_changes_are_not_reported_as_missing() {
         let (mut lines, operations) = good();
         lines.retain(|line| line.revision != 2);
         for line in lines.iter_mut().filter(|line| line.revision == 3) {

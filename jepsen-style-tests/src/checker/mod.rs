@@ -1,4 +1,4 @@
-//! Judges what a run's clients were told.
+//! Checks what a run's clients were told.
 //!
 //! Owns: the checks of a history, one property a file. Must not: talk to a cluster, or rely on what a cluster says
 //! about itself, unless a check states it.
@@ -7,11 +7,11 @@
 //! - [`witness`]: linearizability by the log positions of the answers, and these positions against real time.
 //! - [`expiry`]: P5, no hold ends early, none outlasts its bound while all is well.
 //! - [`retry`]: P4, a request and its repetitions have one effect and one answer.
-//! - [`money`]: P6, by the books of a payment provider.
+//! - [`money`]: P6, by the ledger of a payment provider.
 //! - [`final_state`]: everything acknowledged is there at the end, and each seat has one owner.
 //! - [`crowd`], [`waitlist`], [`queue`], [`conservation`], [`user_list`], [`office`]: the answers of other workloads,
 //!   each with a record of its own.
-//! - [`coverage`]: enough happened in the run to judge it; separate, since this says nothing about safety.
+//! - [`coverage`]: enough happened in the run to check it; separate, since this says nothing about safety.
 
 pub mod blind;
 pub mod conservation;

@@ -1,4 +1,4 @@
-//! Charges against bookings, by the payment provider's own books (P6).
+//! Charges against bookings, by the payment provider's own ledger (P6).
 //!
 //! When all is settled, a confirmed booking was charged its price, and no money is kept for any other. The answers of
 //! servers about a payment hold at the end: money is refunded only if that was requested, and nothing is sold without
@@ -47,7 +47,7 @@ pub enum Ask {
     Refund {
         booking: String,
     },
-    /// The books, when all is over.
+    /// The ledger, when all is over.
     Books,
 }
 
@@ -60,7 +60,7 @@ impl Ask {
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Told {
+pub enum Response {
     Nothing,
     /// The id of the booking.
     Booking(String),
@@ -70,9 +70,9 @@ pub enum Told {
     },
 }
 
-pub type Line = record::Line<Ask, Told, ()>;
+pub type Line = record::Line<Ask, Response, ()>;
 
-/// Returns everything that contradicts the provider's books, or the answers to shoppers.
+/// Returns everything that contradicts the provider's ledger, or the answers to shoppers.
 pub fn check(lines: &[Line]) -> Vec<Violation> {
     let calls = || {
         lines.iter().filter_map(|line| match line {
@@ -80,25 +80,25 @@ pub fn check(lines: &[Line]) -> Vec<Violation> {
             record::Line::Seen(_) => None,
         })
     };
-    let books = calls().find_map(|(_, told)| match told {
-        Told::Books { bookings, accounts } => Some((bookings, accounts)),
-        Told::Nothing | Told::Booking(_) => None,
+    let books = calls().find_map(|(_, response)| match response {
+        Response::Books { bookings, accounts } => Some((bookings, accounts)),
+        Response::Nothing | Response::Booking(_) => None,
     });
-    // The books were not read, which the run itself reports.
+    // The ledger was not read, which the run itself reports.
     let Some((bookings, accounts)) = books else { return Vec::new() };
     let mut found = unbalanced(bookings, accounts);
     let last: BTreeMap<&str, BookingState> =
         bookings.iter().map(|booking| (booking.id.as_str(), booking.state)).collect();
     let asked = Asked::of(lines);
-    for (ask, told) in calls() {
-        let (booking, kept): (_, &[BookingState]) = match (ask, told) {
+    for (ask, response) in calls() {
+        let (booking, kept): (_, &[BookingState]) = match (ask, response) {
             (Ask::Pay { booking }, _) if asked.refunds.contains(booking.as_str()) => {
                 (booking, &[BookingState::Confirmed, BookingState::Refunded])
             }
             (Ask::Pay { booking }, _) => (booking, &[BookingState::Confirmed]),
             (Ask::Refund { booking }, _) => (booking, &[BookingState::Refunded]),
             (Ask::Release { booking }, _) => (booking, &[BookingState::Released]),
-            (Ask::Hold, Told::Booking(booking)) => {
+            (Ask::Hold, Response::Booking(booking)) => {
                 match last.get(booking.as_str()) {
                     None => found.push(format!("booking {booking} was told of, and is not there")),
                     Some(BookingState::Confirmed) if !asked.payments.contains(booking.as_str()) => {
@@ -177,8 +177,8 @@ mod tests {
     use crate::checker::deadline::Way;
     use crate::checker::record::{Call, End};
 
-    fn call(ask: Ask, told: Told) -> Line {
-        let end = End::Done(told);
+    fn call(ask: Ask, response: Response) -> Line {
+        let end = End::Done(response);
         record::Line::Call(Call {
             of: "evt".to_owned(),
             ask,
@@ -191,11 +191,11 @@ mod tests {
     }
 
     fn pay() -> Line {
-        call(Ask::Pay { booking: "a".to_owned() }, Told::Nothing)
+        call(Ask::Pay { booking: "a".to_owned() }, Response::Nothing)
     }
 
     fn refund() -> Line {
-        call(Ask::Refund { booking: "a".to_owned() }, Told::Nothing)
+        call(Ask::Refund { booking: "a".to_owned() }, Response::Nothing)
     }
 
     fn refused_as(code: &str, line: Line) -> Line {
@@ -207,9 +207,9 @@ mod tests {
     fn wrong_after(asked: Vec<Line>, state: BookingState, account: Account) -> Vec<String> {
         let accounts = BTreeMap::from([("a".to_owned(), account)]);
         let bookings = vec![Booking { id: "a".to_owned(), state, total: 100 }];
-        let mut lines = vec![call(Ask::Hold, Told::Booking("a".to_owned()))];
+        let mut lines = vec![call(Ask::Hold, Response::Booking("a".to_owned()))];
         lines.extend(asked);
-        lines.push(call(Ask::Books, Told::Books { bookings, accounts }));
+        lines.push(call(Ask::Books, Response::Books { bookings, accounts }));
         check(&lines).into_iter().map(|found| found.what).collect()
     }
 
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn p6_books_must_balance() {
+    fn p6_ledger_must_balance() {
         let paid = Account { charges: 1, charged: 100, ..Account::default() };
         let back = Account { refunded: 100, ..paid };
         assert_eq!(wrong(BookingState::Confirmed, paid), Vec::<String>::new());
@@ -231,8 +231,8 @@ mod tests {
 
     #[track_caller]
     fn refused(state: BookingState, account: Account) {
-        let told = wrong(state, account);
-        assert!(told[0].starts_with("P6: booking a"), "{told:?}");
+        let response = wrong(state, account);
+        assert!(response[0].starts_with("P6: booking a"), "{response:?}");
     }
 
     const PAID: Account = Account { charges: 1, charged: 100, refunded: 0, set_aside: 0 };
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn p6_money_set_aside_for_nothing() {
+    fn p6_an_authorisation_without_a_booking() {
         refused(BookingState::Confirmed, Account { set_aside: 100, ..PAID });
     }
 
@@ -275,15 +275,15 @@ mod tests {
 
     #[test]
     fn p6_an_acknowledged_payment_that_came_to_nothing() {
-        let told = wrong(BookingState::Expired, Account::default());
-        assert!(told[0].contains("acknowledged, and Some(Expired)"), "{told:?}");
+        let response = wrong(BookingState::Expired, Account::default());
+        assert!(response[0].contains("acknowledged, and Some(Expired)"), "{response:?}");
     }
 
     #[test]
     fn p6_a_refund_that_nobody_asked_for() {
         let back = Account { refunded: 100, ..PAID };
-        let told = wrong(BookingState::Refunded, back);
-        assert!(told[0].contains("acknowledged, and Some(Refunded)"), "{told:?}");
+        let response = wrong(BookingState::Refunded, back);
+        assert!(response[0].contains("acknowledged, and Some(Refunded)"), "{response:?}");
         let refused = vec![pay(), refused_as("not-allowed", refund())];
         assert_eq!(wrong_after(refused, BookingState::Refunded, back).len(), 1);
     }
@@ -292,15 +292,15 @@ mod tests {
     fn p6_a_sale_that_nobody_paid() {
         let declined = refused_as("card-declined", pay());
         for asked in [vec![], vec![declined.clone()]] {
-            let told = wrong_after(asked, BookingState::Confirmed, PAID);
-            assert!(told[0].contains("nobody can have paid"), "{told:?}");
+            let response = wrong_after(asked, BookingState::Confirmed, PAID);
+            assert!(response[0].contains("nobody can have paid"), "{response:?}");
         }
         let again = vec![declined, refused_as("payment-in-progress", pay())];
         assert_eq!(wrong_after(again, BookingState::Confirmed, PAID), Vec::<String>::new());
     }
 
     #[test]
-    fn p6_money_of_nobody_is_found() {
+    fn p6_charge_without_a_booking_is_found() {
         let paid = Account { charges: 1, charged: 100, ..Account::default() };
         let accounts = BTreeMap::from([("b".to_owned(), paid)]);
         assert!(unbalanced(&[], &accounts)[0].contains("which nobody knows"));

@@ -3,11 +3,11 @@
 //!
 //! Owns: the record's format, and the effect that each request promises. Must not: know what else the cluster does.
 //! [`hall`] adds up the change feed; [`end`] compares the result with the last reads, and these with one another;
-//! [`lives`] judges states that only go forward.
+//! [`lives`] checks states that only go forward.
 //!
 //! Copies of a request may arrive late. The cluster recognises most requests by their keys: these have one effect, and
-//! are judged at its place in the log, whatever came after. The others take effect each time they arrive, and are
-//! judged where they were answered.
+//! are checked at its place in the log, whatever came after. The others take effect each time they arrive, and are
+//! checked where they were answered.
 
 mod end;
 mod hall;
@@ -23,10 +23,10 @@ use super::record::{self, Call, End};
 
 const CHECK: &str = "office";
 
-/// Stage of an event's life.
+/// Lifecycle state of an event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Life {
+pub enum Lifecycle {
     Draft,
     Published,
     Paused,
@@ -52,7 +52,7 @@ pub enum Claim {
         count: u32,
         reason: String,
     },
-    Is(Life),
+    Is(Lifecycle),
     Prices(Vec<u64>),
     /// A promotion, an access code or a channel is closed for good.
     Closed(String),
@@ -112,7 +112,7 @@ pub struct Held {
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Told {
+pub enum Response {
     Nothing,
     /// It was done before.
     Again,
@@ -136,7 +136,7 @@ pub struct Change {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum What {
-    Is(Life),
+    Is(Lifecycle),
     Held { booking: String, seats: Vec<u32> },
     Sold { booking: String, seats: Vec<u32> },
     Back { booking: String, seats: Vec<u32> },
@@ -149,13 +149,13 @@ pub enum What {
     Other,
 }
 
-pub type Line = record::Line<Ask, Told, Change>;
-type Event<'a> = record::Event<'a, Ask, Told, Change>;
+pub type Line = record::Line<Ask, Response, Change>;
+type Event<'a> = record::Event<'a, Ask, Response, Change>;
 
 /// A call of one request.
 #[derive(Clone, Copy)]
 struct Sent<'a> {
-    call: &'a Call<Ask, Told>,
+    call: &'a Call<Ask, Response>,
     request: &'a Request,
 }
 
@@ -176,8 +176,8 @@ pub fn check(lines: &[Line]) -> Vec<Violation> {
         let mut tell = |what: String| found.push(Violation::new(CHECK, format!("{name}: {what}")));
         let sent = sent(&event);
         repeats(&event, &sent, &mut tell);
-        hall::judge(&event, &sent, &mut tell);
-        lives::judge(&event, &sent, &mut tell);
+        hall::verify(&event, &sent, &mut tell);
+        lives::verify(&event, &sent, &mut tell);
     }
     found
 }
@@ -208,21 +208,21 @@ fn repeats(event: &Event<'_>, sent: &[Sent<'_>], tell: &mut impl FnMut(String)) 
 
 /// Checks that all copies of a request get the same answer once it has taken effect.
 fn one_answer(copies: &[Sent<'_>], effect: Option<u64>, tell: &mut impl FnMut(String)) {
-    let name = |told: &Told| match told {
-        Told::Booking(held) => Some((held.id.clone(), held.refund)),
-        Told::Nothing | Told::Again | Told::Last(_) | Told::Lives(_) => None,
+    let name = |response: &Response| match response {
+        Response::Booking(held) => Some((held.id.clone(), held.refund)),
+        Response::Nothing | Response::Again | Response::Last(_) | Response::Lives(_) => None,
     };
     let mut first = None;
     for Sent { call, .. } in copies {
         let index = call.at.map_or(u64::MAX, |at| at.index);
         match &call.end {
-            End::Done(told) => {
+            End::Done(response) => {
                 // A request for what was so already has no effect, then or later.
-                let needs_one = matches!(told, Told::Booking(_));
+                let needs_one = matches!(response, Response::Booking(_));
                 if effect.map_or(needs_one, |effect| effect > index) {
                     tell(format!("P3: acknowledged, and not in the feed: {call:?}"));
                 }
-                if *first.get_or_insert_with(|| name(told)) != name(told) {
+                if *first.get_or_insert_with(|| name(response)) != name(response) {
                     tell(format!(
                         "P4: one request has two answers: {:?}, {call:?}",
                         copies[0].call

@@ -418,7 +418,7 @@ mod tests {
         call(Ask::Look { user: user(entry) }, End::Done(Some(place)), start_ns)
     }
 
-    /// Five are drawn, one comes later; all are let in, two a second.
+    /// Five are drawn, one comes later; all are admitted, two a second.
     fn good() -> Vec<Line> {
         let rules = Rules {
             commitment: hash(&[&SECRET]),

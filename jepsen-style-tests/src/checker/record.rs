@@ -27,7 +27,7 @@ pub enum End<T> {
 impl<T> End<T> {
     pub const fn done(&self) -> Option<&T> {
         match self {
-            Self::Done(told) => Some(told),
+            Self::Done(response) => Some(response),
             Self::Refused(_) | Self::Undecided | Self::Unknown => None,
         }
     }

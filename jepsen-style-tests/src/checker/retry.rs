@@ -22,10 +22,10 @@ pub fn check(operations: &[Operation]) -> Vec<Violation> {
             let Some(request) = operation.value.request_id.as_deref() else { continue };
             let first = *requests.entry((operation.f, request)).or_insert(operation);
             if !agree(first, operation) {
-                found.push(told("one key has two answers", first, operation));
+                found.push(response("one key has two answers", first, operation));
             }
             if !same_origin(first, operation) {
-                found.push(told("one key was applied first at two places", first, operation));
+                found.push(response("one key was applied first at two places", first, operation));
             }
         }
         let mut owners: BTreeMap<&str, &Operation> = BTreeMap::new();
@@ -36,7 +36,7 @@ pub fn check(operations: &[Operation]) -> Vec<Violation> {
                 continue;
             }
             if first.value.request_id != operation.value.request_id {
-                found.push(told("one booking answers two requests", first, operation));
+                found.push(response("one booking answers two requests", first, operation));
             }
         }
         found.extend(second_effects(&operations));
@@ -66,7 +66,7 @@ fn second_effects(operations: &[&Operation]) -> Vec<Violation> {
         }
         let first = *bookings.entry(owner).or_insert(operation);
         if first.value.booking.as_ref() != Some(booking) {
-            found.push(told("one request has two bookings", first, operation));
+            found.push(response("one request has two bookings", first, operation));
         }
     }
     found
@@ -88,6 +88,6 @@ fn agree(first: &Operation, again: &Operation) -> bool {
         && first.value.taken == again.value.taken
 }
 
-fn told(what: &str, first: &Operation, again: &Operation) -> Violation {
+fn response(what: &str, first: &Operation, again: &Operation) -> Violation {
     Violation::new(CHECK, format!("{what}: {} and {}", describe(first), describe(again)))
 }

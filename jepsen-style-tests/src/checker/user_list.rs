@@ -51,19 +51,19 @@ pub struct Row {
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Told {
+pub enum Response {
     Nothing,
     Last { bookings: Vec<Booking>, lists: BTreeMap<String, Vec<Row>> },
 }
 
-pub type Line = record::Line<Ask, Told, ()>;
+pub type Line = record::Line<Ask, Response, ()>;
 
 /// Returns rows that are missing, or contradict the bookings.
 pub fn check(lines: &[Line]) -> Vec<Violation> {
     let last = lines.iter().filter_map(|line| match line {
         record::Line::Call(call) => match call.end.done()? {
-            Told::Last { bookings, lists } => Some(differences(bookings, lists)),
-            Told::Nothing => None,
+            Response::Last { bookings, lists } => Some(differences(bookings, lists)),
+            Response::Nothing => None,
         },
         record::Line::Seen(_) => None,
     });
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_must_say_what_bookings_say() {
+    fn lists_must_match_bookings() {
         let shared = [booking(BookingState::Confirmed, "bert")];
         let right = wrong(&shared, vec![row(true, &[0])], vec![row(false, &[1])]);
         assert_eq!(right, Vec::<String>::new());

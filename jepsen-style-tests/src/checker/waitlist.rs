@@ -117,7 +117,7 @@ pub fn check(lines: &[Line]) -> Vec<Violation> {
         };
         let list = List::replay(&event, &mut tell);
         for call in &event.calls {
-            list.judge(call, &mut tell);
+            list.verify(call, &mut tell);
         }
         list.promises(&event, &mut tell);
         positions(&event, &mut tell);
@@ -256,14 +256,17 @@ impl<'a> List<'a> {
     }
 
     /// Compares one answer with the feed.
-    fn judge(&self, call: &Call<Ask, Vec<Entry>>, tell: &mut impl FnMut(String)) {
-        for told in call.end.done().into_iter().flatten() {
-            let same = self.entries.get(&told.entry).is_some_and(|made| {
-                (made.user, made.quantity) == (told.user.as_str(), told.quantity)
-                    && told.booking.as_deref().is_none_or(|booking| made.booking == Some(booking))
+    fn verify(&self, call: &Call<Ask, Vec<Entry>>, tell: &mut impl FnMut(String)) {
+        for response in call.end.done().into_iter().flatten() {
+            let same = self.entries.get(&response.entry).is_some_and(|made| {
+                (made.user, made.quantity) == (response.user.as_str(), response.quantity)
+                    && response
+                        .booking
+                        .as_deref()
+                        .is_none_or(|booking| made.booking == Some(booking))
             });
             if !same {
-                tell(format!("the feed has another entry than {told:?} of {:?}", call.ask));
+                tell(format!("the feed has another entry than {response:?} of {:?}", call.ask));
             }
         }
     }
@@ -335,13 +338,13 @@ fn positions(event: &Event<'_>, tell: &mut impl FnMut(String)) {
     let mut before: BTreeMap<u32, &Entry> = BTreeMap::new();
     let looks =
         event.calls.iter().filter(|call| matches!(call.ask, Ask::Join { .. } | Ask::Look { .. }));
-    for told in looks.filter_map(|call| call.end.done()).flatten() {
-        let earlier = before.insert(told.entry, told);
-        let Some(earlier) = earlier.filter(|_| told.standing == Standing::Waiting) else {
+    for response in looks.filter_map(|call| call.end.done()).flatten() {
+        let earlier = before.insert(response.entry, response);
+        let Some(earlier) = earlier.filter(|_| response.standing == Standing::Waiting) else {
             continue;
         };
-        if earlier.standing != Standing::Waiting || earlier.position < told.position {
-            tell(format!("{earlier:?} became {told:?}"));
+        if earlier.standing != Standing::Waiting || earlier.position < response.position {
+            tell(format!("{earlier:?} became {response:?}"));
         }
     }
 }
@@ -381,7 +384,7 @@ mod tests {
         Change::Offered { entry, user: format!("u{entry}"), booking: booking.to_owned() }
     }
 
-    fn told(entry: u32, quantity: u32, standing: Standing, booking: Option<&str>) -> Entry {
+    fn response(entry: u32, quantity: u32, standing: Standing, booking: Option<&str>) -> Entry {
         let position = u32::from(standing == Standing::Waiting);
         let (user, booking) = (format!("u{entry}"), booking.map(str::to_owned));
         Entry { entry, user, quantity, standing, position, booking }
@@ -395,14 +398,14 @@ mod tests {
     fn good() -> Vec<Line> {
         let back = |booking: &str| Change::Back { booking: booking.to_owned() };
         let last = vec![
-            told(0, 2, Standing::Declined, Some("b")),
-            told(1, 1, Standing::Bought, Some("c")),
+            response(0, 2, Standing::Declined, Some("b")),
+            response(1, 1, Standing::Bought, Some("c")),
         ];
         vec![
             call(Ask::Open { seats: 2 }, End::Done(Vec::new())),
             seen(1, taken("a", &[0, 1])),
             seen(2, joined(0, 2)),
-            call(join(0), End::Done(vec![told(0, 2, Standing::Waiting, None)])),
+            call(join(0), End::Done(vec![response(0, 2, Standing::Waiting, None)])),
             seen(3, joined(1, 1)),
             call(join(7), End::Refused("waitlist-closed".to_owned())),
             seen(4, back("a")),
@@ -431,7 +434,7 @@ mod tests {
     }
 
     #[test]
-    fn who_comes_after_the_last_look_is_not_missed() {
+    fn waiter_who_joins_after_the_final_read_is_not_reported() {
         let looked_at = |index: u64| {
             let mut lines = good();
             let Some(Line::Call(last)) = lines.last_mut() else { panic!("a last look") };
@@ -456,20 +459,23 @@ mod tests {
         refused(&with(11, seen(5, taken("c", &[1, 0]))), "entry 1 of u1 was offered c");
         refused(&with(15, seen(7, taken("d", &[0]))), "seat 0 of c was given to d");
         refused(&with(3, call(join(0), End::Refused(String::new()))), "u0 was refused");
-        let other = vec![told(5, 2, Standing::Waiting, None)];
+        let other = vec![response(5, 2, Standing::Waiting, None)];
         refused(&with(3, call(join(0), End::Done(other))), "the feed has another entry");
-        let again = vec![told(0, 2, Standing::Waiting, None)];
+        let again = vec![response(0, 2, Standing::Waiting, None)];
         let look = Ask::Look { user: "u0".to_owned() };
         let mut back = good();
-        back.push(call(look.clone(), End::Done(vec![told(0, 2, Standing::Offered, Some("b"))])));
+        back.push(call(
+            look.clone(),
+            End::Done(vec![response(0, 2, Standing::Offered, Some("b"))]),
+        ));
         back.push(call(look, End::Done(again)));
         refused(&back, "became");
         let lost = vec![
-            told(0, 2, Standing::Declined, Some("b")),
-            told(1, 1, Standing::RanOut, Some("c")),
+            response(0, 2, Standing::Declined, Some("b")),
+            response(1, 1, Standing::RanOut, Some("c")),
         ];
         refused(&with(16, call(Ask::Last, End::Done(lost))), "acknowledged, and Some(RanOut)");
-        let missing = vec![told(0, 2, Standing::Declined, Some("b"))];
+        let missing = vec![response(0, 2, Standing::Declined, Some("b"))];
         refused(&with(16, call(Ask::Last, End::Done(missing))), "entry 1 of u1 is None");
     }
 }

@@ -23,7 +23,7 @@ use crate::history::{Function, Operation, Outcome, Position};
 
 const CHECK: &str = "witness";
 /// Findings of one kind that are reported in full.
-const TOLD_MAX: usize = 5;
+const REPORTED_MAX: usize = 5;
 /// Of this many answers, at least one must have a position.
 const PLACED_AMONG: usize = 100;
 
@@ -77,10 +77,10 @@ pub fn check_with(operations: &[Operation], feed: &Evidence) -> Vec<Violation> {
             .filter(|op| op.outcome == Outcome::Unknown || op.at.is_some())
             .collect();
         found.extend(one_shard(key, &placed));
-        let (open, judged): (Vec<_>, Vec<_>) =
+        let (open, checked): (Vec<_>, Vec<_>) =
             replay(key, &placed, feed).into_iter().partition(|found| found.undecided);
-        found.extend(judged);
-        // Each refusal adds possibilities to the search. If they are too many, only what was done is judged.
+        found.extend(checked);
+        // Each refusal adds possibilities to the search. If they are too many, only what was done is checked.
         if !open.is_empty() {
             placed.retain(|op| op.outcome != Outcome::Refused);
             found.extend(replay(key, &placed, feed));
@@ -103,7 +103,7 @@ pub fn places(operations: &[Operation]) -> Vec<Violation> {
         let what = format!("an answer without a position: {}", describe(operation));
         Violation::new(CHECK, what)
     };
-    let mut found: Vec<Violation> = unplaced.take(TOLD_MAX).map(tell).collect();
+    let mut found: Vec<Violation> = unplaced.take(REPORTED_MAX).map(tell).collect();
     let placed = (0..).zip(operations).filter_map(|(number, op)| Placed::of(number, op));
     found.extend(agree(placed, &|number| describe(&operations[number])));
     found
@@ -193,7 +193,7 @@ fn real_time(shard: u32, placed: &mut [Placed], name: &dyn Fn(usize) -> String) 
         });
         let behind = index_behind
             .or_else(|| by_revision.filter(|before| answer.at.revision < before.at.revision));
-        if let Some(before) = behind.filter(|_| found.len() < TOLD_MAX) {
+        if let Some(before) = behind.filter(|_| found.len() < REPORTED_MAX) {
             found.push(Violation::new(
                 CHECK,
                 format!(
@@ -233,7 +233,7 @@ fn monotone(shard: u32, placed: &[Placed], name: &dyn Fn(usize) -> String) -> Ve
             format!("shard {shard}: term, revision or log time falls: {}", ends.join(", then "));
         Violation::new(CHECK, what)
     };
-    falls.chain(time_falls).take(TOLD_MAX).map(tell).collect()
+    falls.chain(time_falls).take(REPORTED_MAX).map(tell).collect()
 }
 
 fn distinct(operations: &[Operation]) -> Vec<Violation> {
@@ -243,7 +243,7 @@ fn distinct(operations: &[Operation]) -> Vec<Violation> {
         let Some(placed) = Placed::of(0, operation) else { continue };
         let (shard, index) = (placed.at.shard, placed.at.index);
         if let Some(other) = places.insert((shard, index, placed.offset), operation)
-            && found.len() < TOLD_MAX
+            && found.len() < REPORTED_MAX
         {
             let what = format!(
                 "shard {shard}: one place in the log answers two commands: {} and {}",

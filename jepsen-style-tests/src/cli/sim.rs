@@ -77,7 +77,7 @@ pub(super) fn run(args: &Args) -> Verdict {
 #[expect(clippy::print_stdout, reason = "the plan is what was asked for")]
 pub(super) fn show_plan(seed: u64) -> ExitCode {
     let plan = sim::Plan::of(seed);
-    println!("{:?}\n{:?}", plan.shape, plan.weather);
+    println!("{:?}\n{:?}", plan.shape, plan.network_faults);
     println!("{:?} of faults, {} operations a second", plan.length, plan.rate);
     for step in &plan.steps {
         let (at, lasts) = (step.at.as_secs_f64(), step.lasts.as_secs_f64());
@@ -94,7 +94,7 @@ mod tests {
     use crate::cli::{self, Command};
 
     #[test]
-    fn what_a_sweep_says_to_run_again_can_be_run() {
+    fn replay_command_of_a_sweep_parses() {
         let sweep = |steps: Option<Vec<usize>>| {
             let (dir, keeps_all) = (PathBuf::new(), false);
             let sweep = Sweep { first: 7, seeds: 3, jobs: 1, steps, dir, keeps_all };

@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn most_of_what_was_json_still_is() {
+    fn most_mutated_json_stays_valid() {
         let seeds = vec![br#"{"a": [1, 2, {"b": "c"}], "d": 7}"#.to_vec()];
         let mut random = StdRng::seed_from_u64(5);
         let inputs = (0..1_000).map(|_| mutate(Form::Json, &seeds, &mut random));

@@ -85,7 +85,7 @@ impl Inputs {
 /// Message of the last panic of any thread: a target may have threads of its own.
 type Panic = Arc<Mutex<Option<String>>>;
 
-fn hear_panics() -> Panic {
+fn capture_panics() -> Panic {
     let heard = Panic::default();
     let tell = Arc::clone(&heard);
     std::panic::set_hook(Box::new(move |panic| {
@@ -111,7 +111,7 @@ pub fn run(args: &Args) -> anyhow::Result<Outcome> {
     let at = at.context("write down inputs")?;
     let note = |number: u64| -> io::Result<()> { at.write_all_at(&number.to_le_bytes(), 0) };
     let inputs = Inputs::new(target, args.seed);
-    let panicked = hear_panics();
+    let panicked = capture_panics();
     let ends = Instant::now() + Duration::from_millis(args.millis);
     let mut outcome = Outcome::default();
     while outcome.inputs < args.inputs

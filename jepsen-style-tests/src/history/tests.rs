@@ -27,7 +27,7 @@ fn a_line_is_as_documented() {
 }
 
 #[test]
-fn what_is_written_is_read_again() {
+fn history_round_trips() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("h.jsonl");
     let mut seats = entry(1, Kind::Ok, 5);
@@ -43,7 +43,7 @@ fn what_is_written_is_read_again() {
 }
 
 #[test]
-fn what_has_no_answer_is_unknown() {
+fn unanswered_call_is_unknown() {
     let lines = [entry(1, Kind::Invoke, 1), entry(2, Kind::Invoke, 2), entry(2, Kind::Info, 3)];
     let ops = operations(&lines).unwrap();
     assert_eq!(ops.len(), 2);
@@ -77,7 +77,7 @@ fn a_failure_without_a_code_decided_nothing() {
 }
 
 #[test]
-fn who_gives_up_has_waited_until_then() {
+fn abandoned_call_lasts_until_it_is_abandoned() {
     let lines = [entry(1, Kind::Invoke, 1), entry(2, Kind::Invoke, 2), entry(1, Kind::Info, 9)];
     assert_eq!(asked(&lines), [Asked { start_ns: 1, end_ns: 9, outcome: Outcome::Unknown }]);
 }

@@ -25,18 +25,18 @@ impl Run {
         std::fs::write(path, lines.collect::<String>()).unwrap();
     }
 
-    fn judged(&self) -> Judgement {
-        judge(&self.history(), &BTreeMap::new()).unwrap()
+    fn checked(&self) -> Analysis {
+        analyze(&self.history(), &BTreeMap::new()).unwrap()
     }
 }
 
-fn told<A, T>(ask: A, told: T) -> Line<A, T, ()> {
-    let (of, end) = ("evt".to_owned(), End::Done(told));
+fn response<A, T>(ask: A, response: T) -> Line<A, T, ()> {
+    let (of, end) = ("evt".to_owned(), End::Done(response));
     Line::Call(Call { of, ask, end, start_ns: 1, end_ns: 2, at: None, way: Way::default() })
 }
 
 #[test]
-fn who_only_opens_and_reads_events_does_nothing() {
+fn opening_and_reading_events_is_not_counted_as_work() {
     let run = Run::new();
     let crowd = |f| {
         let (outcome, event) = (crowd::Outcome::Done, "evt".to_owned());
@@ -60,16 +60,19 @@ fn who_only_opens_and_reads_events_does_nothing() {
     };
     run.write("crowd", &[crowd(crowd::Function::Open), crowd(crowd::Function::Last)]);
     let (opened, entries) = (waitlist::Ask::Open { seats: 1 }, Vec::<waitlist::Entry>::new());
-    run.write("waitlist", &[told(opened, entries.clone()), told(waitlist::Ask::Last, entries)]);
-    run.write("queue", &[told(queue::Ask::Last, None::<queue::Place>)]);
+    run.write(
+        "waitlist",
+        &[response(opened, entries.clone()), response(waitlist::Ask::Last, entries)],
+    );
+    run.write("queue", &[response(queue::Ask::Last, None::<queue::Place>)]);
     let (bookings, accounts) = (Vec::new(), BTreeMap::new());
-    let books = money::Told::Books { bookings, accounts };
-    run.write("money", &[told(money::Ask::Books, books)]);
+    let books = money::Response::Books { bookings, accounts };
+    run.write("money", &[response(money::Ask::Books, books)]);
     let opened = conservation::Ask::Open(conservation::Terms::default());
-    run.write("conservation", &[told(opened, conservation::Told::Nothing)]);
+    run.write("conservation", &[response(opened, conservation::Response::Nothing)]);
     let (bookings, lists) = (Vec::new(), BTreeMap::new());
-    let last = user_list::Told::Last { bookings, lists };
-    run.write("user-list", &[told(user_list::Ask::Last, last)]);
+    let last = user_list::Response::Last { bookings, lists };
+    run.write("user-list", &[response(user_list::Ask::Last, last)]);
     let last = |kind| Entry {
         process: 1,
         kind,
@@ -81,14 +84,14 @@ fn who_only_opens_and_reads_events_does_nothing() {
     };
     run.write("seat-register", &[last(Kind::Invoke), last(Kind::Ok)]);
     run.write("web", &[last(Kind::Invoke), last(Kind::Ok)]);
-    let judged = run.judged();
-    assert_eq!(judged.tally.total, 0);
-    let idle = coverage::idle(Workload::OTHERS, &judged.answered);
+    let checked = run.checked();
+    assert_eq!(checked.counts.total, 0);
+    let idle = coverage::idle(Workload::OTHERS, &checked.answered);
     assert_eq!(idle.len(), Workload::OTHERS.len(), "{idle:?}");
 }
 
 #[test]
-fn p7_doors_over_http_are_judged_too() {
+fn p7_doors_over_http_are_checked_too() {
     let run = Run::new();
     let scan = |door: &str| {
         serde_json::json!({
@@ -97,17 +100,17 @@ fn p7_doors_over_http_are_judged_too() {
         })
     };
     run.write(over_http::NAME, &[scan("north"), scan("south")]);
-    let found = run.judged().violations;
+    let found = run.checked().violations;
     assert!(found.iter().any(|it| it.what.contains("let in 2 times")), "{found:?}");
 }
 
 #[test]
-fn what_is_asked_is_shown_of_every_workload() {
+fn requests_of_every_workload_are_shown() {
     let run = Run::new();
     let look = queue::Ask::Look { user: "ann".to_owned() };
-    run.write("queue", &[told(look, None::<queue::Place>)]);
+    run.write("queue", &[response(look, None::<queue::Place>)]);
     let asked = Asked { start_ns: 1, end_ns: 2, outcome: Outcome::Done };
-    assert_eq!(run.judged().asked, [asked]);
+    assert_eq!(run.checked().asked, [asked]);
 }
 
 const fn at(index: u64) -> Position {
@@ -134,7 +137,7 @@ fn p9_positions_over_http_must_follow_real_time() {
             lines.push(line(Kind::Ok, process * 10 + 5, Some(at(index))));
         }
         run.write("web", &lines);
-        run.judged().violations
+        run.checked().violations
     };
     assert_eq!(wrong([4, 5]), []);
     let found = wrong([5, 4]);
@@ -158,7 +161,7 @@ fn p9_positions_of_every_workload_must_follow_real_time() {
         })
     };
     run.write("queue", &[call(10, 5), call(20, 4)]);
-    let found = run.judged().violations;
+    let found = run.checked().violations;
     assert!(found.iter().any(|it| it.what.contains("out of real-time order")), "{found:?}");
 }
 
@@ -166,10 +169,13 @@ fn p9_positions_of_every_workload_must_follow_real_time() {
 fn lists_of_users_need_no_positions() {
     let run = Run::new();
     let appear = |booking: u32| {
-        told(user_list::Ask::Appear { booking: booking.to_string() }, user_list::Told::Nothing)
+        response(
+            user_list::Ask::Appear { booking: booking.to_string() },
+            user_list::Response::Nothing,
+        )
     };
     run.write("user-list", &(0..200).map(appear).collect::<Vec<_>>());
-    assert_eq!(run.judged().violations, []);
+    assert_eq!(run.checked().violations, []);
 }
 
 #[test]
@@ -178,7 +184,7 @@ fn no_call_of_any_workload_may_outlive_its_deadline() {
     let late = |name: &str, lines: &[serde_json::Value]| {
         let run = Run::new();
         run.write(name, lines);
-        let found = run.judged().violations;
+        let found = run.checked().violations;
         assert!(found.iter().any(|it| it.check == "deadline"), "{name}: {found:?}");
     };
     let look = queue::Ask::Look { user: "ann".to_owned() };

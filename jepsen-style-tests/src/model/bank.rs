@@ -1,4 +1,4 @@
-//! A payment provider's books, and its possible answers.
+//! A payment provider's ledger, and its possible answers.
 //!
 //! As strict as Stripe: an intent that was refused can be confirmed again until it is cancelled, and one that the bank
 //! is still processing can't be cancelled.
@@ -25,7 +25,7 @@ pub(super) enum Money {
     Asking,
     Thinking,
     Refused,
-    SetAside,
+    Authorized,
     Charged,
     Canceled,
     GivenBack,
@@ -35,16 +35,18 @@ impl Money {
     /// Returns true if it can still be charged.
     pub(super) const fn lives(self) -> bool {
         match self {
-            Self::Unconfirmed | Self::Asking | Self::Thinking | Self::Refused | Self::SetAside => {
-                true
-            }
+            Self::Unconfirmed
+            | Self::Asking
+            | Self::Thinking
+            | Self::Refused
+            | Self::Authorized => true,
             Self::Charged | Self::Canceled | Self::GivenBack => false,
         }
     }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(super) struct Paper {
+pub(super) struct IntentRecord {
     pub(super) money: Money,
     /// The intent was attached in the log at some time.
     pub(super) logged: bool,
@@ -52,12 +54,12 @@ pub(super) struct Paper {
 
 /// The intents of one booking, by attempt. An intent's name contains its attempt.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
-pub(super) struct Books([Option<Paper>; ATTEMPTS_MAX]);
+pub(super) struct Ledger([Option<IntentRecord>; ATTEMPTS_MAX]);
 
 const PREFIX: &str = "pi_";
 
-impl Books {
-    fn paper(&mut self, intent: &str) -> Option<&mut Paper> {
+impl Ledger {
+    fn record(&mut self, intent: &str) -> Option<&mut IntentRecord> {
         let attempt: usize = intent.strip_prefix(PREFIX)?.parse().ok()?;
         self.0.get_mut(attempt.checked_sub(1)?)?.as_mut()
     }
@@ -66,13 +68,13 @@ impl Books {
         format!("{PREFIX}{attempt}")
     }
 
-    pub(super) fn papers(&self) -> impl Iterator<Item = (u32, Paper)> {
-        (1..).zip(self.0).filter_map(|(attempt, paper)| Some((attempt, paper?)))
+    pub(super) fn records(&self) -> impl Iterator<Item = (u32, IntentRecord)> {
+        (1..).zip(self.0).filter_map(|(attempt, record)| Some((attempt, record?)))
     }
 
     pub(super) fn money(&self, intent: &str) -> Option<Money> {
-        let mut books = *self;
-        books.paper(intent).map(|paper| paper.money)
+        let mut ledger = *self;
+        ledger.record(intent).map(|record| record.money)
     }
 
     /// Returns the provider's state of an intent. `None`: there is none of this name.
@@ -82,7 +84,7 @@ impl Books {
             Money::Asking => IntentState::RequiresAction(Action::default()),
             Money::Thinking => IntentState::Processing,
             Money::Refused => IntentState::Refused("card_declined".to_owned()),
-            Money::SetAside => IntentState::Authorized,
+            Money::Authorized => IntentState::Authorized,
             Money::Charged | Money::GivenBack => IntentState::Succeeded,
             Money::Canceled => IntentState::Canceled,
         };
@@ -101,14 +103,14 @@ impl Books {
     /// Creates the intent of an attempt. The same attempt gets the same intent.
     pub(super) fn create(&mut self, attempt: u32) -> Option<Intent> {
         let place = usize::try_from(attempt).ok()?.checked_sub(1)?;
-        let paper = self.0.get_mut(place)?;
-        paper.get_or_insert(Paper { money: Money::Unconfirmed, logged: false });
+        let record = self.0.get_mut(place)?;
+        record.get_or_insert(IntentRecord { money: Money::Unconfirmed, logged: false });
         self.show(&Self::name(attempt))
     }
 
     pub(super) fn log(&mut self, intent: &str) {
-        if let Some(paper) = self.paper(intent) {
-            paper.logged = true;
+        if let Some(record) = self.record(intent) {
+            record.logged = true;
         }
     }
 
@@ -128,18 +130,18 @@ impl Books {
         });
     }
 
-    /// Captures authorised money. The authorisation may have lapsed.
+    /// Captures authorised money. The authorisation may have expired.
     pub(super) fn capture(&mut self, intent: &str, word: Word) {
         self.turn(intent, |money| match (money, word) {
-            (Money::SetAside, Word::Pays) => Money::Charged,
-            (Money::SetAside, _) => Money::Canceled,
+            (Money::Authorized, Word::Pays) => Money::Charged,
+            (Money::Authorized, _) => Money::Canceled,
             (other, _) => other,
         });
     }
 
     pub(super) fn cancel(&mut self, intent: &str) {
         self.turn(intent, |money| match money {
-            Money::Unconfirmed | Money::Asking | Money::Refused | Money::SetAside => {
+            Money::Unconfirmed | Money::Asking | Money::Refused | Money::Authorized => {
                 Money::Canceled
             }
             other => other,
@@ -156,15 +158,15 @@ impl Books {
     }
 
     fn turn(&mut self, intent: &str, into: impl FnOnce(Money) -> Money) {
-        if let Some(paper) = self.paper(intent) {
-            paper.money = into(paper.money);
+        if let Some(record) = self.record(intent) {
+            record.money = into(record.money);
         }
     }
 }
 
 const fn said(word: Word, apart: bool) -> Money {
     match word {
-        Word::Pays if apart => Money::SetAside,
+        Word::Pays if apart => Money::Authorized,
         Word::Pays => Money::Charged,
         Word::Refuses => Money::Refused,
         Word::Asks => Money::Asking,

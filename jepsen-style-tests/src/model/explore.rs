@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_found_by_the_shortest_way() {
+    fn violation_is_found_by_the_shortest_path() {
         let steps = &[(0, 1), (1, 2), (2, 9), (0, 3), (3, 9)];
         assert_eq!(broken(steps), Some(("never 9", way(&["3", "9"]))));
         assert_eq!(broken(&[(0, 1), (0, 7)]), Some(("7 is no end", way(&["7"]))));
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn a_circle_is_no_end() {
+    fn cycle_is_not_termination() {
         let endless = way(&["1", "and so on, without an end"]);
         assert_eq!(broken(&[(0, 1), (1, 2), (2, 1), (2, 4)]), Some((ENDS, endless)));
     }

@@ -59,7 +59,7 @@ pub enum Step {
     /// by another.
     Open { replica: usize },
     /// The old replica leads, and transfers its leadership to another.
-    HandOver { replica: usize },
+    TransferLeader { replica: usize },
     /// The leader changes the members, unless that would remove itself, if the last change is committed and is at
     /// `place` in the log.
     Change { place: usize, members: Members },
@@ -105,9 +105,9 @@ pub fn next_step(plan: Plan, view: View) -> Option<Step> {
     };
     // A leader that writes an entry that leaves it no vote can't be elected again, and nobody else can be before the
     // entry is committed.
-    let hands_over = view.old_leads && !change.new.has(plan.from);
-    Some(if hands_over {
-        Step::HandOver { replica: plan.from }
+    let transfers_leadership = view.old_leads && !change.new.has(plan.from);
+    Some(if transfers_leadership {
+        Step::TransferLeader { replica: plan.from }
     } else {
         Step::Change { place, members: change }
     })
@@ -141,7 +141,7 @@ pub enum Action {
         leader: usize,
     },
     /// The leader transfers its leadership, as the driver has decided.
-    HandOver {
+    TransferLeader {
         driver: usize,
         to: usize,
         by: Set,
@@ -236,13 +236,13 @@ impl Moving {
                 let refuses = group.settled_leader().is_some_and(|leader| !takes(&leader));
                 actions.extend(refuses.then_some(Action::Drop { driver }));
             }
-            Some(Step::HandOver { replica }) if group.leader() == Some(replica) => {
+            Some(Step::TransferLeader { replica }) if group.leader() == Some(replica) => {
                 let others = group.possible_elections().into_iter();
                 let others = others.filter(|(candidate, _)| *candidate != replica);
-                let hand_over = |(to, by)| Action::HandOver { driver, to, by };
-                actions.extend(others.map(hand_over));
+                let transfer_leadership = |(to, by)| Action::TransferLeader { driver, to, by };
+                actions.extend(others.map(transfer_leadership));
             }
-            Some(Step::HandOver { .. }) => actions.push(Action::Drop { driver }),
+            Some(Step::TransferLeader { .. }) => actions.push(Action::Drop { driver }),
             Some(Step::Open { .. } | Step::Delete { .. } | Step::Close { .. }) => {
                 actions.push(Action::Act { driver, leader: 0 });
             }
@@ -258,7 +258,7 @@ impl Moving {
             }
             Step::Change { members, .. } => state.group.write(leader, Some(members)),
             // A separate action, which also chooses the next leader.
-            Step::HandOver { .. } => {}
+            Step::TransferLeader { .. } => {}
             Step::Delete { replica } => {
                 state.group.lose(replica);
                 state.gone = state.gone.with(replica);
@@ -343,7 +343,7 @@ impl Model for Moving {
                     self.act(&mut state, step, leader);
                 }
             }
-            Action::HandOver { driver, to, by } => {
+            Action::TransferLeader { driver, to, by } => {
                 state.drivers[driver] = None;
                 state.group.elect(to, by);
             }
@@ -398,7 +398,7 @@ impl Model for Moving {
             Action::Plan
             | Action::Decide { .. }
             | Action::Act { .. }
-            | Action::HandOver { .. }
+            | Action::TransferLeader { .. }
             | Action::Drop { .. }
             | Action::Follow { .. } => true,
             Action::Elect { .. } => state.group.leader().is_none(),

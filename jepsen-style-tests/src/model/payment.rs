@@ -23,7 +23,7 @@ use rowlock_types::CommandKind;
 pub use self::server::Bug;
 use self::server::{Work, is_command};
 pub use super::bank::Word;
-use super::bank::{ATTEMPTS_MAX, Books, Money, Paper};
+use super::bank::{ATTEMPTS_MAX, IntentRecord, Ledger, Money};
 use super::explore::Model;
 use super::shard::{At, Shard};
 
@@ -72,7 +72,7 @@ enum Late {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct State {
     shard: At,
-    books: Books,
+    ledger: Ledger,
     servers: [Option<Work>; SERVERS],
     late: Vec<Late>,
     hour: Hour,
@@ -147,7 +147,7 @@ pub struct Payment {
 }
 
 impl Payment {
-    /// Panics if more payments are asked for than the books have room for.
+    /// Panics if more payments are requested than the ledger has room for.
     pub fn new(apart: bool, words: &'static [Word], payments: u8, faults: u8) -> Self {
         assert!(usize::from(payments) <= ATTEMPTS_MAX, "{payments} payments");
         let shard = Shard::with_a_hold(Hour::First.now_ms());
@@ -198,7 +198,7 @@ impl Model for Payment {
     fn start(&self) -> State {
         State {
             shard: self.shard.start,
-            books: Books::default(),
+            ledger: Ledger::default(),
             servers: [const { None }; SERVERS],
             late: Vec::new(),
             hour: Hour::First,
@@ -231,8 +231,8 @@ impl Model for Payment {
             };
             actions.extend(words.iter().map(|&word| Action::Arrive { late, word }));
         }
-        for (attempt, paper) in state.books.papers() {
-            if matches!(paper.money, Money::Asking | Money::Thinking) {
+        for (attempt, record) in state.ledger.records() {
+            if matches!(record.money, Money::Asking | Money::Thinking) {
                 let words = [Word::Pays, Word::Refuses];
                 actions.extend(words.map(|word| Action::Decide { attempt, word }));
             }
@@ -287,7 +287,7 @@ impl Model for Payment {
                 }
             },
             Action::Decide { attempt, word } => {
-                state.books.answer(&Books::name(attempt), word, self.apart);
+                state.ledger.answer(&Ledger::name(attempt), word, self.apart);
             }
             Action::Release => {
                 let booking = self.shard.booking();
@@ -314,22 +314,22 @@ impl Model for Payment {
         let look = self.shard.look(state.shard);
         let booking = &look.booking;
         let owns = matches!(booking.state, BookingState::Paying | BookingState::Capturing);
-        let papers = || state.books.papers();
+        let records = || state.ledger.records();
         let moved = |money| !matches!(money, Money::Unconfirmed | Money::Canceled);
-        let charged = papers().filter(|(_, paper)| paper.money == Money::Charged).count();
-        if papers().any(|(_, paper)| moved(paper.money) && !paper.logged) {
+        let charged = records().filter(|(_, record)| record.money == Money::Charged).count();
+        if records().any(|(_, record)| moved(record.money) && !record.logged) {
             return Some(KNOWN);
         }
         if charged > 1 {
             return Some(ONCE);
         }
-        let lives = |(attempt, paper): (u32, Paper)| {
-            paper.logged && paper.money.lives() && !(owns && attempt == booking.attempt)
+        let lives = |(attempt, record): (u32, IntentRecord)| {
+            record.logged && record.money.lives() && !(owns && attempt == booking.attempt)
         };
-        if papers().any(lives) {
+        if records().any(lives) {
             return Some(KEPT);
         }
-        let paid = state.books.money(&booking.intent) == Some(Money::Charged);
+        let paid = state.ledger.money(&booking.intent) == Some(Money::Charged);
         if booking.state == BookingState::Confirmed && !paid {
             return Some(PAID);
         }
@@ -348,7 +348,7 @@ impl Model for Payment {
             | Action::Pass => true,
             // Banks are sure to answer, customers are not.
             Action::Decide { attempt, .. } => {
-                state.books.money(&Books::name(attempt)) == Some(Money::Thinking)
+                state.ledger.money(&Ledger::name(attempt)) == Some(Money::Thinking)
             }
             Action::Pay { .. }
             | Action::PayLate
@@ -360,8 +360,8 @@ impl Model for Payment {
 
     fn end(&self, state: &State) -> Result<&'static str, &'static str> {
         let look = self.shard.look(state.shard);
-        let charged = state.books.papers().any(|(_, paper)| paper.money == Money::Charged);
-        let given_back = state.books.papers().any(|(_, paper)| paper.money == Money::GivenBack);
+        let charged = state.ledger.records().any(|(_, record)| record.money == Money::Charged);
+        let given_back = state.ledger.records().any(|(_, record)| record.money == Money::GivenBack);
         match look.booking.state {
             BookingState::Paying | BookingState::Capturing => Err(SETTLED),
             BookingState::Confirmed => Ok("sold, and charged once"),

@@ -1,4 +1,4 @@
-//! Faults of clocks. Only one node ever has a wrong clock, so that a majority is right and P5 can be judged.
+//! Faults of clocks. Only one node ever has a wrong clock, so that a majority is right and P5 can be checked.
 
 use std::time::Duration;
 

@@ -89,12 +89,12 @@ pub async fn play(cluster: &mut Cluster, steps: &[Step], clock: Clock) -> Played
     let (mut faults, mut findings, mut missed) = (Vec::new(), Vec::new(), Vec::new());
     for step in steps {
         tokio::time::sleep_until(clock.at(step.at)).await;
-        findings.extend(cluster.fallen());
+        findings.extend(cluster.crashed());
         let (ids, replicas) = (cluster.ids(), cluster.replicas());
         let aim = Aim { ids, replicas, pick: step.pick, lasts: step.lasts };
         let start_ns = clock.now_ns();
         let acted = act(cluster, step.kind, &aim).await;
-        findings.extend(cluster.fallen());
+        findings.extend(cluster.crashed());
         if let Err(error) = mend(cluster) {
             findings.push(format!("mending {}: {error}", step.kind));
         }

@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_is_named() {
+    fn faults_that_do_not_fit_are_named() {
         let (steps, left) = schedule(1, Duration::from_secs(12), KINDS);
         assert!(!steps.is_empty());
         assert_eq!(steps.len() + left.len(), KINDS.len());

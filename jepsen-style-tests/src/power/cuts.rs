@@ -11,7 +11,7 @@ use rand::{RngExt, SeedableRng};
 
 use super::report::Report;
 use super::run::{Outcome, Run, Start};
-use super::told::Judge;
+use super::told::DurabilityChecker;
 use super::{Bench, Mode, bar};
 use crate::disk::Disk;
 
@@ -39,14 +39,14 @@ pub(super) fn run(
             bench,
             mode,
             disk: Disk::image(dir.clone())?,
-            judge: Judge::new(),
+            checker: DurabilityChecker::new(),
             runs: 0,
             undecided: 0,
             report: &mut *report,
         };
         let (made, is_whole) = store.live(CUTS_PER_STORE.min(cuts - done), &mut random, &bar)?;
         done += made;
-        store.report.acknowledged += store.judge.kept().iter().sum::<u64>();
+        store.report.acknowledged += store.checker.kept().iter().sum::<u64>();
         drop(store);
         if is_whole {
             clear(&dir)?;
@@ -66,7 +66,7 @@ struct Store<'a> {
     bench: &'a Bench<'a>,
     mode: Mode,
     disk: Disk,
-    judge: Judge,
+    checker: DurabilityChecker,
     runs: u64,
     /// Power cuts since the last opening that came to its end.
     undecided: u64,
@@ -88,15 +88,15 @@ impl Store<'_> {
                 let moment = Duration::from_millis(random.random_range(0..EARLY_MS_MAX));
                 std::thread::sleep(moment);
             } else {
-                let opened = run.opened(&mut self.judge);
+                let opened = run.opened(&mut self.checker);
                 if !self.decide(opened) {
                     return Ok((cut, false));
                 }
-                run.listen(&mut self.judge, random.random_range(0..LINES_MAX))?;
+                run.listen(&mut self.checker, random.random_range(0..LINES_MAX))?;
             }
             run.freeze()?;
             self.disk.power_off()?;
-            let opened = run.end(&mut self.judge)?;
+            let opened = run.end(&mut self.checker)?;
             self.disk.power_on()?;
             if opened.is_some_and(|opened| !self.decide(opened)) {
                 return Ok((cut, false));
@@ -105,7 +105,7 @@ impl Store<'_> {
             bar.inc(1);
         }
         let run = self.start(false, true)?;
-        let opened = run.opened(&mut self.judge);
+        let opened = run.opened(&mut self.checker);
         Ok((cuts, self.decide(opened)))
     }
 
@@ -113,7 +113,7 @@ impl Store<'_> {
         self.runs += 1;
         let dir = self.disk.data();
         let (mode, run) = (self.mode, self.runs);
-        Run::start(self.bench, &self.judge, &Start { dir: &dir, mode, run, drop_rest, look })
+        Run::start(self.bench, &self.checker, &Start { dir: &dir, mode, run, drop_rest, look })
     }
 
     /// Reports what an opening has shown about the cuts before it. Returns false if something was missing.

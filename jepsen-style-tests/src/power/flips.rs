@@ -10,7 +10,7 @@ use rand::{RngExt, SeedableRng};
 
 use super::report::Report;
 use super::run::{Outcome, Run, Start};
-use super::told::Judge;
+use super::told::DurabilityChecker;
 use super::{Bench, Mode, bar};
 
 /// Acknowledgements before the store is killed: enough to fill some logs.
@@ -87,15 +87,15 @@ fn copy(from: &Path, to: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Writes a store and kills it at work. Returns the judge that knows what the store had promised.
-fn specimen(bench: &Bench<'_>, mode: Mode, dir: &Path) -> anyhow::Result<Judge> {
-    let mut judge = Judge::new();
+/// Writes a store and kills it at work. Returns the checker that knows what the store had promised.
+fn specimen(bench: &Bench<'_>, mode: Mode, dir: &Path) -> anyhow::Result<DurabilityChecker> {
+    let mut checker = DurabilityChecker::new();
     let start = Start { dir, mode, run: 1, drop_rest: false, look: false };
-    let run = Run::start(bench, &judge, &start)?;
-    run.opened(&mut judge);
-    run.listen(&mut judge, LINES)?;
-    run.end(&mut judge)?;
-    Ok(judge)
+    let run = Run::start(bench, &checker, &start)?;
+    run.opened(&mut checker);
+    run.listen(&mut checker, LINES)?;
+    run.end(&mut checker)?;
+    Ok(checker)
 }
 
 pub(super) fn run(
@@ -107,15 +107,15 @@ pub(super) fn run(
     let bar = bar(flips, "flipped bits", mode)?;
     let mut random = StdRng::seed_from_u64(bench.seed);
     let dir = bench.dir.join(format!("{}-flips", mode.as_str()));
-    let judge = specimen(bench, mode, &dir).context("write a store to damage")?;
+    let checker = specimen(bench, mode, &dir).context("write a store to damage")?;
     let logs = logs(&dir).context("read write-ahead logs")?;
     let damaged = dir.with_extension("damaged");
     let look = Start { dir: &damaged, mode, run: 2, drop_rest: false, look: true };
     // Otherwise a refusal might have nothing to do with the damage.
     if mode == Mode::Shipped {
         copy(&dir, &damaged).context("copy a store")?;
-        let mut judge = judge.clone();
-        let outcome = Run::start(bench, &judge, &look)?.opened(&mut judge);
+        let mut checker = checker.clone();
+        let outcome = Run::start(bench, &checker, &look)?.opened(&mut checker);
         anyhow::ensure!(outcome == Outcome::Whole, "without any damage: {outcome:?}");
         fs::remove_dir_all(&damaged).context("remove a copy")?;
     }
@@ -125,8 +125,8 @@ pub(super) fn run(
         let mut bytes = bytes.clone();
         bytes[bit / 8] ^= 1 << (bit % 8);
         fs::write(damaged.join(name), bytes).context("damage a log")?;
-        let mut judge = judge.clone();
-        let outcome = Run::start(bench, &judge, &look)?.opened(&mut judge);
+        let mut checker = checker.clone();
+        let outcome = Run::start(bench, &checker, &look)?.opened(&mut checker);
         let told = format!("bit {} of byte {} of {}", bit % 8, bit / 8, name.display());
         report.flip(mode, &outcome, &told);
         fs::remove_dir_all(&damaged).context("remove a copy")?;

@@ -1,16 +1,16 @@
 //! Power cuts and flipped bits under the store of a node, thousands of them.
 //!
-//! Owns: the process that writes ([`replica`]), on a disk of its own that loses power at any moment, and the judgement
+//! Owns: the process that writes ([`replica`]), on a disk of its own that loses power at any moment, and the check
 //! of what survives. Must not: start a node; `rowlock-jepsen run` tests what callers notice of a cut.
 //!
 //! ```text
 //! replicas --> store --> ext4 on an image     cut, mounted again, opened again
 //!    |
-//!    '-- what is durable --> pipe --> judge   keeps it outside the image
+//!    '-- what is durable --> pipe --> checker keeps it outside the image
 //! ```
 //!
 //! Invariants:
-//! - Everything was durable before the judge was told of it, so any missing part is a loss.
+//! - Everything was durable before the checker was told of it, so any missing part is a loss.
 //! - Every cut and every flip has one [`Outcome`].
 
 mod cuts;
@@ -31,7 +31,7 @@ use rowlock_raft_store::engine::rocks::Recovery;
 use crate::cli::Output;
 use crate::spaces;
 use crate::tools::{self, Tool};
-pub use report::{Report, Row, Tally};
+pub use report::{Counts, Report, Row};
 
 /// Recovery mode of a store whose write-ahead log is torn or damaged.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, ValueEnum)]

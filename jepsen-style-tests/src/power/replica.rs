@@ -1,6 +1,6 @@
 //! The process whose power is cut: replicas on the store of a node, driven as fast as they go.
 //!
-//! Owns: the opening of a store, the reports about it, and the load. Must not: judge, or know when the power goes. It
+//! Owns: the opening of a store, the reports about it, and the load. Must not: check results, or know when the power goes. It
 //! reports on its standard output, one JSON object a line.
 
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ use rowlock_raft_store::store::{Group, Identity, Store, Tuning};
 use rowlock_raft_store::types::{Entry, LogId, Vote};
 use rowlock_raft_store::{by_hand, raft_bytes};
 
-use super::told::Said;
+use super::told::ReplicaReport;
 use super::{Mode, story};
 
 /// Small, so that new logs and table files are written all the time.
@@ -55,7 +55,7 @@ pub struct Args {
     look: bool,
 }
 
-fn say(said: &Said) -> io::Result<()> {
+fn say(said: &ReplicaReport) -> io::Result<()> {
     let mut line = serde_json::to_string(said)?;
     line.push('\n');
     io::stdout().lock().write_all(line.as_bytes())
@@ -98,7 +98,7 @@ fn run(args: &Args) -> anyhow::Result<()> {
     let opened = open(args).and_then(|store| Ok((open_groups(&store)?, store)));
     let (groups, store) = match opened {
         Ok(opened) => opened,
-        Err(error) => return Ok(say(&Said::Refused { why: format!("{error:#}") })?),
+        Err(error) => return Ok(say(&ReplicaReport::Refused { why: format!("{error:#}") })?),
     };
     let runtime = tokio::runtime::Builder::new_current_thread().build().context("start")?;
     runtime.block_on(async {
@@ -112,7 +112,7 @@ fn run(args: &Args) -> anyhow::Result<()> {
             }
             replicas.push(replica);
         }
-        say(&Said::Ready)?;
+        say(&ReplicaReport::Ready)?;
         if args.look {
             return Ok(());
         }
@@ -148,7 +148,7 @@ fn end_of(last: Option<LogId>) -> u64 {
 
 impl Replica {
     fn wrong(&self, what: &str) -> anyhow::Result<bool> {
-        say(&Said::Wrong { what: format!("shard {} {what}", self.shard) })?;
+        say(&ReplicaReport::Wrong { what: format!("shard {} {what}", self.shard) })?;
         Ok(false)
     }
 
@@ -162,7 +162,13 @@ impl Replica {
         let vote = by_hand::read_vote(&mut self.group.log).await?;
         let vote = vote.map_or(0, |vote| vote.leader_id.term);
         let found = terms(&entries);
-        say(&Said::Found { shard, vote, first, next, terms: found.into_iter().collect() })?;
+        say(&ReplicaReport::Found {
+            shard,
+            vote,
+            first,
+            next,
+            terms: found.into_iter().collect(),
+        })?;
         if next < kept {
             return Ok(false);
         }
@@ -186,7 +192,7 @@ impl Replica {
         let runs = terms(&rest);
         let ends = runs.keys().skip(1).copied().chain([self.next]);
         for ((&from, &term), next) in runs.iter().zip(ends) {
-            say(&Said::Kept { shard, from, next, term })?;
+            say(&ReplicaReport::Kept { shard, from, next, term })?;
         }
         let applied = self.group.state.applied_index().map_or(0, |index| index + 1);
         if applied > self.next {
@@ -195,7 +201,7 @@ impl Replica {
         entries.retain(|entry| entry.log_id.index >= applied);
         by_hand::apply(&mut self.group.machine, entries).await?;
         let digest = hex::encode(self.group.state.read(State::digest)?);
-        say(&Said::State { shard, next: self.next, digest })?;
+        say(&ReplicaReport::State { shard, next: self.next, digest })?;
         Ok(true)
     }
 
@@ -203,7 +209,7 @@ impl Replica {
         self.term += 1;
         let vote = Vote::new_committed(self.term, story::replica(self.shard).0);
         by_hand::save_vote(&mut self.group.log, &vote).await?;
-        say(&Said::Voted { shard: self.shard.0, term: self.term })
+        say(&ReplicaReport::Voted { shard: self.shard.0, term: self.term })
     }
 
     async fn live(&mut self) -> io::Result<()> {
@@ -217,7 +223,7 @@ impl Replica {
                 (from..next).map(|index| story::entry(self.shard, index, self.term)).collect();
             by_hand::append(&mut self.group.log, entries.clone()).await?;
             self.next = next;
-            say(&Said::Kept { shard: self.shard.0, from, next, term: self.term })?;
+            say(&ReplicaReport::Kept { shard: self.shard.0, from, next, term: self.term })?;
             by_hand::apply(&mut self.group.machine, entries).await?;
             if round % INSTALL_EVERY == INSTALL_EVERY - 1 {
                 by_hand::reinstall(&mut self.group.machine).await?;

@@ -9,11 +9,11 @@ use super::Mode;
 use super::run::Outcome;
 
 /// Most findings of one mode that are reported.
-const TOLD_MAX: usize = 5;
+const REPORTED_MAX: usize = 5;
 
 /// Count of each outcome.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
-pub struct Tally {
+pub struct Counts {
     /// All that was acknowledged was there.
     pub whole: u64,
     /// The store did not open.
@@ -24,7 +24,7 @@ pub struct Tally {
     pub hung: u64,
 }
 
-impl Tally {
+impl Counts {
     fn add(&mut self, outcome: &Outcome, count: u64) {
         *match outcome {
             Outcome::Whole => &mut self.whole,
@@ -38,8 +38,8 @@ impl Tally {
 /// One mode.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Row {
-    pub cuts: Tally,
-    pub flips: Tally,
+    pub cuts: Counts,
+    pub flips: Counts,
     /// The first findings, one sentence each.
     pub findings: Vec<String>,
 }
@@ -65,7 +65,8 @@ impl Report {
     fn add(&mut self, mode: Mode, outcome: &Outcome, told: &str, is_fine: bool) -> &mut Row {
         self.ok &= is_fine || mode != Mode::Shipped;
         let row = self.modes.entry(mode.as_str()).or_default();
-        if let Some(what) = outcome.finding().filter(|_| !is_fine && row.findings.len() < TOLD_MAX)
+        if let Some(what) =
+            outcome.finding().filter(|_| !is_fine && row.findings.len() < REPORTED_MAX)
         {
             row.findings.push(format!("{told}: {what}"));
         }
@@ -92,8 +93,8 @@ impl Report {
             self.acknowledged, self.seed, "mode", "", "whole", "refused", "lost", "hung"
         );
         for (mode, row) in &self.modes {
-            for (what, tally) in [("cuts", row.cuts), ("flips", row.flips)] {
-                let Tally { whole, refused, lost, hung } = tally;
+            for (what, counts) in [("cuts", row.cuts), ("flips", row.flips)] {
+                let Counts { whole, refused, lost, hung } = counts;
                 text.push_str(&format!(
                     "{mode:<14} {what:<6} {whole:>7} {refused:>7} {lost:>7} {hung:>7}\n"
                 ));
@@ -119,14 +120,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_nodes_do_decides() {
+    fn only_the_production_recovery_mode_decides_the_verdict() {
         let mut report = Report::new(1, PathBuf::new());
         let lost = Outcome::Lost("kept 3 entries, and has 2".to_owned());
         report.flip(Mode::PointInTime, &lost, "bit 3 of byte 6");
         report.flip(Mode::Shipped, &Outcome::Refused("damaged".to_owned()), "bit 3 of byte 6");
         report.cut(Mode::Shipped, &Outcome::Whole, 2, "cut 2");
         assert!(report.ok);
-        assert_eq!(report.modes["shipped"].cuts, Tally { whole: 2, ..Tally::default() });
+        assert_eq!(report.modes["shipped"].cuts, Counts { whole: 2, ..Counts::default() });
         assert!(report.table().contains("point-in-time: bit 3 of byte 6: kept 3 entries"));
         report.cut(Mode::Shipped, &Outcome::Refused("damaged".to_owned()), 1, "cut 3");
         assert!(!report.ok, "a crash alone must leave a store that opens");

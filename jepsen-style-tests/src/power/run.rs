@@ -1,4 +1,4 @@
-//! One life of the process that writes, seen from outside.
+//! One run of the writing process, seen from outside.
 
 use std::fs::OpenOptions;
 use std::io::{BufRead as _, BufReader};
@@ -11,7 +11,7 @@ use anyhow::Context as _;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::told::{Judge, Said};
+use super::told::{DurabilityChecker, ReplicaReport};
 use super::{Bench, Mode};
 
 /// An opening that takes longer counts as endless: a normal one takes a few hundredths of a second if the machine is
@@ -50,7 +50,7 @@ pub(super) struct Start<'a> {
 /// Killed when it is dropped.
 pub(super) struct Run {
     child: Child,
-    said: Receiver<Said>,
+    said: Receiver<ReplicaReport>,
 }
 
 impl Drop for Run {
@@ -61,8 +61,12 @@ impl Drop for Run {
 }
 
 impl Run {
-    pub(super) fn start(bench: &Bench<'_>, judge: &Judge, how: &Start<'_>) -> anyhow::Result<Self> {
-        let kept: Vec<String> = judge.kept().iter().map(ToString::to_string).collect();
+    pub(super) fn start(
+        bench: &Bench<'_>,
+        checker: &DurabilityChecker,
+        how: &Start<'_>,
+    ) -> anyhow::Result<Self> {
+        let kept: Vec<String> = checker.kept().iter().map(ToString::to_string).collect();
         let mut command = Command::new(&bench.binary);
         command.arg("replica").arg("--dir").arg(how.dir);
         command.args(["--mode", how.mode.as_str(), "--run", &how.run.to_string()]);
@@ -84,8 +88,9 @@ impl Run {
             let mut line = String::new();
             // A line that was cut off by the end of its process is ignored.
             while output.read_line(&mut line).is_ok_and(|_| line.ends_with('\n')) {
-                let said = serde_json::from_str(&line)
-                    .unwrap_or_else(|error| Said::Wrong { what: format!("{error}: {line}") });
+                let said = serde_json::from_str(&line).unwrap_or_else(|error| {
+                    ReplicaReport::Wrong { what: format!("{error}: {line}") }
+                });
                 if tell.send(said).is_err() {
                     return;
                 }
@@ -96,15 +101,15 @@ impl Run {
     }
 
     /// Listens until the store is open, or has failed to open.
-    pub(super) fn opened(&self, judge: &mut Judge) -> Outcome {
+    pub(super) fn opened(&self, checker: &mut DurabilityChecker) -> Outcome {
         let deadline = Instant::now() + OPEN_MAX;
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
             match self.said.recv_timeout(left) {
-                Ok(Said::Ready) => return Outcome::Whole,
-                Ok(Said::Refused { why }) => return Outcome::Refused(why),
+                Ok(ReplicaReport::Ready) => return Outcome::Whole,
+                Ok(ReplicaReport::Refused { why }) => return Outcome::Refused(why),
                 Ok(said) => {
-                    if let Some(what) = judge.hear(&said) {
+                    if let Some(what) = checker.record(&said) {
                         return Outcome::Lost(what);
                     }
                 }
@@ -118,10 +123,10 @@ impl Run {
 
     /// Listens to this many lines of a replica at work. They are promises for later openings, so they can't be wrong
     /// yet.
-    pub(super) fn listen(&self, judge: &mut Judge, lines: u64) -> anyhow::Result<()> {
+    pub(super) fn listen(&self, checker: &mut DurabilityChecker, lines: u64) -> anyhow::Result<()> {
         for _ in 0..lines {
             let said = self.said.recv_timeout(OPEN_MAX).context("a replica stopped working")?;
-            judge.hear(&said);
+            checker.record(&said);
         }
         Ok(())
     }
@@ -135,15 +140,18 @@ impl Run {
 
     /// Kills the process, and listens to the rest of its reports. Returns the result of its opening, but `None` if it
     /// failed or did not end: the disk may have been gone.
-    pub(super) fn end(mut self, judge: &mut Judge) -> anyhow::Result<Option<Outcome>> {
+    pub(super) fn end(
+        mut self,
+        checker: &mut DurabilityChecker,
+    ) -> anyhow::Result<Option<Outcome>> {
         self.child.kill().context("kill a replica")?;
         self.child.wait().context("wait for a replica")?;
         let mut opened = None;
         for said in &self.said {
-            if let Some(what) = judge.hear(&said) {
+            if let Some(what) = checker.record(&said) {
                 return Ok(Some(Outcome::Lost(what)));
             }
-            if said == Said::Ready {
+            if said == ReplicaReport::Ready {
                 opened = Some(Outcome::Whole);
             }
         }

@@ -1,11 +1,10 @@
 //! Reports of a replica on itself, checked against those from before its power was cut.
-//!
-//! Owns: the lines from the writing process to the judge, and the judgement. The judge keeps what it was told outside
-//! the disk that loses power.
+//! Owns: the lines from the writing process to the checker, and the check. The checker keeps what it was told
+//! outside the disk that loses power.
 //!
 //! Invariants:
-//! - A replica says [`Said::Kept`] after its entries are durable and before it applies them. So a
-//!   state is never ahead of what the judge knows.
+//! - A replica says [`ReplicaReport::Kept`] after its entries are durable and before it applies them. So a
+//!   state is never ahead of what the checker knows.
 //! - Entries that were reported as kept are there at every later opening: the same entries, of the same leaders.
 
 use std::collections::BTreeMap;
@@ -18,7 +17,7 @@ use super::story::{self, Model};
 /// One line of a replica's process.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "said", rename_all = "kebab-case")]
-pub(super) enum Said {
+pub(super) enum ReplicaReport {
     /// Log of a shard as it was found: its vote, entries from `first` up to, not including, `next`, and the index from
     /// which each term begins.
     Found { shard: u32, vote: u64, first: u64, next: u64, terms: Vec<(u64, u64)> },
@@ -38,7 +37,7 @@ pub(super) enum Said {
 
 /// Promises of one shard.
 #[derive(Clone, Debug)]
-struct Told {
+struct Acknowledged {
     vote: u64,
     next: u64,
     /// Index from which each term begins.
@@ -48,15 +47,15 @@ struct Told {
 
 /// Promises of the replicas of one store.
 #[derive(Clone, Debug)]
-pub(super) struct Judge {
-    shards: Vec<Told>,
+pub(super) struct DurabilityChecker {
+    shards: Vec<Acknowledged>,
 }
 
 fn term_at(terms: &BTreeMap<u64, u64>, index: u64) -> Option<u64> {
     terms.range(..=index).next_back().map(|(_, &term)| term)
 }
 
-impl Told {
+impl Acknowledged {
     fn found(
         &self,
         vote: u64,
@@ -77,9 +76,9 @@ impl Told {
     }
 }
 
-impl Judge {
+impl DurabilityChecker {
     pub(super) fn new() -> Self {
-        let told = |shard| Told {
+        let told = |shard| Acknowledged {
             vote: 0,
             next: 0,
             terms: BTreeMap::new(),
@@ -94,32 +93,32 @@ impl Judge {
     }
 
     /// Takes in a line. Returns what is wrong with it, if anything is.
-    pub(super) fn hear(&mut self, said: &Said) -> Option<String> {
+    pub(super) fn record(&mut self, said: &ReplicaReport) -> Option<String> {
         let wrong = match said {
-            Said::Ready | Said::Refused { .. } => return None,
-            Said::Wrong { what } => return Some(what.clone()),
-            Said::Found { shard, .. }
-            | Said::State { shard, .. }
-            | Said::Voted { shard, .. }
-            | Said::Kept { shard, .. } => {
+            ReplicaReport::Ready | ReplicaReport::Refused { .. } => return None,
+            ReplicaReport::Wrong { what } => return Some(what.clone()),
+            ReplicaReport::Found { shard, .. }
+            | ReplicaReport::State { shard, .. }
+            | ReplicaReport::Voted { shard, .. }
+            | ReplicaReport::Kept { shard, .. } => {
                 let Some(told) = self.shards.get_mut(*shard as usize) else {
                     return Some(format!("there is no shard {shard}"));
                 };
-                told.hear(said)
+                told.record(said)
             }
         };
         wrong.map(|(shard, what)| format!("shard {shard} {what}"))
     }
 }
 
-impl Told {
-    fn hear(&mut self, said: &Said) -> Option<(u32, String)> {
+impl Acknowledged {
+    fn record(&mut self, said: &ReplicaReport) -> Option<(u32, String)> {
         match said {
-            Said::Found { shard, vote, first, next, terms } => {
+            ReplicaReport::Found { shard, vote, first, next, terms } => {
                 let terms = terms.iter().copied().collect();
                 self.found(*vote, *first, *next, &terms).map(|what| (*shard, what))
             }
-            Said::State { shard, next, digest } => {
+            ReplicaReport::State { shard, next, digest } => {
                 let what = if *next < self.next {
                     format!("made a state of {next} entries, and had kept {}", self.next)
                 } else if *digest != self.model.digest(*next) {
@@ -129,11 +128,11 @@ impl Told {
                 };
                 Some((*shard, what))
             }
-            Said::Voted { term, .. } => {
+            ReplicaReport::Voted { term, .. } => {
                 self.vote = self.vote.max(*term);
                 None
             }
-            Said::Kept { from, next, term, .. } => {
+            ReplicaReport::Kept { from, next, term, .. } => {
                 self.terms.retain(|at, _| at < from);
                 if term_at(&self.terms, *from) != Some(*term) {
                     self.terms.insert(*from, *term);
@@ -141,7 +140,9 @@ impl Told {
                 self.next = *next;
                 None
             }
-            Said::Ready | Said::Refused { .. } | Said::Wrong { .. } => None,
+            ReplicaReport::Ready | ReplicaReport::Refused { .. } | ReplicaReport::Wrong { .. } => {
+                None
+            }
         }
     }
 }
@@ -150,30 +151,30 @@ impl Told {
 mod tests {
     use super::*;
 
-    fn kept(from: u64, next: u64, term: u64) -> Said {
-        Said::Kept { shard: 1, from, next, term }
+    fn kept(from: u64, next: u64, term: u64) -> ReplicaReport {
+        ReplicaReport::Kept { shard: 1, from, next, term }
     }
 
-    fn found(vote: u64, next: u64, terms: &[(u64, u64)]) -> Said {
-        Said::Found { shard: 1, vote, first: 0, next, terms: terms.to_vec() }
+    fn found(vote: u64, next: u64, terms: &[(u64, u64)]) -> ReplicaReport {
+        ReplicaReport::Found { shard: 1, vote, first: 0, next, terms: terms.to_vec() }
     }
 
     #[test]
-    fn what_was_kept_must_be_there() {
-        let mut judge = Judge::new();
-        for said in [Said::Voted { shard: 1, term: 3 }, kept(0, 5, 3), kept(5, 6, 4)] {
-            assert_eq!(judge.hear(&said), None);
+    fn acknowledged_entries_must_survive() {
+        let mut checker = DurabilityChecker::new();
+        for said in [ReplicaReport::Voted { shard: 1, term: 3 }, kept(0, 5, 3), kept(5, 6, 4)] {
+            assert_eq!(checker.record(&said), None);
         }
-        assert_eq!(judge.kept(), [0, 6, 0]);
+        assert_eq!(checker.kept(), [0, 6, 0]);
         // The store may have more than was acknowledged.
-        assert_eq!(judge.hear(&found(3, 7, &[(0, 3), (5, 4)])), None);
+        assert_eq!(checker.record(&found(3, 7, &[(0, 3), (5, 4)])), None);
         for (said, word) in [
             (found(2, 6, &[(0, 3), (5, 4)]), "voted"),
             (found(3, 5, &[(0, 3)]), "kept"),
             (found(3, 6, &[(0, 3)]), "entry 5"),
-            (Said::State { shard: 1, next: 6, digest: String::new() }, "another state"),
+            (ReplicaReport::State { shard: 1, next: 6, digest: String::new() }, "another state"),
         ] {
-            let wrong = judge.hear(&said).unwrap();
+            let wrong = checker.record(&said).unwrap();
             assert!(wrong.contains(word), "{wrong}");
         }
     }

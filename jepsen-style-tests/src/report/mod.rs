@@ -198,13 +198,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fault_that_no_run_had_time_for_is_told() {
+    fn fault_that_never_ran_is_reported() {
         let mut verdict = Verdict::new("h".into());
         verdict.late = [Kind::Pause, Kind::KillAll].into();
         verdict.faults.insert("pause".to_owned(), 1);
         verdict.insist(&Source::Run("all".to_owned()), "again");
-        let told: Vec<&str> = verdict.failures.iter().map(|it| it.what.as_str()).collect();
-        assert_eq!(told, ["coverage: there was no time for kill-all: run it for longer"]);
+        let reported: Vec<&str> = verdict.failures.iter().map(|it| it.what.as_str()).collect();
+        assert_eq!(reported, ["coverage: there was no time for kill-all: run it for longer"]);
         assert!(!verdict.ok);
     }
 

@@ -1,6 +1,6 @@
 //! A run as a web page: requests, answers and faults over time, and the results of the checks.
 //!
-//! Owns: the data of the page, and putting it into the template. Must not: judge.
+//! Owns: the data of the page, and putting it into the template. Must not: check results.
 //!
 //! Invariant: the page is one file, and loads nothing else.
 
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_page_needs_nobody_and_holds_what_happened() {
+    fn page_is_self_contained_and_holds_the_history() {
         let asked = |start_ns, end_ns, outcome| Asked { start_ns, end_ns, outcome };
         let asked = [
             asked(1_500_000, 2_000_000, Outcome::Done),

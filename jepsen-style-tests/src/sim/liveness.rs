@@ -4,7 +4,7 @@
 //! Owns: an event in each shard that nobody else uses, and the waiting. Must not: repair anything.
 //!
 //! Invariant: the time counts from the end of the faults, whatever has to be started or replaced after it. Only the
-//! agreement of replicas is not judged while the spare machine takes a place: that has a time limit of its own, and
+//! agreement of replicas is not checked while the spare machine takes a place: that has a time limit of its own, and
 //! shards serve meanwhile.
 
 use std::collections::BTreeMap;

@@ -55,10 +55,10 @@ use crate::faults::FaultLog;
 use crate::history::{self, Entry, Outcome as Ended};
 use crate::recorder::{Clock, Recorder};
 use crate::workload::stage::{Bounds, HOLDS_END, SEATS, Stages, make};
-use crate::workload::{Manners, Shared, Worker, final_read};
+use crate::workload::{CallerProfile, Shared, Worker, final_read};
 use liveness::Probe;
 use money::Desk;
-use network::{ClientNet, Weather};
+use network::{ClientNet, NetworkFaults};
 use observer::Observer;
 use parts::Parts;
 pub use plan::{Clocks, Kind, Plan, Sabotage};
@@ -145,7 +145,8 @@ pub fn in_virtual_time<T>(seed: u64, world: impl Future<Output = T>) -> (T, Vec<
 pub async fn calm(seed: u64) -> Result<(Arc<World>, Client), rowlock_client::Error> {
     let mut plan = Plan::of(seed);
     (plan.shape.nodes, plan.shape.replicas, plan.shape.shards) = (3, 3, 1);
-    let world = World::new(&plan, seed, Weather { delay_us_max: 1_000, ..Weather::default() });
+    let world =
+        World::new(&plan, seed, NetworkFaults { delay_us_max: 1_000, ..NetworkFaults::default() });
     for id in world.nodes() {
         world.start(id, Kept::Everything).await;
     }
@@ -155,7 +156,7 @@ pub async fn calm(seed: u64) -> Result<(Arc<World>, Client), rowlock_client::Err
 
 async fn run(seed: u64, plan: &Plan) -> Outcome {
     let start = Instant::now();
-    let clear = Weather { delay_us_max: 1_000, ..Weather::default() };
+    let clear = NetworkFaults { delay_us_max: 1_000, ..NetworkFaults::default() };
     let world = World::new(plan, seed, clear);
     for id in world.nodes() {
         world.start(id, Kept::Everything).await;
@@ -249,7 +250,7 @@ async fn prepare(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Ready, St
     let shared = Shared {
         recorder: Recorder::in_memory(Clock::start()),
         stages,
-        manners: Manners::default(),
+        profile: CallerProfile::default(),
         processes: AtomicU64::new(0),
         pace: Duration::from_secs(1) * plan.workers / plan.rate.max(1),
         until: plan.length,
@@ -274,7 +275,7 @@ async fn client(
 async fn play(seed: u64, plan: &Plan, world: &Arc<World>, ready: Ready) -> Ran {
     let Ready { clients, shared, probe } = ready;
     let clock = shared.recorder.clock();
-    *world.weather() = plan.weather.clone();
+    *world.network_faults() = plan.network_faults.clone();
     let observer = Arc::new(Mutex::new(Observer::default()));
     let observing = tokio::spawn(observer::run(Arc::clone(&observer), Arc::clone(world)));
     let mut workers = JoinSet::new();
@@ -310,11 +311,11 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>, ready: Ready) -> Ran {
     tokio::time::sleep_until(settled + HOLDS_END).await;
     read_all(world, &clients[0], &shared).await;
     if let Some(desk) = &desk {
-        money::judge(world, desk, &clients[0]).await;
+        money::verify(world, desk, &clients[0]).await;
     }
     let (entries, rules) = (shared.recorder.entries(), parts.rules());
     let operations = history::operations(&entries).unwrap_or_default();
-    let told = parts.judge(world, &clients[0], &operations, plan.clocks).await;
+    let told = parts.verify(world, &clients[0], &operations, plan.clocks).await;
     caught_up(world).await;
     observing.abort();
     let shown = {

@@ -1,8 +1,8 @@
 //! Shoppers who pay through API servers, a provider that answers badly, and servers that die at any
 //! step of a payment.
 //!
-//! P6 is judged at the end, by the provider's own books: a confirmed booking was charged once, at its price, and no
-//! money was kept for any other. The answers to shoppers are judged, too: a shopper who was told that a payment
+//! P6 is checked at the end, by the provider's own ledger: a confirmed booking was charged once, at its price, and no
+//! money was kept for any other. The answers to shoppers are checked, too: a shopper who was told that a payment
 //! succeeded has the seats.
 
 use std::sync::{Arc, Mutex, PoisonError};
@@ -18,10 +18,10 @@ use rowlock_raft_store::runtime::Machine;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::provider::{DECLINED, Moody};
+use super::provider::{DECLINED, FlakyProvider};
 use super::world::World;
 use crate::checker::deadline::Way;
-use crate::checker::money::{self, Ask, Told};
+use crate::checker::money::{self, Ask, Response};
 use crate::checker::record::{Call, End, Line};
 use crate::workload::booking_state;
 use crate::workload::stage::SEATS;
@@ -46,11 +46,11 @@ struct Server {
 /// The API servers of a simulation.
 #[derive(Debug)]
 pub struct Desk {
-    provider: Moody,
+    provider: FlakyProvider,
     events: Vec<EventId>,
     servers: Mutex<Vec<Server>>,
     /// Requests of shoppers, and the answers.
-    told: Mutex<Vec<money::Line>>,
+    response: Mutex<Vec<money::Line>>,
 }
 
 impl Desk {
@@ -58,8 +58,8 @@ impl Desk {
     pub fn open(clients: &[Client], events: Vec<EventId>, seed: u64) -> Arc<Self> {
         let servers =
             clients.iter().map(|client| Server { client: client.clone(), running: None }).collect();
-        let (provider, servers) = (Moody::new(seed), Mutex::new(servers));
-        let desk = Arc::new(Self { provider, events, servers, told: Mutex::default() });
+        let (provider, servers) = (FlakyProvider::new(seed), Mutex::new(servers));
+        let desk = Arc::new(Self { provider, events, servers, response: Mutex::default() });
         (0..clients.len()).for_each(|number| desk.start(number));
         desk
     }
@@ -107,7 +107,7 @@ impl Desk {
         })
     }
 
-    /// Charges that the provider has in its books.
+    /// Charges that the provider has in its ledger.
     pub fn charges(&self) -> u32 {
         self.provider.accounts().values().map(|account| account.charges).sum()
     }
@@ -118,10 +118,10 @@ impl Desk {
     }
 
     /// Records a request of a shopper about `booking`. Its time does not matter here.
-    fn tell(&self, booking: &Booking, ask: Ask, end: End<Told>) {
+    fn tell(&self, booking: &Booking, ask: Ask, end: End<Response>) {
         let (of, start_ns, end_ns, at) = (booking.event.to_string(), 0, 0, None);
         let call = Call { of, ask, end, start_ns, end_ns, at, way: Way::default() };
-        self.told.lock().unwrap_or_else(PoisonError::into_inner).push(Line::Call(call));
+        self.response.lock().unwrap_or_else(PoisonError::into_inner).push(Line::Call(call));
     }
 
     /// Sends a request to pay. Returns the answer, or `None` if there was none.
@@ -134,7 +134,7 @@ impl Desk {
     ) -> Option<Result<(), ErrorCode>> {
         let paid = self.ask_to_pay(number, booking, method, name).await;
         let end = match paid {
-            Some(Ok(())) => End::Done(Told::Nothing),
+            Some(Ok(())) => End::Done(Response::Nothing),
             Some(Err(ErrorCode::Unavailable | ErrorCode::Overloaded)) => End::Undecided,
             Some(Err(code)) if code.http_status() < 500 => End::Refused(code.as_str().to_owned()),
             Some(Err(_)) | None => End::Unknown,
@@ -177,7 +177,7 @@ pub async fn shop(desk: Arc<Desk>, client: Client, number: u64, seed: u64, until
         let held = client.hold(event, &[seat], user, RequestKey(random.random())).await;
         let Ok(held) = held else { continue };
         let booking = held.value;
-        desk.tell(&booking, Ask::Hold, End::Done(Told::Booking(booking.id.to_string())));
+        desk.tell(&booking, Ask::Hold, End::Done(Response::Booking(booking.id.to_string())));
         let mut method = if random.random_bool(0.25) { DECLINED } else { "card" };
         let mut name = random.random();
         for _ in 0..random.random_range(0..=TRIES_MAX) {
@@ -205,7 +205,7 @@ pub async fn shop(desk: Arc<Desk>, client: Client, number: u64, seed: u64, until
         if random.random_bool(0.1) {
             let released = client.release(booking.id, user, key::request_key()).await;
             let end = match released {
-                Ok(_) => End::Done(Told::Nothing),
+                Ok(_) => End::Done(Response::Nothing),
                 Err(Error::Refused(refusal)) => End::Refused(refusal.code.as_str().to_owned()),
                 Err(Error::Unavailable { .. }) => End::Undecided,
                 Err(Error::Unknown) => End::Unknown,
@@ -215,9 +215,9 @@ pub async fn shop(desk: Arc<Desk>, client: Client, number: u64, seed: u64, until
     }
 }
 
-/// Waits until no payment is in progress, and compares all bookings with the provider's books, and with the answers to
+/// Waits until no payment is in progress, and compares all bookings with the provider's ledger, and with the answers to
 /// shoppers.
-pub async fn judge(world: &World, desk: &Desk, client: &Client) {
+pub async fn verify(world: &World, desk: &Desk, client: &Client) {
     let deadline = Instant::now() + SETTLED_MAX;
     loop {
         let bookings = match all_bookings(client, &desk.events).await {
@@ -227,11 +227,19 @@ pub async fn judge(world: &World, desk: &Desk, client: &Client) {
         let bookings: Vec<money::Booking> = bookings.iter().map(plain).collect();
         let accounts = desk.provider.accounts();
         if money::unbalanced(&bookings, &accounts).is_empty() || Instant::now() >= deadline {
-            let mut told = desk.told.lock().unwrap_or_else(PoisonError::into_inner).clone();
-            let (of, end) = ("all".to_owned(), End::Done(Told::Books { bookings, accounts }));
+            let mut response = desk.response.lock().unwrap_or_else(PoisonError::into_inner).clone();
+            let (of, end) = ("all".to_owned(), End::Done(Response::Books { bookings, accounts }));
             let (ask, start_ns, end_ns, at) = (Ask::Books, 0, 0, None);
-            told.push(Line::Call(Call { of, ask, end, start_ns, end_ns, at, way: Way::default() }));
-            return money::check(&told).into_iter().for_each(|found| world.find(found.what));
+            response.push(Line::Call(Call {
+                of,
+                ask,
+                end,
+                start_ns,
+                end_ns,
+                at,
+                way: Way::default(),
+            }));
+            return money::check(&response).into_iter().for_each(|found| world.find(found.what));
         }
         tokio::time::sleep(Duration::from_secs(5)).await;
     }

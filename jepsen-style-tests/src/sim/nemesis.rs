@@ -12,7 +12,7 @@ use rowlock_raft_store::engine::memory::{Kept, Trouble};
 use tokio::time::Instant;
 
 use super::money::Desk;
-use super::network::Weather;
+use super::network::NetworkFaults;
 use super::plan::{Clocks, Kind, Plan, Step};
 use super::world::{SYNC_US_MAX, World};
 
@@ -25,7 +25,7 @@ const JUMP_US_MAX: i64 = 120_000_000;
 /// Most free space that a disk is left with.
 const ROOM_BYTES_MAX: usize = 20_000;
 /// Lifetime of the driver of a shard's move.
-const DRIVER_LIVES_MS: std::ops::Range<u64> = 1..400;
+const DRIVER_LIFETIME_MS: std::ops::Range<u64> = 1..400;
 /// An API server is paused this many times as long as other faults last, so that others give it up meanwhile.
 const API_SLEEPS: u32 = 12;
 const RATE_PPM: std::ops::RangeInclusive<u64> = 900_000..=1_100_000;
@@ -42,7 +42,7 @@ enum Undo {
     /// Gives the disk room again.
     Free(NodeId),
     /// Restores the cuts, losses and delays of the plan.
-    Weather,
+    NetworkFaults,
     Clocks(Vec<NodeId>),
     StartApi(usize),
     /// The spare takes the place of the lost machine.
@@ -66,7 +66,7 @@ pub struct Done {
 struct Nemesis<'a> {
     world: &'a Arc<World>,
     desk: Option<&'a Desk>,
-    calm: Weather,
+    calm: NetworkFaults,
     clocks: Clocks,
     start: Instant,
 }
@@ -79,7 +79,7 @@ pub async fn play(
     plan: &Plan,
     start: Instant,
 ) -> (Vec<Done>, Instant) {
-    let (calm, clocks) = (plan.weather.clone(), plan.clocks);
+    let (calm, clocks) = (plan.network_faults.clone(), plan.clocks);
     let nemesis = Nemesis { world, desk, calm, clocks, start };
     let mut done = Vec::new();
     // Faults to undo, by time; those that end together are undone in the order of the plan.
@@ -191,61 +191,65 @@ impl Nemesis<'_> {
                 nodes.shuffle(&mut random);
                 let middle = random.random_range(1..nodes.len());
                 let (left, right) = nodes.split_at(middle);
-                world.weather().part(left, right);
-                Undo::Weather
+                world.network_faults().part(left, right);
+                Undo::NetworkFaults
             }
             Kind::IsolateLeader => {
                 let id = self.leader(&mut random);
                 let others: Vec<NodeId> = nodes.into_iter().filter(|&other| other != id).collect();
-                world.weather().part(&[id], &others);
-                Undo::Weather
+                world.network_faults().part(&[id], &others);
+                Undo::NetworkFaults
             }
             Kind::PartitionOneWay => {
                 let from = self.leader(&mut random);
                 let (from_voter, others): (Vec<NodeId>, Vec<NodeId>) =
                     self.voters()?.into_iter().partition(|&voter| voter == from);
                 let (from, to) = (*from_voter.first()?, *others.choose(&mut random)?);
-                world.weather().cut.insert(if random.random() { (from, to) } else { (to, from) });
-                Undo::Weather
+                world.network_faults().cut.insert(if random.random() {
+                    (from, to)
+                } else {
+                    (to, from)
+                });
+                Undo::NetworkFaults
             }
             Kind::PartitionBridge => {
                 let mut nodes = self.voters()?;
                 nodes.shuffle(&mut random);
-                world.weather().part(&nodes[..1], &nodes[1..2]);
-                Undo::Weather
+                world.network_faults().part(&nodes[..1], &nodes[1..2]);
+                Undo::NetworkFaults
             }
             Kind::PartitionRing => {
                 let nodes = self.voters().filter(|voters| voters.len() > 2)?;
                 let count = nodes.len();
-                let mut weather = world.weather();
+                let mut network_faults = world.network_faults();
                 for (place, &one) in nodes.iter().enumerate() {
                     for (other_place, &other) in nodes.iter().enumerate() {
                         let apart = place.abs_diff(other_place);
                         if count > 3 && apart > 1 && apart < count - 1 {
-                            weather.cut.insert((one, other));
+                            network_faults.cut.insert((one, other));
                         }
                         // Of three, each reaches the next and hears the one before.
                         if count == 3 && (place + 2) % count == other_place {
-                            weather.cut.insert((one, other));
+                            network_faults.cut.insert((one, other));
                         }
                     }
                 }
-                Undo::Weather
+                Undo::NetworkFaults
             }
             Kind::PacketLoss => {
-                world.weather().lost = random.random_range(20..=300);
-                Undo::Weather
+                world.network_faults().lost = random.random_range(20..=300);
+                Undo::NetworkFaults
             }
             Kind::Reorder => {
-                let mut weather = world.weather();
-                weather.twice = random.random_range(0..=500);
-                weather.late = random.random_range(100..=500);
-                Undo::Weather
+                let mut network_faults = world.network_faults();
+                network_faults.twice = random.random_range(0..=500);
+                network_faults.late = random.random_range(100..=500);
+                Undo::NetworkFaults
             }
             Kind::SlowLink => {
                 let by = Duration::from_millis(random.random_range(20..150));
-                world.weather().slow = Some((self.any(&mut random), by));
-                Undo::Weather
+                world.network_faults().slow = Some((self.any(&mut random), by));
+                Undo::NetworkFaults
             }
             Kind::ClockJump => {
                 let (victims, by_us) =
@@ -312,7 +316,7 @@ impl Nemesis<'_> {
                     return None;
                 }
                 world.moves().insert(shard, from);
-                let lives = Duration::from_millis(random.random_range(DRIVER_LIVES_MS));
+                let lives = Duration::from_millis(random.random_range(DRIVER_LIFETIME_MS));
                 let driver = move_replica(Arc::clone(world), shard, from);
                 drop(tokio::spawn(tokio::time::timeout(lives, driver)));
                 Undo::Move(shard)
@@ -393,7 +397,7 @@ impl Nemesis<'_> {
                 self.world.leave_room(id, None);
                 self.world.start(id, Kept::Everything).await;
             }
-            Undo::Weather => *self.world.weather() = self.calm.clone(),
+            Undo::NetworkFaults => *self.world.network_faults() = self.calm.clone(),
             Undo::Clocks(victims) => {
                 victims.into_iter().for_each(|id| self.world.repair_clock(id));
             }
@@ -422,7 +426,8 @@ impl Nemesis<'_> {
 
     /// Restores the network and the disks' speed, and resumes or starts all nodes and API servers.
     async fn heal(&self) {
-        *self.world.weather() = Weather { delay_us_max: 1_000, ..Weather::default() };
+        *self.world.network_faults() =
+            NetworkFaults { delay_us_max: 1_000, ..NetworkFaults::default() };
         for id in self.world.nodes() {
             self.world.set_sync_us_max(id, SYNC_US_MAX);
             if let Some((machine, _)) = self.world.running(id) {

@@ -35,7 +35,7 @@ const REPEAT_AFTER_US_MAX: u64 = 300_000;
 
 /// Network conditions for all messages.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Weather {
+pub struct NetworkFaults {
     /// Of a thousand messages, the number that are lost on the way.
     pub lost: u32,
     /// Of a thousand messages, the number that come twice.
@@ -50,7 +50,7 @@ pub struct Weather {
     pub slow: Option<(NodeId, Duration)>,
 }
 
-impl Weather {
+impl NetworkFaults {
     /// Cuts both ways between everybody in `left` and everybody in `right`.
     pub fn part(&mut self, left: &[NodeId], right: &[NodeId]) {
         for &one in left {
@@ -63,30 +63,30 @@ impl Weather {
 }
 
 /// Fate of one message.
-struct Fate {
+struct Delivery {
     arrives: bool,
     delay: Duration,
     again: Option<Duration>,
 }
 
 impl World {
-    fn fate(&self, from: NodeId, to: NodeId, client: bool) -> Fate {
-        let weather = self.weather();
+    fn delivery(&self, from: NodeId, to: NodeId, client: bool) -> Delivery {
+        let network_faults = self.network_faults();
         let mut random = self.random();
         let mut chance = |of_1000: u32| random.random_range(0..1_000) < of_1000;
         // A client reaches the node beside it whatever is cut between nodes.
-        let cut = weather.cut.contains(&(from, to)) && !(client && from == to);
-        let lost = chance(weather.lost) || cut;
-        let (twice, late) = (chance(weather.twice), chance(weather.late));
-        let mut delay_us = random.random_range(20..=weather.delay_us_max.max(21));
+        let cut = network_faults.cut.contains(&(from, to)) && !(client && from == to);
+        let lost = chance(network_faults.lost) || cut;
+        let (twice, late) = (chance(network_faults.twice), chance(network_faults.late));
+        let mut delay_us = random.random_range(20..=network_faults.delay_us_max.max(21));
         if late {
-            delay_us += random.random_range(0..=weather.late_us_max);
+            delay_us += random.random_range(0..=network_faults.late_us_max);
         }
         let again_us = random.random_range(0..REPEAT_AFTER_US_MAX);
-        let slow = weather.slow.filter(|(node, _)| from == *node || to == *node);
+        let slow = network_faults.slow.filter(|(node, _)| from == *node || to == *node);
         let delay = Duration::from_micros(delay_us) + slow.map_or(Duration::ZERO, |(_, by)| by);
         let again = (twice && !cut).then(|| Duration::from_micros(again_us));
-        Fate { arrives: !lost, delay, again }
+        Delivery { arrives: !lost, delay, again }
     }
 }
 
@@ -125,7 +125,7 @@ async fn ask(
     request: Request,
     until: Instant,
 ) -> Result<Reply, Silence> {
-    let way = world.fate(asker.at, to, asker.client);
+    let way = world.delivery(asker.at, to, asker.client);
     world.trace(&[asker.at.0, to.0, u64::from(tag(&request)), u64::from(way.arrives)]);
     // The exchange continues even if the asking machine dies or gives up, as in a real network.
     let exchange = tokio::spawn(carry(Arc::clone(&world), asker, to, request, way));
@@ -134,7 +134,7 @@ async fn ask(
             tokio::time::sleep_until(until).await;
             Err(Silence::Nothing)
         }
-        Ok(Ok(told)) => told,
+        Ok(Ok(response)) => response,
         Err(_) => Err(Silence::Nothing),
     };
     world.trace(&[to.0, asker.at.0, u64::from(answer.is_ok())]);
@@ -147,7 +147,7 @@ async fn carry(
     asker: Asker,
     to: NodeId,
     request: Request,
-    way: Fate,
+    way: Delivery,
 ) -> Result<Reply, Silence> {
     tokio::time::sleep(way.delay).await;
     if !way.arrives {
@@ -174,7 +174,7 @@ async fn carry(
     // The receiver may be gone.
     tell.send(reply.as_ref().is_some_and(proposed_nothing)).ok();
     let Some(reply) = reply else { return Err(Silence::Nothing) };
-    let back = world.fate(to, asker.at, asker.client);
+    let back = world.delivery(to, asker.at, asker.client);
     tokio::time::sleep(back.delay).await;
     if back.arrives { Ok(reply) } else { Err(Silence::Nothing) }
 }

@@ -27,7 +27,7 @@ use rowlock_raft_store::types::LogId;
 use rowlock_raft_store::{raft_bytes, seal};
 use sha2::{Digest as _, Sha256};
 
-use super::ledger::{self, Rules, Truth};
+use super::ledger::{self, ReplicaFeeds, Rules};
 use super::quorum::{Quorums, VERSION};
 use super::world::World;
 use crate::checker::feed::Line;
@@ -59,7 +59,7 @@ pub struct Observer {
     digests: BTreeMap<(ShardId, u64), [u8; 32]>,
     turns: u64,
     quorums: Quorums,
-    feeds: Truth,
+    feeds: ReplicaFeeds,
 }
 
 /// Looks at all replicas at regular intervals.
@@ -95,10 +95,10 @@ impl Observer {
             return;
         }
         let replica = self.replicas.entry((now.shard, id)).or_default();
-        let same_life = replica.start == start;
+        let same_process = replica.start == start;
         if let Some(before) = &replica.standing {
             let falls = before.term > now.term
-                || same_life
+                || same_process
                     && (before.applied > now.applied
                         || before.snapshot > now.snapshot
                         || before.purged > now.purged);
@@ -113,7 +113,7 @@ impl Observer {
         if !order.is_sorted() {
             world.find(format!("node {id}: out of order: {now:?}"));
         }
-        if !same_life {
+        if !same_process {
             replica.compared = 0;
         }
         replica.start = start;
@@ -190,7 +190,7 @@ impl Observer {
     pub fn last_look(&mut self, world: &World, rules: &BTreeMap<EventId, Rules>) {
         self.look(world);
         for (shard, changes, whole) in self.feeds.shards() {
-            for what in ledger::judge(changes, rules, whole) {
+            for what in ledger::verify(changes, rules, whole) {
                 world.find(format!("shard {shard}: {what}"));
             }
         }

@@ -1,6 +1,6 @@
 //! Fault plan of a simulation: decided by the seed alone.
 //!
-//! Invariant: the clocks of a majority of machines are always right, so that P5 can be judged, but for the
+//! Invariant: the clocks of a majority of machines are always right, so that P5 can be checked, but for the
 //! few seeds with [`Clocks::Any`].
 
 use std::time::Duration;
@@ -11,7 +11,7 @@ use rand::{RngExt, SeedableRng};
 use rowlock_node::host::LogLength;
 use rowlock_raft_store::engine::memory::Lie;
 
-use super::network::Weather;
+use super::network::NetworkFaults;
 use super::parts::Part;
 use super::world::Shape;
 
@@ -149,7 +149,7 @@ pub struct Step {
 pub enum Clocks {
     /// Only one machine ever has a wrong clock.
     One,
-    /// Most machines follow one source that is wrong. The end of holds is not judged then; all else is.
+    /// Most machines follow one source that is wrong. The end of holds is not checked then; all else is.
     Any,
 }
 
@@ -158,7 +158,7 @@ pub enum Clocks {
 pub struct Plan {
     pub shape: Shape,
     pub clocks: Clocks,
-    pub weather: Weather,
+    pub network_faults: NetworkFaults,
     pub steps: Vec<Step>,
     /// Time at which the faults end.
     pub length: Duration,
@@ -225,13 +225,13 @@ impl Plan {
         let small = |random: &mut StdRng, choices: &[u64]| {
             u32::try_from(*choices.choose(random).unwrap_or(&0)).unwrap_or(0)
         };
-        let weather = Weather {
+        let network_faults = NetworkFaults {
             lost: small(&mut random, &[0, 0, 2, 20]),
             twice: small(&mut random, &[0, 10, 100]),
             late: small(&mut random, &[0, 10, 100]),
             delay_us_max: of(&mut random, &[300, 1_000, 5_000, 20_000]),
             late_us_max: 100_000,
-            ..Weather::default()
+            ..NetworkFaults::default()
         };
         let length = Duration::from_secs(random.random_range(LENGTH_S));
         let count = random.random_range(KINDS_OF_ONE);
@@ -255,12 +255,23 @@ impl Plan {
         let pays = kinds.iter().any(breaks_payments) || random.random_range(0..4) == 0;
         let shoppers = if pays { 4 } else { 0 };
         let mut parts: Vec<Part> = Part::ALL.choose(&mut random).copied().into_iter().collect();
-        // The records of other parts are judged by the end of holds; only the crowd's shows enough without it.
+        // The records of other parts are checked by the end of holds; only the crowd's shows enough without it.
         if clocks == Clocks::Any {
             parts = vec![Part::Crowd];
         }
         let (workers, rate, sabotage) = (6, 100, None);
-        Self { shape, clocks, weather, steps, length, workers, rate, shoppers, parts, sabotage }
+        Self {
+            shape,
+            clocks,
+            network_faults,
+            steps,
+            length,
+            workers,
+            rate,
+            shoppers,
+            parts,
+            sabotage,
+        }
     }
 
     /// Returns the plan with only the faults of these numbers.

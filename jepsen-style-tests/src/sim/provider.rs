@@ -1,4 +1,4 @@
-//! A payment provider that keeps its own books and answers badly: late, out of order, or not at all, even if it did
+//! A payment provider that keeps its own ledger and answers badly: late, out of order, or not at all, even if it did
 //! what was asked.
 //!
 //! Its guarantees are those of a real one: a key creates one intent or refund; an intent is charged once or never; one
@@ -24,7 +24,7 @@ const LATE_MS: std::ops::Range<u64> = 1_000..45_000;
 const DELAY_MS: std::ops::Range<u64> = 5..400;
 
 #[derive(Debug, Default)]
-struct Books {
+struct Ledger {
     intents: BTreeMap<String, Intent>,
     /// Intent by creation key.
     keys: BTreeMap<String, String>,
@@ -34,8 +34,8 @@ struct Books {
 
 /// See the module. Clones share one provider.
 #[derive(Clone, Debug)]
-pub struct Moody {
-    books: Arc<Mutex<Books>>,
+pub struct FlakyProvider {
+    ledger: Arc<Mutex<Ledger>>,
     random: Arc<Mutex<StdRng>>,
     /// True: loses nothing, and is never late.
     fair: bool,
@@ -43,17 +43,17 @@ pub struct Moody {
 
 /// Fate of a call.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Fate {
+enum Delivery {
     Answered,
     NotDone,
     DoneUnanswered,
     DoneLate(Duration),
 }
 
-impl Moody {
+impl FlakyProvider {
     pub fn new(seed: u64) -> Self {
         let random = StdRng::seed_from_u64(seed ^ 0x6d6f_6e65_7900);
-        Self { books: Arc::default(), random: Arc::new(Mutex::new(random)), fair: false }
+        Self { ledger: Arc::default(), random: Arc::new(Mutex::new(random)), fair: false }
     }
 
     /// Returns a provider that never misbehaves, for tests that cause faults of their own.
@@ -61,60 +61,60 @@ impl Moody {
         Self { fair: true, ..Self::new(0) }
     }
 
-    fn books(&self) -> MutexGuard<'_, Books> {
-        self.books.lock().unwrap_or_else(PoisonError::into_inner)
+    fn ledger(&self) -> MutexGuard<'_, Ledger> {
+        self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// By booking.
     pub fn accounts(&self) -> BTreeMap<String, Account> {
-        let books = self.books();
+        let ledger = self.ledger();
         let mut accounts: BTreeMap<String, Account> = BTreeMap::new();
-        for intent in books.intents.values() {
+        for intent in ledger.intents.values() {
             let account = accounts.entry(intent.booking.clone()).or_default();
             if intent.state == IntentState::Succeeded {
                 account.charges += 1;
                 account.charged += intent.amount;
             }
-            let refunds = books.refunds.values().filter(|(of, _)| *of == intent.id);
+            let refunds = ledger.refunds.values().filter(|(of, _)| *of == intent.id);
             account.refunded += refunds.map(|(_, amount)| amount).sum::<u64>();
         }
         accounts
     }
 
-    fn fate(&self) -> (Duration, Fate) {
+    fn delivery(&self) -> (Duration, Delivery) {
         let mut random = self.random.lock().unwrap_or_else(PoisonError::into_inner);
         let delay = Duration::from_millis(random.random_range(DELAY_MS));
         let late = Duration::from_millis(random.random_range(LATE_MS));
-        let fate = match random.random_range(0..1_000) {
-            _ if self.fair => Fate::Answered,
-            drawn if drawn < LOST => Fate::NotDone,
-            drawn if drawn < 2 * LOST => Fate::DoneUnanswered,
-            drawn if drawn < 2 * LOST + LATE => Fate::DoneLate(late),
-            _ => Fate::Answered,
+        let delivery = match random.random_range(0..1_000) {
+            _ if self.fair => Delivery::Answered,
+            drawn if drawn < LOST => Delivery::NotDone,
+            drawn if drawn < 2 * LOST => Delivery::DoneUnanswered,
+            drawn if drawn < 2 * LOST + LATE => Delivery::DoneLate(late),
+            _ => Delivery::Answered,
         };
-        (delay, fate)
+        (delay, delivery)
     }
 
     /// Does what is asked, unless the call is lost on the way. The caller may be gone by then.
     async fn call<T: Send + 'static>(
         &self,
-        act: impl Fn(&mut Books) -> Result<T, Error> + Send + 'static,
+        act: impl Fn(&mut Ledger) -> Result<T, Error> + Send + 'static,
     ) -> Result<T, Error> {
-        let (delay, fate) = self.fate();
+        let (delay, delivery) = self.delivery();
         tokio::time::sleep(delay).await;
         let silent = || Error::Silent("no answer".to_owned());
-        match fate {
-            Fate::Answered => act(&mut self.books()),
-            Fate::NotDone => Err(silent()),
-            Fate::DoneUnanswered => {
-                drop(act(&mut self.books()));
+        match delivery {
+            Delivery::Answered => act(&mut self.ledger()),
+            Delivery::NotDone => Err(silent()),
+            Delivery::DoneUnanswered => {
+                drop(act(&mut self.ledger()));
                 std::future::pending().await
             }
-            Fate::DoneLate(after) => {
-                let books = Arc::clone(&self.books);
+            Delivery::DoneLate(after) => {
+                let ledger = Arc::clone(&self.ledger);
                 drop(tokio::spawn(async move {
                     tokio::time::sleep(after).await;
-                    drop(act(&mut books.lock().unwrap_or_else(PoisonError::into_inner)));
+                    drop(act(&mut ledger.lock().unwrap_or_else(PoisonError::into_inner)));
                 }));
                 Err(silent())
             }
@@ -122,13 +122,13 @@ impl Moody {
     }
 }
 
-impl Books {
+impl Ledger {
     fn intent(&mut self, id: &str) -> Result<&mut Intent, Error> {
         self.intents.get_mut(id).ok_or_else(|| Error::NoIntent(id.to_owned()))
     }
 }
 
-impl Provider for Moody {
+impl Provider for FlakyProvider {
     fn name(&self) -> &'static str {
         "moody"
     }
@@ -143,9 +143,9 @@ impl Provider for Moody {
     }
 
     fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
-        Box::pin(self.call(move |books| {
-            let id = books.keys.get(&new.key).cloned().unwrap_or_else(|| {
-                let id = format!("in_{}", books.intents.len());
+        Box::pin(self.call(move |ledger| {
+            let id = ledger.keys.get(&new.key).cloned().unwrap_or_else(|| {
+                let id = format!("in_{}", ledger.intents.len());
                 let intent = Intent {
                     id: id.clone(),
                     state: IntentState::RequiresConfirmation,
@@ -156,18 +156,18 @@ impl Provider for Moody {
                     request: new.request.clone(),
                     fingerprint: new.fingerprint.clone(),
                 };
-                books.intents.insert(id.clone(), intent);
-                books.keys.insert(new.key.clone(), id.clone());
+                ledger.intents.insert(id.clone(), intent);
+                ledger.keys.insert(new.key.clone(), id.clone());
                 id
             });
-            Ok(books.intent(&id)?.clone())
+            Ok(ledger.intent(&id)?.clone())
         }))
     }
 
     fn confirm<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         let id = intent.to_owned();
-        Box::pin(self.call(move |books| {
-            let intent = books.intent(&id)?;
+        Box::pin(self.call(move |ledger| {
+            let intent = ledger.intent(&id)?;
             if intent.state == IntentState::RequiresConfirmation {
                 intent.state = if intent.method == DECLINED {
                     IntentState::Declined("card_declined".to_owned())
@@ -181,8 +181,8 @@ impl Provider for Moody {
 
     fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         let id = intent.to_owned();
-        Box::pin(self.call(move |books| {
-            let intent = books.intent(&id)?;
+        Box::pin(self.call(move |ledger| {
+            let intent = ledger.intent(&id)?;
             if intent.state == IntentState::RequiresConfirmation {
                 intent.state = IntentState::Canceled;
             }
@@ -192,22 +192,22 @@ impl Provider for Moody {
 
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         let id = intent.to_owned();
-        Box::pin(self.call(move |books| Ok(books.intent(&id)?.clone())))
+        Box::pin(self.call(move |ledger| Ok(ledger.intent(&id)?.clone())))
     }
 
     fn find<'a>(&'a self, request: &'a str, _last: &'a str) -> Answer<'a, Vec<Intent>> {
         let request = request.to_owned();
-        Box::pin(self.call(move |books| {
-            let found = books.intents.values().filter(|intent| intent.request == request);
+        Box::pin(self.call(move |ledger| {
+            let found = ledger.intents.values().filter(|intent| intent.request == request);
             Ok(found.cloned().collect())
         }))
     }
 
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
-        Box::pin(self.call(move |books| {
-            let intent = books.intent(&new.intent)?.clone();
-            if !books.refunds.contains_key(&new.key) {
-                let of = books.refunds.values().filter(|(of, _)| *of == new.intent);
+        Box::pin(self.call(move |ledger| {
+            let intent = ledger.intent(&new.intent)?.clone();
+            if !ledger.refunds.contains_key(&new.key) {
+                let of = ledger.refunds.values().filter(|(of, _)| *of == new.intent);
                 let gone: u64 = of.map(|(_, amount)| amount).sum();
                 let left = if intent.state == IntentState::Succeeded {
                     intent.amount.saturating_sub(gone)
@@ -218,7 +218,7 @@ impl Provider for Moody {
                 if amount > left {
                     return Err(Error::Refused("more than was charged".to_owned()));
                 }
-                books.refunds.insert(new.key.clone(), (new.intent.clone(), amount));
+                ledger.refunds.insert(new.key.clone(), (new.intent.clone(), amount));
             }
             Ok(format!("re_{}", new.key))
         }))

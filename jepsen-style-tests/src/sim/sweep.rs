@@ -18,7 +18,7 @@ use crate::report::{Length, Source, Verdict};
 /// Most runs for shrinking a failure.
 const SHRINK_RUNS_MAX: u32 = 60;
 /// Most findings of one seed that are reported.
-const TOLD_MAX: usize = 8;
+const REPORTED_MAX: usize = 8;
 
 /// Options of a sweep.
 #[derive(Clone, Debug)]
@@ -89,7 +89,7 @@ struct Sum {
     traces: BTreeMap<u64, String>,
 }
 
-/// Runs all seeds and judges them together.
+/// Runs all seeds and checks them together.
 pub fn sweep(sweep: &Sweep) -> anyhow::Result<Swept> {
     std::fs::create_dir_all(&sweep.dir)?;
     let next = AtomicU64::new(0);
@@ -152,7 +152,7 @@ fn one(sweep: &Sweep, seed: u64, sum: &Mutex<Sum>, bar: &ProgressBar) {
     }
 }
 
-/// Writes all that it takes to judge a seed again: its history, the times of its faults, and the change feeds.
+/// Writes all that it takes to check a seed again: its history, the times of its faults, and the change feeds.
 fn keep(dir: &Path, seed: u64, outcome: &Outcome) {
     let path = dir.join(format!("seed-{seed}.jsonl"));
     let write = || -> anyhow::Result<()> {
@@ -210,7 +210,7 @@ fn verdict(sweep: &Sweep, sum: &Sum) -> Verdict {
     verdict.not_run = missing.map(|kind| kind.as_str().to_owned()).collect();
     for (seed, violations, shrunk) in &sum.failed {
         let replay = again(*seed, 1, shrunk.as_deref().or(sweep.steps.as_deref()));
-        for violation in violations.iter().take(TOLD_MAX) {
+        for violation in violations.iter().take(REPORTED_MAX) {
             verdict.fail(&Source::Seed(*seed), &replay, violation);
         }
     }
@@ -228,7 +228,7 @@ mod tests {
 
     use super::*;
     use crate::history::{Entry, Function, Kind, Value};
-    use crate::judge::judge;
+    use crate::judge::analyze;
 
     fn sweep_of(seeds: u64) -> Sweep {
         let (steps, dir, keeps_all) = (None, PathBuf::new(), false);
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn a_history_that_was_kept_can_be_judged_again() {
+    fn saved_history_can_be_checked_again() {
         let dir = tempfile::tempdir().unwrap();
         let line = |kind, time_ns| Entry {
             process: 1,
@@ -273,8 +273,8 @@ mod tests {
         keep(dir.path(), 7, &outcome);
         let path = dir.path().join("seed-7.jsonl");
         assert_eq!(FaultLog::read(&FaultLog::path_of(&path)).unwrap(), log);
-        let judged = judge(&path, &BTreeMap::new()).unwrap();
-        assert_eq!((judged.operations.len(), judged.violations), (1, Vec::new()));
+        let checked = analyze(&path, &BTreeMap::new()).unwrap();
+        assert_eq!((checked.operations.len(), checked.violations), (1, Vec::new()));
     }
 
     #[test]

@@ -20,7 +20,7 @@ use rowlock_raft_store::runtime::Machine;
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 
-use super::network::{NodeNet, Weather};
+use super::network::{NetworkFaults, NodeNet};
 use super::plan::{Plan, Sabotage};
 use super::time::SkewedTime;
 
@@ -72,7 +72,7 @@ pub struct World {
     shape: Shape,
     pub sabotage: Option<Sabotage>,
     sites: Mutex<BTreeMap<NodeId, Site>>,
-    weather: Mutex<Weather>,
+    network_faults: Mutex<NetworkFaults>,
     /// Shards of which a replica moves to the spare machine, with the machine that it leaves.
     moves: Mutex<BTreeMap<ShardId, NodeId>>,
     /// Numbers of the feeds that are open.
@@ -88,7 +88,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl World {
-    pub fn new(plan: &Plan, seed: u64, weather: Weather) -> Arc<Self> {
+    pub fn new(plan: &Plan, seed: u64, network_faults: NetworkFaults) -> Arc<Self> {
         let (shape, sabotage) = (plan.shape, plan.sabotage);
         let mut random = StdRng::seed_from_u64(seed ^ 0x776f_726c_6400);
         let start = Instant::now();
@@ -108,7 +108,7 @@ impl World {
             shape,
             sabotage,
             sites: Mutex::new(sites),
-            weather: Mutex::new(weather),
+            network_faults: Mutex::new(network_faults),
             moves: Mutex::default(),
             turns: Mutex::default(),
             random: Mutex::new(random),
@@ -180,8 +180,8 @@ impl World {
         lock(&self.turns)
     }
 
-    pub fn weather(&self) -> MutexGuard<'_, Weather> {
-        lock(&self.weather)
+    pub fn network_faults(&self) -> MutexGuard<'_, NetworkFaults> {
+        lock(&self.network_faults)
     }
 
     pub fn random(&self) -> MutexGuard<'_, StdRng> {

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Workload {
-    /// Callers hold, pay, give back, let lapse, look and read.
+    /// Callers hold, pay, give back, let expire, look and read.
     Cart,
     /// Callers take the best available seats and places in an area, and come to the doors.
     Crowd,

@@ -12,70 +12,68 @@ use tokio::task::{JoinError, JoinSet};
 use tokio::time::Instant;
 
 use super::choice::Workload;
-use super::front::Front;
-use super::party::{Failed, Grounds, Party, Record};
+use super::front::ApiTier;
+use super::party::{Failed, Record, RunningWorkload, WorkloadEnv};
 use super::watch::{BACK_MAX, Followers};
 use super::{conservation, crowd, money, office, queue, seat_register, user_list, waitlist};
 use crate::checker::feed;
 
 /// See the module.
 #[derive(Debug)]
-pub struct Company {
-    parties: Vec<(Workload, Party)>,
+pub struct SideWorkloads {
+    parties: Vec<(Workload, RunningWorkload)>,
     followers: Followers,
     /// `None` if no workload uses HTTP.
-    front: Option<Arc<Front>>,
+    front: Option<Arc<ApiTier>>,
     deaths: JoinSet<()>,
 }
 
-impl Company {
+impl SideWorkloads {
     /// Starts the chosen workloads, and always the followers of the change feed.
-    pub async fn start(grounds: &Grounds, chosen: &[Workload]) -> Result<Self, Failed> {
-        let record = Arc::new(Record::create(&feed::path_of(&grounds.history), grounds.clock)?);
-        let (clients, seed) = (&grounds.clients, grounds.seed);
+    pub async fn start(env: &WorkloadEnv, chosen: &[Workload]) -> Result<Self, Failed> {
+        let record = Arc::new(Record::create(&feed::path_of(&env.history), env.clock)?);
+        let (clients, seed) = (&env.clients, env.seed);
         let followers = if chosen.contains(&Workload::Watch) {
             // If little of the feed is kept, some followers come too late for what they ask.
-            let back_max = if grounds.keeps_feed { BACK_MAX } else { u64::MAX };
+            let back_max = if env.keeps_feed { BACK_MAX } else { u64::MAX };
             Followers::start(clients, seed, record, back_max)
         } else {
             Followers::who_stay(clients, seed, record)
         };
         let (parties, deaths) = (Vec::new(), JoinSet::new());
-        let mut company = Self { parties, followers, front: None, deaths };
+        let mut side_workloads = Self { parties, followers, front: None, deaths };
         for &workload in chosen {
             let party = match workload {
                 // Every run has these anyway: the carts, which write the history itself, and followers of the feed.
                 Workload::Cart | Workload::Watch => continue,
-                Workload::Crowd => crowd::start(grounds).await?,
+                Workload::Crowd => crowd::start(env).await?,
                 Workload::Waitlist => {
-                    waitlist::start(grounds, &company.front(grounds).await?.web).await?
+                    waitlist::start(env, &side_workloads.front(env).await?.web).await?
                 }
-                Workload::Queue => {
-                    queue::start(grounds, &company.front(grounds).await?.web).await?
-                }
-                Workload::Money => money::start(grounds, &company.front(grounds).await?).await?,
+                Workload::Queue => queue::start(env, &side_workloads.front(env).await?.web).await?,
+                Workload::Money => money::start(env, &side_workloads.front(env).await?).await?,
                 Workload::Conservation => {
-                    conservation::start(grounds, &company.front(grounds).await?.web).await?
+                    conservation::start(env, &side_workloads.front(env).await?.web).await?
                 }
                 Workload::UserList => {
-                    user_list::start(grounds, &company.front(grounds).await?.web).await?
+                    user_list::start(env, &side_workloads.front(env).await?.web).await?
                 }
-                Workload::SeatRegister => seat_register::start(grounds).await?,
-                Workload::Office => office::start(grounds).await?,
+                Workload::SeatRegister => seat_register::start(env).await?,
+                Workload::Office => office::start(env).await?,
             };
-            company.parties.push((workload, party));
+            side_workloads.parties.push((workload, party));
         }
-        Ok(company)
+        Ok(side_workloads)
     }
 
     /// Returns the API servers. The first call starts them.
-    async fn front(&mut self, grounds: &Grounds) -> Result<Arc<Front>, Failed> {
+    async fn front(&mut self, env: &WorkloadEnv) -> Result<Arc<ApiTier>, Failed> {
         if let Some(front) = &self.front {
             return Ok(Arc::clone(front));
         }
-        let front = Front::start(grounds).await?;
-        if grounds.kill_apis {
-            self.deaths.spawn(Arc::clone(&front).die(grounds.clone()));
+        let front = ApiTier::start(env).await?;
+        if env.kill_apis {
+            self.deaths.spawn(Arc::clone(&front).die(env.clone()));
         }
         self.front = Some(Arc::clone(&front));
         Ok(front)

@@ -1,6 +1,6 @@
 //! A few users who ask for more than they may have, through several concurrent callers, some of them over HTTP.
 //!
-//! Owns: what they ask, and its record in `history.conservation.jsonl`. Must not: judge answers.
+//! Owns: what they ask, and its record in `history.conservation.jsonl`. Must not: check answers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,13 +15,15 @@ use rowlock_proto::{EventId, RequestKey, UserId};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::party::{Events, Failed, Grounds, PAUSE, Party, Record, insist, last, rest};
+use super::party::{
+    Events, Failed, PAUSE, Record, RunningWorkload, WorkloadEnv, insist, last, rest,
+};
 use super::pay::{buy, refund};
 use super::shop::{Shop, Wanted};
 use super::stage::{self, HOLD_TTL_MS, PRICE};
 use super::web::Web;
 use super::{booking_state, crowd};
-use crate::checker::conservation::{Ask, Booking, Counts, Terms, Told};
+use crate::checker::conservation::{Ask, Booking, Counts, Response, Terms};
 
 const NAME: &str = "conservation";
 const USERS: u64 = 6;
@@ -60,15 +62,15 @@ struct Shared {
 }
 
 /// Opens the first event and lets the callers in.
-pub async fn start(grounds: &Grounds, web: &Arc<Web>) -> Result<Party, Failed> {
-    let record = grounds.record(NAME)?;
+pub async fn start(env: &WorkloadEnv, web: &Arc<Web>) -> Result<RunningWorkload, Failed> {
+    let record = env.record(NAME)?;
     let shared = Arc::new(Shared { record: Arc::clone(&record), events: Events::default() });
-    let mut random = StdRng::seed_from_u64(grounds.seed ^ 0x636f_6e73_6572_7665);
-    if let Some(client) = grounds.clients.first() {
+    let mut random = StdRng::seed_from_u64(env.seed ^ 0x636f_6e73_6572_7665);
+    if let Some(client) = env.clients.first() {
         shared.open(client, random.random()).await?;
     }
     let mut callers = JoinSet::new();
-    for (number, client) in (0..USERS * CALLERS_PER_USER).zip(grounds.clients.iter().cycle()) {
+    for (number, client) in (0..USERS * CALLERS_PER_USER).zip(env.clients.iter().cycle()) {
         let caller = Caller {
             shared: Arc::clone(&shared),
             // The first caller of every user goes over HTTP.
@@ -77,11 +79,11 @@ pub async fn start(grounds: &Grounds, web: &Arc<Web>) -> Result<Party, Failed> {
             user: UserId(u128::from(number % USERS) + 1),
             random: StdRng::seed_from_u64(random.random()),
         };
-        callers.spawn(caller.run(grounds.until));
+        callers.spawn(caller.run(env.until));
     }
     let last =
         last(move |client, deadline| async move { shared.read_last(&client, deadline).await });
-    Ok(Party { record: Some(record), callers, follower: None, last: Some(last) })
+    Ok(RunningWorkload { record: Some(record), callers, follower: None, last: Some(last) })
 }
 
 fn shown(booking: &Held) -> Booking {
@@ -97,8 +99,8 @@ fn shown(booking: &Held) -> Booking {
     }
 }
 
-fn nothing<V>(_: &V) -> Told {
-    Told::Nothing
+fn nothing<V>(_: &V) -> Response {
+    Response::Nothing
 }
 
 impl Shared {
@@ -162,7 +164,7 @@ impl Shared {
                 };
                 match bookings {
                     Ok(bookings) if calm(&bookings) || Instant::now() >= deadline => {
-                        let shows = |counts: &Counts| Told::Last {
+                        let shows = |counts: &Counts| Response::Last {
                             counts: *counts,
                             bookings: bookings.iter().map(shown).collect(),
                         };
@@ -237,7 +239,7 @@ impl Caller {
         let ask = Ask::Hold { user: user.to_string(), code: code.map(str::to_owned) };
         let held = self.shop.hold(event, Wanted { seats, places, code }, user, key);
         let held = record
-            .call_by(self.shop.way(), event, ask, held, |held| Told::Booking(shown(held)))
+            .call_by(self.shop.way(), event, ask, held, |held| Response::Booking(shown(held)))
             .await?;
         let booking = held.id.to_string();
         let mut price = held;
@@ -276,7 +278,7 @@ impl Caller {
                     .call_by(self.shop.way(), event, Ask::Release { booking }, released, nothing)
                     .await?;
             }
-            // Left to lapse.
+            // Left to expire.
             _ => {}
         }
         Ok(())

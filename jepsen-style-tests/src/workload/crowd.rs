@@ -1,6 +1,6 @@
 //! A crowd that takes the best available seats and places in an area, pays, and comes to the doors.
 //!
-//! Owns: what it asks for, and its record in `history.crowd.jsonl`. Must not: judge answers.
+//! Owns: what it asks for, and its record in `history.crowd.jsonl`. Must not: check answers.
 //!
 //! Invariants:
 //! - One event is sold at a time. The next is opened when there is little left to fight for.
@@ -20,7 +20,7 @@ use rowlock_proto::{EventId, RequestKey, UserId};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::party::{Events, Failed, Grounds, Party, Record, insist, last, place_of};
+use super::party::{Events, Failed, Record, RunningWorkload, WorkloadEnv, insist, last, place_of};
 use super::pay::pay;
 use super::stage::{self, HOLD_TTL_MS};
 use crate::checker::crowd::{Function, Line, Outcome};
@@ -176,8 +176,8 @@ impl Shared {
     }
 }
 
-pub async fn start(grounds: &Grounds) -> Result<Party, Failed> {
-    open(grounds.record(NAME)?, &grounds.clients, grounds.seed, grounds.until).await
+pub async fn start(env: &WorkloadEnv) -> Result<RunningWorkload, Failed> {
+    open(env.record(NAME)?, &env.clients, env.seed, env.until).await
 }
 
 /// Opens the first event, and runs the crowd until `until`.
@@ -186,7 +186,7 @@ pub async fn open(
     clients: &[Client],
     seed: u64,
     until: Duration,
-) -> Result<Party, Failed> {
+) -> Result<RunningWorkload, Failed> {
     let shared = Arc::new(Shared { record: Arc::clone(&record), events: Events::default() });
     let mut random = StdRng::seed_from_u64(seed ^ 0x6372_6f77_6400_0000);
     if let Some(client) = clients.first() {
@@ -203,7 +203,7 @@ pub async fn open(
     }
     let last =
         last(move |client, deadline| async move { shared.read_last(&client, deadline).await });
-    Ok(Party { record: Some(record), callers, follower: None, last: Some(last) })
+    Ok(RunningWorkload { record: Some(record), callers, follower: None, last: Some(last) })
 }
 
 pub(super) fn places(booking: &Booking) -> u32 {
@@ -259,7 +259,7 @@ impl Caller {
                 let released = self.client.release(id, owner, RequestKey(key.0 ^ 1)).await;
                 self.shared.ended(line, released);
             }
-            // Left to lapse.
+            // Left to expire.
             _ => {}
         }
     }

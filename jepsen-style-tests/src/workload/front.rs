@@ -14,7 +14,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use tokio::sync::Mutex;
 
-use super::party::{Failed, Grounds};
+use super::party::{Failed, WorkloadEnv};
 use super::web::Web;
 use crate::api_servers::{ApiServers, Error, Layout};
 use crate::faults::{Fault, Kind};
@@ -28,24 +28,24 @@ pub const DEATHS_MIN: Duration = Duration::from_secs(20);
 
 /// See the module.
 #[derive(Debug)]
-pub struct Front {
+pub struct ApiTier {
     pub web: Arc<Web>,
     /// Answers correctly unless it is told otherwise.
     pub psp: Psp,
     servers: Mutex<ApiServers>,
 }
 
-impl Front {
+impl ApiTier {
     /// Starts the provider and the servers.
-    pub async fn start(grounds: &Grounds) -> Result<Arc<Self>, Failed> {
-        let mut random = StdRng::seed_from_u64(grounds.seed ^ 0x6672_6f6e_7400);
+    pub async fn start(env: &WorkloadEnv) -> Result<Arc<Self>, Failed> {
+        let mut random = StdRng::seed_from_u64(env.seed ^ 0x6672_6f6e_7400);
         let psp = Psp::start().await?;
         let layout = Layout {
-            dir: grounds.history.parent().map(Path::to_owned).unwrap_or_default(),
-            endpoints: grounds.endpoints.clone(),
+            dir: env.history.parent().map(Path::to_owned).unwrap_or_default(),
+            endpoints: env.endpoints.clone(),
             provider: psp.url.clone(),
             capture_apart: random.random(),
-            seed: grounds.seed,
+            seed: env.seed,
         };
         let other = |error: Error| Failed::Other(error.to_string());
         let servers = ApiServers::start(layout, SERVERS).map_err(other)?;
@@ -54,25 +54,25 @@ impl Front {
     }
 
     /// Kills servers at random times: in any step of a request, and whatever other faults are active.
-    pub async fn die(self: Arc<Self>, grounds: Grounds) {
-        let mut random = StdRng::seed_from_u64(grounds.seed ^ 0x6465_6174_6873);
+    pub async fn die(self: Arc<Self>, env: WorkloadEnv) {
+        let mut random = StdRng::seed_from_u64(env.seed ^ 0x6465_6174_6873);
         loop {
             let alive = Duration::from_millis(random.random_range(ALIVE_MS));
-            if grounds.clock.elapsed() + alive >= grounds.until {
+            if env.clock.elapsed() + alive >= env.until {
                 return;
             }
             tokio::time::sleep(alive).await;
             let number = random.random_range(0..self.web.servers());
-            let start_ns = grounds.clock.now_ns();
+            let start_ns = env.clock.now_ns();
             let killed = self.servers.lock().await.kill(number).await;
             tokio::time::sleep(Duration::from_millis(random.random_range(DEAD_MS))).await;
             if let Err(error) = killed.and(self.servers.lock().await.restart(number)) {
                 tracing::error!(number, %error, "an API server could not be killed and started");
                 return;
             }
-            let (kind, end_ns) = (Kind::KillApi, grounds.clock.now_ns());
+            let (kind, end_ns) = (Kind::KillApi, env.clock.now_ns());
             let fault = Fault { kind, target: format!("api {number}"), start_ns, end_ns };
-            grounds.faults.lock().unwrap_or_else(PoisonError::into_inner).push(fault);
+            env.faults.lock().unwrap_or_else(PoisonError::into_inner).push(fault);
         }
     }
 

@@ -1,6 +1,6 @@
 //! Clients that buy, give back and read, and record the answers.
 //!
-//! Owns: what is asked, and its record. Must not: judge answers.
+//! Owns: what is asked, and its record. Must not: check answers.
 //!
 //! Invariants:
 //! - Each hold has an owner and a key of its own, so a booking at the end names its request.
@@ -46,7 +46,7 @@ use stage::{HOLD_TTL_MS, Stage, Stages};
 
 /// Holds that one worker keeps at a time.
 const HOLDS_MAX: usize = 6;
-/// A hold that is left to lapse is read from this long before its end until this long after it.
+/// A hold that is left to expire is read from this long before its end until this long after it.
 const LOOK_BEFORE_MS: u64 = 1_000;
 const LOOK_AFTER_MS: u64 = 6_000;
 /// A hold that has still not ended this long after its end is not read any more.
@@ -62,16 +62,16 @@ const UNPAID: f64 = 0.97;
 
 /// Behaviour of workers: their requests, and how they send them.
 #[derive(Clone, Copy, PartialEq, Debug)]
-pub struct Manners {
+pub struct CallerProfile {
     /// Most seats in one hold. If it is 1, reads are of one seat too, and each seat is a register of its own.
     pub seats_max: u32,
     /// Requests that change something are sent up to so many times under one key, each time over any node.
     pub sent_max: u32,
-    /// Share of holds that are left to lapse, and only read.
+    /// Share of holds that are left to expire, and only read.
     pub left_alone: f64,
 }
 
-impl Default for Manners {
+impl Default for CallerProfile {
     fn default() -> Self {
         Self { seats_max: 4, sent_max: 1, left_alone: 0.3 }
     }
@@ -82,7 +82,7 @@ impl Default for Manners {
 pub struct Shared {
     pub recorder: Recorder,
     pub stages: Stages,
-    pub manners: Manners,
+    pub profile: CallerProfile,
     /// The next unused process number.
     pub processes: AtomicU64,
     /// Pause of one worker between operations, on average.
@@ -105,23 +105,27 @@ impl Shared {
         mut value: Value,
         answer: Result<Answered<T>, Error>,
         show: impl Fn(&T, &mut Value),
-    ) -> Told<T> {
-        let (kind, at, told) = match answer {
+    ) -> CallResult<T> {
+        let (kind, at, result) = match answer {
             Ok(answered) => {
                 show(&answered.value, &mut value);
-                (Kind::Ok, Some(position(&answered.at, &mut value)), Told::Done(answered.value))
+                (
+                    Kind::Ok,
+                    Some(position(&answered.at, &mut value)),
+                    CallResult::Done(answered.value),
+                )
             }
             Err(Error::Refused(refusal)) => {
                 value.refused = Some(refusal.code.as_str().to_owned());
                 value.taken = refusal.seats;
-                (Kind::Fail, refusal.at.map(|at| position(&at, &mut value)), Told::No)
+                (Kind::Fail, refusal.at.map(|at| position(&at, &mut value)), CallResult::No)
             }
-            Err(Error::Unavailable { .. }) => (Kind::Fail, None, Told::No),
-            Err(Error::Unknown) => (Kind::Info, None, Told::Unknown),
+            Err(Error::Unavailable { .. }) => (Kind::Fail, None, CallResult::No),
+            Err(Error::Unknown) => (Kind::Info, None, CallResult::Unknown),
         };
         stage.end(kind == Kind::Info);
         self.recorder.record(process, kind, f, &stage.key, value, at);
-        told
+        result
     }
 }
 
@@ -134,7 +138,7 @@ struct Hold {
     total: u64,
     /// End of the hold as it was promised, in run time.
     due_ns: u64,
-    /// True if the hold is left to lapse, and only read.
+    /// True if the hold is left to expire, and only read.
     watched: bool,
 }
 
@@ -167,14 +171,14 @@ impl std::fmt::Debug for Worker {
 }
 
 /// Outcome of an operation, for the worker.
-enum Told<T> {
+enum CallResult<T> {
     Done(T),
     /// Refused, or nothing was decided.
     No,
     Unknown,
 }
 
-impl<T> Told<T> {
+impl<T> CallResult<T> {
     /// Combines the outcomes of two copies of one request.
     fn or(self, other: Self) -> Self {
         match (self, other) {
@@ -222,8 +226,8 @@ impl Worker {
         value: &Value,
         ask: impl Fn(Client) -> F,
         show: impl Fn(&T, &mut Value) + Copy,
-    ) -> Told<T> {
-        let most = self.shared.manners.sent_max;
+    ) -> CallResult<T> {
+        let most = self.shared.profile.sent_max;
         let once = most == 1 || matches!(f, Function::Read | Function::Expire);
         let count = if once { 1 } else { self.random.random_range(1..=most) };
         self.sent += count;
@@ -240,18 +244,18 @@ impl Worker {
                     tokio::time::sleep(wait).await;
                 }
                 if !stage.begin(seats) {
-                    return Told::No;
+                    return CallResult::No;
                 }
                 shared.invoke(process, stage, f, value);
                 shared.complete((process, stage, f), value.clone(), answer.await, show)
             }
         });
-        let mut told = join_all(calls).await.into_iter();
-        let first = told.next().unwrap_or(Told::No);
-        if matches!(first, Told::Unknown) {
+        let mut result = join_all(calls).await.into_iter();
+        let first = result.next().unwrap_or(CallResult::No);
+        if matches!(first, CallResult::Unknown) {
             self.process = self.shared.new_process();
         }
-        told.fold(first, Told::or)
+        result.fold(first, CallResult::or)
     }
 
     async fn step(&mut self) {
@@ -265,7 +269,7 @@ impl Worker {
             hold.watched && now_ns + from >= hold.due_ns && now_ns <= hold.due_ns + to
         };
         self.holds.retain(|hold| now_ns <= hold.due_ns + millis(GIVE_UP_MS));
-        let pays = self.shared.manners.seats_max > 1 || !self.random.random_bool(UNPAID);
+        let pays = self.shared.profile.seats_max > 1 || !self.random.random_bool(UNPAID);
         let near: Vec<usize> =
             (0..self.holds.len()).filter(|&index| window(&self.holds[index])).collect();
         let free: Vec<usize> =
@@ -325,7 +329,7 @@ impl Worker {
 
     async fn hold(&mut self) {
         let Some(stage) = self.pick().await else { return };
-        let count = self.random.random_range(1..=self.shared.manners.seats_max);
+        let count = self.random.random_range(1..=self.shared.profile.seats_max);
         let mut seats: Vec<u32> = Vec::new();
         while seats.len() < usize::try_from(count).unwrap_or(1) {
             let seat = self.random.random_range(0..stage.seats);
@@ -355,7 +359,7 @@ impl Worker {
         let ask = |client: Client| async move { client.hold(event, wanted, owner, key).await };
         let about = (&*stage, &seats[..]);
         match self.ask(about, Function::Hold, &value, ask, booking_value).await {
-            Told::Done(booking) => {
+            CallResult::Done(booking) => {
                 if self.random.random_bool(0.06) {
                     let seats = seats.clone();
                     self.later(Again::Hold { stage: Arc::clone(&stage), owner, key, seats });
@@ -363,7 +367,7 @@ impl Worker {
                 if self.holds.iter().any(|hold| hold.booking == booking.id) {
                     return;
                 }
-                let watched = self.random.random_bool(self.shared.manners.left_alone);
+                let watched = self.random.random_bool(self.shared.profile.left_alone);
                 let now_ns = self.shared.recorder.clock().now_ns();
                 self.holds.push(Hold {
                     stage,
@@ -376,19 +380,19 @@ impl Worker {
                     watched,
                 });
             }
-            Told::No if self.random.random_bool(0.05) => {
+            CallResult::No if self.random.random_bool(0.05) => {
                 self.later(Again::Hold { stage, owner, key, seats });
             }
-            Told::Unknown if self.random.random_bool(0.7) => {
+            CallResult::Unknown if self.random.random_bool(0.7) => {
                 self.later(Again::Hold { stage, owner, key, seats });
             }
-            Told::No | Told::Unknown => {}
+            CallResult::No | CallResult::Unknown => {}
         }
     }
 
     async fn read(&mut self) {
         let Some(stage) = self.pick().await else { return };
-        let is_register = self.shared.manners.seats_max == 1;
+        let is_register = self.shared.profile.seats_max == 1;
         let one = is_register.then(|| self.random.random_range(0..stage.seats));
         let event = stage.event;
         self.reads = self.reads.wrapping_add(1);
@@ -412,8 +416,8 @@ impl Worker {
         };
         let ask = |client: Client| async move { client.booking(booking).await };
         let about = (&*stage, &seats[..]);
-        let told = self.ask(about, Function::Expire, &value, ask, booking_value).await;
-        if let Told::Done(booking) = told
+        let result = self.ask(about, Function::Expire, &value, ask, booking_value).await;
+        if let CallResult::Done(booking) = result
             && booking.state != rowlock_client::types::BookingState::Held
         {
             // Some ended holds are kept and read again: they must stay ended.
@@ -432,8 +436,8 @@ impl Worker {
             value.state = Some(Observed::Booking(BookingState::Released));
         };
         let about = (&*hold.stage, &hold.seats[..]);
-        let told = self.ask(about, Function::Release, &value, ask, show).await;
-        if matches!(told, Told::Unknown) && self.random.random_bool(0.7) {
+        let result = self.ask(about, Function::Release, &value, ask, show).await;
+        if matches!(result, CallResult::Unknown) && self.random.random_bool(0.7) {
             self.later(Again::Release(hold));
         }
     }
@@ -444,8 +448,8 @@ impl Worker {
         let (id, owner, total, key) = (hold.booking, hold.owner, hold.total, hold.key);
         let ask = |client: Client| pay(client, id, owner, total, key);
         let about = (&*hold.stage, &hold.seats[..]);
-        let told = self.ask(about, Function::Confirm, &value, ask, booking_value).await;
-        if matches!(told, Told::Unknown) && self.random.random_bool(0.7) {
+        let result = self.ask(about, Function::Confirm, &value, ask, booking_value).await;
+        if matches!(result, CallResult::Unknown) && self.random.random_bool(0.7) {
             self.later(Again::Confirm(hold));
         }
     }

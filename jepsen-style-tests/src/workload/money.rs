@@ -1,12 +1,12 @@
 //! Shoppers who hold and pay through API servers, at a provider that answers badly.
 //!
-//! Owns: the provider's moods, its notices, what shoppers ask, and the record in `history.money.jsonl`. Must
-//! not: judge the books.
+//! Owns: the provider's moods, its webhooks, what shoppers ask, and the record in `history.money.jsonl`. Must
+//! not: check the ledger.
 //!
 //! ```text
 //! shoppers --HTTP--> API servers, now and then killed --gRPC--> proxies --> nodes
 //!                        |  ^
-//!                        v  | notices: twice, late, in any order, or never
+//!                        v  | webhooks: twice, late, in any order, or never
 //!                     provider: breaks off, hangs, answers late, does it much later
 //! ```
 //!
@@ -29,12 +29,12 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::crowd::over_http::Crowd;
-use super::front::Front;
-use super::party::{Events, Failed, Grounds, PAUSE, Party, Record, last};
+use super::front::ApiTier;
+use super::party::{Events, Failed, PAUSE, Record, RunningWorkload, WorkloadEnv, last};
 use super::web_cart::Carts;
 use super::{booking_state, stage, web};
 use crate::checker::deadline::Way;
-use crate::checker::money::{Account, Ask, Booking, Told, unbalanced};
+use crate::checker::money::{Account, Ask, Booking, Response, unbalanced};
 use crate::checker::record::{Call, End, Line, path_of};
 use crate::history;
 use crate::recorder::Clock;
@@ -61,42 +61,42 @@ const MOODS: &[(u32, Fault)] = &[
     (20, Fault::Late(Duration::from_secs(4))),
     (10, Fault::Late(Duration::from_secs(25))),
 ];
-const NOTICE_DELAY_MS: std::ops::Range<u64> = 0..4_000;
+const WEBHOOK_DELAY_MS: std::ops::Range<u64> = 0..4_000;
 /// The reconciler looks at abandoned payments after half a minute, and again after ten seconds.
 const SETTLED_MAX: Duration = Duration::from_secs(150);
 
 struct Shared {
     record: Arc<Record>,
     events: Events,
-    front: Arc<Front>,
+    front: Arc<ApiTier>,
 }
 
 /// Opens the first event, and lets the shoppers in.
-pub async fn start(grounds: &Grounds, front: &Arc<Front>) -> Result<Party, Failed> {
-    let mut random = StdRng::seed_from_u64(grounds.seed ^ 0x6d6f_6e65_7900);
+pub async fn start(env: &WorkloadEnv, front: &Arc<ApiTier>) -> Result<RunningWorkload, Failed> {
+    let mut random = StdRng::seed_from_u64(env.seed ^ 0x6d6f_6e65_7900);
     front.psp.fail_now_and_then(random.random(), MOODS);
-    let record = grounds.record(NAME)?;
+    let record = env.record(NAME)?;
     let shared = Arc::new(Shared {
         record: Arc::clone(&record),
         events: Events::default(),
         front: Arc::clone(front),
     });
-    let client = grounds.clients.first().cloned();
+    let client = env.clients.first().cloned();
     let client = client.ok_or_else(|| Failed::Other("there is no node".to_owned()))?;
     shared.open(&client, random.random()).await?;
     let mut callers = JoinSet::new();
     let mut draw = || StdRng::seed_from_u64(random.random());
-    callers.spawn(Arc::clone(&shared).notify(draw(), grounds.until));
-    for (_, client) in (0..SHOPPERS).zip(grounds.clients.iter().cycle()) {
+    callers.spawn(Arc::clone(&shared).notify(draw(), env.until));
+    for (_, client) in (0..SHOPPERS).zip(env.clients.iter().cycle()) {
         let (shared, client, random) = (Arc::clone(&shared), client.clone(), draw());
-        let home = grounds.clock.at(grounds.until);
+        let home = env.clock.at(env.until);
         callers.spawn(Shopper { shared, client, random, home }.run());
     }
-    let path = path_of(&grounds.history, CARTS);
-    let carts = Carts::start(grounds, &front.web, &path, &mut callers).await?;
-    let crowd = Crowd::start(grounds, &front.web, &mut callers).await?;
+    let path = path_of(&env.history, CARTS);
+    let carts = Carts::start(env, &front.web, &path, &mut callers).await?;
+    let crowd = Crowd::start(env, &front.web, &mut callers).await?;
     let last = last(move |client, _| async move { shared.settle(&client, carts, crowd).await });
-    Ok(Party { record: Some(record), callers, follower: None, last: Some(last) })
+    Ok(RunningWorkload { record: Some(record), callers, follower: None, last: Some(last) })
 }
 
 impl Shared {
@@ -109,17 +109,17 @@ impl Shared {
         Ok(())
     }
 
-    /// Delivers the provider's notices to random servers at random times: some never, some twice.
+    /// Delivers the provider's webhooks to random servers at random times: some never, some twice.
     async fn notify(self: Arc<Self>, mut random: StdRng, until: Duration) {
-        let mut told = 0;
+        let mut response = 0;
         let mut underway = JoinSet::new();
         while self.clock().elapsed() < until {
-            let news = self.front.psp.events_after(told);
-            told += news.len();
+            let news = self.front.psp.events_after(response);
+            response += news.len();
             for event in news {
                 for _ in 0..random.random_range(0..=2) {
                     let (shared, event) = (Arc::clone(&self), event.to_string());
-                    let delay = Duration::from_millis(random.random_range(NOTICE_DELAY_MS));
+                    let delay = Duration::from_millis(random.random_range(WEBHOOK_DELAY_MS));
                     let server = random.random_range(0..self.front.web.servers());
                     underway.spawn(async move {
                         tokio::time::sleep(delay).await;
@@ -135,7 +135,7 @@ impl Shared {
         }
     }
 
-    /// Waits until every payment is settled, and records the books.
+    /// Waits until every payment is settled, and records the ledger.
     async fn settle(&self, client: &Client, carts: Carts, crowd: Crowd) -> Result<(), Failed> {
         self.front.psp.fail_now_and_then(0, &[]);
         let deadline = Instant::now() + SETTLED_MAX;
@@ -157,7 +157,7 @@ impl Shared {
                 Ok(_) | Err(_) => tokio::time::sleep(10 * PAUSE).await,
             }
         };
-        let end = End::Done(Told::Books { bookings, accounts });
+        let end = End::Done(Response::Books { bookings, accounts });
         self.write("all", Ask::Books, end, start_ns, None);
         carts.finish(client).await?;
         crowd.finish(client).await
@@ -176,7 +176,7 @@ impl Shared {
         &self,
         of: &str,
         ask: Ask,
-        end: End<Told>,
+        end: End<Response>,
         start_ns: u64,
         at: Option<history::Position>,
     ) {
@@ -248,20 +248,20 @@ impl Shopper {
         format!("{:032x}", self.random.random::<u128>())
     }
 
-    /// Sends one request to a random server. `told` extracts what is recorded of the answer; `None` if it can't be the
+    /// Sends one request to a random server. `response` extracts what is recorded of the answer; `None` if it can't be the
     /// answer to this request.
     async fn ask(
         &mut self,
         of: EventId,
         what: Ask,
         ask: &web::Ask<'_>,
-        told: impl Fn(&Value) -> Option<Told>,
+        response: impl Fn(&Value) -> Option<Response>,
     ) -> End<Value> {
         let start_ns = self.shared.clock().now_ns();
         let web::Answer { end, at, .. } =
             self.shared.front.web.ask(self.random.random_range(0..16), ask).await;
         let shown = match &end {
-            End::Done(value) => told(value).map_or(End::Unknown, End::Done),
+            End::Done(value) => response(value).map_or(End::Unknown, End::Done),
             End::Refused(code) => End::Refused(code.clone()),
             End::Undecided => End::Undecided,
             End::Unknown => End::Unknown,
@@ -285,11 +285,12 @@ impl Shopper {
             key: self.key(),
             body: Some(json!({"eventId": event.to_string(), "seatIds": seats})),
         };
-        let told = |told: &Value| Some(Told::Booking(told["bookingId"].as_str()?.to_owned()));
-        let mut answer = self.ask(event, Ask::Hold, &ask, told).await;
+        let response =
+            |response: &Value| Some(Response::Booking(response["bookingId"].as_str()?.to_owned()));
+        let mut answer = self.ask(event, Ask::Hold, &ask, response).await;
         if matches!(answer, End::Unknown | End::Undecided) && !self.is_late() {
             // The same request again, at a random server.
-            answer = self.ask(event, Ask::Hold, &ask, told).await;
+            answer = self.ask(event, Ask::Hold, &ask, response).await;
         }
         let End::Done(value) = answer else { return None };
         let booking = value["bookingId"].as_str()?.to_owned();
@@ -314,8 +315,9 @@ impl Shopper {
                 body: Some(json!({"paymentMethodId": method, "amount": held.total})),
             };
             let what = Ask::Pay { booking: held.booking.clone() };
-            let told = |told: &Value| (told["status"] == "CONFIRMED").then_some(Told::Nothing);
-            match self.ask(held.event, what, &ask, told).await {
+            let response =
+                |response: &Value| (response["status"] == "CONFIRMED").then_some(Response::Nothing);
+            match self.ask(held.event, what, &ask, response).await {
                 End::Done(_) => {
                     self.shared.events.use_up(1);
                     if self.random.random_bool(0.2) {
@@ -342,7 +344,7 @@ impl Shopper {
                 body: None,
             };
             let what = Ask::Release { booking: held.booking.clone() };
-            self.ask(held.event, what, &ask, |_| Some(Told::Nothing)).await;
+            self.ask(held.event, what, &ask, |_| Some(Response::Nothing)).await;
         }
     }
 
@@ -357,6 +359,6 @@ impl Shopper {
             body: Some(json!({"reason": "can't come"})),
         };
         let what = Ask::Refund { booking: held.booking.clone() };
-        self.ask(held.event, what, &ask, |_| Some(Told::Nothing)).await;
+        self.ask(held.event, what, &ask, |_| Some(Response::Nothing)).await;
     }
 }

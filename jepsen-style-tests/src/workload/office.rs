@@ -1,7 +1,7 @@
 //! A box office. Staff and customers of one event after the other sell, reserve, block, exchange, return and admit
 //! places, and change whatever else can be changed. Clerks look after accounts and organisations.
 //!
-//! Owns: what they ask, and its record in `history.office.jsonl`. Must not: judge answers.
+//! Owns: what they ask, and its record in `history.office.jsonl`. Must not: check answers.
 //!
 //! Invariants:
 //! - A request is sent once or twice at a time, each time over any node, and again while its outcome is unknown. It
@@ -32,10 +32,12 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::crowd::hall;
-use super::party::{self, Events, Failed, Follower, Grounds, PAUSE, Party, Record, insist, rest};
+use super::party::{
+    self, Events, Failed, Follower, PAUSE, Record, RunningWorkload, WorkloadEnv, insist, rest,
+};
 use super::stage::{self, PRICE};
-use crate::checker::office::{Ask, Claim, Held, Request, Told};
-use clerk::Ward;
+use crate::checker::office::{Ask, Claim, Held, Request, Response};
+use clerk::Managed;
 
 const NAME: &str = "office";
 /// Concurrent callers, not counting clerks.
@@ -64,11 +66,11 @@ struct Shared {
     events: Arc<Events>,
     shard: ShardId,
     /// Accounts and organisations that clerks look after.
-    wards: Mutex<Vec<Ward>>,
+    wards: Mutex<Vec<Managed>>,
 }
 
-pub async fn start(grounds: &Grounds) -> Result<Party, Failed> {
-    open(grounds.record(NAME)?, &grounds.clients, grounds.seed, grounds.until).await
+pub async fn start(env: &WorkloadEnv) -> Result<RunningWorkload, Failed> {
+    open(env.record(NAME)?, &env.clients, env.seed, env.until).await
 }
 
 /// Opens the first event, and runs the office until `until`.
@@ -77,7 +79,7 @@ pub async fn open(
     clients: &[Client],
     seed: u64,
     until: Duration,
-) -> Result<Party, Failed> {
+) -> Result<RunningWorkload, Failed> {
     let mut random = StdRng::seed_from_u64(seed ^ 0x6f66_6669_6365);
     let client = clients.choose(&mut random);
     let client = client.ok_or_else(|| Failed::Other("there is no node".to_owned()))?;
@@ -100,15 +102,20 @@ pub async fn open(
         party::last(
             move |client, deadline| async move { shared.read_last(&client, deadline).await },
         );
-    Ok(Party { record: Some(record), callers, follower: Some(follower), last: Some(last) })
+    Ok(RunningWorkload {
+        record: Some(record),
+        callers,
+        follower: Some(follower),
+        last: Some(last),
+    })
 }
 
-const fn nothing<V>(_: &V, is_first: bool) -> Told {
-    if is_first { Told::Nothing } else { Told::Again }
+const fn nothing<V>(_: &V, is_first: bool) -> Response {
+    if is_first { Response::Nothing } else { Response::Again }
 }
 
 /// Converts a booking from an answer. A repeated answer shows a hold as it was, so its seats are left out.
-fn shown(changed: &Exchanged, is_first: bool) -> Told {
+fn shown(changed: &Exchanged, is_first: bool) -> Response {
     let Exchanged { booking, refund } = changed;
     let owns = match booking.state {
         BookingState::Held
@@ -121,7 +128,7 @@ fn shown(changed: &Exchanged, is_first: bool) -> Told {
         | BookingState::Refunded => false,
     };
     let seats = owns.then(|| booking.seats.clone());
-    Told::Booking(Held { id: booking.id.to_string(), refund: *refund, seats })
+    Response::Booking(Held { id: booking.id.to_string(), refund: *refund, seats })
 }
 
 /// Converts the answer to a change that leads to no refund.
@@ -160,7 +167,7 @@ impl Shared {
         };
         let add = || client.add_promotion(event, promotion.clone(), STAFF, key(12));
         let ask = Ask::Open { prices: vec![PRICE] };
-        self.record.call(event, ask, insist(deadline, add), |()| Told::Nothing).await?;
+        self.record.call(event, ask, insist(deadline, add), |()| Response::Nothing).await?;
         self.events.add(event);
         Ok(())
     }
@@ -220,7 +227,7 @@ impl Caller {
         of: impl Display + Copy,
         request: Request,
         send: impl Fn(Client) -> F,
-        shows: impl Fn(&V, bool) -> Told + Copy,
+        shows: impl Fn(&V, bool) -> Response + Copy,
     ) -> Result<V, Error> {
         let mut tries = 0;
         loop {
@@ -241,8 +248,8 @@ impl Caller {
                     record.call(of, ask, answer, |(value, first)| shows(value, *first)).await
                 }
             });
-            let told = join_all(calls).await.into_iter().reduce(better);
-            match told {
+            let response = join_all(calls).await.into_iter().reduce(better);
+            match response {
                 Some(Ok((value, _))) => return Ok(value),
                 Some(Err(Error::Unknown | Error::Unavailable { .. })) if tries < TRIES_MAX => {
                     tokio::time::sleep(PAUSE).await;
@@ -279,7 +286,7 @@ impl Caller {
     }
 
     /// Sends a request that sets a state of an event. The cluster recognises a repeated one.
-    async fn decree<F: Future<Output = Result<Answered<()>, Error>>>(
+    async fn admin_command<F: Future<Output = Result<Answered<()>, Error>>>(
         &mut self,
         event: EventId,
         (what, claim): (&str, Claim),
@@ -293,7 +300,7 @@ impl Caller {
 
 /// Returns the better outcome of two copies of one request.
 fn better<V>(one: Result<V, Error>, other: Result<V, Error>) -> Result<V, Error> {
-    let rank = |told: &Result<V, Error>| match told {
+    let rank = |response: &Result<V, Error>| match response {
         Ok(_) => 0,
         Err(Error::Refused(_)) => 1,
         Err(Error::Unknown) => 2,

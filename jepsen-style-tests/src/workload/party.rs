@@ -1,7 +1,7 @@
 //! Common parts of the workloads besides the carts: callers on events that are opened one after the other, a record
 //! that all of them write to, and a follower of the feed.
 //!
-//! Owns: starting and ending callers and followers, and writing records. Must not: know what is asked, or judge it.
+//! Owns: starting and ending callers and followers, and writing records. Must not: know what is asked, or check it.
 //!
 //! Invariants:
 //! - A call is recorded with its start and end; failed writes are reported at the end.
@@ -58,7 +58,7 @@ pub enum Failed {
 
 /// Everything that a workload is started with.
 #[derive(Clone, Debug)]
-pub struct Grounds {
+pub struct WorkloadEnv {
     /// One per node, which connects to that node first.
     pub clients: Vec<Client>,
     pub seed: u64,
@@ -76,7 +76,7 @@ pub struct Grounds {
     pub faults: Arc<Mutex<Vec<Fault>>>,
 }
 
-impl Grounds {
+impl WorkloadEnv {
     pub fn record(&self, name: &str) -> std::io::Result<Arc<Record>> {
         Ok(Arc::new(Record::create(&path_of(&self.history, name), self.clock)?))
     }
@@ -262,7 +262,7 @@ where
 }
 
 /// A running workload.
-pub struct Party {
+pub struct RunningWorkload {
     /// `None` if the workload writes a record in another format.
     pub record: Option<Arc<Record>>,
     pub callers: JoinSet<()>,
@@ -270,13 +270,13 @@ pub struct Party {
     pub last: Option<Last>,
 }
 
-impl std::fmt::Debug for Party {
+impl std::fmt::Debug for RunningWorkload {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Party").field("record", &self.record).finish_non_exhaustive()
     }
 }
 
-impl Party {
+impl RunningWorkload {
     /// Waits until all callers have gone.
     pub async fn leave(&mut self) -> Result<(), tokio::task::JoinError> {
         while let Some(ended) = self.callers.join_next().await {

@@ -1,6 +1,6 @@
 //! Users who come to a waiting room, some over HTTP, are drawn or stand in line, and hold while they have a pass.
 //!
-//! Owns: what they ask, and its record in `history.queue.jsonl`. Must not: judge answers.
+//! Owns: what they ask, and its record in `history.queue.jsonl`. Must not: check answers.
 //!
 //! Invariants:
 //! - Every caller is a user of its own, who asks one thing at a time.
@@ -12,7 +12,7 @@ use std::time::Duration;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use rowlock_client::queue::{
-    Admission, QueueChange, QueuePhase, QueuePlace, QueueRules, QueueStanding as Told,
+    Admission, QueueChange, QueuePhase, QueuePlace, QueueRules, QueueStanding as Response,
 };
 use rowlock_client::types::{Booking, Change as Fed, ChangeKind, ErrorCode, ShardId};
 use rowlock_client::{Client, Error};
@@ -21,7 +21,9 @@ use sha2::{Digest as _, Sha256};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::party::{Events, Failed, Follower, Grounds, PAUSE, Party, Record, insist, last, rest};
+use super::party::{
+    Events, Failed, Follower, PAUSE, Record, RunningWorkload, WorkloadEnv, insist, last, rest,
+};
 use super::pay::buy;
 use super::shop::{Shop, Wanted};
 use super::stage;
@@ -55,10 +57,10 @@ struct Shared {
 }
 
 /// Opens the first event and lets the users in.
-pub async fn start(grounds: &Grounds, web: &Arc<Web>) -> Result<Party, Failed> {
-    let mut random = StdRng::seed_from_u64(grounds.seed ^ 0x7175_6575_6500);
-    let (client, shard) = grounds.somewhere(&mut random)?;
-    let (record, events) = (grounds.record(NAME)?, Arc::new(Events::default()));
+pub async fn start(env: &WorkloadEnv, web: &Arc<Web>) -> Result<RunningWorkload, Failed> {
+    let mut random = StdRng::seed_from_u64(env.seed ^ 0x7175_6575_6500);
+    let (client, shard) = env.somewhere(&mut random)?;
+    let (record, events) = (env.record(NAME)?, Arc::new(Events::default()));
     let known = Arc::clone(&events);
     let follower = Follower::start(client, shard, &record, move |change| picked(change, &known));
     let shared = Arc::new(Shared { record: Arc::clone(&record), events, shard });
@@ -68,20 +70,25 @@ pub async fn start(grounds: &Grounds, web: &Arc<Web>) -> Result<Party, Failed> {
         client: client.clone(),
         random: StdRng::seed_from_u64(random.random()),
     };
-    callers.spawn(organiser.run(grounds.until));
-    for (number, client) in (0..CALLERS).zip(grounds.clients.iter().cycle()) {
+    callers.spawn(organiser.run(env.until));
+    for (number, client) in (0..CALLERS).zip(env.clients.iter().cycle()) {
         let caller = Caller {
             shared: Arc::clone(&shared),
             shop: Shop::of(number, client, web),
             client: client.clone(),
-            home: grounds.clock.at(grounds.until),
+            home: env.clock.at(env.until),
             random: StdRng::seed_from_u64(random.random()),
         };
         callers.spawn(caller.run());
     }
     let last =
         last(move |client, deadline| async move { shared.read_last(&client, deadline).await });
-    Ok(Party { record: Some(record), callers, follower: Some(follower), last: Some(last) })
+    Ok(RunningWorkload {
+        record: Some(record),
+        callers,
+        follower: Some(follower),
+        last: Some(last),
+    })
 }
 
 /// Returns the part of a change that concerns the waiting rooms.
@@ -126,11 +133,11 @@ fn picked(change: &Fed, events: &Events) -> Vec<(EventId, Change)> {
 
 fn place(place: &QueuePlace) -> Option<Place> {
     let standing = match place.standing {
-        Told::InDraw => Standing::InDraw,
-        Told::Waiting => Standing::Waiting,
-        Told::Admitted => Standing::Admitted,
-        Told::Over => Standing::Over,
-        Told::Left => Standing::Left,
+        Response::InDraw => Standing::InDraw,
+        Response::Waiting => Standing::Waiting,
+        Response::Admitted => Standing::Admitted,
+        Response::Over => Standing::Over,
+        Response::Left => Standing::Left,
     };
     Some(Place { entry: place.entry, standing, position: place.position })
 }
@@ -357,10 +364,12 @@ impl Caller {
             let ask = Ask::Look { user: user.to_string() };
             let looked = self.shop.queue_place(event, user);
             match self.shared.record.call_by(self.shop.way(), event, ask, looked, place).await {
-                Ok(found) if found.standing == Told::Admitted => {
+                Ok(found) if found.standing == Response::Admitted => {
                     return self.take_turn(event, user).await;
                 }
-                Ok(found) if matches!(found.standing, Told::Over | Told::Left) => return Ok(()),
+                Ok(found) if matches!(found.standing, Response::Over | Response::Left) => {
+                    return Ok(());
+                }
                 Ok(_) | Err(_) => tokio::time::sleep(LOOK_EVERY).await,
             }
         }
@@ -382,7 +391,7 @@ impl Caller {
                     self.leave(event, user).await?;
                 }
             }
-            // The hold lapses, and the pass runs out.
+            // The hold expires, and the pass runs out.
             _ => {}
         }
         Ok(())

@@ -2,9 +2,9 @@
 //! one seat at a time.
 //!
 //! Owns: the callers, and the record in `history.seat-register.jsonl`, in the format of the run's own history. Must
-//! not: judge answers.
+//! not: check answers.
 //!
-//! Invariant: no operation but the last reads is about more than one seat, so that each seat can be judged
+//! Invariant: no operation but the last reads is about more than one seat, so that each seat can be checked
 //! by itself.
 
 use std::sync::Arc;
@@ -16,9 +16,9 @@ use rand::{RngExt, SeedableRng};
 use tokio::task::JoinSet;
 
 use super::choice::Workload;
-use super::party::{Failed, Grounds, Party, last};
+use super::party::{Failed, RunningWorkload, WorkloadEnv, last};
 use super::stage::{Bounds, HOLDS_END, Stages, UNKNOWNS_MAX};
-use super::{Manners, Shared, Worker, final_read};
+use super::{CallerProfile, Shared, Worker, final_read};
 use crate::checker::record::path_of;
 use crate::recorder::Recorder;
 
@@ -27,28 +27,28 @@ const CALLERS: u32 = 10;
 const PACE: Duration = Duration::from_millis(60);
 /// About 150 operations a seat.
 const BOUNDS: Bounds = Bounds { operations: 1_200, unknowns: UNKNOWNS_MAX, open: 1, seats: 8 };
-/// Most holds are released at once: one that is left to lapse blocks its seat for seconds.
-const MANNERS: Manners = Manners { seats_max: 1, sent_max: 1, left_alone: 0.02 };
+/// Most holds are released at once: one that is left to expire blocks its seat for seconds.
+const PROFILE: CallerProfile = CallerProfile { seats_max: 1, sent_max: 1, left_alone: 0.02 };
 
 /// Opens the first event, and lets the callers in.
-pub async fn start(grounds: &Grounds) -> Result<Party, Failed> {
-    let mut random = StdRng::seed_from_u64(grounds.seed ^ 0x7265_6769_7374_6572);
-    let path = path_of(&grounds.history, Workload::SeatRegister.as_str());
-    let recorder = Recorder::create(&path, grounds.clock);
+pub async fn start(env: &WorkloadEnv) -> Result<RunningWorkload, Failed> {
+    let mut random = StdRng::seed_from_u64(env.seed ^ 0x7265_6769_7374_6572);
+    let path = path_of(&env.history, Workload::SeatRegister.as_str());
+    let recorder = Recorder::create(&path, env.clock);
     let recorder = recorder.map_err(|error| Failed::Other(error.to_string()))?;
-    let client = grounds.clients.first();
+    let client = env.clients.first();
     let client = client.ok_or_else(|| Failed::Other("there is no node".to_owned()))?;
     let shared = Arc::new(Shared {
         recorder,
         stages: Stages::prepare(client, BOUNDS, &mut || random.random()).await?,
-        manners: MANNERS,
+        profile: PROFILE,
         processes: AtomicU64::new(0),
         pace: PACE,
-        until: grounds.until,
+        until: env.until,
     });
     let mut callers = JoinSet::new();
     for _ in 0..CALLERS {
-        let worker = Worker::new(Arc::clone(&shared), grounds.clients.clone(), random.random());
+        let worker = Worker::new(Arc::clone(&shared), env.clients.clone(), random.random());
         callers.spawn(worker.run());
     }
     let last = last(move |client, deadline| async move {
@@ -59,5 +59,5 @@ pub async fn start(grounds: &Grounds) -> Result<Party, Failed> {
         let shared = shared.map_err(|_| Failed::Other("a caller is left".to_owned()))?;
         shared.recorder.finish().map_err(|error| Failed::Other(error.to_string()))
     });
-    Ok(Party { record: None, callers, follower: None, last: Some(last) })
+    Ok(RunningWorkload { record: None, callers, follower: None, last: Some(last) })
 }

@@ -1,7 +1,7 @@
 //! One interface for callers' requests: to the cluster by the client crate, or to any API server over HTTP.
 //!
 //! Owns: the same calls for both, and the conversion of HTTP answers to the client's types. Must not: record, or
-//! judge.
+//! check.
 //!
 //! Invariants:
 //! - A user is the same at both: its id is the subject of its token.
@@ -75,9 +75,9 @@ fn ask<T: Send + 'static>(
     Box::pin(async move {
         let (subject, key) = (user.to_string(), key.to_string());
         let ask = Ask { method, path, subject: &subject, role: Role::Customer, key, body };
-        let told = heard(web.ask_next(&ask).await)?;
-        let value = read(&told.value, user).ok_or(Error::Unknown)?;
-        Ok(Answered { value, at: told.at })
+        let response = heard(web.ask_next(&ask).await)?;
+        let value = read(&response.value, user).ok_or(Error::Unknown)?;
+        Ok(Answered { value, at: response.at })
     })
 }
 
@@ -346,24 +346,24 @@ mod tests {
     const AT: history::Position =
         history::Position { shard: 1, term: 2, index: 3, revision: 4, log_time_ms: 5 };
 
-    fn told(end: End<Value>, at: Option<history::Position>) -> Result<Answered<Value>, Error> {
+    fn response(end: End<Value>, at: Option<history::Position>) -> Result<Answered<Value>, Error> {
         heard(Answer { end, problem: Value::Null, at })
     }
 
     #[test]
-    fn a_server_is_heard_as_the_cluster_is() {
-        let done = told(End::Done(json!(7)), Some(AT)).unwrap();
+    fn http_answers_convert_to_client_types() {
+        let done = response(End::Done(json!(7)), Some(AT)).unwrap();
         assert_eq!((done.value, history::Position::from(done.at)), (json!(7), AT));
-        let refused = told(End::Refused("seat-taken".to_owned()), Some(AT)).unwrap_err();
+        let refused = response(End::Refused("seat-taken".to_owned()), Some(AT)).unwrap_err();
         assert_eq!(refused.code(), Some(ErrorCode::SeatTaken));
-        let nothing = told(End::Undecided, None);
+        let nothing = response(End::Undecided, None);
         assert!(matches!(nothing, Err(Error::Unavailable { .. })), "{nothing:?}");
-        assert_eq!(told(End::Unknown, None), Err(Error::Unknown));
+        assert_eq!(response(End::Unknown, None), Err(Error::Unknown));
     }
 
     #[test]
-    fn what_a_server_does_not_say_for_sure_is_unknown() {
-        assert_eq!(told(End::Done(json!(7)), None), Err(Error::Unknown), "it says not where");
-        assert_eq!(told(End::Refused("no code".to_owned()), Some(AT)), Err(Error::Unknown));
+    fn ambiguous_http_answer_is_unknown() {
+        assert_eq!(response(End::Done(json!(7)), None), Err(Error::Unknown), "it says not where");
+        assert_eq!(response(End::Refused("no code".to_owned()), Some(AT)), Err(Error::Unknown));
     }
 }

@@ -1,11 +1,11 @@
-//! Users who buy, return and transfer tickets for events of all shards, some over HTTP, and the keepers of their
+//! Users who buy, return and transfer tickets for events of all shards, some over HTTP, and the updaters of their
 //! lists.
 //!
-//! Owns: what users ask, the keepers' deaths, and the record in `history.user-list.jsonl`. Must not:
-//! judge the lists.
+//! Owns: what users ask, the updaters' deaths, and the record in `history.user-list.jsonl`. Must not:
+//! check the lists.
 //!
-//! Invariant: for each shard two keepers compete for its lease at any time, and either may stop at any moment without
-//! releasing it. When all users have finished, one keeper stays. API servers compete for the leases too, and die as
+//! Invariant: for each shard two updaters compete for its lease at any time, and either may stop at any moment without
+//! releasing it. When all users have finished, one updater stays. API servers compete for the leases too, and die as
 //! well if that is among the faults.
 
 use std::collections::BTreeMap;
@@ -23,7 +23,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::booking_state;
-use super::party::{Events, Failed, Grounds, PAUSE, Party, Record, last, rest};
+use super::party::{Events, Failed, PAUSE, Record, RunningWorkload, WorkloadEnv, last, rest};
 use super::pay::{buy, refund};
 use super::shop::{Shop, Wanted};
 use super::stage;
@@ -31,18 +31,18 @@ use super::web::Web;
 use crate::checker::deadline::APPEAR_MAX;
 use crate::checker::deadline::Way;
 use crate::checker::record::{Call, End, Line};
-use crate::checker::user_list::{Ask, Booking, Row, Told, differences};
+use crate::checker::user_list::{Ask, Booking, Response, Row, differences};
 
 const NAME: &str = "user-list";
 const USERS: usize = 24;
 const CALLERS: u64 = 8;
 const SEATS: u32 = 60;
-const KEEPERS_PER_SHARD: u32 = 2;
-/// Lifetime of a keeper.
+const UPDATERS_PER_SHARD: u32 = 2;
+/// Lifetime of an updater.
 const KEEPS_MS: std::ops::Range<u64> = 2_000..40_000;
 const PACE_MS: std::ops::Range<u64> = 50..400;
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// Timeout for the lists to match the bookings. The lease of a dead keeper lasts twenty seconds, and its work is done
+/// Timeout for the lists to match the bookings. The lease of a dead updater lasts twenty seconds, and its work is done
 /// only after that.
 const EQUAL_MAX: Duration = Duration::from_secs(90);
 const PAGE: u32 = 200;
@@ -56,52 +56,52 @@ struct Shared {
     lags: Mutex<Vec<Duration>>,
 }
 
-/// Opens an event in each shard, and lets keepers and users in.
-pub async fn start(grounds: &Grounds, web: &Arc<Web>) -> Result<Party, Failed> {
-    let mut random = StdRng::seed_from_u64(grounds.seed ^ 0x7573_6572_6c69_7374);
-    let client = grounds.clients.first().cloned();
+/// Opens an event in each shard, and lets updaters and users in.
+pub async fn start(env: &WorkloadEnv, web: &Arc<Web>) -> Result<RunningWorkload, Failed> {
+    let mut random = StdRng::seed_from_u64(env.seed ^ 0x7573_6572_6c69_7374);
+    let client = env.clients.first().cloned();
     let client = client.ok_or_else(|| Failed::Other("there is no node".to_owned()))?;
-    let record = grounds.record(NAME)?;
+    let record = env.record(NAME)?;
     let shared = Arc::new(Shared {
         record: Arc::clone(&record),
         events: Events::default(),
         users: (0..USERS).map(|_| UserId(random.random())).collect(),
         lags: Mutex::default(),
     });
-    let (mut callers, mut keepers) = (JoinSet::new(), JoinSet::new());
+    let (mut callers, mut updaters) = (JoinSet::new(), JoinSet::new());
     for shard in (0..client.shard_count()).map(ShardId) {
         let event = stage::id_in(&client, shard, || random.random());
         shared.events.add(stage::publish(&client, &stage::plain_map(SEATS), event.0).await?);
-        for (_, client) in (0..KEEPERS_PER_SHARD).zip(grounds.clients.iter().cycle()) {
+        for (_, client) in (0..UPDATERS_PER_SHARD).zip(env.clients.iter().cycle()) {
             let random = StdRng::seed_from_u64(random.random());
-            keepers.spawn(keep(client.clone(), shard, random));
+            updaters.spawn(keep(client.clone(), shard, random));
         }
     }
-    for (number, client) in (0..CALLERS).zip(grounds.clients.iter().cycle()) {
+    for (number, client) in (0..CALLERS).zip(env.clients.iter().cycle()) {
         let caller = Caller {
             shared: Arc::clone(&shared),
             shop: Shop::of(number, client, web),
             client: client.clone(),
             random: StdRng::seed_from_u64(random.random()),
         };
-        callers.spawn(caller.run(grounds.until));
+        callers.spawn(caller.run(env.until));
     }
     let last = last(move |client, _| async move {
-        let mut keepers = keepers;
-        // Keepers that go on dying may leave the lists behind for as long as anybody waits for them.
-        keepers.shutdown().await;
+        let mut updaters = updaters;
+        // Updaters that go on dying may leave the lists behind for as long as anybody waits for them.
+        updaters.shutdown().await;
         for shard in (0..client.shard_count()).map(ShardId) {
-            keepers.spawn(stay(client.clone(), shard));
+            updaters.spawn(stay(client.clone(), shard));
         }
         let read = shared.read_last(&client).await;
         // Nothing may write any more, since replicas are compared next.
-        keepers.shutdown().await;
+        updaters.shutdown().await;
         read
     });
-    Ok(Party { record: Some(record), callers, follower: None, last: Some(last) })
+    Ok(RunningWorkload { record: Some(record), callers, follower: None, last: Some(last) })
 }
 
-/// Runs one keeper after the other. Each stops without releasing its lease.
+/// Runs one updater after the other. Each stops without releasing its lease.
 async fn keep(client: Client, shard: ShardId, mut random: StdRng) {
     loop {
         let holder = format!("keeper-{:016x}", random.random::<u64>());
@@ -112,7 +112,7 @@ async fn keep(client: Client, shard: ShardId, mut random: StdRng) {
     }
 }
 
-/// Runs the keeper that stays.
+/// Runs the updater that stays.
 async fn stay(client: Client, shard: ShardId) {
     Box::pin(client.keep_user_lists(shard, "who-stays", std::future::pending())).await;
 }
@@ -130,7 +130,7 @@ impl Shared {
         }
     }
 
-    async fn everything(&self, client: &Client) -> Result<Told, Error> {
+    async fn everything(&self, client: &Client) -> Result<Response, Error> {
         let mut bookings = Vec::new();
         for event in self.events.all() {
             bookings.extend(client.all_bookings(event).await?.iter().map(booking));
@@ -140,19 +140,19 @@ impl Shared {
             let rows = self.list(client, user).await?;
             lists.insert(user.to_string(), rows.into_iter().map(row).collect());
         }
-        Ok(Told::Last { bookings, lists })
+        Ok(Response::Last { bookings, lists })
     }
 
     /// Waits until all lists match the bookings, and records both.
     async fn read_last(&self, client: &Client) -> Result<(), Failed> {
         let (start_ns, began) = (self.record.clock().now_ns(), Instant::now());
-        let told = loop {
+        let response = loop {
             let is_late = began.elapsed() >= EQUAL_MAX;
             match self.everything(client).await {
-                Ok(Told::Last { bookings, lists })
+                Ok(Response::Last { bookings, lists })
                     if is_late || differences(&bookings, &lists).is_empty() =>
                 {
-                    break Told::Last { bookings, lists };
+                    break Response::Last { bookings, lists };
                 }
                 Err(error) if is_late => return Err(error.into()),
                 Ok(_) | Err(_) => tokio::time::sleep(5 * PAUSE).await,
@@ -162,11 +162,11 @@ impl Shared {
         lags.sort_unstable();
         let (median, longest) = (lags.get(lags.len() / 2), lags.last());
         tracing::info!(?median, ?longest, equal = ?began.elapsed(), "lists of users");
-        self.write("all", Ask::Last, End::Done(told), start_ns);
+        self.write("all", Ask::Last, End::Done(response), start_ns);
         Ok(())
     }
 
-    fn write(&self, of: &str, ask: Ask, end: End<Told>, start_ns: u64) {
+    fn write(&self, of: &str, ask: Ask, end: End<Response>, start_ns: u64) {
         let (of, end_ns, at) = (of.to_owned(), self.record.clock().now_ns(), None);
         self.record.write(&Line::<_, _, ()>::Call(Call {
             of,
@@ -253,7 +253,7 @@ impl Caller {
             50..80 => {
                 self.shop.release(held.id, user, RequestKey(key.0 ^ 1)).await?;
             }
-            // Left to lapse.
+            // Left to expire.
             _ => {}
         }
         Ok(())
@@ -266,7 +266,7 @@ impl Caller {
         while began.elapsed() < APPEAR_MAX {
             let sold = self.shop.sold(user).await;
             if sold.is_ok_and(|sold| sold.value.contains(&booking)) {
-                end = End::Done(Told::Nothing);
+                end = End::Done(Response::Nothing);
                 let mut lags = self.shared.lags.lock().unwrap_or_else(PoisonError::into_inner);
                 lags.push(began.elapsed());
                 break;

@@ -1,6 +1,6 @@
 //! Buyers of a sold-out event, and users on its waitlist, who wait for places that buyers give back. Some use HTTP.
 //!
-//! Owns: what they ask, and its record in `history.waitlist.jsonl`. Must not: judge answers.
+//! Owns: what they ask, and its record in `history.waitlist.jsonl`. Must not: check answers.
 //!
 //! Invariants:
 //! - Every caller is a user of its own, so that an entry names who joined.
@@ -18,7 +18,9 @@ use rowlock_proto::{BookingId, EventId, RequestKey, UserId};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::party::{Events, Failed, Follower, Grounds, Party, Record, insist, last, rest};
+use super::party::{
+    Events, Failed, Follower, Record, RunningWorkload, WorkloadEnv, insist, last, rest,
+};
 use super::pay::buy;
 use super::shop::{Shop, Wanted};
 use super::stage;
@@ -49,10 +51,10 @@ struct Shared {
 }
 
 /// Opens the first event and lets the callers in.
-pub async fn start(grounds: &Grounds, web: &Arc<Web>) -> Result<Party, Failed> {
-    let mut random = StdRng::seed_from_u64(grounds.seed ^ 0x7761_6974_0000);
-    let (client, shard) = grounds.somewhere(&mut random)?;
-    let (record, events) = (grounds.record(NAME)?, Arc::new(Events::default()));
+pub async fn start(env: &WorkloadEnv, web: &Arc<Web>) -> Result<RunningWorkload, Failed> {
+    let mut random = StdRng::seed_from_u64(env.seed ^ 0x7761_6974_0000);
+    let (client, shard) = env.somewhere(&mut random)?;
+    let (record, events) = (env.record(NAME)?, Arc::new(Events::default()));
     let known = Arc::clone(&events);
     let pick = move |change: &Fed| picked(change, &known);
     let follower = Follower::start(client, shard, &record, pick);
@@ -60,19 +62,24 @@ pub async fn start(grounds: &Grounds, web: &Arc<Web>) -> Result<Party, Failed> {
         Arc::new(Shared { record: Arc::clone(&record), events: Arc::clone(&events), shard });
     shared.open(client, &mut random).await?;
     let mut callers = JoinSet::new();
-    for (number, client) in (0..CALLERS).zip(grounds.clients.iter().cycle()) {
+    for (number, client) in (0..CALLERS).zip(env.clients.iter().cycle()) {
         let caller = Caller {
             shared: Arc::clone(&shared),
             shop: Shop::of(number, client, web),
             client: client.clone(),
-            home: grounds.clock.at(grounds.until),
+            home: env.clock.at(env.until),
             random: StdRng::seed_from_u64(random.random()),
         };
         callers.spawn(caller.run());
     }
     let last =
         last(move |client, deadline| async move { shared.read_last(&client, deadline).await });
-    Ok(Party { record: Some(record), callers, follower: Some(follower), last: Some(last) })
+    Ok(RunningWorkload {
+        record: Some(record),
+        callers,
+        follower: Some(follower),
+        last: Some(last),
+    })
 }
 
 /// Returns the parts of a change that concern the waitlists.
@@ -210,7 +217,7 @@ impl Caller {
         }
     }
 
-    /// Few buyers pay, many give back, and some let the hold lapse, so that places become free again.
+    /// Few buyers pay, many give back, and some let the hold expire, so that places become free again.
     async fn decide(
         &mut self,
         held: Booking,

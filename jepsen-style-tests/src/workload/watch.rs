@@ -1,7 +1,7 @@
 //! Followers of the change feed: for each shard one that stays and, in runs that test the feed, one that comes and
 //! goes.
 //!
-//! Owns: the record of what followers received, in `history.feed.jsonl`. Must not: judge it.
+//! Owns: the record of what followers received, in `history.feed.jsonl`. Must not: check it.
 //!
 //! Invariant: followers stay until they have received the last revision, or their time is up.
 

@@ -61,11 +61,11 @@ impl Answer {
         Self { end, problem: Value::Null, at: None }
     }
 
-    fn of(status: StatusCode, told: Value, at: Option<Position>) -> Self {
+    fn of(status: StatusCode, response: Value, at: Option<Position>) -> Self {
         if status.is_success() {
-            return Self { end: End::Done(told), problem: Value::Null, at };
+            return Self { end: End::Done(response), problem: Value::Null, at };
         }
-        let code = told["code"].as_str().unwrap_or("no code");
+        let code = response["code"].as_str().unwrap_or("no code");
         // These codes say that nothing was done. If a server says so falsely, the checkers find it.
         let nothing = [ErrorCode::Unavailable, ErrorCode::Overloaded, ErrorCode::RateLimited];
         let end = if nothing.iter().any(|said| said.as_str() == code) {
@@ -75,7 +75,7 @@ impl Answer {
         } else {
             End::Unknown
         };
-        Self { end, problem: told, at }
+        Self { end, problem: response, at }
     }
 }
 
@@ -107,8 +107,8 @@ impl Web {
         match self.http.exchange(request, ANSWER_MAX).await {
             Ok(answer) => {
                 let at = position(answer.headers()).map(Position::from);
-                let told = serde_json::from_slice(answer.body()).unwrap_or_default();
-                Answer::of(answer.status(), told, at)
+                let response = serde_json::from_slice(answer.body()).unwrap_or_default();
+                Answer::of(answer.status(), response, at)
             }
             // No server was reached, so nothing was done.
             Err(Error::Unreached(_)) => Answer::without_words(End::Undecided),
@@ -121,7 +121,7 @@ impl Web {
         self.ask(self.turn.fetch_add(1, Ordering::Relaxed), ask).await
     }
 
-    /// Delivers a notice of the payment provider. Returns true if the server accepted it.
+    /// Delivers a webhook of the payment provider. Returns true if the server accepted it.
     pub async fn notify(&self, server: usize, signature: &str, body: &str) -> bool {
         let Some(server) = self.servers.get(server % self.servers.len().max(1)) else {
             return false;

@@ -1,7 +1,6 @@
 //! Carts over HTTP: callers who hold, pay, give back, look and read through API servers.
-//!
-//! Owns: what is asked, and its record in `history.web.jsonl`, in the format of the run's own history. Must not: judge
-//! answers.
+//! Owns: what is asked, and its record in `history.web.jsonl`, in the format of the run's own history. Must not:
+//! check answers.
 //!
 //! Invariants:
 //! - Each hold has an owner and a key of its own, so a booking at the end names its request.
@@ -24,7 +23,7 @@ use serde_json::{Value as Json, json};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::party::{Failed, Grounds, rest};
+use super::party::{Failed, WorkloadEnv, rest};
 use super::stage::{Bounds, HOLD_TTL_MS, SEATS, Stage, Stages};
 use super::web::{Answer, Ask, Web, words};
 use super::{booking_state, final_read};
@@ -56,20 +55,20 @@ pub(super) struct Carts(Arc<Shared>);
 impl Carts {
     /// Opens the first events, and lets the callers in.
     pub(super) async fn start(
-        grounds: &Grounds,
+        env: &WorkloadEnv,
         web: &Arc<Web>,
         path: &Path,
         callers: &mut JoinSet<()>,
     ) -> Result<Self, Failed> {
-        let mut random = StdRng::seed_from_u64(grounds.seed ^ 0x7765_6263_6172_7400);
-        let recorder = Recorder::create(path, grounds.clock);
+        let mut random = StdRng::seed_from_u64(env.seed ^ 0x7765_6263_6172_7400);
+        let recorder = Recorder::create(path, env.clock);
         let recorder = recorder.map_err(|error| Failed::Other(error.to_string()))?;
-        let client = grounds.clients.first();
+        let client = env.clients.first();
         let client = client.ok_or_else(|| Failed::Other("there is no node".to_owned()))?;
         let stages = Stages::prepare(client, BOUNDS, &mut || random.random()).await?;
         let (processes, web) = (AtomicU64::new(0), Arc::clone(web));
         let shared = Arc::new(Shared { recorder, stages, processes, web });
-        for (_, client) in (0..CALLERS).zip(grounds.clients.iter().cycle()) {
+        for (_, client) in (0..CALLERS).zip(env.clients.iter().cycle()) {
             let caller = Caller {
                 shared: Arc::clone(&shared),
                 client: client.clone(),
@@ -77,7 +76,7 @@ impl Carts {
                 process: shared.processes.fetch_add(1, Ordering::Relaxed),
                 holds: Vec::new(),
             };
-            callers.spawn(caller.run(grounds.until));
+            callers.spawn(caller.run(env.until));
         }
         Ok(Self(shared))
     }
@@ -160,12 +159,12 @@ impl Caller {
             let ids = ids.as_array().into_iter().flatten().filter_map(Json::as_str);
             ids.filter_map(|id| id.parse::<SeatId>().ok()?.index_in(stage.event)).collect()
         };
-        let is_sure = end.done().is_some_and(|told| shows(told, &mut value));
-        let told = match end {
-            End::Done(told) if is_sure => {
+        let is_sure = end.done().is_some_and(|response| shows(response, &mut value));
+        let response = match end {
+            End::Done(response) if is_sure => {
                 stage.end(false);
                 record(self.process, Kind::Ok, value, at);
-                return Some(told);
+                return Some(response);
             }
             End::Refused(code) if MODELLED.contains(&code.as_str()) => {
                 value.taken = taken(&problem["seatIds"]);
@@ -177,9 +176,9 @@ impl Caller {
             End::Undecided => Kind::Fail,
             End::Done(_) | End::Refused(_) | End::Unknown => Kind::Info,
         };
-        stage.end(told == Kind::Info);
-        record(self.process, told, value, at.filter(|_| told == Kind::Fail));
-        if told == Kind::Info {
+        stage.end(response == Kind::Info);
+        record(self.process, response, value, at.filter(|_| response == Kind::Fail));
+        if response == Kind::Info {
             self.process = self.shared.processes.fetch_add(1, Ordering::Relaxed);
         }
         None
@@ -207,18 +206,18 @@ impl Caller {
             key,
             body: Some(json!({"eventId": stage.event.to_string(), "seatIds": ids})),
         };
-        let shows = |told: &Json, value: &mut Value| {
-            value.booking = told["bookingId"].as_str().map(str::to_owned);
+        let shows = |response: &Json, value: &mut Value| {
+            value.booking = response["bookingId"].as_str().map(str::to_owned);
             value.booking.is_some()
         };
-        let mut told = self.ask(&stage, Function::Hold, value.clone(), &ask, shows).await;
-        if told.is_none() && self.random.random_bool(0.3) {
+        let mut response = self.ask(&stage, Function::Hold, value.clone(), &ask, shows).await;
+        if response.is_none() && self.random.random_bool(0.3) {
             // Repeats the request at any server: it must have one effect and one answer.
-            told = self.ask(&stage, Function::Hold, value, &ask, shows).await;
+            response = self.ask(&stage, Function::Hold, value, &ask, shows).await;
         }
-        let Some(told) = told else { return };
-        let booking = told["bookingId"].as_str().unwrap_or_default().to_owned();
-        let total = told["totalAmount"].clone();
+        let Some(response) = response else { return };
+        let booking = response["bookingId"].as_str().unwrap_or_default().to_owned();
+        let total = response["totalAmount"].clone();
         self.holds.push(Hold { stage, subject, booking, seats, total });
     }
 
@@ -231,7 +230,7 @@ impl Caller {
             key: self.number(),
             body: None,
         };
-        let shows = |told: &Json, value: &mut Value| {
+        let shows = |response: &Json, value: &mut Value| {
             let state = |seat: &Json| match seat["status"].as_str()? {
                 "AVAILABLE" => Some(SeatState::Available),
                 "RESERVED" => Some(SeatState::Held),
@@ -239,7 +238,7 @@ impl Caller {
                 "BLOCKED" => Some(SeatState::Blocked),
                 _ => None,
             };
-            let seats = told["seats"].as_array().into_iter().flatten();
+            let seats = response["seats"].as_array().into_iter().flatten();
             let states: Vec<SeatState> = seats.filter_map(state).collect();
             value.seats = (0..).take(states.len()).collect();
             value.state = Some(Observed::Seats(states));
@@ -273,13 +272,13 @@ impl Caller {
             key,
             body: None,
         };
-        let shows = |told: &Json, value: &mut Value| {
-            let state = words::state(told).map(booking_state);
+        let shows = |response: &Json, value: &mut Value| {
+            let state = words::state(response).map(booking_state);
             value.state = state.map(Observed::Booking);
             state.is_some()
         };
-        let told = self.ask(&hold.stage, Function::Expire, value, &ask, shows).await;
-        if told.is_none_or(|told| told["status"] == "PENDING") {
+        let response = self.ask(&hold.stage, Function::Expire, value, &ask, shows).await;
+        if response.is_none_or(|response| response["status"] == "PENDING") {
             self.holds.push(hold);
         }
     }
@@ -295,9 +294,9 @@ impl Caller {
             key,
             body: Some(json!({"paymentMethodId": "pm_card_visa", "amount": hold.total})),
         };
-        let shows = |told: &Json, value: &mut Value| {
+        let shows = |response: &Json, value: &mut Value| {
             value.state = Some(Observed::Booking(BookingState::Confirmed));
-            told["status"] == "CONFIRMED"
+            response["status"] == "CONFIRMED"
         };
         self.ask(&hold.stage, Function::Confirm, value, &ask, shows).await;
     }

@@ -1,5 +1,5 @@
 //! Brute-force checker for short histories, as a second opinion. It tries every order, against a model that is
-//! independent of the checker's. Here lapses are separate operations, which may happen or not.
+//! independent of the checker's. Here expiries are separate operations, which may happen or not.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +28,7 @@ pub(crate) enum Item<'a> {
     Lapse(&'a str),
 }
 
-/// An operation or a lapse at some moment of a span, or, if the span has no end, perhaps never.
+/// An operation or an expiry at some moment of a span, or, if the span has no end, perhaps never.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Slot<'a> {
     pub(crate) from: u64,
@@ -36,12 +36,12 @@ pub(crate) struct Slot<'a> {
     pub(crate) item: Item<'a>,
 }
 
-/// True if some order of the operations, and of lapses, explains every answer.
+/// True if some order of the operations, and of expiries, explains every answer.
 pub(crate) fn explained(operations: &[Operation]) -> bool {
     place(&slots(operations), &mut BTreeSet::new(), &World::default())
 }
 
-/// The operations that can have changed or seen something, and the lapses that may come between them.
+/// The operations that can have changed or seen something, and the expiries that may come between them.
 pub(crate) fn slots(operations: &[Operation]) -> Vec<Slot<'_>> {
     let mut slots: Vec<Slot<'_>> = Vec::new();
     let mut due: BTreeMap<&str, u64> = BTreeMap::new();
@@ -94,7 +94,7 @@ impl World {
     pub(crate) fn take(&mut self, item: Item<'_>) -> bool {
         match item {
             Item::Op(operation) => self.answer(operation),
-            Item::Lapse(owner) => self.lapse(owner),
+            Item::Lapse(owner) => self.expire(owner),
         }
     }
 
@@ -103,7 +103,7 @@ impl World {
         self.seats.retain(|_, holder| holder != owner);
     }
 
-    fn lapse(&mut self, owner: &str) -> bool {
+    fn expire(&mut self, owner: &str) -> bool {
         let held = self.stages.get(owner) == Some(&Stage::Held);
         if held {
             self.end(owner, Stage::Lapsed);

@@ -4,7 +4,7 @@ use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 static MACHINE: RwLock<()> = RwLock::new(());
 
-/// Lock for tests that run real processes and judge the timing of their answers.
+/// Lock for tests that run real processes and check the timing of their answers.
 pub(crate) fn alone() -> RwLockWriteGuard<'static, ()> {
     // A failed test leaves no broken state behind.
     MACHINE.write().unwrap_or_else(PoisonError::into_inner)

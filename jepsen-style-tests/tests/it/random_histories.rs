@@ -53,7 +53,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 
 /// Outcome of one owner's request.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Fate {
+enum Delivery {
     Held { until: u64 },
     Sold,
     Released,
@@ -64,7 +64,7 @@ enum Fate {
 struct Asked {
     seats: Vec<u32>,
     taken: Vec<u32>,
-    fate: Option<Fate>,
+    delivery: Option<Delivery>,
 }
 
 /// Runs the steps on an honest event, and returns them with its answers.
@@ -77,8 +77,8 @@ fn play(steps: &[Step]) -> Script {
     for step in steps {
         now += step.pause;
         for asked in asked.iter_mut().flatten() {
-            if matches!(asked.fate, Some(Fate::Held { until }) if until <= now) {
-                asked.fate = Some(Fate::Lapsed);
+            if matches!(asked.delivery, Some(Delivery::Held { until }) if until <= now) {
+                asked.delivery = Some(Delivery::Lapsed);
             }
         }
         let (from, to) = (now - step.before, now + step.after);
@@ -86,9 +86,11 @@ fn play(steps: &[Step]) -> Script {
         let happens = step.happens || !step.unknown;
         let owner = OWNERS[step.owner];
         let stands = |seat: u32, asked: &[Option<Asked>]| {
-            asked.iter().flatten().find_map(|asked| match asked.fate {
-                Some(fate @ (Fate::Held { .. } | Fate::Sold)) if asked.seats.contains(&seat) => {
-                    Some(fate)
+            asked.iter().flatten().find_map(|asked| match asked.delivery {
+                Some(delivery @ (Delivery::Held { .. } | Delivery::Sold))
+                    if asked.seats.contains(&seat) =>
+                {
+                    Some(delivery)
                 }
                 _ => None,
             })
@@ -103,8 +105,9 @@ fn play(steps: &[Step]) -> Script {
                         .filter(|&seat| stands(seat, &asked).is_some())
                         .collect();
                     let until = from + crate::script::TTL_MS + 500;
-                    let fate = taken.is_empty().then_some(Fate::Held { until: until.max(now + 1) });
-                    Asked { seats: wanted, taken, fate }
+                    let delivery =
+                        taken.is_empty().then_some(Delivery::Held { until: until.max(now + 1) });
+                    Asked { seats: wanted, taken, delivery }
                 });
                 if step.unknown || entry.taken.is_empty() {
                     script.hold(owner, &entry.seats, from, to);
@@ -115,44 +118,44 @@ fn play(steps: &[Step]) -> Script {
                     asked[step.owner] = Some(entry);
                 }
             }
-            (4, Some(Asked { fate: Some(fate), .. })) => {
-                let held = matches!(fate, Fate::Held { .. });
-                match fate {
-                    Fate::Held { .. } | Fate::Sold => {
+            (4, Some(Asked { delivery: Some(delivery), .. })) => {
+                let held = matches!(delivery, Delivery::Held { .. });
+                match delivery {
+                    Delivery::Held { .. } | Delivery::Sold => {
                         script.confirm(owner, from, to);
                     }
-                    Fate::Lapsed if !step.unknown => {
+                    Delivery::Lapsed if !step.unknown => {
                         script.refused(Function::Confirm, owner, "booking-expired", from, to);
                     }
-                    Fate::Lapsed | Fate::Released => {}
+                    Delivery::Lapsed | Delivery::Released => {}
                 }
                 if held
                     && happens
                     && let Some(asked) = &mut asked[step.owner]
                 {
-                    asked.fate = Some(Fate::Sold);
+                    asked.delivery = Some(Delivery::Sold);
                 }
             }
-            (5, Some(Asked { fate: Some(Fate::Held { .. } | Fate::Released), .. })) => {
+            (5, Some(Asked { delivery: Some(Delivery::Held { .. } | Delivery::Released), .. })) => {
                 script.release(owner, from, to);
                 if happens && let Some(asked) = &mut asked[step.owner] {
-                    asked.fate = Some(Fate::Released);
+                    asked.delivery = Some(Delivery::Released);
                 }
             }
-            (6, Some(Asked { fate: Some(fate), seats, .. })) if !step.unknown => {
-                let state = match fate {
-                    Fate::Held { .. } => BookingState::Held,
-                    Fate::Sold => BookingState::Confirmed,
-                    Fate::Released => BookingState::Released,
-                    Fate::Lapsed => BookingState::Expired,
+            (6, Some(Asked { delivery: Some(delivery), seats, .. })) if !step.unknown => {
+                let state = match delivery {
+                    Delivery::Held { .. } => BookingState::Held,
+                    Delivery::Sold => BookingState::Confirmed,
+                    Delivery::Released => BookingState::Released,
+                    Delivery::Lapsed => BookingState::Expired,
                 };
                 script.look(owner, &seats, state, from, to);
             }
             (7, _) if !step.unknown => {
                 let letter = |seat| match stands(seat, &asked) {
                     None => 'A',
-                    Some(Fate::Held { .. }) => 'H',
-                    Some(Fate::Sold | Fate::Released | Fate::Lapsed) => 'S',
+                    Some(Delivery::Held { .. }) => 'H',
+                    Some(Delivery::Sold | Delivery::Released | Delivery::Lapsed) => 'S',
                 };
                 let letters: String = (0..3).map(letter).collect();
                 script.read(&letters, from, to);
@@ -219,21 +222,21 @@ fn deterministic(cases: u32) -> TestRunner {
 
 #[test]
 fn honest_histories_are_accepted() {
-    let judged = deterministic(3_000).run(&steps(), |steps| {
+    let checked = deterministic(3_000).run(&steps(), |steps| {
         let operations = by_invocation(&play(&steps));
         prop_assert!(brute::explained(&operations), "brute: {operations:#?}");
         prop_assert_eq!(blind::check(&operations), []);
         prop_assert_eq!(witness::check(&operations), []);
         Ok(())
     });
-    judged.unwrap();
+    checked.unwrap();
 }
 
 #[test]
 fn spoiled_histories_are_judged_alike() {
     let cases = 6_000;
     let refused = Cell::new(0);
-    let judged =
+    let checked =
         deterministic(cases).run(&(steps(), 0_usize..8, 0_u8..5), |(steps, which, how)| {
             let mut script = play(&steps);
             spoil(&mut script, which, how);
@@ -247,7 +250,7 @@ fn spoiled_histories_are_judged_alike() {
             refused.set(refused.get() + u32::from(!brute));
             Ok(())
         });
-    judged.unwrap();
+    checked.unwrap();
     // Agreement means little unless both verdicts are met often.
     assert!((cases / 20..cases * 19 / 20).contains(&refused.get()), "{} refused", refused.get());
 }

@@ -11,9 +11,9 @@ use rowlock_client::Client;
 use rowlock_client::types::{Booking, BookingState};
 use rowlock_jepsen::checker::feed;
 use rowlock_jepsen::recorder::Clock;
-use rowlock_jepsen::sim::provider::Moody;
-use rowlock_jepsen::workload::company::Company;
-use rowlock_jepsen::workload::party::Grounds;
+use rowlock_jepsen::sim::provider::FlakyProvider;
+use rowlock_jepsen::workload::company::SideWorkloads;
+use rowlock_jepsen::workload::party::WorkloadEnv;
 use rowlock_jepsen::workload::stage::{Bounds, make};
 use rowlock_jepsen::{history, sim};
 use rowlock_proto::{EventId, RequestKey, UserId};
@@ -27,7 +27,7 @@ const A_WHILE: Duration = Duration::from_secs(120);
 /// A provider that works correctly, except for the faults that a test sets.
 #[derive(Clone, Debug)]
 struct Staged {
-    books: Moody,
+    books: FlakyProvider,
     /// Calls about this intent never get an answer.
     deaf_to: Arc<Mutex<String>>,
     /// Server that freezes once its intent is made, and dies once that is charged.
@@ -36,7 +36,7 @@ struct Staged {
 
 impl Staged {
     fn new() -> Self {
-        Self { books: Moody::fair(), deaf_to: Arc::default(), victim: Arc::default() }
+        Self { books: FlakyProvider::fair(), deaf_to: Arc::default(), victim: Arc::default() }
     }
 }
 
@@ -123,13 +123,13 @@ async fn state(client: &Client, booking: &Booking) -> BookingState {
     client.booking(booking.id).await.unwrap().value.state
 }
 
-/// Requests whose callers were not told the outcome are judged by the feed: also in runs that are not about it.
+/// Requests whose callers were not told the outcome are checked by the feed: also in runs that are not about it.
 #[test]
 fn the_feed_is_on_record_whatever_a_run_is_about() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("history.jsonl");
     story(async |client, event| {
-        let grounds = Grounds {
+        let env = WorkloadEnv {
             clients: vec![client.clone()],
             seed: 1,
             clock: Clock::start(),
@@ -140,10 +140,10 @@ fn the_feed_is_on_record_whatever_a_run_is_about() {
             kill_apis: false,
             faults: Arc::default(),
         };
-        let company = Company::start(&grounds, &[]).await.unwrap();
+        let side_workloads = SideWorkloads::start(&env, &[]).await.unwrap();
         let at = client.hold(event, &[0], USER, RequestKey(1)).await.unwrap().at;
         let ends = BTreeMap::from([(at.shard, at.revision)]);
-        assert_eq!(company.close(&ends, A_WHILE).await.unwrap(), Vec::<String>::new());
+        assert_eq!(side_workloads.close(&ends, A_WHILE).await.unwrap(), Vec::<String>::new());
     });
     let shown = history::lines::<feed::Line>(&feed::path_of(&path)).unwrap().unwrap();
     let key = Some(RequestKey(1).to_string());

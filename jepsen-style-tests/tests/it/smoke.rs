@@ -21,7 +21,7 @@ const LENGTH: Duration = Duration::from_secs(18);
 const LONGER: Duration = Duration::from_secs(27);
 
 /// Returns true if a correct cluster may fail this check on a machine that is busy with other tests: it answered too
-/// little to be judged by, or late, or the judge had no time to decide.
+/// little to be checked by, or late, or the checker had no time to decide.
 fn starves(found: &Violation) -> bool {
     found.undecided || matches!(found.check, "coverage" | "deadline" | "lateness")
 }
@@ -63,7 +63,7 @@ async fn break_and_judge() {
     }
     let mut outcome = Box::pin(run(options(FIRST_SEED))).await.unwrap();
     for seed in FIRST_SEED + 1..FIRST_SEED + RUNS_MAX {
-        // A run that is too small to judge does not pass: another one follows.
+        // A run that is too small to check does not pass: another one follows.
         let is_too_little =
             outcome.operations <= OPERATIONS_MIN || outcome.violations.iter().any(starves);
         let is_found = outcome.violations.iter().any(|found| !starves(found));

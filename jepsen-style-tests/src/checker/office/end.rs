@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::Life;
+use super::Lifecycle;
 use super::hall::Hall;
 use crate::history::{BookingState, SeatState};
 
@@ -51,7 +51,7 @@ pub struct Money {
 /// An event as all its reads show it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Last {
-    pub life: Life,
+    pub life: Lifecycle,
     pub prices: Vec<u64>,
     pub seats: Vec<SeatState>,
     pub counts: Counts,
@@ -81,7 +81,7 @@ const fn owned_as(state: BookingState) -> Option<SeatState> {
     }
 }
 
-pub(super) fn judge(hall: &Hall<'_>, last: &Last, tell: &mut impl FnMut(String)) {
+pub(super) fn verify(hall: &Hall<'_>, last: &Last, tell: &mut impl FnMut(String)) {
     let mut same = |what: &str, is: String, feed: String| {
         if is != feed {
             tell(format!("at the end, {what}: {is}; by the change feed: {feed}"));

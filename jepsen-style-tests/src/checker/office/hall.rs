@@ -6,12 +6,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Ask, Change, Claim, Event, Held, Last, Life, Sent, Told, What, end};
+use super::{Ask, Change, Claim, Event, Held, Last, Lifecycle, Response, Sent, What, end};
 use crate::checker::record::Call;
 
 /// See the module. Names are borrowed from the record.
 pub(super) struct Hall<'a> {
-    pub(super) life: Life,
+    pub(super) life: Lifecycle,
     pub(super) prices: &'a [u64],
     pub(super) owners: BTreeMap<u32, &'a str>,
     pub(super) blocked: BTreeMap<u32, &'a str>,
@@ -24,7 +24,7 @@ pub(super) struct Hall<'a> {
 }
 
 /// Goes through changes and answers in the order of their revisions.
-pub(super) fn judge(event: &Event<'_>, sent: &[Sent<'_>], tell: &mut impl FnMut(String)) {
+pub(super) fn verify(event: &Event<'_>, sent: &[Sent<'_>], tell: &mut impl FnMut(String)) {
     let opened = event.calls.iter().find_map(|call| match &call.ask {
         Ask::Open { prices } => Some(prices),
         Ask::Do(_) | Ask::Last => None,
@@ -36,7 +36,7 @@ pub(super) fn judge(event: &Event<'_>, sent: &[Sent<'_>], tell: &mut impl FnMut(
         Some((one.request.key.as_str(), prices.as_slice()))
     });
     let mut hall = Hall {
-        life: Life::Draft,
+        life: Lifecycle::Draft,
         prices,
         owners: BTreeMap::new(),
         blocked: BTreeMap::new(),
@@ -46,8 +46,8 @@ pub(super) fn judge(event: &Event<'_>, sent: &[Sent<'_>], tell: &mut impl FnMut(
         asked: asked.collect(),
     };
     let done = event.calls.iter().filter(|call| call.end.done().is_some());
-    let mut answers: Vec<(u64, &Call<Ask, Told>)> =
-        done.filter_map(|&call| Some((judged_at(event, call)?, call))).collect();
+    let mut answers: Vec<(u64, &Call<Ask, Response>)> =
+        done.filter_map(|&call| Some((checked_at(event, call)?, call))).collect();
     answers.sort_by_key(|(revision, _)| *revision);
     let mut changes = event.seen.iter().map(|seen| &seen.change).peekable();
     for (revision, call) in answers {
@@ -61,8 +61,8 @@ pub(super) fn judge(event: &Event<'_>, sent: &[Sent<'_>], tell: &mut impl FnMut(
 
 /// Returns the revision at which the answer must be true. `None`: it was true already, without an effect of this
 /// request, and nobody knows since when.
-fn judged_at(event: &Event<'_>, call: &Call<Ask, Told>) -> Option<u64> {
-    let (Ask::Do(request), Some(Told::Again)) = (&call.ask, call.end.done()) else {
+fn checked_at(event: &Event<'_>, call: &Call<Ask, Response>) -> Option<u64> {
+    let (Ask::Do(request), Some(Response::Again)) = (&call.ask, call.end.done()) else {
         return call.at.map(|at| at.revision);
     };
     let own = event.seen.iter().filter(|seen| seen.change.key.as_ref() == Some(&request.key));
@@ -80,7 +80,7 @@ impl<'a> Hall<'a> {
                 }
             }
             What::Held { booking, seats } => {
-                if self.life != Life::Published {
+                if self.life != Lifecycle::Published {
                     tell(format!("held while the event is {:?}", self.life));
                 }
                 self.take(booking, seats, &mut tell);
@@ -133,20 +133,25 @@ impl<'a> Hall<'a> {
     }
 
     /// Compares an answer with the state at its revision.
-    fn compare(&self, call: &Call<Ask, Told>, sent: &[Sent<'_>], tell: &mut impl FnMut(String)) {
+    fn compare(
+        &self,
+        call: &Call<Ask, Response>,
+        sent: &[Sent<'_>],
+        tell: &mut impl FnMut(String),
+    ) {
         match (&call.ask, call.end.done()) {
-            (Ask::Do(request), told) => {
+            (Ask::Do(request), response) => {
                 if !self.is_so(&request.claim) {
                     tell(format!("P3: acknowledged, and not so: {call:?}"));
                 }
-                if let Some(Told::Booking(held)) = told
+                if let Some(Response::Booking(held)) = response
                     && !self.has(held)
                 {
                     tell(format!("P3: the booking has other seats: {call:?}"));
                 }
             }
-            (Ask::Last, Some(Told::Last(last))) => {
-                end::judge(self, last, tell);
+            (Ask::Last, Some(Response::Last(last))) => {
+                end::verify(self, last, tell);
                 closed(last, sent, tell);
             }
             (Ask::Last | Ask::Open { .. }, _) => {}

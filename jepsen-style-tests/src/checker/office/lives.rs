@@ -4,16 +4,17 @@
 
 use std::collections::BTreeMap;
 
-use super::{Claim, End, Event, Sent, Told};
+use super::{Claim, End, Event, Response, Sent};
 
 /// State before the first step.
 const NOWHERE: &str = "";
 
 /// Reports everything that is not in the state to which its last step led.
-pub(super) fn judge(event: &Event<'_>, sent: &[Sent<'_>], tell: &mut impl FnMut(String)) {
+pub(super) fn verify(event: &Event<'_>, sent: &[Sent<'_>], tell: &mut impl FnMut(String)) {
     let last = event.calls.iter().find_map(|call| match call.end.done() {
-        Some(Told::Lives(found)) => Some(found),
-        Some(Told::Nothing | Told::Again | Told::Booking(_) | Told::Last(_)) | None => None,
+        Some(Response::Lives(found)) => Some(found),
+        Some(Response::Nothing | Response::Again | Response::Booking(_) | Response::Last(_))
+        | None => None,
     });
     let Some(last) = last else { return };
     let mut sent = sent.to_vec();

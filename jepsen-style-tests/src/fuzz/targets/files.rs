@@ -7,7 +7,7 @@ use api_documents::tickets::{self, Signer, Stub};
 use ed25519_dalek::SigningKey;
 use rowlock_client::plan::companion::Companion;
 use rowlock_client::plan::{Plan, PlanErrors, csv, pretix};
-use rowlock_cluster::archive::sound_part;
+use rowlock_cluster::archive::valid_prefix;
 use rowlock_proto::seat_map::{Area, SeatMap};
 use rowlock_proto::{EventId, TicketId};
 
@@ -143,8 +143,8 @@ pub(super) fn archives() -> Vec<Vec<u8>> {
 
 /// Checks that the readable part of a file is a whole file.
 pub(super) fn archive(input: &[u8]) -> Checked {
-    let (length, next) = sound_part(1, input.to_vec());
-    let again = sound_part(1, input[..length].to_vec());
+    let (length, next) = valid_prefix(1, input.to_vec());
+    let again = valid_prefix(1, input[..length].to_vec());
     must(again == (length, next), "less can be read of an archive's sound part")?;
     Ok(length == input.len() && next > 1)
 }

@@ -1,4 +1,4 @@
-//! Decoders of data that comes over HTTP: request bodies, and notices of payment providers.
+//! Decoders of data that comes over HTTP: request bodies, and webhooks of payment providers.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -38,10 +38,10 @@ pub(super) fn body(input: &[u8]) -> Checked {
     Ok(true)
 }
 
-pub(super) fn notices() -> Vec<Vec<u8>> {
+pub(super) fn provider_webhooks() -> Vec<Vec<u8>> {
     let up = json!({"rel": "up", "href": "https://api.paypal.com/v2/payments/captures/0JF"});
     let order = json!({"related_ids": {"order_id": "5O1"}});
-    let notices = [
+    let provider_webhooks = [
         json!({"type": "payment_intent.succeeded", "data": {"object": {"id": "pi_1"}}}),
         json!({"type": "charge.refunded", "data": {"object": {"payment_intent": "pi_1"}}}),
         json!({"event_type": "CHECKOUT.ORDER.APPROVED", "resource": {"id": "5O1"}}),
@@ -49,7 +49,7 @@ pub(super) fn notices() -> Vec<Vec<u8>> {
         json!({"event_type": "PAYMENT.CAPTURE.REFUNDED", "resource": {"links": [up]}}),
         json!({"event_type": "CUSTOMER.DISPUTE.CREATED", "resource": {"dispute_id": "PP-D-1"}}),
     ];
-    notices.map(|notice| notice.to_string().into_bytes()).into()
+    provider_webhooks.map(|notice| notice.to_string().into_bytes()).into()
 }
 
 fn providers() -> &'static (Stripe, PayPal) {
@@ -68,7 +68,7 @@ fn providers() -> &'static (Stripe, PayPal) {
     })
 }
 
-/// Reads the input as a notice of each provider; for Stripe, with a valid signature and without one.
+/// Reads the input as a webhook of each provider; for Stripe, with a valid signature and without one.
 pub(super) fn notice(input: &[u8]) -> Checked {
     let Ok(text) = std::str::from_utf8(input) else { return Ok(false) };
     let (stripe, paypal) = providers();

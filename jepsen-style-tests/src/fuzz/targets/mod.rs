@@ -2,7 +2,7 @@
 //!
 //! - [`store`]: what the log, the state, the feed and snapshots hold
 //! - [`wire`]: what clients and nodes send one another
-//! - [`http`]: bodies of requests, notices of payment providers
+//! - [`http`]: bodies of requests, webhooks of payment providers
 //! - [`files`]: seating plans, tickets, tokens, archives, histories
 //!
 //! Invariants:
@@ -51,7 +51,12 @@ pub(super) const ALL: &[Target] = &[
     bytes("feed-messages", wire::changes, wire::change),
     bytes("raft-messages", wire::frames, wire::frame),
     Target { name: "http-body", form: Form::Json, seeds: http::bodies, check: http::body },
-    Target { name: "notice", form: Form::Json, seeds: http::notices, check: http::notice },
+    Target {
+        name: "notice",
+        form: Form::Json,
+        seeds: http::provider_webhooks,
+        check: http::notice,
+    },
     bytes("signature", http::signatures, http::signed),
     Target { name: "plan", form: Form::Json, seeds: files::plans, check: files::plan },
     Target {

@@ -69,24 +69,24 @@ impl Payment {
     /// Carries out a step, as the loop around the saga does.
     pub(super) fn carry_out(&self, state: &mut State, work: &Work, word: Word) -> Seen {
         let (booking, attempt) = (self.shard.booking(), work.attempt);
-        let books = &mut state.books;
+        let ledger = &mut state.ledger;
         let shown = |intent: Option<Intent>| intent.map_or(Seen::NoProvider, Seen::Intent);
         let kind = match &work.step {
-            Step::Create => return shown(books.create(attempt)),
+            Step::Create => return shown(ledger.create(attempt)),
             Step::Charge { intent } => {
-                books.confirm(intent, word, self.apart);
-                return shown(books.show(intent));
+                ledger.confirm(intent, word, self.apart);
+                return shown(ledger.show(intent));
             }
             Step::Capture { intent } => {
-                books.capture(intent, word);
-                return shown(books.show(intent));
+                ledger.capture(intent, word);
+                return shown(ledger.show(intent));
             }
             Step::Cancel { intent, .. } => {
-                books.cancel(intent);
-                return shown(books.show(intent));
+                ledger.cancel(intent);
+                return shown(ledger.show(intent));
             }
             Step::Refund { intent } => {
-                let given = books.refund(intent);
+                let given = ledger.refund(intent);
                 return if given { Seen::Refunded } else { Seen::Refused(String::new()) };
             }
             Step::Attach { intent } => {
@@ -113,7 +113,7 @@ impl Payment {
         match (&work.step, &*answer) {
             (_, Err(_)) => Seen::Fenced,
             (Step::Attach { intent }, Ok(_)) => {
-                state.books.log(intent);
+                state.ledger.log(intent);
                 Seen::Attached
             }
             (Step::Close, Ok(_)) => Seen::Attached,
@@ -125,7 +125,7 @@ impl Payment {
     }
 
     /// Returns the wrong step of the injected bug, if the saga would take another one here.
-    fn mistaken(&self, step: &Step, seen: &Seen) -> Option<Step> {
+    fn buggy_step(&self, step: &Step, seen: &Seen) -> Option<Step> {
         match (self.bug?, step, seen) {
             (Bug::ChargedUnlogged, Step::Create, Seen::Intent(made)) => {
                 Some(Step::Charge { intent: made.id.clone() })
@@ -148,7 +148,7 @@ impl Payment {
 
     pub(super) fn go_on(&self, state: &mut State, server: usize, work: Work, seen: Seen) {
         let Work { attempt, step } = work;
-        let next = self.mistaken(&step, &seen).unwrap_or_else(|| saga::next(step, seen));
+        let next = self.buggy_step(&step, &seen).unwrap_or_else(|| saga::next(step, seen));
         state.servers[server] = unless_ended(attempt, next);
     }
 
@@ -161,11 +161,11 @@ impl Payment {
             BookingState::Paying | BookingState::Capturing => {
                 let overdue = state.hour == Hour::Third;
                 let look = if overdue { Look::Overdue } else { Look::Stale };
-                let attached = saga::attached(&intent).and_then(|intent| state.books.show(intent));
+                let attached = saga::attached(&intent).and_then(|intent| state.ledger.show(intent));
                 saga::resume(attached, look)
             }
             // A charge that is refunded already would be refunded again, with the same answer.
-            BookingState::RefundDue if state.books.money(&intent) == Some(Money::Charged) => {
+            BookingState::RefundDue if state.ledger.money(&intent) == Some(Money::Charged) => {
                 Step::Refund { intent }
             }
             BookingState::RefundDue

@@ -1,6 +1,6 @@
 //! The end of holds, by the clock of the log.
 //!
-//! A hold has the time that its customer was told, plus twice the clock bound: it does not lapse before, and is
+//! A hold has the time that its customer was told, plus twice the clock bound: it does not expire before, and is
 //! neither paid for nor released after. Only a request of its owner extends it; a new leader, a restart or a failed
 //! payment does not.
 
@@ -16,16 +16,16 @@ const BEYOND_MS: u64 = 500;
 #[derive(Debug, Default)]
 pub(super) struct Deadlines {
     /// Deadline of each hold, as its customer was told.
-    told_ms: BTreeMap<BookingId, u64>,
+    promised_ms: BTreeMap<BookingId, u64>,
 }
 
 impl Deadlines {
-    pub(super) fn told(&mut self, booking: BookingId, expires_ms: u64) {
-        self.told_ms.insert(booking, expires_ms);
+    pub(super) fn promised(&mut self, booking: BookingId, expires_ms: u64) {
+        self.promised_ms.insert(booking, expires_ms);
     }
 
     fn due_ms(&self, booking: BookingId) -> Option<u64> {
-        self.told_ms.get(&booking).map(|told_ms| told_ms.saturating_add(BEYOND_MS))
+        self.promised_ms.get(&booking).map(|promised_ms| promised_ms.saturating_add(BEYOND_MS))
     }
 
     /// Checks a change that only a hold allows: the hold must not be over.

@@ -1,6 +1,6 @@
 //! Independent audit of the change feed: it adds up the changes, and knows nothing else.
 //!
-//! Owns: the feed of each shard as its replicas have it ([`Truth`]), and sums over its changes. Must not: ask a state
+//! Owns: the feed of each shard as its replicas have it ([`ReplicaFeeds`]), and sums over its changes. Must not: ask a state
 //! for its content, or share code with what made the changes.
 //!
 //! - A seat belongs to one booking; an area, a user and a promotion never exceed their limits (P1).
@@ -24,7 +24,7 @@ use rowlock_types::{Change, ChangeKind, Returned, TermsChange};
 
 use deadlines::Deadlines;
 use room::Room;
-pub use truth::Truth;
+pub use truth::ReplicaFeeds;
 use waitlist::Waitlist;
 
 /// Commands that sell without a payment of their own.
@@ -33,7 +33,7 @@ const BY_HAND: &[&str] = &["confirm-direct", "exchange-places"];
 /// Limits that the organiser of an event has set; 0: not checked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Rules {
-    /// Number of places of an event whose waitlist is judged.
+    /// Number of places of an event whose waitlist is checked.
     pub seats: usize,
     pub per_user_max: usize,
     /// Most live bookings that may have its promotion.
@@ -70,7 +70,7 @@ struct Ledger {
 
 /// Returns everything impossible in the changes of one shard from its beginning; `whole`: up to now, so that nobody
 /// may be left waiting for free places.
-pub fn judge(changes: &[Change], rules: &BTreeMap<EventId, Rules>, whole: bool) -> Vec<String> {
+pub fn verify(changes: &[Change], rules: &BTreeMap<EventId, Rules>, whole: bool) -> Vec<String> {
     let mut ledger = Ledger::default();
     for (&event, &rules) in rules {
         ledger.events.insert(event, Event { rules, ..Event::default() });
@@ -91,14 +91,14 @@ impl Ledger {
         let now_ms = change.time_ms;
         match &change.kind {
             ChangeKind::SeatsHeld { event, booking, user, seats, expires_ms } => {
-                self.deadlines.told(*booking, *expires_ms);
+                self.deadlines.promised(*booking, *expires_ms);
                 let event = self.events.entry(*event).or_default();
                 event.waitlist.held(*booking, event.free(), next, tell);
                 event.room.held(*user, tell);
                 event.take(*booking, *user, seats, tell);
             }
             ChangeKind::HoldExtended { booking, expires_ms } => {
-                self.deadlines.told(*booking, *expires_ms);
+                self.deadlines.promised(*booking, *expires_ms);
             }
             ChangeKind::PaymentStarted { booking, attempt, .. } => {
                 self.deadlines.used(*booking, now_ms, tell);

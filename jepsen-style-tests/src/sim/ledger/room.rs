@@ -1,4 +1,4 @@
-//! Users who wait and who shop at a guarded event (P8).
+//! Users who wait and shop at an event with a waiting room (P8).
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -49,7 +49,7 @@ fn found(kinds: Vec<ChangeKind>) -> Vec<String> {
     };
     let changes: Vec<Change> = (1..).zip(kinds).map(change).collect();
     let rules = Rules { seats: 3, per_user_max: 2, uses_max: 1 };
-    judge(&changes, &BTreeMap::from([(EVENT, rules)]), true)
+    verify(&changes, &BTreeMap::from([(EVENT, rules)]), true)
 }
 
 #[track_caller]
@@ -129,7 +129,7 @@ fn p6_only_the_last_attempt_to_pay_is_obeyed() {
 }
 
 #[test]
-fn p7_a_ticket_is_let_in_once() {
+fn p7_a_ticket_is_admitted_once() {
     let (booking, place) = (BookingId(1), 0);
     let scan = || ChangeKind::TicketRedeemed { booking, place, door: "north".to_owned() };
     refused(vec![scan(), scan()], "P7: ticket 0");
@@ -138,7 +138,7 @@ fn p7_a_ticket_is_let_in_once() {
 }
 
 #[test]
-fn who_waits_longest_is_served_first() {
+fn waitlist_is_served_in_order() {
     let full = || vec![held(1, 1, &[0, 1]), held(2, 2, &[2]), joined(0, 3, 2), joined(1, 4, 1)];
     let with = |more: Vec<ChangeKind>| full().into_iter().chain(more).collect::<Vec<_>>();
     let served = || vec![back(2, &[2]), held(3, 4, &[2]), offered(1, 4, 3)];
@@ -153,7 +153,7 @@ fn who_waits_longest_is_served_first() {
 }
 
 #[test]
-fn p8_who_enters_first_is_let_in_first_and_no_faster_than_told() {
+fn p8_admission_is_in_order_and_within_the_rate() {
     let admission =
         Admission { rate_per_minute: 12, shopping_max: 2, pass_ms: 10_000, paused: false };
     let rules = QueueRules {

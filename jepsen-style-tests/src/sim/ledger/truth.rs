@@ -16,7 +16,7 @@ use crate::sim::world::World;
 
 /// See the module.
 #[derive(Debug, Default)]
-pub struct Truth {
+pub struct ReplicaFeeds {
     /// Changes by shard, from the first revision on, as far as any replica has them without a gap.
     shards: BTreeMap<ShardId, Vec<Change>>,
     /// Start number of a replica's process, and the revision up to which its feed was read since that start.
@@ -25,7 +25,7 @@ pub struct Truth {
     broken: BTreeMap<ShardId, Change>,
 }
 
-impl Truth {
+impl ReplicaFeeds {
     /// Reads the changes of a replica that were not read from it yet.
     pub fn look(&mut self, world: &World, id: NodeId, shard: ShardId, state: &StateHandle) {
         let start = world.starts(id);
@@ -140,8 +140,9 @@ mod tests {
     fn what_replicas_have_is_shown_as_to_a_follower() {
         let shard = ShardId(2);
         let known = (1..=3).map(change).collect();
-        let mut truth = Truth { shards: BTreeMap::from([(shard, known)]), ..Truth::default() };
-        let shown = |truth: &Truth| truth.shown(&BTreeSet::new());
+        let mut truth =
+            ReplicaFeeds { shards: BTreeMap::from([(shard, known)]), ..ReplicaFeeds::default() };
+        let shown = |truth: &ReplicaFeeds| truth.shown(&BTreeSet::new());
         let lines = shown(&truth);
         assert_eq!(feed::check(&lines, &[], &BTreeMap::from([(2, 3)])), []);
         let evidence = Evidence::of(&lines);
@@ -157,7 +158,10 @@ mod tests {
     #[test]
     fn requests_are_named_that_somebody_asks_about() {
         let known = (1..=2).map(change).collect();
-        let truth = Truth { shards: BTreeMap::from([(ShardId(0), known)]), ..Truth::default() };
+        let truth = ReplicaFeeds {
+            shards: BTreeMap::from([(ShardId(0), known)]),
+            ..ReplicaFeeds::default()
+        };
         let key = RequestKey(2).to_string();
         let keys = truth.shown(&BTreeSet::from([key.clone()])).into_iter().map(|line| line.key);
         assert_eq!(keys.collect::<Vec<_>>(), [None, Some(key)]);

@@ -55,7 +55,7 @@ pub(super) async fn open(
     to: NodeId,
     request: v1::WatchRequest,
 ) -> Result<Feed, Status> {
-    let way = world.fate(beside, to, true);
+    let way = world.delivery(beside, to, true);
     tokio::time::sleep(way.delay).await;
     if !way.arrives {
         // The caller has a timeout of its own.
@@ -103,7 +103,7 @@ fn has(world: &World, id: NodeId, shard: ShardId) -> bool {
 /// Returns once a message has arrived, however many attempts that takes.
 async fn carry(world: &World, from: NodeId, to: NodeId) {
     loop {
-        let way = world.fate(from, to, true);
+        let way = world.delivery(from, to, true);
         tokio::time::sleep(way.delay).await;
         if way.arrives {
             return;

@@ -25,14 +25,14 @@ use crate::workload::crowd::hall;
 const USERS: usize = 5;
 const EVENTS: u64 = 2;
 const BUYERS: usize = 4;
-const KEEPERS: u64 = 2;
-/// Short enough for another keeper to take over within the run.
+const UPDATERS: u64 = 2;
+/// Short enough for another updater to take over within the run.
 const LEASE: Duration = Duration::from_secs(2);
-/// A paused keeper wakes up after another has taken the lease, and then has this long to do harm.
+/// A paused updater wakes up after another has taken the lease, and then has this long to do harm.
 const SLEEPS_MS: std::ops::Range<u64> = 1_000..6_000;
 const AWAKE: Duration = Duration::from_millis(500);
-const KEEPER_LIVES_MS: std::ops::Range<u64> = 1_000..6_000;
-const KEEPER_GONE_MS: std::ops::Range<u64> = 200..2_000;
+const UPDATER_LIFETIME_MS: std::ops::Range<u64> = 1_000..6_000;
+const UPDATER_GONE_MS: std::ops::Range<u64> = 200..2_000;
 /// Time limit for the lists: by then the last lease holder is dead for good, and another has looked at everything.
 const CAUGHT_UP_MAX: Duration = Duration::from_secs(180);
 const LOOK_AGAIN: Duration = Duration::from_secs(2);
@@ -47,8 +47,8 @@ pub(super) struct Lists {
     events: Vec<EventId>,
     users: Vec<UserId>,
     buyers: Vec<People>,
-    // The keepers, and the task that reads all lists, go on until the lists were judged.
-    _keepers: JoinSet<()>,
+    // The updaters, and the task that reads all lists, go on until the lists were checked.
+    _updaters: JoinSet<()>,
 }
 
 impl Lists {
@@ -72,12 +72,12 @@ impl Lists {
             }
             buyers.push(people);
         }
-        let mut keepers = JoinSet::new();
-        for number in 0..KEEPERS {
-            keepers.spawn(keep(scene.clone(), number));
+        let mut updaters = JoinSet::new();
+        for number in 0..UPDATERS {
+            updaters.spawn(keep(scene.clone(), number));
         }
-        keepers.spawn(read(scene.clone(), users.clone()));
-        Ok(Self { events, users, buyers, _keepers: keepers })
+        updaters.spawn(read(scene.clone(), users.clone()));
+        Ok(Self { events, users, buyers, _updaters: updaters })
     }
 
     pub(super) async fn leave(&mut self) {
@@ -87,7 +87,7 @@ impl Lists {
     }
 
     /// Waits until all lists match the bookings.
-    pub(super) async fn judge(self, world: &World, client: &Client) {
+    pub(super) async fn verify(self, world: &World, client: &Client) {
         let deadline = Instant::now() + CAUGHT_UP_MAX;
         loop {
             let wrong = match self.differences(client).await {
@@ -231,7 +231,7 @@ async fn keep(scene: Scene, number: u64) {
                 Box::pin(client.consume(shard, &consumer, &mut lists, never)).await;
             })));
         }
-        let lives = Duration::from_millis(random.random_range(KEEPER_LIVES_MS));
+        let lives = Duration::from_millis(random.random_range(UPDATER_LIFETIME_MS));
         if Instant::now() + lives >= scene.until {
             // The tasks of the last process go on.
             return;
@@ -249,6 +249,6 @@ async fn keep(scene: Scene, number: u64) {
         } else {
             machine.cut_power();
         }
-        tokio::time::sleep(Duration::from_millis(random.random_range(KEEPER_GONE_MS))).await;
+        tokio::time::sleep(Duration::from_millis(random.random_range(UPDATER_GONE_MS))).await;
     }
 }

@@ -1,6 +1,6 @@
 //! Parts of a simulation besides requests for seats by name: a seed has one of them.
 //!
-//! Owns: their callers, and the checks that callers can make themselves. Must not: judge anything that only the feed
+//! Owns: their callers, and the checks that callers can make themselves. Must not: check anything that only the feed
 //! shows; the ledger does that.
 
 mod lists;
@@ -25,7 +25,7 @@ use crate::checker::{Violation, crowd, feed, office, witness};
 use crate::history::Operation;
 use crate::recorder::Clock;
 use crate::workload;
-use crate::workload::party::{Failed, Party, Record};
+use crate::workload::party::{Failed, Record, RunningWorkload};
 use crate::workload::watch::{BACK_MAX, Followers};
 use lists::Lists;
 use people::People;
@@ -43,7 +43,7 @@ pub enum Part {
     Feed,
     /// Users who wait for places that come back.
     Waitlist,
-    /// A guarded event and its waiting room.
+    /// An event with a waiting room.
     Room,
     /// Few users with limits on their places, and a promotion for few bookings.
     Terms,
@@ -67,11 +67,11 @@ impl Part {
 
 #[derive(Debug)]
 enum Playing {
-    Crowd(Party),
+    Crowd(RunningWorkload),
     Feed(Followers),
     People(People),
     Lists(Lists),
-    Office(Party),
+    Office(RunningWorkload),
 }
 
 /// The parts of a run at work.
@@ -109,8 +109,8 @@ impl Parts {
             let error = |error: &dyn std::fmt::Display| format!("no {part:?}: {error}");
             playing.push(match part {
                 Part::Crowd => {
-                    let told = Arc::new(Record::in_memory(clock));
-                    let crowd = workload::crowd::open(told, clients, seed, length).await;
+                    let response = Arc::new(Record::in_memory(clock));
+                    let crowd = workload::crowd::open(response, clients, seed, length).await;
                     Playing::Crowd(crowd.map_err(|it| error(&it))?)
                 }
                 Part::Feed => {
@@ -124,8 +124,8 @@ impl Parts {
                 Part::Terms => Playing::People(terms::open(&scene).await.map_err(|it| error(&it))?),
                 Part::Lists => Playing::Lists(Lists::open(&scene).await.map_err(|it| error(&it))?),
                 Part::Office => {
-                    let told = Arc::new(Record::in_memory(clock));
-                    let office = workload::office::open(told, clients, seed, length).await;
+                    let response = Arc::new(Record::in_memory(clock));
+                    let office = workload::office::open(response, clients, seed, length).await;
                     Playing::Office(office.map_err(|it| error(&it))?)
                 }
             });
@@ -156,7 +156,7 @@ impl Parts {
     }
 
     /// Checks the final state, once there are no more faults and requests.
-    pub async fn judge(
+    pub async fn verify(
         self,
         world: &World,
         client: &Client,
@@ -169,23 +169,23 @@ impl Parts {
                 Playing::Crowd(mut crowd) => {
                     match crowd.read_last(client, Instant::now() + READS_MAX).await {
                         Ok(()) => match crowd.record.map_or(Ok(Vec::new()), |it| it.lines()) {
-                            Ok(mut told) => {
+                            Ok(mut response) => {
                                 if clocks == Clocks::Any {
-                                    crowd::forget_times(&mut told);
+                                    crowd::forget_times(&mut response);
                                 } else {
-                                    found.extend(deadline::crowd(&told, Way::Cluster));
+                                    found.extend(deadline::crowd(&response, Way::Cluster));
                                 }
-                                found.extend(crowd::check(&told));
-                                found.extend(witness::crowd(&told));
+                                found.extend(crowd::check(&response));
+                                found.extend(witness::crowd(&response));
                             }
                             Err(error) => world.find(format!("record of the crowd: {error}")),
                         },
                         Err(error) => world.find(format!("last reads of the crowd: {error}")),
                     }
                 }
-                Playing::Lists(lists) => lists.judge(world, client).await,
-                Playing::Office(office) => match judge_office(office, world, client).await {
-                    Ok(told) => found.extend(told),
+                Playing::Lists(lists) => lists.verify(world, client).await,
+                Playing::Office(office) => match check_office(office, world, client).await {
+                    Ok(response) => found.extend(response),
                     Err(error @ Failed::FeedGone) => found.push(Violation {
                         undecided: true,
                         ..Violation::new("office", error.to_string())
@@ -208,8 +208,8 @@ impl Parts {
 }
 
 /// Reads the final state, and waits until the office's follower has received all changes that led to it.
-async fn judge_office(
-    mut office: Party,
+async fn check_office(
+    mut office: RunningWorkload,
     world: &World,
     client: &Client,
 ) -> Result<Vec<Violation>, Failed> {

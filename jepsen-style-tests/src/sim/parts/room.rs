@@ -1,4 +1,4 @@
-//! A guarded event: a draw, and a line behind it.
+//! An event with a waiting room: a draw, and a line behind it.
 
 use std::time::Duration;
 
@@ -116,7 +116,7 @@ async fn visit(visitor: &mut Visitor) {
             QueueStanding::InDraw | QueueStanding::Waiting | QueueStanding::Admitted
                 if seen.entry != entry =>
             {
-                // A user who was let in and came too late gets a new entry when entering again.
+                // A user who was admitted and came too late gets a new entry when entering again.
                 if !again {
                     visitor.tell(format!("P8: entry {entry} of {user} is lost: {seen:?}"));
                 }

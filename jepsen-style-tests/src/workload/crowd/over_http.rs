@@ -1,7 +1,7 @@
 //! The same crowd through API servers: the best available seats, places in the area, payments, and tickets at doors.
 //!
 //! Owns: what it asks for, and its record in `history.web-crowd.jsonl`, which has the form of the crowd's. Must
-//! not: judge answers.
+//! not: check answers.
 //!
 //! Invariant: no request is sent twice, so no promise is older than the start of its line in the record.
 
@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use super::{DOORS, Shared};
 use crate::checker::crowd::{Function, Line, Outcome};
 use crate::checker::record::End;
-use crate::workload::party::{Events, Failed, Grounds, rest};
+use crate::workload::party::{Events, Failed, WorkloadEnv, rest};
 use crate::workload::web::{Answer, Ask, Web, words};
 
 /// Name of the record.
@@ -39,23 +39,23 @@ pub(crate) struct Crowd(Arc<Shared>);
 impl Crowd {
     /// Opens the first event, and lets the callers in.
     pub(crate) async fn start(
-        grounds: &Grounds,
+        env: &WorkloadEnv,
         web: &Arc<Web>,
         callers: &mut JoinSet<()>,
     ) -> Result<Self, Failed> {
-        let mut random = StdRng::seed_from_u64(grounds.seed ^ 0x7765_6263_726f_7764);
-        let shared = Arc::new(Shared { record: grounds.record(NAME)?, events: Events::default() });
-        let client = grounds.clients.first();
+        let mut random = StdRng::seed_from_u64(env.seed ^ 0x7765_6263_726f_7764);
+        let shared = Arc::new(Shared { record: env.record(NAME)?, events: Events::default() });
+        let client = env.clients.first();
         let client = client.ok_or_else(|| Failed::Other("there is no node".to_owned()))?;
         shared.open(client, random.random()).await?;
-        for client in grounds.clients.iter().cycle().take(CALLERS) {
+        for client in env.clients.iter().cycle().take(CALLERS) {
             let caller = Caller {
                 shared: Arc::clone(&shared),
                 web: Arc::clone(web),
                 client: client.clone(),
                 random: StdRng::seed_from_u64(random.random()),
             };
-            callers.spawn(caller.run(grounds.until));
+            callers.spawn(caller.run(env.until));
         }
         Ok(Self(shared))
     }
@@ -99,9 +99,9 @@ async fn call(
 ) -> Option<Value> {
     let Answer { end, at, .. } = web.ask(server, ask).await;
     line.at = at;
-    let is_sure = end.done().is_some_and(|told| shows(told, &mut line));
-    let (outcome, told) = match end {
-        End::Done(told) if is_sure => (Outcome::Done, Some(told)),
+    let is_sure = end.done().is_some_and(|response| shows(response, &mut line));
+    let (outcome, response) = match end {
+        End::Done(response) if is_sure => (Outcome::Done, Some(response)),
         End::Done(_) | End::Unknown => (Outcome::Unknown, None),
         End::Undecided => (Outcome::Undecided, None),
         End::Refused(code) => {
@@ -111,7 +111,7 @@ async fn call(
     };
     line.outcome = outcome;
     shared.write(line);
-    told
+    response
 }
 
 impl Caller {
@@ -145,7 +145,7 @@ impl Caller {
                 let line = self.shared.line(Function::Release, event, Some(held.booking.clone()));
                 call(&self.shared, &self.web, server, line, &ask, |_, _| true).await;
             }
-            // Left to lapse.
+            // Left to expire.
             _ => {}
         }
     }
@@ -162,23 +162,23 @@ impl Caller {
             key,
             body: Some(words::order(event, seats, places, None)),
         };
-        let shows = |told: &Value, line: &mut Line| {
-            line.booking = told["bookingId"].as_str().map(str::to_owned);
-            line.seats = words::seats(told, event);
-            line.places = words::places(told);
+        let shows = |response: &Value, line: &mut Line| {
+            line.booking = response["bookingId"].as_str().map(str::to_owned);
+            line.seats = words::seats(response, event);
+            line.places = words::places(response);
             let all = u32::try_from(line.seats.len()).ok().map(|seats| seats + line.places);
             line.booking.is_some() && all == Some(count)
         };
         let line = self.shared.line(Function::Hold, event, None);
-        let told = call(&self.shared, &self.web, server, line, &ask, shows).await;
+        let response = call(&self.shared, &self.web, server, line, &ask, shows).await;
         // A caller that gets no places may have asked for some that are gone.
-        let Some(told) = told else {
+        let Some(response) = response else {
             self.shared.events.use_up(1);
             return None;
         };
         self.shared.events.renew();
-        let booking = told["bookingId"].as_str()?.to_owned();
-        Some(Held { event, subject, booking, total: told["totalAmount"].clone() })
+        let booking = response["bookingId"].as_str()?.to_owned();
+        Some(Held { event, subject, booking, total: response["totalAmount"].clone() })
     }
 
     async fn buy(&mut self, held: Held) {
@@ -193,7 +193,7 @@ impl Caller {
             body: Some(json!({"paymentMethodId": CARD, "amount": total})),
         };
         let line = self.shared.line(Function::Confirm, event, Some(booking.clone()));
-        let shows = |told: &Value, _: &mut Line| told["status"] == "CONFIRMED";
+        let shows = |response: &Value, _: &mut Line| response["status"] == "CONFIRMED";
         let paid = call(&self.shared, &self.web, server, line, &ask, shows).await;
         if let Some(code) = paid.as_ref().and_then(|paid| paid["tickets"][0]["code"].as_str()) {
             self.come_in(event, &booking, code).await;

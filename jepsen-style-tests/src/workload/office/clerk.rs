@@ -20,7 +20,7 @@ const GONE: &str = "gone";
 
 /// Account or organisation that a clerk looks after.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Ward {
+pub(super) enum Managed {
     Account(UserId),
     Organisation(OrganisationId),
 }
@@ -29,7 +29,7 @@ fn became(who: &str, what: impl Into<String>) -> Claim {
     Claim::Became { who: who.to_owned(), what: what.into() }
 }
 
-impl Ward {
+impl Managed {
     /// Returns the step that each of its parts has reached.
     pub(super) async fn read(
         self,
@@ -69,8 +69,8 @@ impl Caller {
         }
     }
 
-    fn take_on(&self, ward: Ward) {
-        self.shared.wards.lock().unwrap_or_else(PoisonError::into_inner).push(ward);
+    fn take_on(&self, managed: Managed) {
+        self.shared.wards.lock().unwrap_or_else(PoisonError::into_inner).push(managed);
     }
 
     /// A user who registers, signs in, and changes the password; or who leaves again.
@@ -89,7 +89,7 @@ impl Caller {
             client.register_user(user, doc.clone(), user, key).await
         })
         .await?;
-        self.take_on(Ward::Account(user));
+        self.take_on(Managed::Account(user));
         if self.random.random_bool(0.3) {
             let gone = ("delete-user", became("user", GONE));
             let gone =
@@ -136,7 +136,7 @@ impl Caller {
             client.create_organisation(id, "Playhouse", owner, owner, key).await
         })
         .await?;
-        self.take_on(Ward::Organisation(id));
+        self.take_on(Managed::Organisation(id));
         let (invitation, secret) = (self.random.random(), self.random.random());
         let user = UserId(self.random.random());
         let invite = OrganisationOrder::Invite {

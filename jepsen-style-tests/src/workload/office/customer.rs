@@ -120,7 +120,7 @@ impl Caller {
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::ExchangeDearer => {
                 refusal.limit
             }
-            told => return told,
+            response => return response,
         };
         let (reference, reason) = (id.to_string(), String::new());
         let sale = DirectSale { tender: Tender::Card, amount: missing, reference, reason };
@@ -131,7 +131,7 @@ impl Caller {
         .await
     }
 
-    /// Sells a hold at the desk, or through a provider. `None`: it was given back, or left to lapse.
+    /// Sells a hold at the desk, or through a provider. `None`: it was given back, or left to expire.
     async fn sell(&mut self, held: &Booking) -> Result<Option<Booking>, Error> {
         let (event, id, user) = (held.event, held.id, held.user);
         let tender = match self.random.random_range(0..100) {

@@ -6,16 +6,16 @@ use std::sync::{Arc, Mutex, PoisonError};
 use rowlock_client::types::{Change as Fed, ChangeKind, EventState, SeatsReturned};
 use rowlock_proto::{BookingId, EventId};
 
-use crate::checker::office::{Change, Life, What};
+use crate::checker::office::{Change, Lifecycle, What};
 use crate::workload::party::Events;
 
-pub(super) const fn life(state: EventState) -> Life {
+pub(super) const fn life(state: EventState) -> Lifecycle {
     match state {
-        EventState::Draft => Life::Draft,
-        EventState::Published => Life::Published,
-        EventState::Paused => Life::Paused,
-        EventState::Ended => Life::Ended,
-        EventState::Cancelled => Life::Cancelled,
+        EventState::Draft => Lifecycle::Draft,
+        EventState::Published => Lifecycle::Published,
+        EventState::Paused => Lifecycle::Paused,
+        EventState::Ended => Lifecycle::Ended,
+        EventState::Cancelled => Lifecycle::Cancelled,
     }
 }
 

@@ -10,9 +10,9 @@ use rowlock_proto::EventId;
 use tokio::time::Instant;
 
 use super::Shared;
-use super::clerk::Ward;
+use super::clerk::Managed;
 use super::follow::life;
-use crate::checker::office::{Ask, Booking, Counts, Last, Money, Told};
+use crate::checker::office::{Ask, Booking, Counts, Last, Money, Response};
 use crate::history::SeatState;
 use crate::workload::party::{Failed, PAUSE, insist};
 use crate::workload::{booking_state, crowd};
@@ -23,18 +23,18 @@ impl Shared {
     pub(super) async fn read_last(&self, client: &Client, deadline: Instant) -> Result<(), Failed> {
         for event in self.events.all() {
             let last = self.read_event(client, event, deadline).await?;
-            let shows = |last: &Last| Told::Last(Box::new(last.clone()));
+            let shows = |last: &Last| Response::Last(Box::new(last.clone()));
             self.record.call(event, Ask::Last, async { Ok(last) }, shows).await?;
         }
         let wards = self.wards.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        for ward in wards {
-            let found = insist(deadline, || ward.read(client)).await?;
-            let shows = |found: &BTreeMap<String, String>| Told::Lives(found.clone());
-            match ward {
-                Ward::Account(user) => {
+        for managed in wards {
+            let found = insist(deadline, || managed.read(client)).await?;
+            let shows = |found: &BTreeMap<String, String>| Response::Lives(found.clone());
+            match managed {
+                Managed::Account(user) => {
                     self.record.call(user, Ask::Last, async { Ok(found) }, shows).await?;
                 }
-                Ward::Organisation(id) => {
+                Managed::Organisation(id) => {
                     self.record.call(id, Ask::Last, async { Ok(found) }, shows).await?;
                 }
             }
@@ -42,7 +42,7 @@ impl Shared {
         Ok(())
     }
 
-    /// Reads again and again until nothing changes any more: holds lapse, and a cancelled event refunds.
+    /// Reads again and again until nothing changes any more: holds expire, and a cancelled event refunds.
     async fn read_event(
         &self,
         client: &Client,

@@ -5,7 +5,7 @@ use rowlock_client::Error;
 use rowlock_proto::EventId;
 
 use super::{ACCESS, AREA, CHANNEL, Caller, PROMOTION, SEATS, SOLD_MAX, STAFF, rest};
-use crate::checker::office::{Claim, Life};
+use crate::checker::office::{Claim, Lifecycle};
 
 /// Length of a pause of the sale.
 const PAUSE_MS: std::ops::Range<u64> = 50..400;
@@ -21,7 +21,7 @@ impl Caller {
             73..83 => {
                 let price = self.random.random_range(PRICES);
                 let claim = Claim::Prices(vec![price]);
-                self.decree(event, ("reprice", claim), |client, key| async move {
+                self.admin_command(event, ("reprice", claim), |client, key| async move {
                     client.reprice(event, vec![price], STAFF, key).await
                 })
                 .await
@@ -41,7 +41,7 @@ impl Caller {
         // The reason is unique.
         let (seats, reason) = (&self.seats(), &format!("camera {}", self.key()));
         let claim = Claim::Blocked { seats: seats.clone(), reason: reason.clone() };
-        self.decree(event, ("block-seats", claim), |client, key| async move {
+        self.admin_command(event, ("block-seats", claim), |client, key| async move {
             client.block_seats(event, seats, reason, STAFF, key).await
         })
         .await
@@ -50,7 +50,7 @@ impl Caller {
     async fn unblock(&mut self, event: EventId) -> Result<(), Error> {
         let seats = &self.seats();
         let claim = Claim::Unblocked { seats: seats.clone() };
-        self.decree(event, ("unblock-seats", claim), |client, key| async move {
+        self.admin_command(event, ("unblock-seats", claim), |client, key| async move {
             client.unblock_seats(event, seats, STAFF, key).await
         })
         .await
@@ -60,22 +60,22 @@ impl Caller {
         let count = self.random.random_range(0..=3);
         let reason = if self.random.random_bool(0.5) { "stage" } else { "house" };
         let claim = Claim::PlacesBlocked { area: AREA, count, reason: reason.to_owned() };
-        self.decree(event, ("block-places", claim), |client, key| async move {
+        self.admin_command(event, ("block-places", claim), |client, key| async move {
             client.block_places(event, AREA, count, reason, STAFF, key).await
         })
         .await
     }
 
     async fn pause(&mut self, event: EventId) -> Result<(), Error> {
-        let paused = ("pause-sales", Claim::Is(Life::Paused));
-        let paused = self.decree(event, paused, |client, key| async move {
+        let paused = ("pause-sales", Claim::Is(Lifecycle::Paused));
+        let paused = self.admin_command(event, paused, |client, key| async move {
             client.pause_sales(event, "a fire drill", STAFF, key).await
         });
         // Resumed whatever the outcome: no other caller would do it.
         drop(paused.await);
         rest(&mut self.random, PAUSE_MS).await;
-        let resumed = ("resume-sales", Claim::Is(Life::Published));
-        self.decree(event, resumed, |client, key| async move {
+        let resumed = ("resume-sales", Claim::Is(Lifecycle::Published));
+        self.admin_command(event, resumed, |client, key| async move {
             client.resume_sales(event, STAFF, key).await
         })
         .await
@@ -85,12 +85,12 @@ impl Caller {
     async fn keep(&mut self, event: EventId) -> Result<(), Error> {
         let seats = &self.seats();
         if self.random.random_bool(0.5) {
-            self.decree(event, ("keep-seats", Claim::Nothing), |client, key| async move {
+            self.admin_command(event, ("keep-seats", Claim::Nothing), |client, key| async move {
                 client.keep_seats(event, CHANNEL, seats, STAFF, key).await
             })
             .await
         } else {
-            self.decree(event, ("free-seats", Claim::Nothing), |client, key| async move {
+            self.admin_command(event, ("free-seats", Claim::Nothing), |client, key| async move {
                 client.free_seats(event, seats, STAFF, key).await
             })
             .await
@@ -103,21 +103,21 @@ impl Caller {
         match self.random.random_range(0..3) {
             0 => {
                 let claim = closed(PROMOTION);
-                self.decree(event, ("close-promotion", claim), |client, key| async move {
+                self.admin_command(event, ("close-promotion", claim), |client, key| async move {
                     client.close_promotion(event, PROMOTION, STAFF, key).await
                 })
                 .await
             }
             1 => {
                 let claim = closed(ACCESS);
-                self.decree(event, ("revoke-codes", claim), |client, key| async move {
+                self.admin_command(event, ("revoke-codes", claim), |client, key| async move {
                     client.revoke_codes(event, vec![ACCESS.to_owned()], STAFF, key).await
                 })
                 .await
             }
             _ => {
                 let claim = closed(CHANNEL);
-                self.decree(event, ("release-channel", claim), |client, key| async move {
+                self.admin_command(event, ("release-channel", claim), |client, key| async move {
                     client.release_channel(event, CHANNEL, STAFF, key).await
                 })
                 .await
@@ -128,14 +128,14 @@ impl Caller {
     /// Ends the sale or cancels the event, after which another one is opened.
     async fn end(&mut self, event: EventId) -> Result<(), Error> {
         if self.random.random_bool(0.5) {
-            let ended = ("end-sales", Claim::Is(Life::Ended));
-            self.decree(event, ended, |client, key| async move {
+            let ended = ("end-sales", Claim::Is(Lifecycle::Ended));
+            self.admin_command(event, ended, |client, key| async move {
                 client.end_sales(event, STAFF, key).await
             })
             .await?;
         } else {
-            let cancelled = ("cancel-event", Claim::Is(Life::Cancelled));
-            self.decree(event, cancelled, |client, key| async move {
+            let cancelled = ("cancel-event", Claim::Is(Lifecycle::Cancelled));
+            self.admin_command(event, cancelled, |client, key| async move {
                 client.cancel_event(event, STAFF, key).await
             })
             .await?;
