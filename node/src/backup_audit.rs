@@ -1,7 +1,7 @@
 //! `rowlock-node audit-backup`: loads the state of each file of a backup and checks every invariant of it, without a
 //! cluster. `rowctl backup verify` runs it, since rowctl must not link the storage engine.
 //!
-//! Standard output has a line of JSON for each file, and one more for what several of them say together.
+//! It prints one line of JSON for each file, and a last line about references between the files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -17,7 +17,7 @@ use serde::Serialize;
 
 use crate::grpc;
 
-/// The first argument that asks for this instead of a node.
+/// The subcommand's name, given as the first argument.
 pub const NAME: &str = "audit-backup";
 /// Items of one page.
 const PAGE: usize = 1_000;
@@ -33,7 +33,7 @@ pub struct Args {
 
 /// Contents of a file, or the reason why it can't be read.
 #[derive(Debug, Default, Serialize)]
-struct Audited {
+struct FileReport {
     file: PathBuf,
     error: Option<String>,
     violations: Vec<String>,
@@ -54,47 +54,49 @@ struct References {
 }
 
 #[derive(Debug, Serialize)]
-struct Together {
+struct CrossShardReport {
     missing: Vec<String>,
 }
 
-/// Checks file after file. Fails only if it can't work at all.
+/// Checks each file. Returns an error only if the check itself can't run.
 pub fn run(args: &Args) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut references = References::default();
-    let mut is_whole = true;
+    let mut all_readable = true;
     for file in &args.files {
-        let scratch = Scratch::make(&args.scratch)?;
+        let scratch = ScratchDir::create(&args.scratch)?;
         let audited = match runtime.block_on(audit(file, &scratch.0, &mut references)) {
             Ok(audited) => audited,
             Err(error) => {
-                is_whole = false;
+                all_readable = false;
                 let error = Some(format!("{error:#}"));
-                Audited { file: file.clone(), error, ..Audited::default() }
+                FileReport { file: file.clone(), error, ..FileReport::default() }
             }
         };
-        tell(&audited)?;
+        print_json(&audited)?;
     }
-    // If a shard is missing, nothing can be said about missing objects.
-    tell(&Together { missing: if is_whole { references.missing() } else { Vec::new() } })
+    // Without all shards, references can't be checked.
+    print_json(&CrossShardReport {
+        missing: if all_readable { references.missing() } else { Vec::new() },
+    })
 }
 
-fn tell(line: &impl Serialize) -> anyhow::Result<()> {
+fn print_json(line: &impl Serialize) -> anyhow::Result<()> {
     writeln!(std::io::stdout(), "{}", serde_json::to_string(line)?).context("write the result")
 }
 
 /// A temporary directory, which is deleted when dropped.
-struct Scratch(PathBuf);
+struct ScratchDir(PathBuf);
 
-impl Scratch {
-    fn make(under: &Path) -> anyhow::Result<Self> {
+impl ScratchDir {
+    fn create(under: &Path) -> anyhow::Result<Self> {
         let dir = under.join(format!("rowlock-audit-{}", std::process::id()));
         std::fs::create_dir_all(&dir).with_context(|| format!("make {}", dir.display()))?;
         Ok(Self(dir))
     }
 }
 
-impl Drop for Scratch {
+impl Drop for ScratchDir {
     fn drop(&mut self) {
         if let Err(error) = std::fs::remove_dir_all(&self.0) {
             tracing::warn!(dir = %self.0.display(), %error, "delete the scratch directory");
@@ -106,7 +108,7 @@ async fn audit(
     file: &Path,
     scratch: &Path,
     references: &mut References,
-) -> anyhow::Result<Audited> {
+) -> anyhow::Result<FileReport> {
     let (shard, replica) = (ShardId(0), ReplicaId(1));
     let replicas = BTreeMap::from([(shard, replica)]);
     let identity = Identity { cluster: [0; 16], node: NodeId(1), replicas };
@@ -123,7 +125,7 @@ async fn audit(
     let found = grpc::audit(&state)?;
     state.read(|state| references.collect(state))?;
     store.close()?;
-    Ok(Audited {
+    Ok(FileReport {
         file: file.to_owned(),
         error: None,
         violations: found.violations,
@@ -138,7 +140,7 @@ async fn audit(
 impl References {
     fn collect(&mut self, state: &State) {
         let events = |after| state.events_after(after, PAGE);
-        each(
+        for_each_paged(
             events,
             |event| event.event,
             |event| {
@@ -148,7 +150,7 @@ impl References {
                 }
             },
         );
-        each(
+        for_each_paged(
             |after| state.venues_after(after, PAGE),
             |(id, _)| *id,
             |(id, _)| {
@@ -156,7 +158,7 @@ impl References {
             },
         );
         let organisations = |after| state.organisations_after(after, PAGE);
-        each(
+        for_each_paged(
             organisations,
             |it| it.organisation,
             |it| {
@@ -175,16 +177,16 @@ impl References {
 }
 
 /// Visits all items of a paged list. Each page begins after the last key of the one before.
-fn each<T, K>(
+fn for_each_paged<T, K>(
     page: impl Fn(Option<K>) -> (Vec<T>, bool),
     key: impl Fn(&T) -> K,
     mut visit: impl FnMut(&T),
 ) {
     let mut after = None;
     loop {
-        let (things, more) = page(after);
-        things.iter().for_each(&mut visit);
-        after = things.last().map(&key);
+        let (items, more) = page(after);
+        items.iter().for_each(&mut visit);
+        after = items.last().map(&key);
         if !more || after.is_none() {
             return;
         }

@@ -1,4 +1,4 @@
-//! Settings that a node is started with: who it is, where it listens, and who its peers are.
+//! A node's settings: its identity, its addresses and its peers.
 //!
 //! Owns: the command line and its checks. Must not: bind or connect anything, or write.
 //!
@@ -16,15 +16,15 @@ use rowlock_proto::shard::SLOTS;
 use rowlock_raft_store::feed::Retention;
 use rowlock_tls::Files;
 
-use crate::meta::kept_shards;
+use crate::meta::stored_shards;
 
-/// Nodes of one cluster. Replica ids leave three digits for the node.
+/// Maximum number of nodes in a cluster. Replica ids leave three digits for the node.
 pub const NODES_MAX: u64 = 999;
 /// Shards of one cluster: at most one per slot.
 pub const SHARDS_MAX: u32 = SLOTS as u32;
-/// Memory for seats and bookings: 16 TiB.
+/// Upper limit of `--event-cache-mib`: 16 TiB.
 pub const EVENT_CACHE_MIB_MAX: u64 = 16 << 20;
-/// Disk for the part of a feed that consumers are behind with: 16 TiB.
+/// Upper limit of `--feed-pinned-mib`: 16 TiB.
 pub const FEED_PINNED_MIB_MAX: u64 = 16 << 20;
 /// Replicas of one shard.
 pub const REPLICAS_MAX: u32 = 7;
@@ -114,9 +114,9 @@ pub enum TlsMode {
     Optional,
 }
 
-/// Certificates, and the callers that are let in.
+/// Certificate files, and whether callers without TLS are accepted too.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Protection {
+pub struct TlsConfig {
     pub files: Files,
     pub is_optional: bool,
 }
@@ -189,14 +189,14 @@ pub enum Error {
     #[error("a feed of no changes: one at least")]
     FeedChanges,
     #[error("--node, --cluster, --listen and --peers say who this node is: one is missing")]
-    Unnamed,
+    MissingIdentity,
     #[error("a clock bound of {0} ms: 1 to 10000 are possible")]
     ClockBound(u64),
     #[error(
         "other machines reach {0}, and without TLS whoever does can read and change everything. Give --tls-ca, \
          --tls-cert and --tls-key (`rowctl cert --help` says how to make them), or --let-anybody-in to go on without"
     )]
-    Open(SocketAddr),
+    Unprotected(SocketAddr),
 }
 
 /// A checked command line.
@@ -216,7 +216,7 @@ pub struct Config {
     pub feed_pinned_mib: u64,
     pub feed_changes: u64,
     /// `None`: there is no TLS.
-    pub tls: Option<Protection>,
+    pub tls: Option<TlsConfig>,
 }
 
 impl Config {
@@ -231,7 +231,7 @@ impl TryFrom<Args> for Config {
         let (Some(node), Some(cluster), Some(listen), Some(peers)) =
             (args.node, args.cluster, args.listen, args.peers)
         else {
-            return Err(Error::Unnamed);
+            return Err(Error::MissingIdentity);
         };
         let nodes = &peers.0;
         if let Some(node) = nodes.keys().find(|node| node.0 == 0 || node.0 > NODES_MAX) {
@@ -242,8 +242,8 @@ impl TryFrom<Args> for Config {
         }
         // One shard per node. More would make the log entries of a busy cluster smaller, and an entry costs more than
         // its commands.
-        let one_a_node = || u32::try_from(nodes.len()).unwrap_or(SHARDS_MAX);
-        let shards = args.shards.or_else(|| kept_shards(&args.data)).unwrap_or_else(one_a_node);
+        let one_per_node = || u32::try_from(nodes.len()).unwrap_or(SHARDS_MAX);
+        let shards = args.shards.or_else(|| stored_shards(&args.data)).unwrap_or_else(one_per_node);
         if shards == 0 || shards > SHARDS_MAX {
             return Err(Error::Shards(shards));
         }
@@ -264,14 +264,14 @@ impl TryFrom<Args> for Config {
             return Err(Error::FeedChanges);
         }
         let files = args.tls_ca.zip(args.tls_cert).zip(args.tls_key);
-        let tls = files.map(|((ca, cert), key)| Protection {
+        let tls = files.map(|((ca, cert), key)| TlsConfig {
             files: Files { ca, cert, key },
             is_optional: args.tls == TlsMode::Optional,
         });
         // A loopback address may be written as IPv4-mapped IPv6.
-        let is_private = listen.ip().to_canonical().is_loopback();
-        if tls.is_none() && !is_private && !args.let_anybody_in {
-            return Err(Error::Open(listen));
+        let is_loopback = listen.ip().to_canonical().is_loopback();
+        if tls.is_none() && !is_loopback && !args.let_anybody_in {
+            return Err(Error::Unprotected(listen));
         }
         Ok(Self {
             data: args.data,

@@ -1,8 +1,8 @@
 //! Keeps this node's cluster map up to date.
 //!
-//! The cluster's own record lives in the first shard. Nodes with a replica of that shard read it there. All nodes ask
-//! one another every half second for a newer one, so that it reaches every node without a coordinator. The answers
-//! also name the members of each shard, as its leader knows them.
+//! The cluster record is stored in the first shard, where nodes with a replica of that shard read it. Every node also
+//! polls all others every half second for a newer record, so it spreads without a coordinator. The responses also list
+//! the members of each shard, as reported by its leader.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,47 +18,48 @@ use tokio_util::sync::CancellationToken;
 
 use crate::group::Groups;
 use crate::meta::{self, Map};
-use crate::moves::led;
+use crate::moves::committed_members;
 use crate::net::Peers;
 
 const INTERVAL: Duration = Duration::from_millis(500);
-const ANSWER_MAX: Duration = Duration::from_secs(1);
-/// The shard that keeps the cluster's own record.
-pub(crate) const KEEPER: ShardId = ShardId(0);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The shard that stores the cluster record.
+pub(crate) const RECORD_SHARD: ShardId = ShardId(0);
 
-/// Returns the record in a state. `None`: the cluster was never changed.
+/// Returns the cluster record stored in `state`, or `None` if the cluster was never reconfigured.
 pub(crate) fn record_of(state: &State) -> Option<ClusterRecord> {
-    let kept = state.cluster_record();
-    let record = ClusterRecord::decode(&kept.bytes[..]).ok().filter(|_| kept.epoch > 0)?;
-    Some(ClusterRecord { epoch: kept.epoch, ..record })
+    let stored = state.cluster_record();
+    let record = ClusterRecord::decode(&stored.bytes[..]).ok().filter(|_| stored.epoch > 0)?;
+    Some(ClusterRecord { epoch: stored.epoch, ..record })
 }
 
 /// Returns the record in this node's replica of the first shard.
 pub(crate) fn own_record(groups: &Groups) -> Option<ClusterRecord> {
-    groups.get(KEEPER)?.state().read(record_of).ok()?
+    groups.get(RECORD_SHARD)?.state().read(record_of).ok()?
 }
 
-/// Asks all other nodes, and returns the map with everything new in their answers.
-pub(crate) async fn hear(before: &Map, groups: &Groups, peers: &Peers) -> Map {
+/// Polls all other nodes, and returns the map updated with their responses.
+pub(crate) async fn poll_peers(before: &Map, groups: &Groups, peers: &Peers) -> Map {
     let mut now = before.clone();
     let epoch = Some(now.record.epoch);
     let cluster = &before.layout.cluster.0[..];
     let asked = peers.all_members().into_iter().map(|(id, mut node)| async move {
         let asked = node.look(v1::LookRequest { epoch });
-        let said = tokio::time::timeout(ANSWER_MAX, asked).await.ok()?.ok()?.into_inner();
-        // An address may belong to another cluster by now, whose record would ruin this map.
-        (said.cluster == cluster && said.node == id.0).then_some(said)
+        let reply = tokio::time::timeout(RESPONSE_TIMEOUT, asked).await.ok()?.ok()?.into_inner();
+        // The address may belong to another cluster by now, whose record must not enter this map.
+        (reply.cluster == cluster && reply.node == id.0).then_some(reply)
     });
-    for said in join_all(asked).await.into_iter().flatten() {
-        now.learn(said.record, &said.led);
+    for reply in join_all(asked).await.into_iter().flatten() {
+        now.learn(reply.record, &reply.led);
     }
-    let led: Vec<v1::ShardMembers> = groups.iter().filter_map(|group| led(&group)).collect();
+    let led: Vec<v1::ShardMembers> =
+        groups.iter().filter_map(|group| committed_members(&group)).collect();
     now.learn(own_record(groups), &led);
     now
 }
 
-/// See the module.
-pub(crate) struct Follower {
+/// The loop that keeps the cluster map up to date.
+pub(crate) struct MapSync {
     pub(crate) here: NodeId,
     pub(crate) map: watch::Sender<Arc<Map>>,
     pub(crate) groups: Arc<Groups>,
@@ -67,7 +68,7 @@ pub(crate) struct Follower {
     pub(crate) data: PathBuf,
 }
 
-impl Follower {
+impl MapSync {
     pub(crate) async fn run(&self, shutdown: CancellationToken) {
         loop {
             if shutdown.run_until_cancelled(self.round()).await.is_none() {
@@ -84,18 +85,18 @@ impl Follower {
     async fn round(&self) {
         let before = Arc::clone(&self.map.borrow());
         let epoch = before.record.epoch;
-        let now = hear(&before, &self.groups, &self.peers).await;
+        let now = poll_peers(&before, &self.groups, &self.peers).await;
         if now == *before {
             return;
         }
         if now.record.epoch > epoch {
             tracing::info!(epoch = now.record.epoch, "the cluster's record has changed");
-            // Saved first: after a restart, the node must not know fewer nodes than it has spoken to.
-            if let Err(error) = meta::keep(&self.data, &now.record) {
-                tracing::error!(%error, "the cluster's record can't be kept");
+            // Save first: after a restart the node must still know every node that it has connected to.
+            if let Err(error) = meta::save_record(&self.data, &now.record) {
+                tracing::error!(%error, "save the cluster record");
                 return;
             }
-            self.peers.follow(&now);
+            self.peers.update(&now);
             if now.addr(self.here).is_none() {
                 tracing::warn!(
                     "this node is not part of the cluster any more: stop it, and delete its data"

@@ -1,4 +1,4 @@
-//! Before a node stops, it hands the shards that it leads over to other nodes.
+//! Transfers a node's leaderships to other nodes before it stops.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,13 +11,13 @@ use crate::group::{Group, Groups};
 
 const WAIT_MAX: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// A replica that lacks at most this many entries catches up before anybody misses a leader.
+/// A replica that lags by at most this many entries can take over without a noticeable pause.
 const MISSING_ENTRIES_MAX: u64 = 100;
 /// A node that has not answered a heartbeat for longer may be gone.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
-/// Hands the shards that this node leads over to other nodes, as far as time allows.
-pub(crate) async fn hand_over(groups: &Groups) {
+/// Transfers every shard that this node leads, and waits a bounded time for the transfers to finish.
+pub(crate) async fn transfer_all(groups: &Groups) {
     let mut leads: BTreeMap<NodeId, usize> = BTreeMap::new();
     for leader in groups.iter().filter_map(|group| group.leader()) {
         *leads.entry(leader).or_default() += 1;
@@ -39,7 +39,7 @@ pub(crate) async fn hand_over(groups: &Groups) {
     }
 }
 
-/// Another voter that answers, and the last entry that it has.
+/// Another voter that responds, and its last log index.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct Candidate {
     node: NodeId,
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn who_leads_least_takes_over_if_it_is_far_enough() {
+    fn successor_is_the_caught_up_node_with_fewest_leaderships() {
         check([Some(500), Some(500)], [5, 4], 3);
         check([Some(500), Some(500)], [4, 5], 2);
         check([Some(450), Some(500)], [4, 5], 2);

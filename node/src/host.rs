@@ -13,7 +13,7 @@ use rowlock_raft_store::audit::ChangeBytes;
 use rowlock_raft_store::feed;
 use rowlock_raft_store::runtime::on_this_machine;
 use rowlock_raft_store::store::{self, Store};
-use rowlock_raft_store::types::{Incarnation, Place, Raft};
+use rowlock_raft_store::types::{Incarnation, Raft, ReplicaLocation};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -28,17 +28,17 @@ use crate::net::{Factory, Transports};
 const HEARTBEAT_MS: u64 = 100;
 const ELECTION_MS_MIN: u64 = 300;
 const ELECTION_MS_MAX: u64 = 600;
-/// Entries of one message to a follower.
+/// Maximum number of entries in one message to a follower.
 const APPEND_ENTRIES_MAX: u64 = 64;
 
 /// Limits on the length of a group's log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct LogLength {
-    /// Entries between snapshots of a group: the log that a restart replays and a follower may lack.
+    /// Entries between two snapshots. This bounds the log that a restart replays.
     pub snapshot_entries: u64,
     /// Entries kept behind a snapshot, so that a follower that was away briefly needs no snapshot.
     pub keep_entries: u64,
-    /// Entries that are dropped together.
+    /// Entries that are purged at a time.
     pub purge_entries: u64,
 }
 
@@ -62,16 +62,15 @@ pub(crate) struct Opener {
 }
 
 impl Opener {
-    /// Opens every replica in the store. From then on, nodes that greet this one are checked against everything that
-    /// its logs know.
-    pub(crate) async fn all(&self) -> anyhow::Result<()> {
+    /// Opens every replica in the store. Later handshakes are checked against the memberships in their logs.
+    pub(crate) async fn open_all(&self) -> anyhow::Result<()> {
         for (shard, stored) in self.store.groups().context("open the shards")? {
             self.group(shard, stored).await.with_context(|| format!("open shard {shard}"))?;
         }
         Ok(())
     }
 
-    /// Makes a replica of the shard here, unless there is one.
+    /// Creates a local replica of the shard, unless there is one.
     pub(crate) async fn join(&self, shard: ShardId) -> anyhow::Result<Arc<Group>> {
         if let Some(group) = self.groups.get(shard) {
             return Ok(group);
@@ -104,18 +103,18 @@ impl Opener {
         Ok(group)
     }
 
-    /// Bootstraps the new groups that this node is the first member of, as soon as all their founders have met.
-    pub(crate) async fn begin(&self, map: &Map, tasks: &mut JoinSet<()>) -> anyhow::Result<()> {
+    /// Bootstraps each new group whose first member is this node, once all its founding members are connected.
+    pub(crate) async fn bootstrap(&self, map: &Map, tasks: &mut JoinSet<()>) -> anyhow::Result<()> {
         if map.record.epoch > 0 {
-            // All groups have begun already: otherwise the cluster could not have been changed.
+            // A cluster can only be reconfigured after all its groups were bootstrapped.
             return Ok(());
         }
         for shard in &map.shards {
             let Some(group) = self.groups.get(shard.id) else { continue };
             let founds = shard.replica_on(self.here).is_some_and(|it| it.id == group.replica());
-            let is_first = map.first_node(shard.id) == Some(self.here);
+            let is_first = map.preferred_leader(shard.id) == Some(self.here);
             if founds && is_first && !group.raft().is_initialized().await? {
-                let founding = Founding {
+                let bootstrap = Bootstrap {
                     group,
                     here: self.here,
                     incarnation: self.store.incarnation(),
@@ -124,7 +123,7 @@ impl Opener {
                 };
                 let shutdown = self.shutdown.clone();
                 tasks.spawn(on_this_machine(async move {
-                    shutdown.run_until_cancelled(founding.begin()).await;
+                    shutdown.run_until_cancelled(bootstrap.bootstrap()).await;
                 }));
             }
         }
@@ -132,7 +131,7 @@ impl Opener {
     }
 }
 
-/// Returns the identity of the store. The replicas count at its first opening alone.
+/// Returns the identity of the store. Its replicas are used only when the store is created.
 pub(crate) fn identity(config: &Config, map: &Map) -> store::Identity {
     let replicas: BTreeMap<_, _> = map
         .shards
@@ -178,37 +177,38 @@ pub(crate) fn raft_config(log_length: LogLength) -> anyhow::Result<Arc<openraft:
     Ok(Arc::new(config.validate().context("configure raft")?))
 }
 
-/// Returns the founders of the shard, as far as the map knows them.
-pub(crate) fn founders(shard: &Shard, map: &Map) -> BTreeMap<u64, Place> {
-    let place = |node: NodeId| Place {
+/// Returns the founding members of the shard.
+pub(crate) fn founders(shard: &Shard, map: &Map) -> BTreeMap<u64, ReplicaLocation> {
+    let location = |node: NodeId| ReplicaLocation {
         node: node.0,
-        incarnation: Incarnation::UNDRAWN,
+        incarnation: Incarnation::LEGACY,
         addr: map.addr(node).unwrap_or_default().to_owned(),
     };
     let replicas = shard.replicas.iter().take(map.wanted(shard.id).len());
-    replicas.map(|replica| (replica.id.0, place(replica.node))).collect()
+    replicas.map(|replica| (replica.id.0, location(replica.node))).collect()
 }
 
 /// A group that is not bootstrapped yet.
-struct Founding {
+struct Bootstrap {
     group: Arc<Group>,
     here: NodeId,
     incarnation: Incarnation,
     transports: Arc<Transports>,
-    members: BTreeMap<u64, Place>,
+    members: BTreeMap<u64, ReplicaLocation>,
 }
 
-impl Founding {
-    /// Bootstraps the group once all its founders are there. Its first entry names the store of each, so the vote of a
-    /// node that came back without its data is never counted. Such a node can't bootstrap the group again either: the
-    /// others would have to accept it.
-    async fn begin(self) {
+impl Bootstrap {
+    /// Bootstraps the group once all founding members are connected. The first entry records the incarnation of each
+    /// one's store, so a node that returns with a wiped disk never has its vote counted. Nor can such a node bootstrap
+    /// the group again, since the others refuse its handshake.
+    async fn bootstrap(self) {
         let shard = self.group.shard();
-        let nodes: Vec<u64> = self.members.values().map(|place| place.node).collect();
+        let nodes: Vec<u64> = self.members.values().map(|location| location.node).collect();
         tracing::info!(%shard, ?nodes, "begins once all of these nodes are up");
-        let met = meet(&self.transports, self.here, self.incarnation, self.members).await;
-        // The cluster was changed meanwhile, so the other nodes know more than this one.
-        let Some(members) = met else { return };
+        let connected =
+            await_founders(&self.transports, self.here, self.incarnation, self.members).await;
+        // The cluster was reconfigured meanwhile, so the group exists already.
+        let Some(members) = connected else { return };
         match self.group.raft().initialize(members).await {
             Ok(()) => tracing::info!(%shard, "begun"),
             Err(error) => tracing::error!(%shard, %error, "a shard can't begin"),
@@ -216,22 +216,25 @@ impl Founding {
     }
 }
 
-/// Waits until all founders have accepted this node, and returns them with their stores. `None`: the cluster was
-/// changed, and one of them does not belong to it any more.
-pub(crate) async fn meet(
+/// Waits for a handshake with every founding member, and returns the members with their incarnations. Returns `None` if
+/// one of them was removed from the cluster.
+pub(crate) async fn await_founders(
     transports: &Transports,
     here: NodeId,
     incarnation: Incarnation,
-    mut members: BTreeMap<u64, Place>,
-) -> Option<BTreeMap<u64, Place>> {
+    mut members: BTreeMap<u64, ReplicaLocation>,
+) -> Option<BTreeMap<u64, ReplicaLocation>> {
     loop {
         let before = members.clone();
-        for place in members.values_mut() {
-            let node = NodeId(place.node);
-            place.incarnation =
-                if node == here { incarnation } else { transports.get(node)?.met().await };
+        for location in members.values_mut() {
+            let node = NodeId(location.node);
+            location.incarnation = if node == here {
+                incarnation
+            } else {
+                transports.get(node)?.await_handshake().await
+            };
         }
-        // A founder that was met early may have come back on another disk while the last was waited for.
+        // Repeat until nothing changes: a member may have returned with another disk while we waited for the others.
         if members == before {
             return Some(members);
         }

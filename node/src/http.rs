@@ -29,7 +29,7 @@ const BEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// State that the metrics port reports on.
 #[derive(Clone, Debug)]
-pub(crate) struct Port {
+pub(crate) struct NodeState {
     pub(crate) groups: Arc<Groups>,
     pub(crate) clock: Arc<Clock>,
     pub(crate) metrics: Arc<Metrics>,
@@ -37,20 +37,20 @@ pub(crate) struct Port {
     /// The data directory.
     pub(crate) data: PathBuf,
     pub(crate) access: Arc<Access>,
-    pub(crate) pulse: Arc<Pulse>,
+    pub(crate) watchdog: Arc<Watchdog>,
 }
 
-/// Filled once the node has loaded its data.
-pub(crate) type Loaded = Arc<OnceLock<Port>>;
+/// Set once the node has loaded its data.
+pub(crate) type Loaded = Arc<OnceLock<NodeState>>;
 
-/// Heartbeat of the thread that it runs on.
+/// Detects that the thread on which it runs is stuck.
 #[derive(Debug)]
-pub(crate) struct Pulse {
+pub(crate) struct Watchdog {
     began: Instant,
     last_ms: AtomicU64,
 }
 
-impl Pulse {
+impl Watchdog {
     pub(crate) fn new() -> Self {
         Self { began: Instant::now(), last_ms: AtomicU64::new(0) }
     }
@@ -89,7 +89,7 @@ pub(crate) async fn serve(
 
 async fn healthy(State(loaded): State<Loaded>) -> (StatusCode, &'static str) {
     match loaded.get() {
-        Some(port) if !port.pulse.is_alive(Instant::now()) => {
+        Some(port) if !port.watchdog.is_alive(Instant::now()) => {
             (StatusCode::SERVICE_UNAVAILABLE, "the raft thread hangs\n")
         }
         Some(_) | None => (StatusCode::OK, "alive\n"),
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_node_that_loads_its_data_is_alive_and_not_ready() {
+    async fn loading_node_is_alive_but_not_ready() {
         assert_eq!(healthy(State(Loaded::default())).await.0, StatusCode::OK);
         let not_yet = StatusCode::SERVICE_UNAVAILABLE;
         assert_eq!(ready(State(Loaded::default())).await.status(), not_yet);
@@ -144,12 +144,12 @@ mod tests {
     }
 
     #[test]
-    fn a_thread_that_stands_still_is_noticed_and_one_that_goes_on_is_alive() {
-        let pulse = Pulse::new();
-        let later = pulse.began + SILENCE_MAX;
-        assert!(pulse.is_alive(later));
-        assert!(!pulse.is_alive(later + BEAT_INTERVAL));
-        pulse.beat(later);
-        assert!(pulse.is_alive(later + BEAT_INTERVAL));
+    fn watchdog_detects_a_stalled_thread() {
+        let watchdog = Watchdog::new();
+        let later = watchdog.began + SILENCE_MAX;
+        assert!(watchdog.is_alive(later));
+        assert!(!watchdog.is_alive(later + BEAT_INTERVAL));
+        watchdog.beat(later);
+        assert!(watchdog.is_alive(later + BEAT_INTERVAL));
     }
 }

@@ -1,6 +1,6 @@
-//! A node that joins a running cluster gets from it the settings that other nodes get by flags.
+//! Joining a running cluster: the new node fetches the settings that founding nodes get from flags.
 //!
-//! An operator has added the node to the cluster's record first (`rowctl node add`). Once it has joined, all settings
+//! An operator has added the node to the cluster record first (`rowctl node add`). Once it has joined, all settings
 //! are in its data directory, and `--join` and `--join-token` are ignored.
 
 use std::collections::BTreeMap;
@@ -21,9 +21,9 @@ use crate::config::{Args, ClusterId, Peers, TlsMode};
 use crate::meta::{self, Layout};
 use crate::net;
 
-/// All nodes know within a second that a node was added, but machines may take longer to start.
+/// Every node learns of a new one within a second, but machines may take longer to start.
 const WAIT_MAX: Duration = Duration::from_secs(30);
-const ANSWER_MAX: Duration = Duration::from_secs(2);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// File in the data directory with the rest of a join token. The certificate and its key have files of their own, so
@@ -31,28 +31,28 @@ const PAUSE: Duration = Duration::from_millis(250);
 const TOKEN: &str = "join-token";
 
 /// Fills in the arguments that `--join` and `--join-token` leave out. Without these flags, changes nothing.
-pub fn complete(args: Args) -> anyhow::Result<Args> {
+pub fn complete_args(args: Args) -> anyhow::Result<Args> {
     let args = match &args.join_token {
         Some(path) => {
             let token = unpack(path, &args.data)?;
-            named(args, &token)?
+            with_token(args, &token)?
         }
         None => args,
     };
     let (Some(node), Some(cluster), false) = (args.node, args.cluster, args.join.is_empty()) else {
         return Ok(args);
     };
-    let own = meta::kept_layout(&args.data).filter(|(own, _)| own.0 == node);
-    let kept = meta::kept(&args.data).context("read the cluster's record")?;
-    if let (Some((_, layout)), Some(record)) = (own, kept) {
-        return Ok(filled(args, layout, &record));
+    let own = meta::stored_layout(&args.data).filter(|(own, _)| own.0 == node);
+    let stored = meta::load_record(&args.data).context("read the cluster's record")?;
+    if let (Some((_, layout)), Some(record)) = (own, stored) {
+        return Ok(with_cluster_settings(args, layout, &record));
     }
     let tls = open_tls(&args, cluster)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let asking = Asking { node, cluster, tls: tls.as_ref() };
-    let (layout, record) = runtime.block_on(asking.all(&args.join))?;
-    meta::keep(&args.data, &record).context("keep the cluster's record")?;
-    Ok(filled(args, layout, &record))
+    let joiner = Joiner { node, cluster, tls: tls.as_ref() };
+    let (layout, record) = runtime.block_on(joiner.fetch_from_any(&args.join))?;
+    meta::save_record(&args.data, &record).context("keep the cluster's record")?;
+    Ok(with_cluster_settings(args, layout, &record))
 }
 
 fn read(path: &Path) -> anyhow::Result<Option<Token>> {
@@ -65,22 +65,23 @@ fn read(path: &Path) -> anyhow::Result<Option<Token>> {
 
 /// Unpacks a token into the data directory, where it is found from then on.
 fn unpack(path: &Path, data: &Path) -> anyhow::Result<Token> {
-    let (given, kept) = (read(path)?, read(&data.join(TOKEN))?);
-    if let Some(kept) = kept {
-        let is_same = |given: &Token| (given.node, &given.cluster) == (kept.node, &kept.cluster);
+    let (given, stored) = (read(path)?, read(&data.join(TOKEN))?);
+    if let Some(stored) = stored {
+        let is_same =
+            |given: &Token| (given.node, &given.cluster) == (stored.node, &stored.cluster);
         if !given.as_ref().is_none_or(is_same) {
             bail!(
                 "{} belongs to node {}: delete it if that node is gone, or choose another --data",
                 data.display(),
-                kept.node
+                stored.node
             );
         }
-        return Ok(kept);
+        return Ok(stored);
     }
     let given = given.with_context(|| format!("{} is not there", path.display()))?;
     fs::create_dir_all(data).with_context(|| format!("make {}", data.display()))?;
     let pem = given.pem.as_ref().map(|Pem { cert, key, ca }| [cert, key, ca]);
-    for (name, text) in NAMES.into_iter().zip(pem.into_iter().flatten()) {
+    for (name, text) in PEM_FILES.into_iter().zip(pem.into_iter().flatten()) {
         write(&data.join(name), text)?;
     }
     let token = Token { pem: None, ..given };
@@ -90,7 +91,7 @@ fn unpack(path: &Path, data: &Path) -> anyhow::Result<Token> {
 }
 
 /// The node's certificate, its key, and the CA's certificate.
-const NAMES: [&str; 3] = ["node.crt", "node.key", "ca.crt"];
+const PEM_FILES: [&str; 3] = ["node.crt", "node.key", "ca.crt"];
 
 /// Writes a file that only this user can read.
 fn write(path: &Path, text: &str) -> anyhow::Result<()> {
@@ -103,9 +104,10 @@ fn write(path: &Path, text: &str) -> anyhow::Result<()> {
     written().with_context(|| format!("write {}", path.display()))
 }
 
-/// Returns the command line that a token stands for.
-fn named(args: Args, token: &Token) -> anyhow::Result<Args> {
-    let [cert, key, ca] = NAMES.map(|name| Some(args.data.join(name)).filter(|path| path.exists()));
+/// Fills in the arguments from a token.
+fn with_token(args: Args, token: &Token) -> anyhow::Result<Args> {
+    let [cert, key, ca] =
+        PEM_FILES.map(|name| Some(args.data.join(name)).filter(|path| path.exists()));
     let listen = match args.listen {
         Some(listen) => listen,
         None => token.listen.parse().with_context(|| format!("listen at {}", token.listen))?,
@@ -122,7 +124,7 @@ fn named(args: Args, token: &Token) -> anyhow::Result<Args> {
     })
 }
 
-/// Opens the certificate that this node shows to others. `None`: there is no TLS.
+/// Opens this node's certificates. Returns `None` without TLS.
 fn open_tls(args: &Args, cluster: ClusterId) -> anyhow::Result<Option<Tls>> {
     let files = args.tls_ca.clone().zip(args.tls_cert.clone()).zip(args.tls_key.clone());
     let Some(((ca, cert), key)) = files else { return Ok(None) };
@@ -131,10 +133,10 @@ fn open_tls(args: &Args, cluster: ClusterId) -> anyhow::Result<Option<Tls>> {
     Ok(Some(if args.tls == TlsMode::Optional { tls.optional() } else { tls }))
 }
 
-fn filled(args: Args, layout: Layout, record: &v1::ClusterRecord) -> Args {
+fn with_cluster_settings(args: Args, layout: Layout, record: &v1::ClusterRecord) -> Args {
     let mut peers: BTreeMap<NodeId, String> =
         record.nodes.iter().map(|node| (NodeId(node.node), node.addr.clone())).collect();
-    // A node that was removed may start: the others will tell it.
+    // A removed node may still start: it learns of its removal from the others.
     if let (Some(node), Some(listen)) = (args.node, args.listen) {
         peers.entry(NodeId(node)).or_insert_with(|| listen.to_string());
     }
@@ -148,21 +150,21 @@ fn filled(args: Args, layout: Layout, record: &v1::ClusterRecord) -> Args {
     }
 }
 
-/// A new node, and the identity that it shows to others.
-struct Asking<'a> {
+/// A new node's identity and credentials.
+struct Joiner<'a> {
     node: u64,
     cluster: ClusterId,
     tls: Option<&'a Tls>,
 }
 
-impl Asking<'_> {
-    /// Asks one node after the other, until one expects this node.
-    async fn all(&self, join: &[String]) -> anyhow::Result<(Layout, v1::ClusterRecord)> {
+impl Joiner<'_> {
+    /// Tries the nodes in turn, until one has this node in its cluster record.
+    async fn fetch_from_any(&self, join: &[String]) -> anyhow::Result<(Layout, v1::ClusterRecord)> {
         let began = Instant::now();
         loop {
             let mut last = None;
             for addr in join {
-                match self.one(addr).await {
+                match self.fetch_from(addr).await {
                     Ok(found) => return Ok(found),
                     Err(error) => last = Some(error.context(format!("join by {addr}"))),
                 }
@@ -174,13 +176,14 @@ impl Asking<'_> {
         }
     }
 
-    async fn one(&self, addr: &str) -> anyhow::Result<(Layout, v1::ClusterRecord)> {
+    async fn fetch_from(&self, addr: &str) -> anyhow::Result<(Layout, v1::ClusterRecord)> {
         let mut members = MembersClient::new(net::channel(addr, self.tls).context("no address")?);
-        let looked = timeout(ANSWER_MAX, members.look(v1::LookRequest { epoch: None })).await;
-        let looked = looked.context("it does not answer")?;
-        let said = looked.map_err(|status| anyhow::anyhow!(status.message().to_owned()))?;
+        let response =
+            timeout(RESPONSE_TIMEOUT, members.look(v1::LookRequest { epoch: None })).await;
+        let response = response.context("it does not answer")?;
+        let reply = response.map_err(|status| anyhow::anyhow!(status.message().to_owned()))?;
         let v1::LookReply { cluster, record, shards, replicas, clock_bound_ms, .. } =
-            said.into_inner();
+            reply.into_inner();
         if cluster[..] != self.cluster.0 {
             bail!("it belongs to another cluster than --cluster says");
         }
@@ -198,7 +201,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_counts_until_the_data_is_there() {
+    fn token_file_is_not_needed_after_unpacking() {
         let dir = tempfile::tempdir().unwrap();
         let (path, data) = (dir.path().join("node-4.token"), dir.path().join("data"));
         let token = Token {

@@ -1,5 +1,5 @@
-//! Time of the cluster's last backup, as `rowctl backup create` tells each node. It is kept in a file in the data
-//! directory, so that an alert can use it after a restart too.
+//! Time of the cluster's last backup, which `rowctl backup create` reports to each node. It is stored in the data
+//! directory, so that the alert on old backups still works after a restart.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -8,8 +8,8 @@ const FILE: &str = "last-backup";
 
 /// Returns the time in milliseconds since 1970; 0 if there was no backup.
 pub(crate) fn read(data: &Path) -> u64 {
-    let kept = std::fs::read_to_string(data.join(FILE));
-    kept.ok().and_then(|kept| kept.trim().parse().ok()).unwrap_or(0)
+    let text = std::fs::read_to_string(data.join(FILE));
+    text.ok().and_then(|text| text.trim().parse().ok()).unwrap_or(0)
 }
 
 /// Records a backup. One that is older than the last changes nothing.
@@ -20,9 +20,9 @@ pub(crate) fn write(data: &Path, began_ms: u64) -> std::io::Result<()> {
     if began_ms <= read(data) {
         return Ok(());
     }
-    let fresh = data.join(FILE).with_extension("new");
-    std::fs::write(&fresh, format!("{began_ms}\n"))?;
-    std::fs::rename(fresh, data.join(FILE))
+    let temporary = data.join(FILE).with_extension("new");
+    std::fs::write(&temporary, format!("{began_ms}\n"))?;
+    std::fs::rename(temporary, data.join(FILE))
 }
 
 #[cfg(test)]
@@ -30,11 +30,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_backup_counts() {
+    fn older_backup_does_not_replace_a_newer_one() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(read(dir.path()), 0);
-        for (told, known) in [(7, 7), (5, 7), (9, 9)] {
-            write(dir.path(), told).unwrap();
+        for (written, known) in [(7, 7), (5, 7), (9, 9)] {
+            write(dir.path(), written).unwrap();
             assert_eq!(read(dir.path()), known);
         }
         assert!(write(dir.path(), 0).is_err());

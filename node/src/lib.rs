@@ -15,7 +15,7 @@
 //! Invariants:
 //! - All of Raft, proposers, transport and client streams runs on one thread: a command is handed over between threads
 //!   only for the log writer.
-//! - Every queue has a bound; what does not fit is answered at once.
+//! - Every queue has a bound; a call that does not fit is answered at once with a retry.
 //! - A node that can't trust its disk stops; it never answers.
 
 mod access;

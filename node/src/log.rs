@@ -2,8 +2,8 @@
 
 use tracing_subscriber::EnvFilter;
 
-/// Openraft warns of a follower that is down with each heartbeat, megabytes an hour. The transport reports
-/// it once, so openraft's errors are enough unless somebody asks for more by its name.
+/// Openraft warns about a follower that is down at each heartbeat: megabytes an hour. The transport reports that once,
+/// so only openraft's errors are logged unless the filter names it.
 const OPENRAFT: &str = "openraft=error";
 const DEFAULT: &str = "info";
 /// The audit log is written even by a node that logs warnings alone.
@@ -11,7 +11,7 @@ const AUDIT: &str = "audit=info";
 
 /// Returns the filter for the operator's setting, such as `warn` or `info,openraft=debug`.
 pub fn filter(wanted: Option<&str>) -> EnvFilter {
-    // If two directives are for one target, the later one counts.
+    // Of two directives for one target, the later one wins.
     let with = |wanted: &str| format!("{OPENRAFT},{AUDIT},{wanted}");
     wanted
         .and_then(|wanted| EnvFilter::try_new(with(wanted)).ok())

@@ -20,7 +20,7 @@ fn main() -> ExitCode {
     }
     let args = Args::parse();
     start_log();
-    let args = match join::complete(args) {
+    let args = match join::complete_args(args) {
         Ok(args) => args,
         Err(error) => {
             tracing::error!(error = format!("{error:#}"), "can't join the cluster");

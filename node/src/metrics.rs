@@ -1,4 +1,4 @@
-//! Metrics of this node, and the port that serves them: /metrics, /healthz, /readyz.
+//! Metrics of this node. `http.rs` serves them.
 //!
 //! Owns: metric names and labels. Must not: make anything wait; all counters are atomics.
 
@@ -363,8 +363,8 @@ impl Metrics {
         }
     }
 
-    fn set_feed(&self, shard: u32, kept: feed::Kept) {
-        let feed::Kept { floor, bytes, pinned_bytes, pins_broken } = kept;
+    fn set_feed(&self, shard: u32, usage: feed::Usage) {
+        let feed::Usage { floor, bytes, pinned_bytes, pins_broken } = usage;
         for (what, value) in [
             ("floor", floor),
             ("bytes", bytes),
@@ -430,7 +430,7 @@ impl Metrics {
         set(&self.plain_connections, access.plain_connections() as u64);
     }
 
-    /// The text of /metrics. Gauges are read off the groups at this moment.
+    /// Renders the text of /metrics. Gauges are sampled from the groups now.
     pub(crate) fn render(
         &self,
         groups: &Groups,
@@ -438,7 +438,7 @@ impl Metrics {
         syncs: Totals,
         data: &Path,
     ) -> String {
-        // Consumers that are gone, or are led elsewhere now, must not be shown any more.
+        // Drop the series of consumers that were deleted, or whose shard another node leads now.
         self.consumer_lag.clear();
         self.consumer_lag_seconds.clear();
         self.follower_lag.clear();
@@ -462,7 +462,7 @@ impl Metrics {
             set(&self.shard_clock_ahead, clock_ms.saturating_sub(wall_ms) / 1_000);
             set(&self.halted, u64::from(group.state().halted().is_some()));
             self.set_event_cache(label.shard, group.state().residency());
-            self.set_feed(label.shard, group.state().feed_kept());
+            self.set_feed(label.shard, group.state().feed_usage());
             for lag in group.consumer_lags() {
                 self.set_consumer(label.shard, lag);
             }
@@ -481,7 +481,7 @@ impl Metrics {
         let mut text = String::with_capacity(16 << 10);
         if prometheus_client::encoding::text::encode(&mut text, &self.registry).is_err() {
             // Writing to a string fails only if a metric's own encoding does.
-            write!(text, "# metrics could not be encoded").expect("a string takes all");
+            write!(text, "# metrics could not be encoded").expect("writing to a string can't fail");
         }
         text
     }

@@ -7,9 +7,9 @@ use nix::errno::Errno;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use rowlock_raft_store::engine::rocks::OPEN_FILES_MAX;
 
-/// With a lower limit, a crowd of clients could leave RocksDB without a file for its log, which ends the node.
+/// With a lower limit, many clients could use up the descriptors that RocksDB needs for its log, which stops the node.
 const WANTED_MIN: u64 = 10_000;
-/// Pause until some connection may have ended.
+/// Pause after a failed accept, so that other connections can close.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Raises the limit as far as this process may. Many systems begin with 1,024 and allow far more.
@@ -26,26 +26,26 @@ pub(crate) fn raise_limit() {
     }
 }
 
-/// Files that the store may keep open: half of the limit, so that the rest is left for connections and logs.
+/// Returns how many files the store may keep open: half of the limit. The rest is for connections and logs.
 pub(crate) fn for_store() -> u32 {
     let limit = getrlimit(Resource::RLIMIT_NOFILE).map_or(WANTED_MIN, |(limit, _)| limit);
-    share(limit)
+    store_share(limit)
 }
 
-fn share(limit: u64) -> u32 {
+fn store_share(limit: u64) -> u32 {
     u32::try_from(limit / 2).unwrap_or(OPEN_FILES_MAX).min(OPEN_FILES_MAX)
 }
 
-/// Files that this process has open, and how many it may have.
+/// Returns the number of open files of this process, and the limit.
 pub(crate) fn count() -> std::io::Result<(u64, u64)> {
     let open = std::fs::read_dir("/proc/self/fd")?.count();
     let (limit, _) = getrlimit(Resource::RLIMIT_NOFILE)?;
     Ok((open as u64, limit))
 }
 
-/// Makes a listener pause when the process or the machine has no room for a connection: the system would refuse it
-/// again at once, and the listener's thread would do nothing else.
-pub(crate) fn with_pauses<T>(
+/// Pauses a listener when file descriptors or memory run out. Otherwise `accept` would fail again at once, in a busy
+/// loop.
+pub(crate) fn with_accept_backoff<T>(
     connections: impl Stream<Item = std::io::Result<T>>,
 ) -> impl Stream<Item = std::io::Result<T>> {
     connections.then(async |connection| {
@@ -68,24 +68,24 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_listener_without_files_rests_between_its_tries() {
+    async fn listener_backs_off_when_descriptors_run_out() {
         let began = Instant::now();
         let error = |errno: Errno| Err(std::io::Error::from_raw_os_error(errno as i32));
         let tries = [error(Errno::EMFILE), error(Errno::EMFILE), error(Errno::ECONNABORTED), Ok(7)];
-        let taken: Vec<_> = with_pauses(stream::iter(tries)).collect().await;
+        let taken: Vec<_> = with_accept_backoff(stream::iter(tries)).collect().await;
         assert_eq!(taken.iter().flatten().collect::<Vec<_>>(), [&7]);
         assert_eq!(began.elapsed(), 2 * ACCEPT_PAUSE);
     }
 
     #[test]
     fn the_store_leaves_files_for_others() {
-        assert_eq!([1_024, 4_000, 1 << 20, u64::MAX].map(share), [512, 2_000, 5_000, 5_000]);
+        assert_eq!([1_024, 4_000, 1 << 20, u64::MAX].map(store_share), [512, 2_000, 5_000, 5_000]);
         let (open, limit) = count().unwrap();
         assert!(open > 0 && open < limit, "{open} of {limit}");
     }
 
     #[test]
-    fn a_node_may_open_as_many_files_as_the_system_allows() {
+    fn soft_limit_is_raised_to_the_hard_limit() {
         let (_, allowed) = getrlimit(Resource::RLIMIT_NOFILE).unwrap();
         setrlimit(Resource::RLIMIT_NOFILE, allowed - 1, allowed).unwrap();
         raise_limit();

@@ -1,4 +1,4 @@
-//! Keeps the loops of a node alive: one that panics is counted, and starts again after a pause.
+//! Supervises a node's background loops: a panic is counted, and the loop restarts after a pause.
 
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 
-/// Pause after a panic, so that a loop that panics at each turn does not keep the others from theirs.
+/// Pause after a panic, so that a loop that always panics does not starve the others.
 const PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -16,17 +16,13 @@ pub(crate) struct TaskLabel {
     task: &'static str,
 }
 
-/// Panics by task. Clones count together.
+/// Panic counters by task. Clones share them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Panics(pub(crate) Family<TaskLabel, Counter>);
 
 impl Panics {
     /// Runs `work` to its end. Returns true if it panicked: then the caller has to start it again.
-    pub(crate) async fn interrupt(
-        &self,
-        task: &'static str,
-        work: impl Future<Output = ()>,
-    ) -> bool {
+    pub(crate) async fn catch(&self, task: &'static str, work: impl Future<Output = ()>) -> bool {
         // Created at 0 before any panic: otherwise the first one would not show as an increase.
         let panics = self.0.get_or_create_owned(&TaskLabel { task });
         if AssertUnwindSafe(work).catch_unwind().await.is_ok() {
@@ -45,9 +41,9 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_task_that_panics_begins_again_and_is_counted() {
+    async fn panicking_task_is_restarted_and_counted() {
         let (panics, mut turns) = (Panics::default(), 0);
-        while panics.interrupt("test", async { assert!(turns >= 2, "not yet") }).await {
+        while panics.catch("test", async { assert!(turns >= 2, "not yet") }).await {
             turns += 1;
         }
         assert_eq!(turns, 2);

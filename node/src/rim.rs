@@ -1,4 +1,4 @@
-//! The decoders of network input, made public for fuzzing.
+//! Fuzz entry points: the decoders of network input, made public.
 //!
 //! Must not: be used by the node itself, or have decoders of its own.
 
@@ -20,14 +20,14 @@ pub fn query(bytes: &[u8]) -> bool {
     v1::Query::decode(bytes).is_ok_and(|query| grpc::decode_query(query).is_ok())
 }
 
-/// Decodes `bytes` as each kind of message between replicas. Returns true if they are at least one of them. An error
-/// names a kind that changes when it is encoded and decoded again.
+/// Decodes `bytes` as each kind of Raft message. Returns true if at least one kind decodes. An error names a kind that
+/// does not survive a round trip.
 pub fn raft_message(bytes: &[u8]) -> Result<bool, String> {
     let body = Bytes::copy_from_slice(bytes);
-    let mut sound = false;
+    let mut decodes = false;
     let mut check = |kind: &str, once: Option<Bytes>, again: fn(Bytes) -> Option<Bytes>| {
         let Some(once) = once else { return Ok(()) };
-        sound = true;
+        decodes = true;
         if again(once.clone()) == Some(once) { Ok(()) } else { Err(format!("{kind} changes")) }
     };
     let append = |body| Some(wire::encode_append(&wire::decode_append(body).ok()?));
@@ -44,5 +44,5 @@ pub fn raft_message(bytes: &[u8]) -> Result<bool, String> {
     check("a transfer", transfer(body.clone()), transfer)?;
     check("an answer to a transfer", transferred(body.clone()), transferred)?;
     check("an answer to a snapshot", installed(body), installed)?;
-    Ok(sound)
+    Ok(decodes)
 }

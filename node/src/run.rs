@@ -1,8 +1,8 @@
 //! Builds a node from its parts, and stops them in order.
 //!
-//! Two threads beside the caller's: *raft* runs every Raft core, proposer, connection and stream;
-//! *admin* runs the metrics port. The order of a stop: new calls are refused, leaders move to other
-//! nodes, queues run dry, Raft ends, connections end, the store closes.
+//! It starts two threads: *raft* runs every Raft core, proposer, connection and stream; *admin* runs the metrics port.
+//! A graceful shutdown refuses new calls, transfers leaderships, drains the queues, stops Raft, closes the connections,
+//! and closes the store, in this order.
 
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
@@ -25,22 +25,22 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Server;
 use tonic::transport::server::TcpIncoming;
 
-use crate::access::{Access, Gate, incoming};
+use crate::access::{Access, AuthorizeLayer, incoming};
 use crate::clock::{Checker, Clock, Remote, kept};
 use crate::config::Config;
-use crate::follow::Follower;
+use crate::follow::MapSync;
 use crate::group::{Groups, Sweeper};
-use crate::hand_over::hand_over;
+use crate::hand_over::transfer_all;
 use crate::host::{self, LogLength, Opener};
 use crate::meta::{self, Layout, Map, claim};
 use crate::metrics::Metrics;
 use crate::moves::{Mover, Replicas};
-use crate::net::{self, Here, Peers, Transports};
+use crate::net::{self, LocalNode, Peers, Transports};
 use crate::panics::Panics;
-use crate::take_back::take_back;
+use crate::take_back::rebalance_leaders;
 use crate::{grpc, http, open_files};
 
-/// Timeouts of the steps of a stop.
+/// Timeouts of the shutdown steps.
 const DRAIN_WAIT_MAX: Duration = Duration::from_secs(3);
 const CONNECTIONS_WAIT_MAX: Duration = Duration::from_secs(2);
 
@@ -88,7 +88,8 @@ impl Node {
     /// Starts a node on a socket that is bound already.
     pub fn start_on(config: Config, grpc: TcpListener) -> anyhow::Result<Self> {
         let access = Arc::new(Access::open(&config)?);
-        let changed = meta::kept(&config.data).context("read the cluster's record")?.is_some();
+        let changed =
+            meta::load_record(&config.data).context("read the cluster's record")?.is_some();
         claim(&config, changed).context("claim the data directory")?;
         let metrics_port = TcpListener::bind(config.metrics_listen)
             .with_context(|| format!("listen on {}", config.metrics_listen))?;
@@ -132,7 +133,7 @@ impl Node {
         self.metrics_addr
     }
 
-    /// Stops in order and waits for the end. An error is the fault that ended the node.
+    /// Shuts down gracefully and waits for the end. An error is the fault that ended the node.
     pub fn stop(self) -> anyhow::Result<()> {
         self.stop.cancel();
         let raft = self.raft.join().map_err(|_| anyhow!("the raft thread panicked"))?;
@@ -141,7 +142,7 @@ impl Node {
     }
 }
 
-/// A thread with a runtime of its own.
+/// Spawns a thread with its own runtime.
 fn thread<T: Send + 'static>(
     name: &str,
     body: impl FnOnce(runtime::Runtime) -> anyhow::Result<T> + Send + 'static,
@@ -163,26 +164,26 @@ struct Core {
     loaded: http::Loaded,
 }
 
-/// Runs a loop of the node to its end, and starts it again if it panics.
-fn keep<F: Future<Output = ()> + Send + 'static>(
+/// Spawns a background loop that is restarted if it panics.
+fn supervise<F: Future<Output = ()> + Send + 'static>(
     tasks: &mut JoinSet<()>,
     panics: &Panics,
     task: &'static str,
     work: impl Fn() -> F + Send + Sync + 'static,
 ) {
     let panics = panics.clone();
-    tasks.spawn(async move { while panics.interrupt(task, work()).await {} });
+    tasks.spawn(async move { while panics.catch(task, work()).await {} });
 }
 
 impl Core {
     async fn run(self) -> anyhow::Result<()> {
         let Self { config, access, grpc, metrics_addr, stop, loaded } = self;
         let started = Instant::now();
-        let map = match meta::kept(&config.data).context("read the cluster's record")? {
+        let map = match meta::load_record(&config.data).context("read the cluster's record")? {
             Some(record) => Map::of_record(Layout::of(&config), record),
             None => Map::at_bootstrap(&config),
         };
-        let (told, current) = watch::channel(Arc::new(map.clone()));
+        let (map_sender, current) = watch::channel(Arc::new(map.clone()));
         let clock = Arc::new(Clock::default());
         let metrics = Arc::new(Metrics::new());
         let mut tasks = JoinSet::new();
@@ -192,7 +193,8 @@ impl Core {
         let store = Arc::new(open_store(&config, &map)?);
         let sync_seconds = metrics.sync_seconds.clone();
         store.on_sync(move |took| sync_seconds.observe(took.as_secs_f64()));
-        let here = Here { layout: map.layout, node: config.node, incarnation: store.incarnation() };
+        let here =
+            LocalNode { layout: map.layout, node: config.node, incarnation: store.incarnation() };
         let (groups, transports) = (Arc::<Groups>::default(), Arc::<Transports>::default());
         let opener = Opener {
             here: config.node,
@@ -204,17 +206,17 @@ impl Core {
             groups: Arc::clone(&groups),
             shutdown: shutdown.clone(),
         };
-        opener.all().await?;
+        opener.open_all().await?;
         let panics = &metrics.panics();
         let (own, others) = (Arc::clone(&groups), Arc::clone(&transports));
         let tls = access.tls.clone();
         let peers = Arc::new(Peers::new(here, tls, own, others, panics.clone(), shutdown.clone()));
-        peers.follow(&map);
+        peers.update(&map);
         if config.bootstrap {
-            opener.begin(&map, &mut tasks).await?;
+            opener.bootstrap(&map, &mut tasks).await?;
         }
         if let Some(unix_us) = kept::read(&config.data) {
-            clock.remember(unix_us);
+            clock.restore(unix_us);
         }
         let (others, own) = (Arc::clone(&peers), Arc::clone(&groups));
         let others = move || -> Vec<Remote> {
@@ -223,29 +225,29 @@ impl Core {
         let checker = Checker {
             clock: Arc::clone(&clock),
             others: Arc::new(others),
-            shards: Arc::new(move || own.companies(here.node)),
+            shards: Arc::new(move || own.voter_sets(here.node)),
             bound: config.clock_bound,
         };
         let stopped = shutdown.clone();
-        keep(&mut tasks, panics, "clock", move || checker.clone().run(stopped.clone()));
+        supervise(&mut tasks, panics, "clock", move || checker.clone().run(stopped.clone()));
         let (dir, known, stopped) = (config.data.clone(), Arc::clone(&clock), shutdown.clone());
-        keep(&mut tasks, panics, "kept-clock", move || {
-            kept::keep(dir.clone(), Arc::clone(&known), stopped.clone())
+        supervise(&mut tasks, panics, "kept-clock", move || {
+            kept::save_periodically(dir.clone(), Arc::clone(&known), stopped.clone())
         });
         let sweeper = Sweeper { groups: Arc::clone(&groups), clock: Arc::clone(&clock) };
         let stopped = shutdown.clone();
-        keep(&mut tasks, panics, "sweeper", move || sweeper.clone().run(stopped.clone()));
-        let follower = Arc::new(Follower {
+        supervise(&mut tasks, panics, "sweeper", move || sweeper.clone().run(stopped.clone()));
+        let map_sync = Arc::new(MapSync {
             here: config.node,
-            map: told,
+            map: map_sender,
             groups: Arc::clone(&groups),
             peers: Arc::clone(&peers),
             data: config.data.clone(),
         });
         let stopped = shutdown.clone();
-        keep(&mut tasks, panics, "follower", move || {
-            let (follower, stopped) = (Arc::clone(&follower), stopped.clone());
-            async move { follower.run(stopped).await }
+        supervise(&mut tasks, panics, "follower", move || {
+            let (map_sync, stopped) = (Arc::clone(&map_sync), stopped.clone());
+            async move { map_sync.run(stopped).await }
         });
         let replicas = Arc::new(Replicas::new(opener));
         let mover = Arc::new(Mover {
@@ -256,32 +258,32 @@ impl Core {
             peers: Arc::clone(&peers),
         });
         let stopped = shutdown.clone();
-        keep(&mut tasks, panics, "mover", move || {
+        supervise(&mut tasks, panics, "mover", move || {
             let (mover, stopped) = (Arc::clone(&mover), stopped.clone());
             async move { mover.run(stopped).await }
         });
         let leads = (Arc::clone(&groups), Arc::clone(&clock), current.clone(), Arc::clone(&peers));
         let stopped = shutdown.clone();
-        keep(&mut tasks, panics, "take-back", move || {
+        supervise(&mut tasks, panics, "take-back", move || {
             let ((groups, clock, map, peers), stopped) = (leads.clone(), stopped.clone());
             async move {
-                let leads = take_back(here.node, groups, clock, map, peers);
+                let leads = rebalance_leaders(here.node, groups, clock, map, peers);
                 stopped.run_until_cancelled(leads).await.unwrap_or_default();
             }
         });
-        let pulse = Arc::new(http::Pulse::new());
-        let (beating, stopped) = (Arc::clone(&pulse), shutdown.clone());
+        let watchdog = Arc::new(http::Watchdog::new());
+        let (running, stopped) = (Arc::clone(&watchdog), shutdown.clone());
         tasks.spawn(async move {
-            stopped.run_until_cancelled(beating.run()).await;
+            stopped.run_until_cancelled(running.run()).await;
         });
-        let port = http::Port {
+        let port = http::NodeState {
             groups: Arc::clone(&groups),
             clock: Arc::clone(&clock),
             metrics,
             store: Arc::clone(&store),
             data: config.data.clone(),
             access: Arc::clone(&access),
-            pulse,
+            watchdog,
         };
         assert!(loaded.set(port).is_ok(), "a node is loaded once");
 
@@ -341,7 +343,7 @@ impl Core {
                 .tcp_nodelay(true)
                 .initial_stream_window_size(net::WINDOW_BYTES)
                 .initial_connection_window_size(net::WINDOW_BYTES)
-                .layer(Gate)
+                .layer(AuthorizeLayer)
                 .add_service(inventory)
                 .add_service(cluster)
                 .add_service(backup)
@@ -349,7 +351,7 @@ impl Core {
                 .add_service(members)
                 .add_service(raft)
                 .serve_with_incoming_shutdown(
-                    incoming(access, open_files::with_pauses(connections)),
+                    incoming(access, open_files::with_accept_backoff(connections)),
                     shutdown.clone().cancelled_owned(),
                 ),
         );
@@ -361,11 +363,11 @@ impl Core {
             fault = faults.wait_for(Option::is_some) => fault.ok().and_then(|fault| fault.clone()),
         };
         if let Some(fault) = fault {
-            // Nothing that needs the disk can be done any more: not even a stop in order.
+            // The disk is unusable, so even a graceful shutdown is impossible.
             return Err(anyhow::Error::new(fault).context("storage fault"));
         }
         stopping.store(true, Ordering::Relaxed);
-        hand_over(&groups).await;
+        transfer_all(&groups).await;
         shutdown.cancel();
         let ended = async { while tasks.join_next().await.is_some() {} };
         let queues = groups.iter().map(|group| async move { group.drained(DRAIN_WAIT_MAX).await });
@@ -392,7 +394,10 @@ impl Core {
 fn open_store(config: &Config, map: &Map) -> anyhow::Result<Store> {
     let identity = host::identity(config, map);
     let open_files_max = open_files::for_store();
-    let tuning = store::Tuning { open_files_max, ..host::tuning(config, map.share(config.node)) };
+    let tuning = store::Tuning {
+        open_files_max,
+        ..host::tuning(config, map.expected_replicas(config.node))
+    };
     let config = store::Config { dir: config.data.join("store"), identity, tuning };
     Store::open(config).context("open the store")
 }

@@ -1,10 +1,10 @@
 //! A node without sockets, threads or clocks of its own, for simulations.
 //!
-//! It is the node that serves customers: its groups, proposers, reads, sweeper, clock judgement,
-//! wire codecs and storage. The simulation brings the engine, the time and the network, and decides
-//! when a sync is done and when state is flushed.
+//! It runs the production code for groups, proposers, reads, the sweeper, clock checks, wire codecs and storage. The
+//! simulation provides the engine, the time and the network, and decides when a sync completes and when state is
+//! flushed.
 //!
-//! Owns: the assembly of such a node. Must not: decide what goes wrong.
+//! Owns: the assembly of such a node. Must not: inject faults.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -26,22 +26,22 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use crate::clock::{AskTime, Checker, Clock, Judgement, Shown, Time};
+use crate::clock::{Checker, Clock, OffsetEstimate, PeerTime, Time, TimeSource};
 use crate::config::Config;
 use crate::group::{Groups, Sweeper};
 use crate::grpc;
 use crate::host::{self, LogLength, Opener};
 use crate::meta::Map;
 use crate::metrics::Metrics;
-use crate::moves::{self, Ask, advance};
-use crate::net::{self, Here, Simulated, Transports, carried};
+use crate::moves::{self, ReplicaHosts, advance};
+use crate::net::{self, LocalNode, Simulated, Transports, serve_simulated};
 
 /// Request of one machine to a node.
 #[derive(Clone, Debug)]
 pub enum Request {
-    /// From another node that asks for this node's identity.
+    /// Handshake from another node.
     Hello(v1::Hello),
-    /// From another node: Raft.
+    /// Raft message from another node.
     Frame {
         hello: v1::Hello,
         frame: v1::Frame,
@@ -50,7 +50,7 @@ pub enum Request {
         head: v1::SnapshotHead,
         chunks: Vec<Bytes>,
     },
-    /// From another node's clock.
+    /// Clock sample request from another node.
     WallTime,
     /// From a client.
     Call(Box<v1::Call>),
@@ -70,25 +70,25 @@ pub enum Reply {
 }
 
 /// The simulated network, as one node sees it.
-pub trait Carrier: std::fmt::Debug + Send + Sync {
+pub trait SimulatedNetwork: std::fmt::Debug + Send + Sync {
     /// `None`: no answer came in time.
     fn ask(&self, to: NodeId, request: Request) -> BoxFuture<'_, Option<Reply>>;
 }
 
 #[derive(Clone, Debug)]
-struct Other {
-    carrier: Arc<dyn Carrier>,
+struct SimulatedPeer {
+    network: Arc<dyn SimulatedNetwork>,
     node: NodeId,
 }
 
-impl AskTime for Other {
+impl TimeSource for SimulatedPeer {
     fn node(&self) -> NodeId {
         self.node
     }
 
-    async fn shown(self) -> Option<Shown> {
-        match self.carrier.ask(self.node, Request::WallTime).await? {
-            Reply::WallTime(wall_us) => Some(Shown { wall_us, known_us: None }),
+    async fn read_time(self) -> Option<PeerTime> {
+        match self.network.ask(self.node, Request::WallTime).await? {
+            Reply::WallTime(wall_us) => Some(PeerTime { wall_us, known_us: None }),
             _ => None,
         }
     }
@@ -99,15 +99,15 @@ impl AskTime for Other {
 pub struct World {
     pub engine: Arc<dyn Engine>,
     pub time: Arc<dyn Time>,
-    pub carrier: Arc<dyn Carrier>,
+    pub network: Arc<dyn SimulatedNetwork>,
     pub log_length: LogLength,
     /// Number of nodes, the last ones, that have no vote at first: see [`Node::change_members`].
     pub spares: usize,
 }
 
-/// Progress of a replica, as it says itself.
+/// A replica's own view of its progress.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Standing {
+pub struct ReplicaStatus {
     pub shard: ShardId,
     pub replica: ReplicaId,
     pub term: u64,
@@ -140,7 +140,7 @@ struct Spare<'a> {
     joins: Option<(NodeId, Incarnation)>,
 }
 
-impl Ask for Spare<'_> {
+impl ReplicaHosts for Spare<'_> {
     async fn open(
         &self,
         node: NodeId,
@@ -157,7 +157,7 @@ impl Ask for Spare<'_> {
     }
 }
 
-/// See the module.
+/// A simulated node.
 #[derive(Debug)]
 pub struct Node {
     here: NodeId,
@@ -183,14 +183,15 @@ impl Node {
         let mut tasks = JoinSet::new();
         let identity = host::identity(config, &map);
         let tuning = Tuning { checked: true, ..host::tuning(config, identity.replicas.len()) };
-        let (store, rounds) = Store::open_by_hand(world.engine, identity, tuning)?;
+        let (store, rounds) = Store::open_manual(world.engine, identity, tuning)?;
         let store = Arc::new(store);
-        let here = Here { layout: map.layout, node: config.node, incarnation: store.incarnation() };
+        let here =
+            LocalNode { layout: map.layout, node: config.node, incarnation: store.incarnation() };
         let others: Vec<NodeId> = map.others(config.node).map(|(node, _)| node).collect();
         let (groups, transports) = (Arc::<Groups>::default(), Arc::<Transports>::default());
         for &there in &others {
-            let carrier = Arc::clone(&world.carrier);
-            transports.set(there, Some(Arc::new(Simulated { carrier, here, there })));
+            let network = Arc::clone(&world.network);
+            transports.set(there, Some(Arc::new(Simulated { network, here, there })));
         }
         let opener = Opener {
             here: config.node,
@@ -202,20 +203,20 @@ impl Node {
             groups: Arc::clone(&groups),
             shutdown: shutdown.clone(),
         };
-        opener.all().await?;
+        opener.open_all().await?;
         if config.bootstrap {
-            opener.begin(&map, &mut tasks).await?;
+            opener.bootstrap(&map, &mut tasks).await?;
         }
-        let carrier = world.carrier;
-        let others = move || -> Vec<Other> {
-            let other = |&node: &NodeId| Other { carrier: Arc::clone(&carrier), node };
+        let network = world.network;
+        let others = move || -> Vec<SimulatedPeer> {
+            let other = |&node: &NodeId| SimulatedPeer { network: Arc::clone(&network), node };
             others.iter().map(other).collect()
         };
         let (own, node) = (Arc::clone(&groups), config.node);
         let checker = Checker {
             clock: Arc::clone(&clock),
             others: Arc::new(others),
-            shards: Arc::new(move || own.companies(node)),
+            shards: Arc::new(move || own.voter_sets(node)),
             bound: config.clock_bound,
         };
         tasks.spawn(on_this_machine(checker.run(shutdown.clone())));
@@ -256,7 +257,7 @@ impl Node {
                 Some(Reply::Map(map.ok()?.into_inner()))
             }
             Request::Hello(_) | Request::Frame { .. } | Request::Snapshot { .. } => {
-                carried(&self.raft, request).await
+                serve_simulated(&self.raft, request).await
             }
         }
     }
@@ -285,11 +286,11 @@ impl Node {
     }
 
     /// Returns the progress of its replicas.
-    pub fn standings(&self) -> Vec<Standing> {
-        let standing = |group: Arc<crate::group::Group>| {
+    pub fn replica_statuses(&self) -> Vec<ReplicaStatus> {
+        let status = |group: Arc<crate::group::Group>| {
             let watch = group.raft().metrics();
             let metrics = watch.borrow_watched();
-            Standing {
+            ReplicaStatus {
                 shard: group.shard(),
                 replica: group.replica(),
                 term: metrics.current_term,
@@ -303,7 +304,7 @@ impl Node {
                 purged: metrics.purged.as_ref().map(|id| id.index),
             }
         };
-        self.groups.iter().map(standing).collect()
+        self.groups.iter().map(status).collect()
     }
 
     /// Returns the state of the node's replica of `shard`.
@@ -311,16 +312,16 @@ impl Node {
         Some(self.groups.get(shard)?.state().clone())
     }
 
-    /// Asks this node to hand the shard over to `to`. Returns true if it leads the shard, and has begun to.
-    pub async fn hand_over(&self, shard: ShardId, to: NodeId) -> bool {
+    /// Starts a leadership transfer to `to`. Returns false if this node does not lead the shard, or the transfer can't
+    /// start.
+    pub async fn transfer_leadership(&self, shard: ShardId, to: NodeId) -> bool {
         let Some(group) = self.groups.get(shard) else { return false };
         let Some(replica) = replica_on(&self.map, shard, to) else { return false };
         group.is_leader() && group.raft().trigger().transfer_leader(replica.0).await.is_ok()
     }
 
-    /// If this node leads the shard, gives it a voter on `join`, the machine with that store, and removes the one on
-    /// `leave`, by the same steps as in a cluster whose record says so. Returns true if both were done; each may be
-    /// asked for again.
+    /// If this node leads the shard, adds a voter on `join` and removes the one on `leave`, by the same steps as a real
+    /// cluster. Returns true once both are done. It is safe to repeat.
     pub async fn change_members(
         &self,
         shard: ShardId,
@@ -357,10 +358,10 @@ impl Node {
         Ok(())
     }
 
-    /// Reads the time again and does everything that is due, which the clock checker and the sweeper otherwise do in
-    /// rounds. For a cluster of one whose clock is set by the program: it has no other clock to ask.
+    /// Reads the clock and proposes everything that is due, as the clock checker and the sweeper do periodically. For a
+    /// single-node cluster whose clock the test sets.
     pub async fn catch_up(&self) {
-        let alone = Judgement { offset_us: 0, error_us: 0 };
+        let alone = OffsetEstimate { offset_us: 0, error_us: 0 };
         self.clock.adopt(self.clock.now(), self.clock.wall_us(), alone);
         let sweeper = Sweeper { groups: Arc::clone(&self.groups), clock: Arc::clone(&self.clock) };
         for group in self.groups.iter() {
@@ -369,7 +370,7 @@ impl Node {
         }
     }
 
-    /// Builds a snapshot of `shard`, and drops the log before it. Returns true if it has begun to.
+    /// Triggers a snapshot of `shard` and the purge of its log. Returns true if it was triggered.
     pub async fn compact(&self, shard: ShardId) -> bool {
         let Some(group) = self.groups.get(shard) else { return false };
         group.raft().trigger().snapshot().await.is_ok()

@@ -1,9 +1,9 @@
-//! Gives the leadership of shards back to the nodes that should have it.
+//! Leader rebalancing: returns the leadership of each shard to its preferred leader.
 //!
-//! The cluster's record spreads the leadership of shards over all nodes. When a node stops, others take over its
-//! shards, and would keep them for good: after each node was restarted once, a single one would lead everything. So a
-//! node asks the leaders of its shards to hand over, one after the other. It does so once: after it has started, and
-//! when a shard is given to it. If an operator moves a leader later, it stays there.
+//! The cluster record spreads the preferred leaders over all nodes. When a node stops, others take over its shards and
+//! would keep them: after a rolling restart, one node would lead everything. So a node asks the leaders of its shards
+//! for a transfer, one shard at a time. It does so only once after its start, or after a shard is assigned to it, so an
+//! operator's later transfer is not undone.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,14 +20,14 @@ use crate::net::Peers;
 
 /// Pause between two shards, so that callers notice one change of leader at a time.
 const PAUSE: Duration = Duration::from_millis(250);
-/// Pause after a leader that did not hand over: each try may cost its shard a moment.
+/// Pause after a failed transfer: each attempt may briefly interrupt the shard.
 const REFUSED_PAUSE: Duration = Duration::from_secs(1);
-const ANSWER_MAX: Duration = Duration::from_secs(2);
-/// A leader can hand over to a replica that lacks at most this many entries.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
+/// A replica that lags by at most this many entries may take over.
 const MISSING_ENTRIES_MAX: u64 = 100;
 
 /// Runs until it is dropped.
-pub(crate) async fn take_back(
+pub(crate) async fn rebalance_leaders(
     here: NodeId,
     groups: Arc<Groups>,
     clock: Arc<Clock>,
@@ -40,7 +40,7 @@ pub(crate) async fn take_back(
     loop {
         tokio::time::sleep(pause).await;
         pause = PAUSE;
-        let is_ours = |shard| map.borrow().first_node(shard) == Some(here);
+        let is_ours = |shard| map.borrow().preferred_leader(shard) == Some(here);
         led.retain(|&shard| is_ours(shard));
         let ours = groups.iter().filter(|group| is_ours(group.shard()));
         let (leads, left): (Vec<_>, Vec<_>) = ours.partition(|group| group.is_leader());
@@ -56,7 +56,7 @@ pub(crate) async fn take_back(
         drop((leads, left));
         let Some((shard, mut leader)) = ready else { continue };
         let request = v1::TransferLeaderRequest { shard: shard.0, to_node: here.0 };
-        let asked = tokio::time::timeout(ANSWER_MAX, leader.transfer_leader(request)).await;
+        let asked = tokio::time::timeout(RESPONSE_TIMEOUT, leader.transfer_leader(request)).await;
         let leads = matches!(asked, Ok(Ok(_)));
         tracing::info!(%shard, leads, "asked to lead a shard");
         if !leads {
@@ -71,8 +71,7 @@ fn is_ready(group: &Group) -> bool {
     let metrics = watch.borrow_watched();
     let index = |id: &Option<LogId>| id.as_ref().map(|id| id.index);
     let (committed, applied) = (index(&metrics.cluster_committed), index(&metrics.last_applied));
-    let lacks =
-        committed.zip(applied).map(|(committed, applied)| committed.saturating_sub(applied));
+    let lag = committed.zip(applied).map(|(committed, applied)| committed.saturating_sub(applied));
     let votes = metrics.membership_config.voter_ids().any(|id| id == group.replica().0);
-    votes && lacks.is_some_and(|lacks| lacks <= MISSING_ENTRIES_MAX)
+    votes && lag.is_some_and(|lag| lag <= MISSING_ENTRIES_MAX)
 }

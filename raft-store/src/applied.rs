@@ -1,5 +1,5 @@
-//! The record that says what a group's state on disk stands for. It is written in one batch with
-//! the state it speaks of, so the two can't differ.
+//! The applied record: the log position that a group's state on disk reflects. It is written in the same batch as that
+//! state, so the two always match.
 //!
 //! ```text
 //! generation:4  revision:8  feed floor:8  snapshot meta (raft_bytes)
@@ -41,7 +41,7 @@ impl Default for Applied {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("applied record")]
-    Sealed(#[from] seal::Error),
+    Checksum(#[from] seal::Error),
     #[error("applied record ends early")]
     Short,
     #[error("applied record")]
@@ -60,7 +60,7 @@ impl Applied {
 
     pub(crate) fn put(&self, group: ShardId, batch: &mut Batch) {
         batch.put_with(Space::Meta, &keys::meta(group, Meta::Applied), |out| {
-            seal::seal(VERSION, out, |out| {
+            seal::wrap(VERSION, out, |out| {
                 out.extend_from_slice(&self.generation.0.to_be_bytes());
                 out.extend_from_slice(&self.revision.to_be_bytes());
                 out.extend_from_slice(&self.feed_floor.to_be_bytes());
@@ -69,8 +69,8 @@ impl Applied {
         });
     }
 
-    pub(crate) fn decode(sealed: &[u8]) -> Result<Self, Error> {
-        let body = seal::open(VERSION, sealed)?;
+    pub(crate) fn decode(stored: &[u8]) -> Result<Self, Error> {
+        let body = seal::verify(VERSION, stored)?;
         let (generation, rest) = body.split_first_chunk::<4>().ok_or(Error::Short)?;
         let meta = raft_bytes::decode_snapshot_meta(rest.get(16..).ok_or(Error::Short)?)?;
         Ok(Self {

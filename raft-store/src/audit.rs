@@ -1,11 +1,11 @@
-//! The audit chain of each event: a hash over all its changes, so that a cut or an edit shows.
+//! The audit chain of each event: a hash over all its changes, which reveals a removed or edited change.
 //!
 //! ```text
 //! head 0     = 32 zero bytes
 //! head n + 1 = SHA-256(head n || SHA-256(bytes of the change))
 //! ```
 //!
-//! A change is in the chain of every event that it is about. Its bytes are those of the wire (decision 0010), so that
+//! A change is in the chain of every event that it is about. It is hashed in its wire encoding (decision 0010), so that
 //! anyone who has the feed from one head to another can compute the second from the first.
 //!
 //! Heads are computed when the state is flushed, from the changes of that flush: a head depends only on the changes
@@ -70,7 +70,7 @@ pub struct Head {
     pub revision: u64,
 }
 
-/// One more change.
+/// Returns the head after one more change, given that change's hash.
 pub fn fold(head: &[u8; 32], change: &[u8; 32]) -> [u8; 32] {
     Sha256::new().chain_update(head).chain_update(change).finalize().into()
 }
@@ -83,10 +83,10 @@ pub(crate) struct Chains {
 
 #[derive(Debug, thiserror::Error)]
 #[error("audit chain of event {1} of slot {0}")]
-struct Damage(u16, u32, #[source] codec::Error);
+struct Corruption(u16, u32, #[source] codec::Error);
 
-/// The head of one event on disk; that of an event without changes if there is none.
-pub(crate) fn on_disk(
+/// Reads an event's chain head from disk. Returns the empty chain if there is none.
+pub(crate) fn read_head(
     disk: &Disk,
     group: ShardId,
     generation: Generation,
@@ -97,13 +97,13 @@ pub(crate) fn on_disk(
     match disk.get(Space::State, &row)? {
         None => Ok(ChainRecord::default()),
         Some(bytes) => ChainRecord::decode(&bytes)
-            .map_err(|error| disk.raise("read an audit chain", Damage(no.0, no.1, error))),
+            .map_err(|error| disk.raise("read an audit chain", Corruption(no.0, no.1, error))),
     }
 }
 
 impl Chains {
-    /// Adds `changes`, which follow those that were added before, and puts the new heads into the
-    /// batch. `numbers` names the events of those changes that name no booking.
+    /// Adds the next `changes`, and writes the new heads to the batch. `numbers` maps event ids to event numbers, for
+    /// changes that name no booking.
     pub(crate) fn add<'a>(
         &mut self,
         disk: &Disk,
@@ -112,7 +112,7 @@ impl Chains {
         (changes, numbers): (impl Iterator<Item = &'a Change>, &BTreeMap<EventId, EventNo>),
         (bytes_of, batch): (ChangeBytes, &mut Batch),
     ) -> Result<(), Fault> {
-        let mut moved: BTreeMap<EventNo, ChainRecord> = BTreeMap::new();
+        let mut updated: BTreeMap<EventNo, ChainRecord> = BTreeMap::new();
         for change in changes {
             let events = events_of(change, numbers);
             if events.is_empty() {
@@ -120,29 +120,29 @@ impl Chains {
             }
             let digest: [u8; 32] = Sha256::digest((bytes_of.0)(change)).into();
             for no in events {
-                let record = match (moved.get(&no), self.heads.get(&no)) {
+                let record = match (updated.get(&no), self.heads.get(&no)) {
                     (Some(record), _) | (None, Some(record)) => *record,
-                    (None, None) => on_disk(disk, group, generation, no)?,
+                    (None, None) => read_head(disk, group, generation, no)?,
                 };
                 let head = fold(&record.head, &digest);
                 let (changes, revision) = (record.changes + 1, change.revision);
-                moved.insert(no, ChainRecord { head, changes, revision });
+                updated.insert(no, ChainRecord { head, changes, revision });
             }
         }
         let prefix = keys::generation(group, generation);
-        for (no, record) in &moved {
+        for (no, record) in &updated {
             let row = [&prefix[..], &RecordKey::Chain(*no).to_bytes()[..]].concat();
             batch.put(Space::State, &row, &record.encode());
         }
-        if self.heads.len() + moved.len() > HEADS_MAX {
+        if self.heads.len() + updated.len() > HEADS_MAX {
             self.heads.clear();
         }
-        self.heads.append(&mut moved);
+        self.heads.append(&mut updated);
         Ok(())
     }
 }
 
-/// The events that a change is about, each once.
+/// Returns the events that a change concerns, without duplicates.
 fn events_of(change: &Change, numbers: &BTreeMap<EventId, EventNo>) -> Vec<EventNo> {
     match change.kind.about() {
         About::Nothing => Vec::new(),

@@ -1,5 +1,5 @@
-//! Calls of Raft to a group's storage, made by hand: for tests and for the fault suite, which drive a replica without
-//! Raft around it.
+//! Manual driver: makes Raft's calls to a group's storage, for tests and the fault suite, which run a replica without
+//! Raft.
 //!
 //! Must not: do anything that openraft would not do, or in another order.
 
@@ -20,7 +20,7 @@ pub fn payload(batch: &Batch) -> EntryPayload {
     EntryPayload::new(count, codec::encode_batch(batch.stamp_ms, batch.commands.iter()))
 }
 
-/// An entry with commands.
+/// Builds an entry with commands.
 pub fn entry(log_id: LogId, batch: &Batch) -> Entry {
     Entry { log_id, payload: Payload::Normal(payload(batch)) }
 }
@@ -41,7 +41,7 @@ pub async fn read_vote(log: &mut GroupLog) -> io::Result<Option<Vote>> {
     log.read_vote().await
 }
 
-/// Every entry that is there.
+/// Returns all entries of the log.
 pub async fn entries(log: &mut GroupLog) -> io::Result<Vec<Entry>> {
     log.try_get_log_entries(..).await
 }
@@ -57,11 +57,15 @@ pub async fn apply(machine: &mut StateMachine, entries: Vec<Entry>) -> io::Resul
     machine.apply(futures_util::stream::iter(entries)).await
 }
 
-/// Builds a snapshot and drops the log that it stands for, but for the last `kept` entries.
-pub async fn compact(log: &mut GroupLog, machine: &mut StateMachine, kept: u64) -> io::Result<()> {
+/// Builds a snapshot and purges the log that it covers, except for the last `retained` entries.
+pub async fn compact(
+    log: &mut GroupLog,
+    machine: &mut StateMachine,
+    retained: u64,
+) -> io::Result<()> {
     let built = machine.get_snapshot_builder().await.build_snapshot().await?;
     let Some(last) = built.meta.last_log_id else { return Ok(()) };
-    let upto = last.index.saturating_sub(kept);
+    let upto = last.index.saturating_sub(retained);
     let entries = log.try_get_log_entries(upto..=upto).await?;
     match entries.first() {
         Some(entry) => log.purge(entry.log_id).await,

@@ -1,4 +1,4 @@
-//! The storage interface: all that this crate needs of a disk.
+//! The storage interface: everything that this crate needs from a storage engine.
 //!
 //! Contract, for every engine:
 //! - A [`Batch`] is written whole or not at all, is visible to reads at once, and after a crash the
@@ -21,7 +21,7 @@ pub use batch::{Batch, Op};
 
 use crate::keys::{KeyRange, Space};
 
-/// Error from the layers below us. It is a fault whatever it says; nobody branches on it.
+/// Error of a storage engine. Every one is a fault, so no caller branches on the variant.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("storage engine")]
@@ -32,7 +32,7 @@ pub enum Error {
     Thread(#[source] std::io::Error),
     #[error("the view's thread is gone")]
     ViewGone,
-    /// The simulated machine is down or its disk failed, on a test's order.
+    /// A test has crashed the simulated machine, or failed its disk.
     #[error("simulated {0}")]
     Simulated(&'static str),
 }

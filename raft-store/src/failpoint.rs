@@ -1,9 +1,9 @@
-//! Named places where a test can stop the machine: between the steps of log, sync, apply, flush and
-//! install. Outside tests they compile to nothing.
+//! Fail points: named places where a test can crash the machine, between the steps of append, sync, apply, flush and
+//! snapshot installation. Outside tests they compile to nothing.
 //!
-//! A place is armed for one thread, so that tests run side by side.
+//! A fail point is armed for one thread, so that tests can run in parallel.
 
-/// Every fail point there is, in the order of an entry's life.
+/// All fail points, in the order in which an entry passes them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Point {
     /// The entry is written, its sync not yet asked for.
@@ -18,13 +18,13 @@ pub enum Point {
     SnapshotPart,
     /// A snapshot's rows are all written, its state not yet loaded.
     SnapshotReceived,
-    /// The snapshot's state is loaded, the flip not yet written.
+    /// The snapshot's state is loaded, the switch to its generation not yet written.
     SnapshotLoaded,
-    /// The flip is written, not yet synced.
+    /// The switch is written, not yet synced.
     SnapshotFlipped,
-    /// The flip is synced, the state in memory is still the old one.
+    /// The switch is synced, the state in memory is still the old one.
     SnapshotSynced,
-    /// An evicted event is read, and not yet taken in.
+    /// An evicted event is read, and not yet inserted into the state.
     EventRead,
     /// An audit has checked one event, and not begun with the next.
     EventAudited,

@@ -1,7 +1,7 @@
 //! Faults that this node can't survive: a write, a sync or a read that failed.
 //!
 //! After a failed sync the kernel may have dropped the dirty pages and call the next one a success, and RocksDB may or
-//! may not have kept the record. So the first fault is final: it is kept, every later write fails with it, and the
+//! may not have kept the record. So the first fault is final: it is recorded, every later write fails with it, and the
 //! process must be stopped without another answer.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -33,7 +33,7 @@ impl From<Fault> for std::io::Error {
     }
 }
 
-/// The engine, and the first thing that went wrong with it. Clones share both.
+/// The engine, and its first fault. Clones share both.
 #[derive(Clone, Debug)]
 pub(crate) struct Disk {
     engine: Arc<dyn Engine>,
@@ -57,17 +57,17 @@ impl Disk {
         }
     }
 
-    /// Keeps the fault unless there is an earlier one; returns the one that was kept.
+    /// Records the fault unless there is an earlier one. Returns the first fault.
     pub(crate) fn raise(
         &self,
         what: &'static str,
         cause: impl std::error::Error + Send + Sync + 'static,
     ) -> Fault {
         let fault = Fault { what, cause: Arc::new(cause) };
-        let mut kept = fault.clone();
+        let mut recorded = fault.clone();
         self.first.send_if_modified(|first| match first {
             Some(earlier) => {
-                kept = earlier.clone();
+                recorded = earlier.clone();
                 false
             }
             None => {
@@ -76,11 +76,11 @@ impl Disk {
                 true
             }
         });
-        kept
+        recorded
     }
 
-    /// Runs the work of a thread that others rely on. A panic in it stops the node: without the thread nothing would
-    /// become durable any more, and nobody would notice.
+    /// Runs the work of an essential thread, and turns a panic into a fault. Otherwise nothing would become durable any
+    /// more, and nobody would notice.
     pub(crate) fn guard<T>(
         &self,
         what: &'static str,
@@ -144,7 +144,7 @@ mod tests {
     use crate::engine::memory::MemEngine;
 
     #[test]
-    fn a_panic_of_a_thread_that_others_rely_on_stops_the_node() {
+    fn panic_in_a_guarded_thread_raises_a_fault() {
         let disk = Disk::new(Arc::new(MemEngine::new()));
         assert_eq!(disk.guard("count", || 3).unwrap(), 3);
         assert!(disk.check().is_ok());

@@ -1,5 +1,4 @@
-//! The change feed of one group: the newest changes in memory, older ones in rows on disk, the
-//! oldest gone.
+//! The change feed of one group: the newest changes are in memory, older ones on disk, and the oldest are compacted.
 //!
 //! ```text
 //!    compacted     |        rows on disk        |
@@ -10,12 +9,11 @@
 //!
 //! Invariants:
 //! - Revisions are dense, so a gap is seen at once.
-//! - What is not on disk yet is in the tail: `base <= flushed`.
+//! - Every change that is not on disk yet is in the tail: `base <= flushed`.
 //! - The feed is this replica's own: an installed snapshot brings none, and the floor moves up to
 //!   its revision.
-//! - What a named consumer has not acknowledged is kept beyond retention, up to a bound of its own.
-//!   Past that bound its pin is broken: the feed goes on without it, and it is told `Compacted`. One
-//!   consumer that is gone must not fill the disk of all.
+//! - A named consumer pins the changes that it has not acknowledged beyond retention, up to a separate limit. Past that
+//!   limit its pin is broken, and it gets `Compacted`: an abandoned consumer must not fill the disk.
 
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
@@ -34,22 +32,22 @@ use crate::{keys, seal};
 
 mod encoded;
 
-/// Rows of the first version have no commands.
+/// Rows of version 1 do not record the command that caused each change.
 const VERSION_1: u8 = 1;
 const VERSION: u8 = 2;
-/// Flushed changes that stay in memory.
+/// Number of flushed changes that stay in memory.
 const TAIL_CHANGES_MAX: u64 = 16_384;
-/// Changes of one row on disk.
+/// Maximum number of changes in one row on disk.
 const ROW_CHANGES_MAX: usize = 1_024;
-/// Changes that one call returns.
+/// Maximum number of changes that one read returns.
 pub const READ_CHANGES_MAX: usize = 4_096;
 
-/// Limits of the feed that is kept on disk: whichever is met first.
+/// Retention limits of the feed on disk. The first one that is reached applies.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Retention {
     pub changes_max: u64,
     pub bytes_max: u64,
-    /// Limit of what is kept besides, for named consumers that are behind.
+    /// Limit of the additional bytes that lagging named consumers may pin.
     pub pinned_bytes_max: u64,
 }
 
@@ -59,7 +57,7 @@ impl Default for Retention {
     }
 }
 
-/// The changes asked for are gone: read the state at a revision not before `oldest` and go on there.
+/// The requested changes are compacted. The caller must read the state at revision `oldest` or later, and resume there.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("changes are kept from after revision {oldest} on")]
 pub struct Compacted {
@@ -67,15 +65,15 @@ pub struct Compacted {
     pub oldest: u64,
 }
 
-/// Extent of the feed that is kept.
+/// Disk usage of the feed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Kept {
+pub struct Usage {
     /// The feed on disk has every change after this revision.
     pub floor: u64,
     pub bytes: u64,
-    /// Bytes that retention alone would not have kept.
+    /// Bytes beyond retention that consumers have pinned.
     pub pinned_bytes: u64,
-    /// Number of times that a consumer was left behind since this replica was opened: a reason to look.
+    /// Number of pins that were broken since this replica was opened. Each needs an operator's attention.
     pub pins_broken: u64,
 }
 
@@ -89,9 +87,9 @@ pub enum Error {
 }
 
 #[derive(Debug, thiserror::Error)]
-enum Damage {
+enum Corruption {
     #[error("feed row")]
-    Sealed(#[from] seal::Error),
+    Checksum(#[from] seal::Error),
     #[error("feed row")]
     Codec(#[from] codec::Error),
     #[error("feed row has a key of the wrong length")]
@@ -109,7 +107,7 @@ pub(crate) struct Tail {
 }
 
 impl Tail {
-    /// A tail without changes, at `revision`, all of it flushed.
+    /// Returns an empty tail at `revision`.
     pub(crate) fn at(revision: u64) -> Self {
         Self { runs: VecDeque::new(), base: revision, revision, flushed: revision }
     }
@@ -118,7 +116,7 @@ impl Tail {
         self.revision
     }
 
-    /// Takes the changes of one entry.
+    /// Appends the changes of one entry.
     pub(crate) fn push(&mut self, changes: Vec<Change>) {
         let Some(last) = changes.last() else { return };
         assert_eq!(last.revision, self.revision + changes.len() as u64, "revisions are dense");
@@ -134,7 +132,7 @@ impl Tail {
         }
     }
 
-    /// The runs that are not on disk.
+    /// Returns the changes that are not on disk yet, grouped by entry.
     pub(crate) fn unflushed(&self) -> Vec<Arc<[Change]>> {
         let newest = self.runs.iter().rev();
         let mut unflushed: Vec<_> = newest
@@ -171,14 +169,14 @@ pub(crate) struct Rows {
     rows: VecDeque<(u64, u64)>,
     bytes: u64,
     floor: u64,
-    /// The first rows, which retention no longer covers, and their bytes.
+    /// Number and size of the oldest rows, which are beyond retention.
     pinned_rows: usize,
     pinned_bytes: u64,
     pins_broken: u64,
 }
 
 impl Rows {
-    /// A feed on disk without rows.
+    /// Returns an empty feed at `revision`.
     pub(crate) fn at(retention: Retention, revision: u64) -> Self {
         let (rows, floor) = (VecDeque::new(), revision);
         Self { retention, rows, bytes: 0, floor, pinned_rows: 0, pinned_bytes: 0, pins_broken: 0 }
@@ -193,7 +191,7 @@ impl Rows {
         floor: u64,
     ) -> Result<Self, Fault> {
         let mut found = Self::at(retention, floor);
-        let mut damaged = false;
+        let mut corrupt = false;
         let range = KeyRange::prefix(&keys::generation(group, generation));
         disk.scan(Space::Feed, &range, &mut |key, value| match keys::feed_revision(key) {
             Some(last) => {
@@ -202,11 +200,11 @@ impl Rows {
                 ControlFlow::Continue(())
             }
             None => {
-                damaged = true;
+                corrupt = true;
                 ControlFlow::Break(())
             }
         })?;
-        if damaged { Err(disk.raise("open a feed", Damage::Key)) } else { Ok(found) }
+        if corrupt { Err(disk.raise("open a feed", Corruption::Key)) } else { Ok(found) }
     }
 
     /// Adds the rows of `runs` to the batch, and deletes those that retention no longer covers and no consumer needs,
@@ -226,7 +224,7 @@ impl Rows {
             let before = batch.size();
             let key = keys::feed(group, generation, last.revision);
             batch.put_with(Space::Feed, &key, |out| {
-                seal::seal(VERSION, out, |out| {
+                seal::wrap(VERSION, out, |out| {
                     codec::encode_row(row.iter().copied(), out);
                 });
             });
@@ -234,8 +232,8 @@ impl Rows {
             self.rows.push_back((last.revision, bytes));
             self.bytes += bytes;
         }
-        self.age();
-        // A consumer that is behind already must read the state again, and needs no rows.
+        self.apply_retention();
+        // A consumer below the floor must read the state again anyway, so it pins nothing.
         let floor = self.floor;
         let pin = positions.iter().copied().filter(|&position| position >= floor).min();
         while let Some(&(last, bytes)) = self.rows.front().filter(|_| self.pinned_rows > 0) {
@@ -255,7 +253,7 @@ impl Rows {
     }
 
     /// Counts the rows that retention no longer covers. The newest row is never among them.
-    fn age(&mut self) {
+    fn apply_retention(&mut self) {
         let newest = self.rows.back().map_or(self.floor, |(last, _)| *last);
         let before = self.pinned_rows.checked_sub(1).and_then(|row| self.rows.get(row));
         let mut covered_after = before.map_or(self.floor, |(last, _)| *last);
@@ -271,9 +269,9 @@ impl Rows {
         }
     }
 
-    pub(crate) const fn kept(&self) -> Kept {
+    pub(crate) const fn usage(&self) -> Usage {
         let (floor, bytes, pinned_bytes) = (self.floor, self.bytes, self.pinned_bytes);
-        Kept { floor, bytes, pinned_bytes, pins_broken: self.pins_broken }
+        Usage { floor, bytes, pinned_bytes, pins_broken: self.pins_broken }
     }
 }
 
@@ -291,17 +289,17 @@ pub(crate) fn from_tail(
     if revision < floor { Err(Compacted { oldest: floor }) } else { Ok(None) }
 }
 
-fn open_row(sealed: &[u8]) -> Result<Vec<Change>, Damage> {
-    match seal::open(VERSION, sealed) {
+fn decode_stored_row(stored: &[u8]) -> Result<Vec<Change>, Corruption> {
+    match seal::verify(VERSION, stored) {
         Ok(body) => Ok(codec::decode_row(body)?),
         Err(seal::Error::Version(VERSION_1)) => {
-            Ok(codec::decode_changes(seal::open(VERSION_1, sealed)?)?)
+            Ok(codec::decode_changes(seal::verify(VERSION_1, stored)?)?)
         }
         Err(error) => Err(error.into()),
     }
 }
 
-/// Up to `max` changes after `revision` from disk. Fewer do not mean that there are no more.
+/// Reads up to `max` changes after `revision` from disk. A short result does not mean that there are no more.
 pub(crate) fn from_disk(
     disk: &Disk,
     group: ShardId,
@@ -315,20 +313,20 @@ pub(crate) fn from_disk(
         to: KeyRange::prefix(&keys::generation(group, generation)).to,
     };
     let mut found: Vec<Change> = Vec::new();
-    let mut damage = None;
-    disk.scan(Space::Feed, &range, &mut |_, sealed| {
-        let row = open_row(sealed);
+    let mut corruption = None;
+    disk.scan(Space::Feed, &range, &mut |_, stored| {
+        let row = decode_stored_row(stored);
         match row {
             Ok(row) => found.extend(row.into_iter().filter(|change| change.revision > revision)),
             Err(error) => {
-                damage = Some(error);
+                corruption = Some(error);
                 return ControlFlow::Break(());
             }
         }
         if found.len() >= max { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     })?;
-    if let Some(damage) = damage {
-        return Err(disk.raise("read a feed", damage).into());
+    if let Some(corruption) = corruption {
+        return Err(disk.raise("read a feed", corruption).into());
     }
     found.truncate(max);
     match found.first() {

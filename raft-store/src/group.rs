@@ -1,18 +1,18 @@
-//! One group's state: in memory, where it is applied, and on disk, where it follows.
+//! One group's state: the live copy in memory, and the copy on disk, which is written behind.
 //!
 //! ```text
 //!   apply --> Live (state, applied, feed tail)      a read lock for readers
 //!               | dirty records, every so often
 //!               v
-//!   flush --> Behind (what is on disk)              one flush at a time, in order
+//!   flush --> DiskState (what is on disk)           one flush at a time, in order
 //! ```
 //!
 //! Owns: both sides and the order of writes. Must not: decide what a command does.
 //!
 //! Invariants:
-//! - A flush writes records, feed rows and the applied record that stands for them in one batch.
+//! - A flush writes records, feed rows and the matching applied record in one batch.
 //! - The disk is behind memory, never ahead.
-//! - `Behind` is locked before `Live`, never after it.
+//! - `DiskState` is locked before `Live`, never after it.
 //! - A halted group writes nothing.
 
 use std::collections::BTreeMap;
@@ -49,11 +49,11 @@ const DIRTY_BYTES_MAX: usize = 8 << 20;
 /// Smaller size at which a group is flushed early if its entries changed few records, as in an on-sale. Waiting would
 /// save few writes there, and a large flush delays the commands that are applied or synced beside it.
 const DENSE_BYTES_MIN: usize = 128 << 10;
-/// Bytes of entries for each changed record from which that holds: about a dozen holds.
+/// Ratio of entry bytes to dirty records above which the smaller size applies: about a dozen holds per record.
 const DENSE_BYTES_PER_RECORD: usize = 1 << 10;
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Damage {
+pub(crate) enum Corruption {
     #[error(transparent)]
     Applied(#[from] applied::Error),
     #[error("record under an unknown key")]
@@ -75,7 +75,7 @@ pub(crate) struct Live {
     pub(crate) applied: Option<LogId>,
     pub(crate) membership: StoredMembership,
     pub(crate) tail: Tail,
-    pub(crate) feed: feed::Kept,
+    pub(crate) feed: feed::Usage,
     pub(crate) generation: Generation,
     pub(crate) dirty_bytes: usize,
     pub(crate) cache: Cache,
@@ -94,7 +94,7 @@ impl Live {
 
 /// The state on disk.
 #[derive(Debug)]
-pub(crate) struct Behind {
+pub(crate) struct DiskState {
     pub(crate) applied: Applied,
     pub(crate) feed: Rows,
     pub(crate) chains: Chains,
@@ -106,11 +106,11 @@ pub(crate) struct Behind {
     batch: Batch,
 }
 
-/// Data that a flush takes from memory.
-struct Taken {
+/// Data that a flush takes from the live state.
+struct FlushData {
     applied: Applied,
     runs: Vec<Arc<[rowlock_types::Change]>>,
-    /// Numbers of the events of those changes that name no booking.
+    /// Event numbers for the changes that name no booking.
     numbers: BTreeMap<EventId, EventNo>,
     /// Position of each named consumer.
     positions: Vec<u64>,
@@ -132,7 +132,7 @@ pub(crate) struct Group {
     pub(crate) checked: bool,
     pub(crate) waker: Waker,
     live: RwLock<Live>,
-    behind: Mutex<Behind>,
+    disk_state: Mutex<DiskState>,
     encoded: Mutex<Encoded>,
     pub(crate) progress: watch::Sender<Progress>,
     /// One more than the log index up to which the state is on disk; 0: none.
@@ -141,7 +141,7 @@ pub(crate) struct Group {
     generation_seen: AtomicU32,
 }
 
-/// Parts that a group is opened with.
+/// Everything that is needed to open a [`Group`].
 #[derive(Debug)]
 pub(crate) struct Parts {
     pub(crate) id: ShardId,
@@ -177,15 +177,15 @@ impl Group {
         let Parts { change_bytes, event_cache_bytes, checked, waker, .. } = parts;
         let log = GroupLog::open(id, disk.clone(), syncer.clone())?;
         let applied = match disk.get(Space::Meta, &keys::meta(id, Meta::Applied))? {
-            Some(sealed) => Applied::decode(&sealed)
-                .map_err(|error| disk.raise("open a state", Damage::from(error)))?,
+            Some(stored) => Applied::decode(&stored)
+                .map_err(|error| disk.raise("open a state", Corruption::from(error)))?,
             None => Applied::default(),
         };
         let purged_next = log.purged().map_or(0, |purged| purged.index + 1);
         let applied_next = applied.log_id.map_or(0, |applied| applied.index + 1);
         if purged_next > applied_next {
-            let damage = Damage::Purged { purged: purged_next, applied: applied_next };
-            return Err(disk.raise("open a state", damage));
+            let corruption = Corruption::Purged { purged: purged_next, applied: applied_next };
+            return Err(disk.raise("open a state", corruption));
         }
         delete_orphans(&disk, id, applied.generation)?;
         let Applied { generation, revision, .. } = applied;
@@ -209,7 +209,7 @@ impl Group {
             waker,
             live: RwLock::new(Live {
                 tail: Tail::at(applied.revision),
-                feed: feed.kept(),
+                feed: feed.usage(),
                 generation: applied.generation,
                 state,
                 applied: applied.log_id,
@@ -223,7 +223,7 @@ impl Group {
             progress: watch::Sender::new(progress),
             persisted_next: AtomicU64::new(applied_next),
             generation_seen: AtomicU32::new(applied.generation.0),
-            behind: Mutex::new(Behind {
+            disk_state: Mutex::new(DiskState {
                 applied,
                 feed,
                 chains: Chains::default(),
@@ -243,8 +243,8 @@ impl Group {
         self.live.write().expect("a panic in apply is caught before it can poison the state")
     }
 
-    pub(crate) fn behind(&self) -> MutexGuard<'_, Behind> {
-        self.behind.lock().expect("nothing panics while it holds what is on disk")
+    pub(crate) fn disk_state(&self) -> MutexGuard<'_, DiskState> {
+        self.disk_state.lock().expect("nothing panics while it holds the disk state")
     }
 
     pub(crate) fn persisted(&self) -> Option<u64> {
@@ -256,7 +256,7 @@ impl Group {
         self.persisted_next.store(next, Ordering::Release);
     }
 
-    /// A generation that no row of this group has.
+    /// Returns a generation that no row of this group has.
     pub(crate) fn fresh_generation(&self) -> Generation {
         Generation(self.generation_seen.fetch_add(1, Ordering::Relaxed) + 1)
     }
@@ -264,28 +264,28 @@ impl Group {
     /// Writes the changes since the last flush, without a sync. Does nothing if there are none, or if the group is
     /// halted.
     pub(crate) fn flush(&self) -> Result<(), Fault> {
-        let mut behind = self.behind();
-        if behind.installing {
+        let mut disk_state = self.disk_state();
+        if disk_state.installing {
             return Ok(());
         }
-        let Behind { applied: on_disk, feed, chains, batch, .. } = &mut *behind;
+        let DiskState { applied: on_disk, feed, chains, batch, .. } = &mut *disk_state;
         batch.clear();
         let Some(taken) = self.take_dirty(on_disk, batch) else {
-            // Readers may have read events back, so memory may be over its limit again.
+            // Readers may have loaded events, so the cache may be over its limit again.
             drop(self.evict());
             return Ok(());
         };
-        let Taken { mut applied, runs, numbers, positions } = taken;
+        let FlushData { mut applied, runs, numbers, positions } = taken;
         failpoint::pass(Point::FlushEncoded);
         let changes = (runs.iter().flat_map(|run| run.iter()), &numbers);
         let into = (self.change_bytes, &mut *batch);
         chains.add(&self.disk, self.id, applied.generation, changes, into)?;
-        let pins_broken = feed.kept().pins_broken;
+        let pins_broken = feed.usage().pins_broken;
         feed.put(self.id, applied.generation, &runs, &positions, batch);
-        let kept = feed.kept();
-        applied.feed_floor = kept.floor;
-        if kept.pins_broken > pins_broken {
-            let (shard, oldest) = (self.id.0, kept.floor);
+        let usage = feed.usage();
+        applied.feed_floor = usage.floor;
+        if usage.pins_broken > pins_broken {
+            let (shard, oldest) = (self.id.0, usage.floor);
             tracing::error!(
                 shard,
                 oldest,
@@ -299,11 +299,11 @@ impl Group {
         let evicted = {
             let mut live = self.write();
             live.tail.flushed(applied.revision);
-            live.feed = kept;
+            live.feed = usage;
             live.evict()
         };
         drop(evicted);
-        behind.applied = applied;
+        disk_state.applied = applied;
         Ok(())
     }
 
@@ -313,7 +313,7 @@ impl Group {
     }
 
     /// Encodes the dirty records into `batch`: the only part of a flush that holds up apply.
-    fn take_dirty(&self, on_disk: &Applied, batch: &mut Batch) -> Option<Taken> {
+    fn take_dirty(&self, on_disk: &Applied, batch: &mut Batch) -> Option<FlushData> {
         let mut live = self.write();
         if live.halted.is_some() || live.applied == on_disk.log_id {
             return None;
@@ -346,19 +346,19 @@ impl Group {
                 numbers.insert(event, no);
             }
         }
-        Some(Taken { applied, runs, numbers, positions })
+        Some(FlushData { applied, runs, numbers, positions })
     }
 
     /// Returns the current head of an event's audit chain. Flushes first.
     pub(crate) fn audit_head(&self, no: EventNo) -> Result<audit::Head, residency::Error> {
         self.flush()?;
-        let behind = self.behind();
-        if behind.installing {
+        let disk_state = self.disk_state();
+        if disk_state.installing {
             return Err(residency::Error::Installing);
         }
-        let Applied { generation, revision, .. } = behind.applied;
+        let Applied { generation, revision, .. } = disk_state.applied;
         let codec::ChainRecord { head, changes, .. } =
-            audit::on_disk(&self.disk, self.id, generation, no)?;
+            audit::read_head(&self.disk, self.id, generation, no)?;
         Ok(audit::Head { head, changes, revision })
     }
 

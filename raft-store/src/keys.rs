@@ -1,22 +1,23 @@
 //! Every column family, prefix and key, byte by byte.
 //!
-//! A group's rows begin with its number in big endian, so a group is one range of each column family, and no operation
-//! on a group can touch its neighbour. Groups have no column families of their own: creating one syncs the manifest.
+//! A group's rows begin with its number in big endian, so a group is one key range in each column family, and no
+//! operation on a group can touch its neighbour. Groups have no column families of their own: creating one syncs the
+//! manifest.
 //!
 //! ```text
 //! family  key                                             value
-//! log     group:4  index:8                                sealed entry (raft_bytes::put_entry)
-//! meta    group:4  1                                      sealed vote
-//!         group:4  2                                      sealed log id: all up to it is purged
-//!         group:4  3                                      sealed applied record (applied.rs)
-//!         ffffffff 1                                      sealed identity and incarnation of the store (store.rs)
+//! log     group:4  index:8                                checksummed entry (raft_bytes::put_entry)
+//! meta    group:4  1                                      checksummed vote
+//!         group:4  2                                      checksummed log id: all up to it is purged
+//!         group:4  3                                      checksummed applied record (applied.rs)
+//!         ffffffff 1                                      checksummed identity and incarnation of the store (store.rs)
 //! state   group:4  generation:4  record key               record (codec: State::encode_record)
-//! feed    group:4  generation:4  last revision:8          sealed changes (codec::encode_changes)
+//! feed    group:4  generation:4  last revision:8          checksummed changes (codec::encode_row)
 //! ```
 //!
-//! *Sealed* is `crc:4 version:1 body`, the CRC-32 over version and body (seal.rs). Numbers in keys
-//! are big endian so that bytes sort as numbers do. A generation is one life of a group's state: an
-//! installed snapshot begins the next one, and the applied record says which is current.
+//! A *checksummed* value is `crc:4 version:1 body`, with a CRC-32 over version and body (checksum.rs). Numbers in keys
+//! are big endian, so that they sort numerically. Installing a snapshot starts a new *generation* of a group's state,
+//! and the applied record says which one is current.
 
 use rowlock_proto::shard::ShardId;
 
@@ -64,7 +65,7 @@ pub enum Meta {
     Applied = 3,
 }
 
-/// Life of a group's state, counted from 1. See the module's table.
+/// Generation of a group's state, counted from 1. Installing a snapshot starts a new one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Generation(pub u32);
 
@@ -101,7 +102,7 @@ pub fn log(group: ShardId, index: u64) -> [u8; 12] {
     key
 }
 
-/// The index in a key of the log, if it is one of `group`.
+/// Returns the index in a log key, if the key belongs to `group`.
 pub fn log_index(group: ShardId, key: &[u8]) -> Option<u64> {
     let index = key.strip_prefix(&group.0.to_be_bytes()[..])?;
     Some(u64::from_be_bytes(index.try_into().ok()?))
@@ -179,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn the_current_generation_is_in_neither_side() {
+    fn ranges_before_and_after_exclude_the_current_generation() {
         let group = ShardId(1);
         let row = feed(group, Generation(5), 3).to_vec();
         let before = generations_before(group, Generation(5));

@@ -34,30 +34,30 @@ use crate::{failpoint, keys, raft_bytes, seal};
 
 /// Version of an entry, a vote and a purge mark on disk.
 const VERSION: u8 = 1;
-/// Bytes of entries read from disk at once, at most, plus one more entry.
+/// Size limit of one read from disk. The last entry may exceed it.
 const READ_BYTES_MAX: usize = 2 << 20;
 
-/// The log on disk is not one that this code wrote.
+/// Ways in which the log on disk can be corrupt.
 #[derive(Debug, thiserror::Error)]
-pub enum Damage {
+pub enum Corruption {
     #[error("entry {index}")]
-    Sealed { index: u64, source: seal::Error },
+    Checksum { index: u64, source: seal::Error },
     #[error("entry {index}")]
     Bytes { index: u64, source: raft_bytes::Error },
     #[error("entry {index} is where entry {expected} should be")]
-    Hole { expected: u64, index: u64 },
+    Gap { expected: u64, index: u64 },
     #[error("entry {index} is of an older leader than the one before it")]
     Leader { index: u64 },
     #[error("a key that is no log index")]
     Key,
     #[error("{0}")]
-    Meta(&'static str, #[source] MetaDamage),
+    Meta(&'static str, #[source] MetaCorruption),
 }
 
 #[derive(Debug, thiserror::Error)]
-pub enum MetaDamage {
+pub enum MetaCorruption {
     #[error(transparent)]
-    Sealed(#[from] seal::Error),
+    Checksum(#[from] seal::Error),
     #[error(transparent)]
     Bytes(#[from] raft_bytes::Error),
 }
@@ -89,13 +89,13 @@ fn next_index(last: Option<&LogId>) -> u64 {
 }
 
 /// Returns the entry under `expected`'s key, if its checksum and its index are right.
-fn check(expected: u64, sealed: &[u8]) -> Result<&[u8], Damage> {
-    let body =
-        seal::open(VERSION, sealed).map_err(|source| Damage::Sealed { index: expected, source })?;
+fn check(expected: u64, stored: &[u8]) -> Result<&[u8], Corruption> {
+    let body = seal::verify(VERSION, stored)
+        .map_err(|source| Corruption::Checksum { index: expected, source })?;
     let id = raft_bytes::entry_log_id(body)
-        .map_err(|source| Damage::Bytes { index: expected, source })?;
+        .map_err(|source| Corruption::Bytes { index: expected, source })?;
     if id.index != expected {
-        return Err(Damage::Hole { expected, index: id.index });
+        return Err(Corruption::Gap { expected, index: id.index });
     }
     Ok(body)
 }
@@ -107,12 +107,12 @@ fn read_meta<T>(
     name: &'static str,
     decode: impl FnOnce(&[u8]) -> Result<T, raft_bytes::Error>,
 ) -> Result<Option<T>, Fault> {
-    let Some(sealed) = disk.get(Space::Meta, &keys::meta(group, what))? else { return Ok(None) };
-    seal::open(VERSION, &sealed)
-        .map_err(MetaDamage::from)
+    let Some(stored) = disk.get(Space::Meta, &keys::meta(group, what))? else { return Ok(None) };
+    seal::verify(VERSION, &stored)
+        .map_err(MetaCorruption::from)
         .and_then(|body| Ok(decode(body)?))
         .map(Some)
-        .map_err(|source| disk.raise("open a log", Damage::Meta(name, source)))
+        .map_err(|source| disk.raise("open a log", Corruption::Meta(name, source)))
 }
 
 impl GroupLog {
@@ -122,21 +122,21 @@ impl GroupLog {
         let purged =
             read_meta(&disk, group, Meta::Purged, "purge mark", raft_bytes::decode_log_id)?;
         let mut last = purged;
-        let mut damage = None;
+        let mut corruption = None;
         let start = next_index(purged.as_ref());
-        disk.scan(Space::Log, &keys::log_range(group, 0, u64::MAX), &mut |key, sealed| {
-            let checked = check_next(group, start, last, key, sealed);
+        disk.scan(Space::Log, &keys::log_range(group, 0, u64::MAX), &mut |key, stored| {
+            let checked = check_next(group, start, last, key, stored);
             match checked {
                 Ok(id) => last = Some(id),
                 Err(found) => {
-                    damage = Some(found);
+                    corruption = Some(found);
                     return ControlFlow::Break(());
                 }
             }
             ControlFlow::Continue(())
         })?;
-        if let Some(damage) = damage {
-            return Err(disk.raise("open a log", damage));
+        if let Some(corruption) = corruption {
+            return Err(disk.raise("open a log", corruption));
         }
         let memory = Memory { vote, purged, last, tail: Tail::default() };
         Ok(Self { shared: Arc::new(Shared { group, disk, syncer, memory: Mutex::new(memory) }) })
@@ -160,7 +160,7 @@ impl GroupLog {
     pub(crate) fn purge_in_batch(&self, upto: &LogId, batch: &mut Batch) {
         let group = self.shared.group;
         batch.put_with(Space::Meta, &keys::meta(group, Meta::Purged), |out| {
-            seal::seal(VERSION, out, |out| raft_bytes::put_log_id(upto, out));
+            seal::wrap(VERSION, out, |out| raft_bytes::put_log_id(upto, out));
         });
         batch.delete_range(Space::Log, &keys::log_range(group, 0, upto.index + 1));
     }
@@ -188,32 +188,32 @@ impl GroupLog {
         };
         let group = self.shared.group;
         let mut bytes = 0;
-        // A range may begin before the log does; from its first entry on there is no hole.
+        // The range may start before the log does, so gaps are checked only from the first entry found.
         let mut expected = None;
-        let mut damage = None;
+        let mut corruption = None;
         let range = keys::log_range(group, from, to.min(cached_from));
-        self.shared.disk.scan(Space::Log, &range, &mut |key, sealed| {
+        self.shared.disk.scan(Space::Log, &range, &mut |key, stored| {
             let Some(expected_index) = expected.or_else(|| keys::log_index(group, key)) else {
-                damage = Some(Damage::Key);
+                corruption = Some(Corruption::Key);
                 return ControlFlow::Break(());
             };
-            let entry = check(expected_index, sealed).and_then(|body| {
+            let entry = check(expected_index, stored).and_then(|body| {
                 raft_bytes::decode_entry(&Bytes::copy_from_slice(body))
-                    .map_err(|source| Damage::Bytes { index: expected_index, source })
+                    .map_err(|source| Corruption::Bytes { index: expected_index, source })
             });
             match entry {
                 Ok(entry) => found.push(entry),
                 Err(error) => {
-                    damage = Some(error);
+                    corruption = Some(error);
                     return ControlFlow::Break(());
                 }
             }
             expected = Some(expected_index + 1);
-            bytes += sealed.len();
+            bytes += stored.len();
             if bytes >= bytes_max { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
-        if let Some(damage) = damage {
-            return Err(self.shared.disk.raise("read a log", damage));
+        if let Some(corruption) = corruption {
+            return Err(self.shared.disk.raise("read a log", corruption));
         }
         let next = expected.unwrap_or(cached_from);
         if next == cached_from && bytes < bytes_max {
@@ -232,7 +232,7 @@ impl GroupLog {
     pub(crate) fn rewrite(&self, entry: &Entry) -> Result<(), Fault> {
         let mut batch = Batch::default();
         batch.put_with(Space::Log, &keys::log(self.shared.group, entry.log_id.index), |out| {
-            seal::seal(VERSION, out, |out| raft_bytes::put_entry(entry, out));
+            seal::wrap(VERSION, out, |out| raft_bytes::put_entry(entry, out));
         });
         self.shared.disk.write("rewrite an entry", &batch)?;
         self.shared.disk.sync()?;
@@ -241,13 +241,13 @@ impl GroupLog {
         Ok(())
     }
 
-    /// Reads a piece of a range that must be complete: apply may not skip an entry.
-    fn read_whole(&self, from: u64, to: u64) -> Result<Vec<Entry>, Fault> {
+    /// Reads the first part of a range, and fails if its first entry is missing: apply must not skip an entry.
+    fn read_contiguous(&self, from: u64, to: u64) -> Result<Vec<Entry>, Fault> {
         let piece = self.read(from, to, READ_BYTES_MAX)?;
         match piece.first() {
             Some(first) if first.log_id.index != from => {
-                let damage = Damage::Hole { expected: from, index: first.log_id.index };
-                Err(self.shared.disk.raise("read a log", damage))
+                let corruption = Corruption::Gap { expected: from, index: first.log_id.index };
+                Err(self.shared.disk.raise("read a log", corruption))
             }
             Some(_) | None => Ok(piece),
         }
@@ -259,17 +259,18 @@ fn check_next(
     start: u64,
     last: Option<LogId>,
     key: &[u8],
-    sealed: &[u8],
-) -> Result<LogId, Damage> {
-    let index = keys::log_index(group, key).ok_or(Damage::Key)?;
+    stored: &[u8],
+) -> Result<LogId, Corruption> {
+    let index = keys::log_index(group, key).ok_or(Corruption::Key)?;
     let expected = next_index(last.as_ref()).max(start);
     if index != expected {
-        return Err(Damage::Hole { expected, index });
+        return Err(Corruption::Gap { expected, index });
     }
-    let body = check(index, sealed)?;
-    let id = raft_bytes::entry_log_id(body).map_err(|source| Damage::Bytes { index, source })?;
+    let body = check(index, stored)?;
+    let id =
+        raft_bytes::entry_log_id(body).map_err(|source| Corruption::Bytes { index, source })?;
     if last.is_some_and(|last| id.leader_id < last.leader_id) {
-        return Err(Damage::Leader { index });
+        return Err(Corruption::Leader { index });
     }
     Ok(id)
 }
@@ -289,7 +290,7 @@ fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
 }
 
 impl RaftLogReader<TypeConfig> for GroupLog {
-    /// Pieces of bounded size, so that a long replay needs no more memory than a short one.
+    /// Reads in pieces of bounded size, so that a long replay needs no more memory than a short one.
     async fn entries_stream<R>(
         &mut self,
         range: R,
@@ -341,7 +342,7 @@ impl Iterator for Pieces {
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.read.is_empty() && self.next < self.to {
-            match self.log.read_whole(self.next, self.to) {
+            match self.log.read_contiguous(self.next, self.to) {
                 Ok(piece) => self.read.extend(piece),
                 Err(fault) => {
                     self.to = self.next;
@@ -369,7 +370,7 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         let mut batch = Batch::default();
         batch.put_with(Space::Meta, &keys::meta(self.shared.group, Meta::Vote), |out| {
-            seal::seal(VERSION, out, |out| raft_bytes::put_vote(vote, out));
+            seal::wrap(VERSION, out, |out| raft_bytes::put_vote(vote, out));
         });
         self.shared.disk.write("write a vote", &batch)?;
         // A vote counts only once it is durable: a voter that forgot its vote would break P3.
@@ -391,28 +392,28 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
     {
         let group = self.shared.group;
         let mut batch = Batch::default();
-        let mut fresh = Vec::new();
+        let mut appended = Vec::new();
         // A log without entries or a purge mark may begin anywhere; any other must continue without a gap.
         let mut last = self.last();
         for entry in entries {
             let index = entry.log_id.index;
             if last.is_some_and(|last| index != last.index + 1) {
                 let expected = next_index(last.as_ref());
-                let damage = Damage::Hole { expected, index };
-                return Err(self.shared.disk.raise("append to a log", damage).into());
+                let corruption = Corruption::Gap { expected, index };
+                return Err(self.shared.disk.raise("append to a log", corruption).into());
             }
             last = Some(entry.log_id);
             batch.put_with(Space::Log, &keys::log(group, index), |out| {
-                seal::seal(VERSION, out, |out| raft_bytes::put_entry(&entry, out));
+                seal::wrap(VERSION, out, |out| raft_bytes::put_entry(&entry, out));
             });
-            fresh.push(entry);
+            appended.push(entry);
         }
         self.shared.disk.write("append to a log", &batch)?;
         failpoint::pass(Point::LogWritten);
         {
             let mut memory = self.memory();
             memory.last = last;
-            for entry in fresh {
+            for entry in appended {
                 memory.tail.push(entry);
             }
         }

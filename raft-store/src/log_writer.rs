@@ -34,7 +34,7 @@ enum Waiter {
 #[derive(Default)]
 struct Queue {
     waiting: Vec<Waiter>,
-    /// True while the thread sleeps. Waking costs a system call even if it does not.
+    /// True while the thread sleeps. Without this flag, every wake-up would cost a system call.
     parked: bool,
     stop: bool,
 }
@@ -43,8 +43,8 @@ struct Shared {
     disk: Disk,
     queue: Mutex<Queue>,
     wake: Condvar,
-    /// Wakes the caller that makes the rounds, if there is no thread.
-    by_hand: Option<Notify>,
+    /// Set in manual mode, where there is no thread: wakes the caller that drives the rounds.
+    manual: Option<Notify>,
     delay: Duration,
     syncs: AtomicU64,
     waiters: AtomicU64,
@@ -56,7 +56,7 @@ struct Shared {
 /// Callback that gets the duration of each sync.
 type Observer = Box<dyn Fn(Duration) + Send + Sync>;
 
-#[expect(clippy::disallowed_methods, reason = "how long a disk takes decides nothing")]
+#[expect(clippy::disallowed_methods, reason = "the duration is only reported")]
 fn now() -> Instant {
     Instant::now()
 }
@@ -97,13 +97,13 @@ impl LogWriter {
         let run = Arc::clone(&shared);
         let thread = std::thread::Builder::new()
             .name("log-writer".to_owned())
-            // The fault is kept in `disk`, where the node sees it.
+            // The fault is recorded in `disk`, where the node sees it.
             .spawn(move || drop(run.disk.guard("sync the log", || run.rounds())))?;
         Ok(Self { syncer: Syncer { shared }, thread: Some(thread) })
     }
 
-    /// Makes a log writer without a thread: see [`Rounds`].
-    pub(crate) fn by_hand(disk: Disk) -> Self {
+    /// Creates a log writer in manual mode, without a thread: see [`Rounds`].
+    pub(crate) fn manual(disk: Disk) -> Self {
         let shared = Shared::new(disk, Some(Notify::new()), Duration::ZERO);
         Self { syncer: Syncer { shared }, thread: None }
     }
@@ -117,8 +117,8 @@ impl LogWriter {
     }
 }
 
-/// Rounds of a log writer without a thread, made by the caller. A simulation uses them to decide how long a sync
-/// takes, and what happens meanwhile.
+/// Lets the caller drive a log writer in manual mode. A simulation uses this to decide how long a sync takes, and what
+/// happens meanwhile.
 #[derive(Clone)]
 pub struct Rounds {
     shared: Arc<Shared>,
@@ -150,9 +150,9 @@ impl Rounds {
             if !waiting.is_empty() {
                 return Round { shared: Arc::clone(&self.shared), waiting };
             }
-            match &self.shared.by_hand {
+            match &self.shared.manual {
                 Some(queued) => queued.notified().await,
-                // The thread makes the rounds, so there is never one here.
+                // The thread runs all rounds, so none is ever returned here.
                 None => std::future::pending().await,
             }
         }
@@ -193,9 +193,9 @@ impl Syncer {
         }
     }
 
-    /// Returns true if there is no thread: the caller that opened the store must control everything that happens.
-    pub(crate) fn is_by_hand(&self) -> bool {
-        self.shared.by_hand.is_some()
+    /// Returns true in manual mode, where the store must start no threads.
+    pub(crate) fn is_manual(&self) -> bool {
+        self.shared.manual.is_some()
     }
 
     fn queue(&self, waiter: Waiter) {
@@ -206,7 +206,7 @@ impl Syncer {
             return;
         }
         queue.waiting.push(waiter);
-        if let Some(queued) = &self.shared.by_hand {
+        if let Some(queued) = &self.shared.manual {
             queued.notify_one();
         }
         if std::mem::take(&mut queue.parked) {
@@ -241,12 +241,12 @@ fn complete(waiter: Waiter, result: Result<(), Fault>) {
 }
 
 impl Shared {
-    fn new(disk: Disk, by_hand: Option<Notify>, delay: Duration) -> Arc<Self> {
+    fn new(disk: Disk, manual: Option<Notify>, delay: Duration) -> Arc<Self> {
         Arc::new(Self {
             disk,
             queue: Mutex::default(),
             wake: Condvar::new(),
-            by_hand,
+            manual,
             delay,
             syncs: AtomicU64::new(0),
             waiters: AtomicU64::new(0),

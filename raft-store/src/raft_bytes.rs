@@ -8,7 +8,7 @@
 //! option             0, or 1 and the value
 //! vote               term:8 replica:8 committed:1
 //! membership         n:2 of voters (n:2 of replica:8), n:2 of (replica:8 node:8 n:2 address)
-//!                    with 8000 added to the second n, if any store's incarnation was drawn:
+//!                    with 8000 added to the second n, if any member has an incarnation:
 //!                      (replica:8 node:8 incarnation:8 n:2 address)
 //! stored membership  option of log id, membership
 //! entry              log id, kind:1, payload
@@ -18,8 +18,8 @@
 //! snapshot meta      option of log id, stored membership
 //! ```
 //!
-//! A membership is a list of voter sets (two while it changes) and all members' places, each in the order of replica
-//! ids, so that a value has one form. The bytes have no version: code that stores or sends them puts one in front.
+//! A membership is a list of voter sets (two while it changes) and all members' locations, each in the order of replica
+//! ids, so that the encoding is canonical. The bytes have no version: code that stores or sends them puts one in front.
 //! Members without an incarnation are written as before incarnations were introduced, since nodes of both builds read
 //! the log while a cluster is updated.
 
@@ -29,11 +29,11 @@ use bytes::Bytes;
 use openraft::EntryPayload as Payload;
 
 use crate::types::{
-    Entry, EntryPayload, Incarnation, LeaderId, LogId, Membership, Place, SnapshotMeta,
+    Entry, EntryPayload, Incarnation, LeaderId, LogId, Membership, ReplicaLocation, SnapshotMeta,
     StoredMembership, Vote,
 };
 
-/// Flag in the number of places: each has an incarnation.
+/// Flag in the member count: each member is encoded with an incarnation.
 const WITH_INCARNATIONS: u16 = 0x8000;
 
 /// Reason why bytes can't be decoded.
@@ -112,24 +112,25 @@ impl<'a> Reader<'a> {
             configs.push(voters);
         }
         let count = self.u16()?;
-        let drawn = count & WITH_INCARNATIONS != 0;
-        let mut places = BTreeMap::new();
+        let with_incarnations = count & WITH_INCARNATIONS != 0;
+        let mut locations = BTreeMap::new();
         for _ in 0..count & !WITH_INCARNATIONS {
-            let replica = self.next_id(places.keys().next_back())?;
+            let replica = self.next_id(locations.keys().next_back())?;
             let node = self.u64()?;
-            let incarnation = if drawn { Incarnation(self.u64()?) } else { Incarnation::UNDRAWN };
+            let incarnation =
+                if with_incarnations { Incarnation(self.u64()?) } else { Incarnation::LEGACY };
             let len = usize::from(self.u16()?);
             let addr = std::str::from_utf8(self.take(len)?).map_err(|_| Error::Address)?;
-            places.insert(replica, Place { node, incarnation, addr: addr.to_owned() });
+            locations.insert(replica, ReplicaLocation { node, incarnation, addr: addr.to_owned() });
         }
-        if drawn && !has_incarnations(places.values()) {
+        if with_incarnations && !has_incarnations(locations.values()) {
             return Err(Error::Incarnations);
         }
-        if configs.is_empty() && places.is_empty() {
+        if configs.is_empty() && locations.is_empty() {
             // A replica that does not know its members yet; openraft would refuse to build this membership.
             return Ok(Membership::default());
         }
-        Membership::new(configs, places).map_err(|error| Error::Membership(error.to_string()))
+        Membership::new(configs, locations).map_err(|error| Error::Membership(error.to_string()))
     }
     fn stored_membership(&mut self) -> Result<StoredMembership, Error> {
         Ok(StoredMembership::new(self.optional_log_id()?, self.membership()?))
@@ -139,8 +140,8 @@ impl<'a> Reader<'a> {
     }
 }
 
-fn has_incarnations<'a>(mut places: impl Iterator<Item = &'a Place>) -> bool {
-    places.any(|place| place.incarnation != Incarnation::UNDRAWN)
+fn has_incarnations<'a>(mut locations: impl Iterator<Item = &'a ReplicaLocation>) -> bool {
+    locations.any(|location| location.incarnation != Incarnation::LEGACY)
 }
 
 fn put_count(count: usize, out: &mut Vec<u8>) {
@@ -175,17 +176,17 @@ pub fn put_membership(membership: &Membership, out: &mut Vec<u8>) {
             out.extend_from_slice(&voter.to_be_bytes());
         }
     }
-    let drawn = has_incarnations(membership.nodes().map(|(_, place)| place));
-    let mark = if drawn { usize::from(WITH_INCARNATIONS) } else { 0 };
+    let with_incarnations = has_incarnations(membership.nodes().map(|(_, location)| location));
+    let mark = if with_incarnations { usize::from(WITH_INCARNATIONS) } else { 0 };
     put_count(membership.nodes().count() + mark, out);
-    for (replica, place) in membership.nodes() {
+    for (replica, location) in membership.nodes() {
         out.extend_from_slice(&replica.to_be_bytes());
-        out.extend_from_slice(&place.node.to_be_bytes());
-        if drawn {
-            out.extend_from_slice(&place.incarnation.0.to_be_bytes());
+        out.extend_from_slice(&location.node.to_be_bytes());
+        if with_incarnations {
+            out.extend_from_slice(&location.incarnation.0.to_be_bytes());
         }
-        put_count(place.addr.len(), out);
-        out.extend_from_slice(place.addr.as_bytes());
+        put_count(location.addr.len(), out);
+        out.extend_from_slice(location.addr.as_bytes());
     }
 }
 
@@ -215,7 +216,7 @@ pub fn put_snapshot_meta(meta: &SnapshotMeta, out: &mut Vec<u8>) {
     put_stored_membership(&meta.last_membership, out);
 }
 
-/// Encodes an entry into bytes of its own.
+/// Encodes an entry into a new buffer.
 pub fn encode_entry(entry: &Entry) -> Bytes {
     let mut out = Vec::with_capacity(64 + payload_bytes(entry));
     put_entry(entry, &mut out);
@@ -256,7 +257,7 @@ pub fn entry_log_id(bytes: &[u8]) -> Result<LogId, Error> {
     Reader { rest: bytes, what: "entry" }.log_id()
 }
 
-/// Decodes an entry, which shares the bytes.
+/// Decodes an entry. Its payload shares `bytes` without a copy.
 pub fn decode_entry(bytes: &Bytes) -> Result<Entry, Error> {
     let mut reader = Reader { rest: bytes, what: "entry" };
     let log_id = reader.log_id()?;

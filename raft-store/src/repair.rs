@@ -1,10 +1,9 @@
-//! Repair of an entry that no replica can apply: it is emptied in the log of each. It is then like the entry that a
-//! new leader begins with, which changes nothing.
+//! Repairs a log with an entry that no replica can apply: the entry is replaced with a blank one on every replica.
 //!
-//! The code handles these failures:
-//! - A replica has applied it: its state has what the others would never get. It refuses.
-//! - Some replicas emptied it and others did not: those stay halted, and none of them answers anybody.
-//! - A replica that is yet to come gets the log: it gets the empty entry.
+//! The code handles these cases:
+//! - A replica has already applied the entry: it refuses, since its state would differ from the others'.
+//! - Only some replicas were repaired: the others stay halted, and answer nobody.
+//! - A replica joins later: it receives the blank entry.
 
 use openraft::EntryPayload as Payload;
 

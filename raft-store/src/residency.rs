@@ -1,10 +1,10 @@
 //! Eviction and loading of events: the disk side of `inventory/cold.rs`.
 //!
 //! ```text
-//! flush: records written ──> evict what is quiet, until the group's memory fits its bound
-//! apply, audit: the event is cold ──> read its rows, make it whole, go on
-//! read: the event is cold ──> read it beside the state, take it in, go on
-//! now and then: its sale begins soon ──> read it ahead
+//! flush: records written ──> evict idle events until the cache is within its limit
+//! apply, audit: the event is cold ──> load it under the lock
+//! read: the event is cold ──> read it outside the lock, then insert it
+//! periodically: its sale begins soon ──> read it ahead
 //! ```
 //!
 //! Invariants:
@@ -28,15 +28,15 @@ use sha2::{Digest as _, Sha256};
 use crate::applied::Applied;
 use crate::failpoint::Point;
 use crate::fault::{Disk, Fault};
-use crate::group::{Damage, Group, Live};
+use crate::group::{Corruption, Group, Live};
 use crate::keys::{Generation, KeyRange, Meta, Space};
 use crate::state_machine::Halted;
 use crate::{applied, engine, failpoint, keys};
 
 /// Bytes of rows that a digest reads at a time.
 const DIGEST_BYTES: usize = 1 << 20;
-/// Events that are read ahead in one go.
-const AHEAD_MAX: usize = 64;
+/// Maximum number of events that one read-ahead loads.
+const READ_AHEAD_MAX: usize = 64;
 
 /// Why a state can't be read now.
 #[derive(Debug, thiserror::Error)]
@@ -108,8 +108,8 @@ impl Cache {
     }
 }
 
-/// All rows of one event, in the order of their keys.
-fn rows_of(
+/// Reads all rows of one event, in key order.
+fn read_event_rows(
     disk: &Disk,
     group: ShardId,
     generation: Generation,
@@ -117,55 +117,57 @@ fn rows_of(
 ) -> Result<Vec<(RecordKey, Vec<u8>)>, Fault> {
     let prefix = keys::generation(group, generation);
     let mut rows = Vec::new();
-    let mut damaged = false;
+    let mut corrupt = false;
     for of_event in event_prefixes(no) {
         let range = KeyRange::prefix(&[&prefix[..], &of_event[..]].concat());
         disk.scan(Space::State, &range, &mut |key, bytes| {
             let key = key.strip_prefix(&prefix[..]).and_then(RecordKey::from_bytes);
             match key {
                 Some(key) => rows.push((key, bytes.to_vec())),
-                None => damaged = true,
+                None => corrupt = true,
             }
-            if damaged { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            if corrupt { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
     }
-    if damaged { Err(disk.raise("read an event back", Damage::Key)) } else { Ok(rows) }
+    if corrupt { Err(disk.raise("read an event back", Corruption::Key)) } else { Ok(rows) }
 }
 
-fn read_back(
+fn load_event(
     state: &mut State,
     disk: &Disk,
     group: ShardId,
     generation: Generation,
     no: EventNo,
 ) -> Result<(), Fault> {
-    let rows = rows_of(disk, group, generation, no)?;
-    state.wake(no, &rows).map_err(|error| disk.raise("read an event back", Damage::State(error)))
+    let rows = read_event_rows(disk, group, generation, no)?;
+    state
+        .wake(no, &rows)
+        .map_err(|error| disk.raise("read an event back", Corruption::State(error)))
 }
 
 /// Loads the rows of one range into the state, as they are read.
 fn load_rows(state: &mut State, disk: &Disk, prefix: &[u8], range: &KeyRange) -> Result<(), Fault> {
-    let mut damage = None;
+    let mut corruption = None;
     disk.scan(Space::State, range, &mut |key, bytes| {
-        let loaded =
-            key.strip_prefix(prefix).and_then(RecordKey::from_bytes).ok_or(Damage::Key).and_then(
-                |key| {
-                    state.load_record(key, bytes).map_err(|source| Damage::Record { key, source })
-                },
-            );
+        let loaded = key
+            .strip_prefix(prefix)
+            .and_then(RecordKey::from_bytes)
+            .ok_or(Corruption::Key)
+            .and_then(|key| {
+                state.load_record(key, bytes).map_err(|source| Corruption::Record { key, source })
+            });
         match loaded {
             Ok(()) => ControlFlow::Continue(()),
             Err(found) => {
-                damage = Some(found);
+                corruption = Some(found);
                 ControlFlow::Break(())
             }
         }
     })?;
-    damage.map_or(Ok(()), |damage| Err(disk.raise("load a state", damage)))
+    corruption.map_or(Ok(()), |corruption| Err(disk.raise("load a state", corruption)))
 }
 
-/// Loads the state of a generation, as much of it as fits into memory: event by event, so that memory never holds more
-/// than that.
+/// Loads the state of a generation. It loads and evicts event by event, so that memory use stays within `bytes_max`.
 pub(crate) fn load_state(
     disk: &Disk,
     config: rowlock_core::Config,
@@ -175,7 +177,7 @@ pub(crate) fn load_state(
     bytes_max: u64,
 ) -> Result<State, Fault> {
     let mut state = State::new(config);
-    let raise = |damage: Damage| disk.raise("load a state", damage);
+    let raise = |corruption: Corruption| disk.raise("load a state", corruption);
     let prefix = keys::generation(group, generation);
     let mut from = prefix.to_vec();
     for tag in BODY_TAGS {
@@ -187,21 +189,21 @@ pub(crate) fn load_state(
     load_rows(&mut state, disk, &prefix, &KeyRange { from, to })?;
     state.put_away_archived();
     for no in state.event_numbers() {
-        read_back(&mut state, disk, group, generation, no)?;
+        load_event(&mut state, disk, group, generation, no)?;
         drop(state.evict_over(bytes_max));
     }
-    state.finish_load().map_err(|error| raise(Damage::State(error)))?;
+    state.finish_load().map_err(|error| raise(Corruption::State(error)))?;
     let found = state.revision();
     if found == revision {
         Ok(state)
     } else {
-        Err(raise(Damage::Revision { expected: revision, found }))
+        Err(raise(Corruption::Revision { expected: revision, found }))
     }
 }
 
 impl Live {
     /// Loads an event from disk, if it is cold.
-    pub(crate) fn make_whole(
+    pub(crate) fn ensure_loaded(
         &mut self,
         disk: &Disk,
         group: ShardId,
@@ -211,7 +213,7 @@ impl Live {
             None => self.cache.hits += 1,
             Some(no) => {
                 self.cache.loads += 1;
-                read_back(&mut self.state, disk, group, self.generation, no)?;
+                load_event(&mut self.state, disk, group, self.generation, no)?;
             }
         }
         Ok(())
@@ -233,11 +235,11 @@ impl Live {
 }
 
 impl Group {
-    /// Calls `look` with the state, after loading the event of `subject` if it is cold.
+    /// Calls `inspect` with the state, after loading the event of `subject` if it is cold.
     pub(crate) fn read_of<T>(
         &self,
         subject: Option<Subject>,
-        look: impl FnOnce(&State) -> T,
+        inspect: impl FnOnce(&State) -> T,
     ) -> Result<T, Error> {
         {
             let live = self.read();
@@ -245,33 +247,33 @@ impl Group {
                 return Err(halted.clone().into());
             }
             if subject.and_then(|subject| live.state.cold(subject)).is_none() {
-                return Ok(look(&live.state));
+                return Ok(inspect(&live.state));
             }
         }
-        self.read_beside(|state| subject.and_then(|subject| state.cold(subject)), look)
+        self.load_concurrently(|state| subject.and_then(|subject| state.cold(subject)), inspect)
     }
 
-    /// Loads the event that `cold` names while others use the state: they wait only while it is inserted.
-    fn read_beside<T>(
+    /// Loads the event that `cold` names without blocking apply: the state is locked only to insert the event.
+    fn load_concurrently<T>(
         &self,
         cold: impl Fn(&State) -> Option<EventNo>,
-        look: impl FnOnce(&State) -> T,
+        inspect: impl FnOnce(&State) -> T,
     ) -> Result<T, Error> {
         // No event is evicted while this lock is held, so a cold event has its rows on disk.
-        let behind = self.behind();
-        if behind.installing {
+        let disk_state = self.disk_state();
+        if disk_state.installing {
             return Err(Error::Installing);
         }
         let cold = {
             let live = self.read();
             cold(&live.state).map(|no| (no, live.generation, live.state.apart(no)))
         };
-        let damaged = |error| self.disk.raise("read an event back", Damage::State(error));
-        // An event that nobody needs any more is freed when the state is no longer locked.
+        let corrupt = |error| self.disk.raise("read an event back", Corruption::State(error));
+        // If the event turns out not to be needed, it is freed after the lock is released.
         let mut found = None;
         if let Some((no, generation, apart)) = cold {
-            let rows = rows_of(&self.disk, self.id, generation, no)?;
-            let event = apart.and_then(|apart| apart.read(&rows)).map_err(damaged)?;
+            let rows = read_event_rows(&self.disk, self.id, generation, no)?;
+            let event = apart.and_then(|apart| apart.read(&rows)).map_err(corrupt)?;
             failpoint::pass(Point::EventRead);
             found = Some((no, event));
         }
@@ -283,17 +285,17 @@ impl Group {
         match found.take_if(|(no, _)| live.state.is_cold(*no)) {
             Some((no, event)) => {
                 live.cache.loads += 1;
-                live.state.take_in(no, event).map_err(damaged)?;
+                live.state.take_in(no, event).map_err(corrupt)?;
             }
             None => live.cache.hits += 1,
         }
-        Ok(look(&live.state))
+        Ok(inspect(&live.state))
     }
 
     /// Runs `work` while the rows on disk match the state in memory.
     fn with_rows<T>(&self, work: impl FnOnce(&mut Live) -> Result<T, Fault>) -> Result<T, Error> {
-        let behind = self.behind();
-        if behind.installing {
+        let disk_state = self.disk_state();
+        if disk_state.installing {
             return Err(Error::Installing);
         }
         let mut live = self.write();
@@ -306,8 +308,8 @@ impl Group {
     /// Checks every invariant, event by event, so that commands go on in between. Cold events are read without loading
     /// them into the state.
     pub(crate) fn audit(&self) -> Result<Vec<String>, Error> {
-        let look = |state: &State| (state.audited_events(), state.audit_shared());
-        let (events, mut found) = self.read_of(None, look)?;
+        let inspect = |state: &State| (state.audited_events(), state.audit_shared());
+        let (events, mut found) = self.read_of(None, inspect)?;
         for event in events {
             found.extend(self.read_of(None, |state| state.audit_one(event))?);
             failpoint::pass(Point::EventAudited);
@@ -320,8 +322,8 @@ impl Group {
 
     fn audit_cold(&self, no: EventNo) -> Result<Vec<String>, Error> {
         // The event's rows don't change while this lock is held.
-        let behind = self.behind();
-        if behind.installing {
+        let disk_state = self.disk_state();
+        if disk_state.installing {
             return Err(Error::Installing);
         }
         let (generation, apart) = {
@@ -331,9 +333,9 @@ impl Group {
             }
             (live.generation, live.state.apart(no))
         };
-        let rows = rows_of(&self.disk, self.id, generation, no)?;
-        let damaged = |error| self.disk.raise("audit an event", Damage::State(error));
-        let event = apart.and_then(|apart| apart.read(&rows)).map_err(damaged)?;
+        let rows = read_event_rows(&self.disk, self.id, generation, no)?;
+        let corrupt = |error| self.disk.raise("audit an event", Corruption::State(error));
+        let event = apart.and_then(|apart| apart.read(&rows)).map_err(corrupt)?;
         failpoint::pass(Point::EventRead);
         let live = self.read();
         // A command may have loaded and changed it meanwhile.
@@ -349,9 +351,9 @@ impl Group {
             // Halted or installing: there is nothing to read ahead for.
             drop(self.with_rows(|live| Ok(live.make_room())));
         }
-        for no in soon.into_iter().take(AHEAD_MAX) {
+        for no in soon.into_iter().take(READ_AHEAD_MAX) {
             let cold = |state: &State| (room(state) && state.is_cold(no)).then_some(no);
-            match self.read_beside(cold, room) {
+            match self.load_concurrently(cold, room) {
                 Ok(true) => {}
                 Ok(false) => return Ok(()),
                 Err(Error::Fault(fault)) => return Err(fault),
@@ -362,13 +364,13 @@ impl Group {
         Ok(())
     }
 
-    /// Returns a hash of all records, equal to [`State::digest`] of a state that is whole.
+    /// Returns a hash of all records, equal to [`State::digest`] of a fully loaded state.
     pub(crate) fn digest(&self) -> Result<StateDigest, Error> {
         self.read_of(None, |_| ())?;
         self.flush()?;
         let mut view = self.disk.view()?;
         let applied = match view.get(Space::Meta, &keys::meta(self.id, Meta::Applied))? {
-            Some(sealed) => Applied::decode(&sealed)?,
+            Some(stored) => Applied::decode(&stored)?,
             None => Applied::default(),
         };
         let prefix = keys::generation(self.id, applied.generation);

@@ -29,7 +29,7 @@ thread_local! {
     static CURRENT: RefCell<Option<Machine>> = const { RefCell::new(None) };
 }
 
-/// Makes this thread's Raft groups draw from `seed` from now on; `None`: at random again.
+/// Seeds the random numbers of this thread's Raft groups. `None` removes the seed.
 pub fn seed(seed: Option<u64>) {
     SEEDED.set(seed.map(StdRng::seed_from_u64));
 }
@@ -121,7 +121,7 @@ impl Machine {
         woken.into_iter().for_each(Waker::wake);
     }
 
-    /// Stops all tasks for good.
+    /// Stops all tasks permanently.
     pub fn cut_power(&self) {
         let mut gate = self.lock();
         gate.power = Power::Off;
@@ -166,7 +166,7 @@ pub fn on_this_machine<F: Future>(future: F) -> impl Future<Output = F::Output> 
     }
 }
 
-/// See the module.
+/// Tokio, wrapped so that a simulation controls randomness and machines.
 #[derive(Debug)]
 pub struct Runtime(TokioRuntime);
 

@@ -14,8 +14,8 @@ pub enum Error {
     Version(u8),
 }
 
-/// Appends what `body` writes, sealed, to `out`.
-pub fn seal(version: u8, out: &mut Vec<u8>, body: impl FnOnce(&mut Vec<u8>)) {
+/// Appends a checksum, the version and whatever `body` writes to `out`.
+pub fn wrap(version: u8, out: &mut Vec<u8>, body: impl FnOnce(&mut Vec<u8>)) {
     let start = out.len();
     out.extend_from_slice(&[0; 4]);
     out.push(version);
@@ -25,8 +25,8 @@ pub fn seal(version: u8, out: &mut Vec<u8>, body: impl FnOnce(&mut Vec<u8>)) {
 }
 
 /// Returns the body, if its checksum and version are right.
-pub fn open(version: u8, sealed: &[u8]) -> Result<&[u8], Error> {
-    let (crc, rest) = sealed.split_first_chunk::<4>().ok_or(Error::Short)?;
+pub fn verify(version: u8, stored: &[u8]) -> Result<&[u8], Error> {
+    let (crc, rest) = stored.split_first_chunk::<4>().ok_or(Error::Short)?;
     let (&found, body) = rest.split_first().ok_or(Error::Short)?;
     if crc32fast::hash(rest) != u32::from_be_bytes(*crc) {
         return Err(Error::Checksum);
@@ -42,17 +42,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_sealed_opens_and_no_bit_of_it_may_change() {
-        let mut sealed = vec![9];
-        seal(1, &mut sealed, |out| out.extend_from_slice(b"body"));
-        let sealed = &sealed[1..];
-        assert_eq!(open(1, sealed), Ok(&b"body"[..]));
-        assert_eq!(open(2, sealed), Err(Error::Version(1)));
-        assert_eq!(open(1, &sealed[..4]), Err(Error::Short));
-        for bit in 0..sealed.len() * 8 {
-            let mut damaged = sealed.to_vec();
+    fn value_round_trips_and_every_flipped_bit_is_detected() {
+        let mut stored = vec![9];
+        wrap(1, &mut stored, |out| out.extend_from_slice(b"body"));
+        let stored = &stored[1..];
+        assert_eq!(verify(1, stored), Ok(&b"body"[..]));
+        assert_eq!(verify(2, stored), Err(Error::Version(1)));
+        assert_eq!(verify(1, &stored[..4]), Err(Error::Short));
+        for bit in 0..stored.len() * 8 {
+            let mut damaged = stored.to_vec();
             damaged[bit / 8] ^= 1 << (bit % 8);
-            assert_eq!(open(1, &damaged), Err(Error::Checksum), "bit {bit}");
+            assert_eq!(verify(1, &damaged), Err(Error::Checksum), "bit {bit}");
         }
     }
 }

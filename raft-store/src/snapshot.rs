@@ -1,17 +1,17 @@
-//! A group's whole state, from one replica to another.
+//! Snapshots: the transfer of a group's whole state from one replica to another.
 //!
 //! Building a snapshot costs a flush and a view of the engine: the rows are read when they are sent. They travel in
 //! chunks, and are written under a new generation as they arrive; installing switches to that generation.
 //!
 //! ```text
-//! chunk    sealed: crc:4 version:1 kind:1 body
+//! chunk    checksummed: crc:4 version:1 kind:1 body
 //!   0 head   revision:8, snapshot meta (raft_bytes)          exactly one, first
 //!   1 rows   (key length:4, value length:4, key, value)*     at most 1 MiB and one row
 //!   2 end    rows:8, crc:4 over the bodies of all rows       exactly one, last
 //! ```
 //!
 //! Invariants:
-//! - A snapshot's rows and its meta come from one view, so they are of one index.
+//! - A snapshot's rows and its meta come from one view, so they reflect the same log index.
 //! - Memory is bounded by a chunk on either side.
 //! - Install is atomic: one synced batch switches generation, applied record and the log's start. A crash before it
 //!   leaves the old state, a crash after it the new one, and orphaned rows are deleted at the next opening.
@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::{fmt, io};
 
 pub(crate) use backup::save;
-pub use backup::{Moment, has_never_been};
+pub use backup::{BackupPoint, is_uninitialized};
 use bytes::Bytes;
 pub(crate) use install::install;
 use openraft::RaftSnapshotBuilder;
@@ -40,7 +40,7 @@ use crate::keys::{Generation, KeyRange, Meta, Space};
 use crate::types::{Snapshot, SnapshotMeta, TypeConfig};
 use crate::{applied, engine, keys, raft_bytes, seal};
 
-/// Bytes of rows in one chunk, at most, plus one more row.
+/// Size limit of the rows in one chunk. The last row may exceed it.
 pub const CHUNK_BYTES_MAX: usize = 1 << 20;
 
 const VERSION: u8 = 1;
@@ -57,7 +57,7 @@ pub enum Error {
     #[error("read a snapshot")]
     Engine(#[from] engine::Error),
     #[error("snapshot chunk")]
-    Sealed(#[from] seal::Error),
+    Checksum(#[from] seal::Error),
     #[error("snapshot chunk")]
     Bytes(#[from] raft_bytes::Error),
     #[error("snapshot chunk {0}")]
@@ -67,7 +67,7 @@ pub enum Error {
     #[error("shard record")]
     Shard(#[from] codec::Error),
     #[error("the shard has never begun")]
-    NeverBegun,
+    Uninitialized,
     #[error("members that can't begin a group: {0}")]
     Members(String),
     #[error("the snapshot is of {found}, not of {expected}")]
@@ -86,7 +86,7 @@ impl From<applied::Error> for Error {
     }
 }
 
-/// Placeholder for a snapshot's data in openraft: never the data.
+/// What openraft holds as a snapshot's data: a handle to the rows, never the rows themselves.
 #[derive(Debug)]
 pub enum SnapshotData {
     /// A view of this replica's state, to be sent.
@@ -96,7 +96,7 @@ pub enum SnapshotData {
 }
 
 impl SnapshotData {
-    /// The chunks to send.
+    /// Returns a reader for the chunks to send.
     pub fn into_reader(self) -> Result<SnapshotReader, Error> {
         match self {
             Self::Built(built) => Ok(SnapshotReader::new(built)),
@@ -125,7 +125,7 @@ impl fmt::Debug for BuiltSnapshot {
 pub(crate) fn current(group: &Group) -> Result<Snapshot, Error> {
     let mut view = group.disk.view()?;
     let applied = match view.get(Space::Meta, &keys::meta(group.id, Meta::Applied))? {
-        Some(sealed) => Applied::decode(&sealed)?,
+        Some(stored) => Applied::decode(&stored)?,
         None => Applied::default(),
     };
     let meta = applied.meta();
@@ -146,12 +146,12 @@ impl SnapshotBuilder {
 
     fn build(&self) -> Result<Snapshot, Error> {
         if let Some(halted) = self.group.read().halted.clone() {
-            // A halted group's state on disk is sound, but its log must be kept for the repair.
+            // A halted group's state on disk is valid, but its log must not be purged before the repair.
             return Err(Error::Applied(Box::new(halted)));
         }
         self.group.flush()?;
         let snapshot = current(&self.group)?;
-        self.group.behind().has_snapshot = true;
+        self.group.disk_state().has_snapshot = true;
         Ok(snapshot)
     }
 }
@@ -184,7 +184,7 @@ pub struct SnapshotReader {
 
 fn chunk(kind: u8, body: impl FnOnce(&mut Vec<u8>)) -> Bytes {
     let mut out = Vec::new();
-    seal::seal(VERSION, &mut out, |out| {
+    seal::wrap(VERSION, &mut out, |out| {
         out.push(kind);
         body(out);
     });

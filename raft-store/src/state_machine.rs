@@ -3,8 +3,8 @@
 //! Invariants:
 //! - Entries are applied in the order of the log, each once; an answer is given after its entry was
 //!   applied.
-//! - Nothing is written here: the state is written behind (`group.rs`). Only commands on events that were left on disk
-//!   wait for it (`residency.rs`).
+//! - Nothing is written here: the state is written behind (`group.rs`). Only commands on evicted events wait for the
+//!   disk (`residency.rs`).
 //! - A panic in apply halts this group alone. Its state is not written any more, the panic's message is kept, readers
 //!   are refused, and the other groups go on.
 
@@ -26,17 +26,18 @@ use crate::failpoint::Point;
 use crate::fault::Fault;
 use crate::group::{Group, Live};
 use crate::residency::{Residency, StateDigest};
-use crate::snapshot::{Moment, SnapshotBuilder, SnapshotData, SnapshotReader, SnapshotReceiver};
+use crate::snapshot::{
+    BackupPoint, SnapshotBuilder, SnapshotData, SnapshotReader, SnapshotReceiver,
+};
 use crate::types::{
     BatchAnswers, Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig,
 };
 use crate::{audit, failpoint, feed, raft_bytes, repair, residency, snapshot};
 
-/// Bytes of entries applied under one lock, at most, plus one more entry.
+/// Size limit of the entries applied under one lock. The last entry may exceed it.
 const APPLY_BYTES_MAX: usize = 1 << 20;
 
-/// This group stopped at an entry that it could not apply. Its log is whole: `rowctl log show` shows the
-/// entry.
+/// This group stopped at an entry that it could not apply. Its log is intact: `rowctl log show` shows the entry.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("group is halted at entry {index}: {text}")]
 pub struct Halted {
@@ -48,7 +49,7 @@ pub struct Halted {
 
 /// Reason why an entry can't be applied.
 #[derive(Debug, thiserror::Error)]
-enum Inapplicable {
+enum ApplyError {
     #[error("entry can't be decoded: {0}")]
     Decode(#[from] codec::Error),
     /// This fault stops the node.
@@ -83,23 +84,23 @@ impl StateHandle {
         Self { group }
     }
 
-    /// Calls `look` with the state, between two entries. Keep it short: apply waits meanwhile.
-    pub fn read<T>(&self, look: impl FnOnce(&State) -> T) -> Result<T, Halted> {
+    /// Calls `inspect` with the state, between two entries. Keep it short: apply waits meanwhile.
+    pub fn read<T>(&self, inspect: impl FnOnce(&State) -> T) -> Result<T, Halted> {
         let live = self.group.read();
         match &live.halted {
             Some(halted) => Err(halted.clone()),
-            None => Ok(look(&live.state)),
+            None => Ok(inspect(&live.state)),
         }
     }
 
-    /// Calls `look` with the state, after loading the event of `subject` from disk if necessary. Use this to read an
+    /// Calls `inspect` with the state, after loading the event of `subject` from disk if necessary. Use this to read an
     /// event's seats or bookings.
     pub fn read_of<T>(
         &self,
         subject: Option<Subject>,
-        look: impl FnOnce(&State) -> T,
+        inspect: impl FnOnce(&State) -> T,
     ) -> Result<T, residency::Error> {
-        self.group.read_of(subject, look)
+        self.group.read_of(subject, inspect)
     }
 
     /// Checks every invariant in full, and returns the violations.
@@ -126,7 +127,7 @@ impl StateHandle {
         *self.group.progress.borrow()
     }
 
-    /// Changes whenever entries were applied.
+    /// Returns a receiver that changes whenever entries were applied.
     pub fn watch(&self) -> watch::Receiver<Progress> {
         self.group.progress.subscribe()
     }
@@ -173,8 +174,8 @@ impl StateHandle {
         no.map(|no| self.group.audit_head(no)).transpose()
     }
 
-    /// Returns how much of the feed is kept, as of the last flush.
-    pub fn feed_kept(&self) -> feed::Kept {
+    /// Returns the feed's disk usage as of the last flush.
+    pub fn feed_usage(&self) -> feed::Usage {
         self.group.read().feed
     }
 
@@ -184,7 +185,7 @@ impl StateHandle {
     }
 
     /// Returns the current state for a backup. Flushes.
-    pub fn save(&self) -> Result<(Moment, SnapshotReader), snapshot::Error> {
+    pub fn save(&self) -> Result<(BackupPoint, SnapshotReader), snapshot::Error> {
         snapshot::save(&self.group)
     }
 
@@ -209,7 +210,7 @@ impl Live {
         group: &Group,
         entry: &Entry,
         wanted: bool,
-    ) -> Result<BatchAnswers, Inapplicable> {
+    ) -> Result<BatchAnswers, ApplyError> {
         let log_id = entry.log_id;
         if let Some(applied) = self.applied {
             assert!(log_id.index > applied.index, "entries are applied in order");
@@ -230,7 +231,7 @@ impl Live {
                 for command in &batch.commands {
                     // Not earlier: a previous command of the batch may have created the event.
                     let cold = self.state.cold_for(command);
-                    self.make_whole(&group.disk, group.id, cold)?;
+                    self.ensure_loaded(&group.disk, group.id, cold)?;
                     let applied = self.state.apply(batch.stamp_ms, log_id.index, command);
                     if wanted {
                         answers.push(applied);
@@ -239,9 +240,10 @@ impl Live {
                 if group.checked {
                     self.unchecked += batch.commands.len();
                     let all = self.unchecked >= AUDIT_EVERY;
-                    let wrong = if all { self.state.audit() } else { self.state.audit_changed() };
+                    let violations =
+                        if all { self.state.audit() } else { self.state.audit_changed() };
                     self.unchecked = if all { 0 } else { self.unchecked };
-                    assert!(wrong.is_empty(), "an invariant is broken: {wrong:?}");
+                    assert!(violations.is_empty(), "an invariant is broken: {violations:?}");
                 }
                 self.tail.push(self.state.take_changes());
                 self.dirty_bytes += payload.bytes().len();
@@ -286,7 +288,7 @@ impl StateMachine {
     /// Applies `entries` under one lock and drains them, then answers.
     fn apply_some(&self, entries: &mut Vec<EntryResponder<TypeConfig>>) -> Result<(), Halted> {
         let mut answers: Vec<Answer> = Vec::with_capacity(entries.len());
-        let (progress, much, result) = {
+        let (progress, wants_flush, result) = {
             let mut live = self.group.write();
             let result = apply_all(&self.group, &mut live, entries, &mut answers);
             let progress = Progress {
@@ -303,11 +305,11 @@ impl StateMachine {
         }
         self.group.progress.send_replace(progress);
         failpoint::pass(Point::Applied);
-        // Entries applied before a halt are applied for good, and so are their answers.
+        // Entries applied before a halt stay applied, so their answers are sent.
         for (responder, answer) in answers {
             responder.send(answer);
         }
-        if much {
+        if wants_flush {
             self.group.waker.wake();
         }
         result
@@ -372,7 +374,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {
-        if !self.group.behind().has_snapshot {
+        if !self.group.disk_state().has_snapshot {
             return Ok(None);
         }
         // The state on disk is at least as new as any snapshot that was built before.

@@ -30,16 +30,15 @@ use crate::{engine, group, keys, seal};
 
 /// Version of the identity row.
 const VERSION: u8 = 2;
-/// Version without an incarnation. Such a row stays as it is: the members of its groups were named without one, and an
-/// earlier build can still open the store.
-const VERSION_UNDRAWN: u8 = 1;
-/// Smallest id that is drawn for replicas that join later: far above the ids that clusters begin with, and exact in
-/// programs without integers.
-const DRAWN_ID_MIN: u64 = 1 << 52;
+/// Version without an incarnation. Such a row is not upgraded: its groups' memberships have no incarnations either, and
+/// an earlier build can still open the store.
+const VERSION_LEGACY: u8 = 1;
+/// Smallest random id for a replica that joins later. Such ids are far above those of founding members, and still exact
+/// as a 64-bit float.
+const RANDOM_ID_MIN: u64 = 1 << 52;
 
-/// Owner of a store: written at the first opening. Cluster and node are compared at every later one; the replicas that
-/// live here are read from the store, since they come and go. A wiped store can't be told by its identity; its
-/// [`Incarnation`] is another one.
+/// Owner of a store, written when it is created. Cluster and node are compared at every later opening; the replicas are
+/// read from the store, since they change. A wiped store has the same identity, but another [`Incarnation`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Identity {
     pub cluster: [u8; 16],
@@ -61,16 +60,15 @@ pub struct Config {
 pub struct Tuning {
     /// Time that a sync waits for others to join its first waiter.
     pub sync_delay_us: u64,
-    /// Longest time that a change of the state is in the log alone. `None`: flush by hand only.
+    /// Longest time until a change of the state is flushed. `None`: only the caller flushes.
     pub flush_interval_ms: Option<u64>,
     pub feed: Retention,
     /// Encoding of the changes that the audit chains hash.
     pub change_bytes: ChangeBytes,
-    /// Memory limit for seats and bookings of one group, as far as they can be left on disk: those of events with
-    /// holds stay.
+    /// Memory limit for one group's seats and bookings. Events with holds are never evicted, and may exceed it.
     pub event_cache_bytes: u64,
-    /// Checks the invariants after each entry, and halts a group that breaks one. For simulations and
-    /// tests: it costs as much as an event has seats.
+    /// Checks the invariants after each entry, and halts a group that breaks one. For simulations and tests: the cost
+    /// grows with an event's seats.
     pub checked: bool,
     /// Files that the engine may keep open.
     pub open_files_max: u32,
@@ -104,7 +102,7 @@ pub enum Error {
     #[error(transparent)]
     Fault(#[from] Fault),
     #[error("identity of the store")]
-    Seal(#[from] seal::Error),
+    Checksum(#[from] seal::Error),
     #[error("identity of the store ends early")]
     Short,
     /// The data directory belongs to another cluster or node: nothing was changed.
@@ -169,14 +167,14 @@ fn decode(body: &[u8]) -> Result<Identity, Error> {
     Ok(Identity { cluster: *cluster, node: NodeId(u64::from_be_bytes(*node)), replicas })
 }
 
-fn read(sealed: &[u8]) -> Result<(Incarnation, Identity), Error> {
-    match seal::open(VERSION, sealed) {
+fn read(stored: &[u8]) -> Result<(Incarnation, Identity), Error> {
+    match seal::verify(VERSION, stored) {
         Ok(body) => {
             let (incarnation, rest) = body.split_first_chunk::<8>().ok_or(Error::Short)?;
             Ok((Incarnation(u64::from_be_bytes(*incarnation)), decode(rest)?))
         }
-        Err(seal::Error::Version(VERSION_UNDRAWN)) => {
-            Ok((Incarnation::UNDRAWN, decode(seal::open(VERSION_UNDRAWN, sealed)?)?))
+        Err(seal::Error::Version(VERSION_LEGACY)) => {
+            Ok((Incarnation::LEGACY, decode(seal::verify(VERSION_LEGACY, stored)?)?))
         }
         Err(error) => Err(error.into()),
     }
@@ -184,25 +182,27 @@ fn read(sealed: &[u8]) -> Result<(Incarnation, Identity), Error> {
 
 fn put(incarnation: Incarnation, identity: &Identity, batch: &mut Batch) {
     batch.put_with(Space::Meta, &keys::identity(), |out| {
-        seal::seal(VERSION, out, |out| {
+        seal::wrap(VERSION, out, |out| {
             out.extend_from_slice(&incarnation.0.to_be_bytes());
             encode(identity, out);
         });
     });
 }
 
-/// Writes the identity if there is none, and compares it if there is. A new incarnation is durable before anybody
-/// hears of it.
-fn identify(disk: &Disk, expected: &Identity) -> Result<(Incarnation, Identity), Error> {
-    let Some(sealed) = disk.get(Space::Meta, &keys::identity())? else {
-        let incarnation = Incarnation(Random.next_u64().max(Incarnation::UNDRAWN.0 + 1));
+/// Writes the identity if there is none, and otherwise compares it. A new incarnation is synced before it is returned.
+fn write_or_check_identity(
+    disk: &Disk,
+    expected: &Identity,
+) -> Result<(Incarnation, Identity), Error> {
+    let Some(stored) = disk.get(Space::Meta, &keys::identity())? else {
+        let incarnation = Incarnation(Random.next_u64().max(Incarnation::LEGACY.0 + 1));
         let mut batch = Batch::default();
         put(incarnation, expected, &mut batch);
         disk.write("write the identity", &batch)?;
         disk.sync()?;
         return Ok((incarnation, expected.clone()));
     };
-    let (incarnation, found) = read(&sealed)?;
+    let (incarnation, found) = read(&stored)?;
     if (found.cluster, found.node) == (expected.cluster, expected.node) {
         return Ok((incarnation, found));
     }
@@ -230,14 +230,14 @@ impl Store {
         })
     }
 
-    /// Opens the store without threads: the caller makes the rounds of the log writer, and flushes.
-    pub fn open_by_hand(
+    /// Opens the store in manual mode, without threads: the caller drives the log writer's rounds, and flushes.
+    pub fn open_manual(
         engine: Arc<dyn Engine>,
         identity: Identity,
         tuning: Tuning,
     ) -> Result<(Self, Rounds), Error> {
         let tuning = Tuning { flush_interval_ms: None, ..tuning };
-        let store = Self::with(engine, identity, tuning, |disk| Ok(LogWriter::by_hand(disk)))?;
+        let store = Self::with(engine, identity, tuning, |disk| Ok(LogWriter::manual(disk)))?;
         let rounds = store.log_writer.rounds();
         Ok((store, rounds))
     }
@@ -249,7 +249,7 @@ impl Store {
         log_writer: impl FnOnce(Disk) -> Result<LogWriter, Error>,
     ) -> Result<Self, Error> {
         let disk = Disk::new(engine);
-        let (incarnation, identity) = identify(&disk, &identity)?;
+        let (incarnation, identity) = write_or_check_identity(&disk, &identity)?;
         let log_writer = log_writer(disk.clone())?;
         let interval = tuning.flush_interval_ms.map(Duration::from_millis);
         let write_behind = WriteBehind::start(interval).map_err(Error::Thread)?;
@@ -266,12 +266,12 @@ impl Store {
 
     /// Opens a group: reads its log and its state. Once for each shard.
     pub fn group(&self, shard: ShardId, replica: ReplicaId) -> Result<Group, Error> {
-        if self.own().replicas.get(&shard) != Some(&replica) {
+        if self.lock_identity().replicas.get(&shard) != Some(&replica) {
             return Err(Error::NoReplica(shard, replica));
         }
         match self.opened().entry(shard) {
-            Entry::Vacant(place) => {
-                place.insert(Opened::Opening);
+            Entry::Vacant(vacant) => {
+                vacant.insert(Opened::Opening);
             }
             Entry::Occupied(_) => return Err(Error::AlreadyOpen(shard)),
         }
@@ -306,7 +306,7 @@ impl Store {
             let groups = groups.map(|(shard, replica)| Ok((shard, self.group(shard, replica)?)));
             groups.collect::<Result<Vec<_>, Error>>()
         };
-        if self.log_writer.syncer().is_by_hand() {
+        if self.log_writer.syncer().is_manual() {
             return Ok(open()?.into_iter().collect());
         }
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
@@ -323,25 +323,25 @@ impl Store {
 
     /// Adds a replica of the shard, with an id that no replica ever had. If there is one already, returns its id.
     pub fn add_replica(&self, shard: ShardId) -> Result<ReplicaId, Error> {
-        let mut own = self.own();
-        if let Some(&replica) = own.replicas.get(&shard) {
+        let mut identity = self.lock_identity();
+        if let Some(&replica) = identity.replicas.get(&shard) {
             return Ok(replica);
         }
-        let replica = ReplicaId((Random.next_u64() & (DRAWN_ID_MIN - 1)) | DRAWN_ID_MIN);
-        let mut next = own.clone();
+        let replica = ReplicaId((Random.next_u64() & (RANDOM_ID_MIN - 1)) | RANDOM_ID_MIN);
+        let mut next = identity.clone();
         next.replicas.insert(shard, replica);
         let mut batch = Batch::default();
         put(self.incarnation, &next, &mut batch);
         self.disk.write("add a replica", &batch)?;
-        // Synced before anybody hears of the id: otherwise another one would be drawn after a power cut.
+        // Sync before the id is returned: otherwise the replica would get another id after a power cut.
         self.disk.sync()?;
-        *own = next;
+        *identity = next;
         Ok(replica)
     }
 
     /// Deletes a replica and all its data. Fails if it is still in use.
     pub fn delete_replica(&self, shard: ShardId) -> Result<(), Error> {
-        let mut own = self.own();
+        let mut identity = self.lock_identity();
         let mut opened = self.opened();
         match opened.get(&shard) {
             Some(Opened::Opening) => return Err(Error::InUse(shard)),
@@ -350,7 +350,7 @@ impl Store {
             }
             Some(Opened::Open(_)) | None => {}
         }
-        let mut next = own.clone();
+        let mut next = identity.clone();
         if next.replicas.remove(&shard).is_none() {
             return Ok(());
         }
@@ -361,11 +361,11 @@ impl Store {
         self.disk.write("delete a replica", &batch)?;
         self.disk.sync()?;
         opened.remove(&shard);
-        *own = next;
+        *identity = next;
         Ok(())
     }
 
-    fn own(&self) -> MutexGuard<'_, Identity> {
+    fn lock_identity(&self) -> MutexGuard<'_, Identity> {
         self.identity.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -374,10 +374,10 @@ impl Store {
     }
 
     pub fn identity(&self) -> Identity {
-        self.own().clone()
+        self.lock_identity().clone()
     }
 
-    /// Returns the incarnation drawn when this store was created; for older stores, [`Incarnation::UNDRAWN`].
+    /// Returns the incarnation generated when this store was created; for older stores, [`Incarnation::LEGACY`].
     pub const fn incarnation(&self) -> Incarnation {
         self.incarnation
     }

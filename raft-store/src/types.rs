@@ -45,8 +45,8 @@ impl fmt::Display for EntryPayload {
     }
 }
 
-/// Result of applying one entry: an answer for each command of the batch, in its order. Term, index and position name
-/// a reply for good.
+/// Result of applying one entry: an answer for each command of the batch, in order. Term, index and position in the
+/// batch identify a reply permanently.
 #[derive(Clone, Debug, Default)]
 pub struct BatchAnswers {
     /// Term of the entry.
@@ -61,20 +61,20 @@ pub struct BatchAnswers {
     pub answers: Vec<Applied>,
 }
 
-/// Identifies the life of a store, drawn when its disk was empty. A store that comes back with another one has lost
-/// what it had acknowledged.
+/// Random id of a store, generated when it is created on an empty disk. A node that returns with another incarnation
+/// has lost the data that it acknowledged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Incarnation(pub u64);
 
 impl Incarnation {
-    /// Incarnation of all stores that were made before incarnations were drawn; they keep it. None is drawn like it:
-    /// so a store of that time that lost its disk is told apart as well.
-    pub const UNDRAWN: Self = Self(0);
+    /// Incarnation of all stores that were created before incarnations existed. No new store gets this value, so the
+    /// wipe of such a store is detected too.
+    pub const LEGACY: Self = Self(0);
 }
 
 /// Location of a replica: what openraft calls a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Place {
+pub struct ReplicaLocation {
     /// The node's id.
     pub node: u64,
     /// Incarnation of the store with which the replica became a member. Code that counts a replica's votes has the
@@ -84,7 +84,7 @@ pub struct Place {
     pub addr: String,
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for ReplicaLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "node {} at {}", self.node, self.addr)
     }
@@ -97,7 +97,7 @@ openraft::declare_raft_types!(
         D = EntryPayload,
         R = BatchAnswers,
         NodeId = u64,
-        Node = Place,
+        Node = ReplicaLocation,
         AsyncRuntime = crate::runtime::Runtime,
 );
 
@@ -107,7 +107,7 @@ pub type Vote = <TypeConfig as RaftTypeConfig>::Vote;
 /// leaders, which the replica id tells apart.
 pub type LeaderId = <TypeConfig as RaftTypeConfig>::LeaderId;
 pub type LogId = openraft::alias::LogIdOf<TypeConfig>;
-pub type Membership = openraft::Membership<u64, Place>;
+pub type Membership = openraft::Membership<u64, ReplicaLocation>;
 pub type StoredMembership = openraft::alias::StoredMembershipOf<TypeConfig>;
 pub type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
 pub type Snapshot = openraft::alias::SnapshotOf<TypeConfig, crate::snapshot::SnapshotData>;

@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 use crate::group::Group;
 
 /// Rounds between two checks for sales that begin soon.
-const AHEAD_ROUNDS: u32 = 64;
+const READ_AHEAD_ROUNDS: u32 = 64;
 
-#[expect(clippy::disallowed_methods, reason = "when the state is written decides nothing")]
+#[expect(clippy::disallowed_methods, reason = "the time of a flush does not affect the state")]
 fn now() -> Instant {
     Instant::now()
 }
@@ -28,7 +28,7 @@ struct Shared {
 enum Signal {
     #[default]
     None,
-    /// A group has much to write.
+    /// A group wants an early flush.
     Flush,
     Stop,
 }
@@ -115,14 +115,14 @@ impl Shared {
         while self.wait(interval.saturating_sub(last_round.elapsed())) {
             let is_due = last_round.elapsed() >= interval;
             round = round.wrapping_add(u32::from(is_due));
-            let reads_ahead = is_due && round.is_multiple_of(AHEAD_ROUNDS);
+            let reads_ahead = is_due && round.is_multiple_of(READ_AHEAD_ROUNDS);
             for group in self.groups().iter().filter(|it| is_due || it.read().wants_flush()) {
                 let work = || {
                     group.flush()?;
                     if reads_ahead { group.read_ahead() } else { Ok(()) }
                 };
                 let done = group.disk.guard("write state behind", work);
-                // The fault is kept, and the node sees it. Nothing is written after it.
+                // The fault is recorded, and the node sees it. Nothing is written after it.
                 if !matches!(done, Ok(Ok(()))) {
                     return;
                 }
@@ -133,17 +133,17 @@ impl Shared {
         }
     }
 
-    /// False: stop.
+    /// Waits for the interval or a signal. Returns false if the thread must stop.
     fn wait(&self, interval: Duration) -> bool {
         let signal = self.signal.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut signal, _) = self
             .wake
             .wait_timeout_while(signal, interval, |signal| *signal == Signal::None)
             .unwrap_or_else(PoisonError::into_inner);
-        let go_on = *signal != Signal::Stop;
-        if go_on {
+        let keep_running = *signal != Signal::Stop;
+        if keep_running {
             *signal = Signal::None;
         }
-        go_on
+        keep_running
     }
 }

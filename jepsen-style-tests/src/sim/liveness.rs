@@ -86,7 +86,7 @@ type Known = BTreeMap<ShardId, Option<u64>>;
 fn applied(world: &World) -> Known {
     let running = world.nodes().into_iter().filter_map(|id| world.running(id));
     let mut known = Known::new();
-    for standing in running.flat_map(|(_, node)| node.standings()) {
+    for standing in running.flat_map(|(_, node)| node.replica_statuses()) {
         let most = known.entry(standing.shard).or_default();
         *most = standing.applied.max(*most);
     }

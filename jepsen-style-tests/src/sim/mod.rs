@@ -43,7 +43,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use rowlock_client::{Client, Config, key};
 use rowlock_proto::{NodeId, ShardId};
-use rowlock_raft_store::engine::memory::Kept;
+use rowlock_raft_store::engine::memory::Surviving;
 use rowlock_raft_store::runtime;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -148,7 +148,7 @@ pub async fn calm(seed: u64) -> Result<(Arc<World>, Client), rowlock_client::Err
     let world =
         World::new(&plan, seed, NetworkFaults { delay_us_max: 1_000, ..NetworkFaults::default() });
     for id in world.nodes() {
-        world.start(id, Kept::Everything).await;
+        world.start(id, Surviving::Everything).await;
     }
     let client = client(&world, NodeId(1), seed).await?;
     Ok((world, client))
@@ -159,7 +159,7 @@ async fn run(seed: u64, plan: &Plan) -> Outcome {
     let clear = NetworkFaults { delay_us_max: 1_000, ..NetworkFaults::default() };
     let world = World::new(plan, seed, clear);
     for id in world.nodes() {
-        world.start(id, Kept::Everything).await;
+        world.start(id, Surviving::Everything).await;
     }
     let ran = match prepare(seed, plan, &world).await {
         Ok(ready) => play(seed, plan, &world, ready).await,

@@ -8,7 +8,7 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
 use rowlock_proto::{NodeId, ShardId};
-use rowlock_raft_store::engine::memory::{Kept, Trouble};
+use rowlock_raft_store::engine::memory::{StepFault, Surviving};
 use tokio::time::Instant;
 
 use super::money::Desk;
@@ -34,9 +34,9 @@ const RATE_PPM: std::ops::RangeInclusive<u64> = 900_000..=1_100_000;
 #[derive(Debug)]
 enum Undo {
     Nothing,
-    Start(Vec<(NodeId, Kept)>),
+    Start(Vec<(NodeId, Surviving)>),
     /// Repairs the disk that was to fail at one of its next writes.
-    Mend(NodeId, Kept),
+    Mend(NodeId, Surviving),
     Resume(NodeId),
     Disk(NodeId),
     /// Gives the disk room again.
@@ -123,18 +123,18 @@ impl Nemesis<'_> {
     fn leader(&self, random: &mut StdRng) -> NodeId {
         let leads = |id: &NodeId| {
             let running = self.world.running(*id);
-            running.is_some_and(|(_, node)| node.standings().iter().any(|shard| shard.leads))
+            running.is_some_and(|(_, node)| node.replica_statuses().iter().any(|shard| shard.leads))
         };
         let leaders: Vec<NodeId> = self.world.nodes().into_iter().filter(leads).collect();
         leaders.choose(random).copied().unwrap_or_else(|| self.any(random))
     }
 
-    fn kept(random: &mut StdRng) -> Kept {
+    fn surviving(random: &mut StdRng) -> Surviving {
         match random.random_range(0..4) {
-            0 => Kept::Nothing,
-            1 => Kept::AllButTheLastByte,
-            2 => Kept::Everything,
-            _ => Kept::Part(random.random_range(0..1_000)),
+            0 => Surviving::Nothing,
+            1 => Surviving::AllButTheLastByte,
+            2 => Surviving::Everything,
+            _ => Surviving::Part(random.random_range(0..1_000)),
         }
     }
 
@@ -148,31 +148,31 @@ impl Nemesis<'_> {
                 let id = self.leader(&mut random);
                 world.running(id)?;
                 world.cut_power(id);
-                Undo::Start(vec![(id, Kept::Everything)])
+                Undo::Start(vec![(id, Surviving::Everything)])
             }
             Kind::PowerCut => {
                 let id = self.leader(&mut random);
                 world.running(id)?;
-                world.order(id, random.random_range(1..12), Trouble::PowerCut);
-                Undo::Start(vec![(id, Self::kept(&mut random))])
+                world.order(id, random.random_range(1..12), StepFault::PowerCut);
+                Undo::Start(vec![(id, Self::surviving(&mut random))])
             }
             Kind::PowerCutAll => {
                 nodes.iter().for_each(|&id| world.cut_power(id));
-                Undo::Start(nodes.iter().map(|&id| (id, Self::kept(&mut random))).collect())
+                Undo::Start(nodes.iter().map(|&id| (id, Self::surviving(&mut random))).collect())
             }
             Kind::DiskError => {
                 let id = self.leader(&mut random);
                 world.running(id)?;
-                world.order(id, random.random_range(1..12), Trouble::Failure);
-                Undo::Mend(id, Self::kept(&mut random))
+                world.order(id, random.random_range(1..12), StepFault::Failure);
+                Undo::Mend(id, Self::surviving(&mut random))
             }
             Kind::DiskFull => {
                 let id = self.leader(&mut random);
                 world.running(id)?;
-                world.leave_room(id, Some(random.random_range(0..ROOM_BYTES_MAX)));
+                world.set_free_bytes(id, Some(random.random_range(0..ROOM_BYTES_MAX)));
                 if random.random() {
                     world.cut_power(id);
-                    world.start(id, Kept::Everything).await;
+                    world.start(id, Surviving::Everything).await;
                 }
                 Undo::Free(id)
             }
@@ -270,7 +270,7 @@ impl Nemesis<'_> {
                 let to = *others.choose(&mut random)?;
                 let mut began = false;
                 for shard in 0..world.shape().shards {
-                    began |= self.in_time(node.hand_over(ShardId(shard), to)).await;
+                    began |= self.in_time(node.transfer_leadership(ShardId(shard), to)).await;
                 }
                 began.then_some(Undo::Nothing)?
             }
@@ -343,7 +343,7 @@ impl Nemesis<'_> {
     /// Returns true if the node has a vote anywhere, or may have got one.
     fn votes(&self, id: NodeId) -> bool {
         let Some((_, node)) = self.world.running(id) else { return true };
-        node.standings().iter().any(|standing| standing.last.is_some())
+        node.replica_statuses().iter().any(|standing| standing.last.is_some())
     }
 
     /// Returns the machines that have a vote in a shard: cutting off the spare one breaks nothing. `None`: there are
@@ -394,8 +394,8 @@ impl Nemesis<'_> {
             Undo::Disk(id) => self.world.set_sync_us_max(id, SYNC_US_MAX),
             Undo::Free(id) => {
                 self.world.cut_power(id);
-                self.world.leave_room(id, None);
-                self.world.start(id, Kept::Everything).await;
+                self.world.set_free_bytes(id, None);
+                self.world.start(id, Surviving::Everything).await;
             }
             Undo::NetworkFaults => *self.world.network_faults() = self.calm.clone(),
             Undo::Clocks(victims) => {
@@ -433,7 +433,7 @@ impl Nemesis<'_> {
             if let Some((machine, _)) = self.world.running(id) {
                 machine.resume();
             }
-            self.world.start(id, Kept::Everything).await;
+            self.world.start(id, Surviving::Everything).await;
         }
         if let Some(desk) = self.desk {
             desk.start_all();

@@ -17,7 +17,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use rand::RngExt;
 use rowlock_client::transport::{Broken, Carried, Feed, Status, Transport};
-use rowlock_node::simulated::{Carrier, Reply, Request};
+use rowlock_node::simulated::{Reply, Request, SimulatedNetwork};
 use rowlock_proto::v1::frame::Kind;
 use rowlock_proto::{NodeId, v1};
 use tokio::sync::oneshot;
@@ -212,7 +212,7 @@ pub struct NodeNet {
     pub here: NodeId,
 }
 
-impl Carrier for NodeNet {
+impl SimulatedNetwork for NodeNet {
     fn ask(&self, to: NodeId, request: Request) -> BoxFuture<'_, Option<Reply>> {
         Box::pin(self.carry(to, request))
     }
@@ -245,7 +245,7 @@ impl NodeNet {
 fn learner(world: &World, hello: &v1::Hello, frame: &v1::Frame) -> Option<(NodeId, Request)> {
     let spare = world.spare();
     let (_, node) = world.running(spare)?;
-    let standing = node.standings().into_iter().find(|it| it.shard.0 == frame.group)?;
+    let standing = node.replica_statuses().into_iter().find(|it| it.shard.0 == frame.group)?;
     let learns = standing.last.is_some() && !standing.voters.contains(&standing.replica);
     if frame.kind() != Kind::Append || !learns || hello.to_node == spare.0 {
         return None;

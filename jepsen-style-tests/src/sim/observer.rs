@@ -17,7 +17,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use rowlock_core::State;
-use rowlock_node::simulated::{Node, Standing};
+use rowlock_node::simulated::{Node, ReplicaStatus};
 use rowlock_proto::{EventId, NodeId, ShardId};
 use rowlock_raft_store::engine::Engine as _;
 use rowlock_raft_store::engine::memory::MemEngine;
@@ -42,7 +42,7 @@ const EVENTS_MAX: usize = 1_000;
 struct Replica {
     /// Start number of the process that `standing` is from.
     start: u64,
-    standing: Option<Standing>,
+    standing: Option<ReplicaStatus>,
     /// Entries below this index were compared since that start.
     compared: u64,
 }
@@ -80,7 +80,7 @@ impl Observer {
                 continue;
             }
             let (engine, start) = (world.engine(id), world.starts(id));
-            for standing in node.standings() {
+            for standing in node.replica_statuses() {
                 self.standing(world, id, start, &standing);
                 self.entries(world, id, &engine, &standing);
                 self.tail(world, id, &engine, &standing);
@@ -89,7 +89,7 @@ impl Observer {
         }
     }
 
-    fn standing(&mut self, world: &World, id: NodeId, start: u64, now: &Standing) {
+    fn standing(&mut self, world: &World, id: NodeId, start: u64, now: &ReplicaStatus) {
         if now.term == 0 && now.last.is_none() {
             // A process that was just started has not reported anything yet.
             return;
@@ -121,7 +121,7 @@ impl Observer {
         self.quorums.standing(world, id, start, now);
     }
 
-    fn entries(&mut self, world: &World, id: NodeId, engine: &MemEngine, now: &Standing) {
+    fn entries(&mut self, world: &World, id: NodeId, engine: &MemEngine, now: &ReplicaStatus) {
         let Some(replica) = self.replicas.get_mut(&(now.shard, id)) else { return };
         let Some(applied) = now.applied else { return };
         let first = now.purged.map_or(0, |purged| purged + 1);
@@ -145,11 +145,11 @@ impl Observer {
     }
 
     /// Checks that entries with the same id are the same everywhere, even those that will never be committed.
-    fn tail(&mut self, world: &World, id: NodeId, engine: &MemEngine, now: &Standing) {
+    fn tail(&mut self, world: &World, id: NodeId, engine: &MemEngine, now: &ReplicaStatus) {
         let (shard, applied) = (now.shard, now.applied.map_or(0, |applied| applied + 1));
         for index in applied..=now.last.unwrap_or(0) {
             let Ok(Some(row)) = engine.get(Space::Log, &keys::log(shard, index)) else { continue };
-            let entry = seal::open(VERSION, &row).ok();
+            let entry = seal::verify(VERSION, &row).ok();
             let Some(log_id) = entry.and_then(|entry| raft_bytes::entry_log_id(entry).ok()) else {
                 continue;
             };

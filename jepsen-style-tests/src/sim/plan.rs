@@ -9,7 +9,7 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rowlock_node::host::LogLength;
-use rowlock_raft_store::engine::memory::Lie;
+use rowlock_raft_store::engine::memory::SilentFault;
 
 use super::network::NetworkFaults;
 use super::parts::Part;
@@ -177,7 +177,7 @@ pub struct Plan {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Sabotage {
     /// All disks lie.
-    Disk(Lie),
+    Disk(SilentFault),
     /// Any replica answers reads, from the state that it has.
     StaleReads,
     /// If a voter does not answer to entries, a learner's answer is taken for its.

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use rowlock_node::simulated::Standing;
+use rowlock_node::simulated::ReplicaStatus;
 use rowlock_proto::{NodeId, ReplicaId, ShardId};
 use rowlock_raft_store::engine::Engine as _;
 use rowlock_raft_store::engine::memory::MemEngine;
@@ -30,7 +30,7 @@ pub(super) struct Quorums {
 
 impl Quorums {
     /// Takes in the standing of a replica, on a node that was started `start` times.
-    pub(super) fn standing(&mut self, world: &World, id: NodeId, start: u64, now: &Standing) {
+    pub(super) fn standing(&mut self, world: &World, id: NodeId, start: u64, now: &ReplicaStatus) {
         self.homes.insert(now.replica, id);
         if !now.leads {
             return;
@@ -53,7 +53,7 @@ impl Quorums {
         &self,
         world: &World,
         id: NodeId,
-        now: &Standing,
+        now: &ReplicaStatus,
         (index, row): (u64, &[u8]),
     ) {
         if !self.majority(world, now, |disk| has_entry(disk, now.shard, index, row)) {
@@ -64,7 +64,12 @@ impl Quorums {
         }
     }
 
-    fn majority(&self, world: &World, now: &Standing, has: impl Fn(&MemEngine) -> bool) -> bool {
+    fn majority(
+        &self,
+        world: &World,
+        now: &ReplicaStatus,
+        has: impl Fn(&MemEngine) -> bool,
+    ) -> bool {
         let counts = |replica: &&ReplicaId| {
             self.homes
                 .get(*replica)
@@ -77,11 +82,11 @@ impl Quorums {
 
 /// Returns true if the disk has a vote for this leader, or for a later one. It may be written anew just now, so its
 /// sync is not checked: a vote that gets lost shows when its replica comes back.
-fn has_voted(disk: &MemEngine, leader: &Standing) -> bool {
+fn has_voted(disk: &MemEngine, leader: &ReplicaStatus) -> bool {
     let key = keys::meta(leader.shard, Meta::Vote);
     let Ok(Some(sealed)) = disk.get(Space::Meta, &key) else { return false };
     let vote =
-        seal::open(VERSION, &sealed).ok().and_then(|vote| raft_bytes::decode_vote(vote).ok());
+        seal::verify(VERSION, &sealed).ok().and_then(|vote| raft_bytes::decode_vote(vote).ok());
     let wanted = (leader.term, leader.replica.0);
     vote.is_some_and(|vote| (vote.leader_id.term, vote.leader_id.node_id) >= wanted)
 }
@@ -90,7 +95,7 @@ fn has_voted(disk: &MemEngine, leader: &Standing) -> bool {
 fn has_entry(disk: &MemEngine, shard: ShardId, index: u64, row: &[u8]) -> bool {
     disk.has_durably(&keys::log(shard, index), row) || {
         let purged = disk.get(Space::Meta, &keys::meta(shard, Meta::Purged)).ok().flatten();
-        let upto = purged.as_deref().and_then(|sealed| seal::open(VERSION, sealed).ok());
+        let upto = purged.as_deref().and_then(|sealed| seal::verify(VERSION, sealed).ok());
         let upto = upto.and_then(|upto| raft_bytes::decode_log_id(upto).ok());
         upto.is_some_and(|upto| upto.index >= index)
     }

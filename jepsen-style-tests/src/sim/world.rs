@@ -13,9 +13,9 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use rowlock_node::config::{ClusterId, Config, Peers};
 use rowlock_node::host::LogLength;
-use rowlock_node::simulated::{Node, Standing, World as Given};
+use rowlock_node::simulated::{Node, ReplicaStatus, World as Given};
 use rowlock_proto::{NodeId, ShardId};
-use rowlock_raft_store::engine::memory::{Kept, MemEngine, Trouble};
+use rowlock_raft_store::engine::memory::{MemEngine, StepFault, Surviving};
 use rowlock_raft_store::runtime::Machine;
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
@@ -134,10 +134,10 @@ impl World {
     }
 
     /// Returns the nodes that believe that they lead `shard`, and the standings of all its voters that run.
-    pub fn members(&self, shard: ShardId) -> (Vec<NodeId>, Vec<(NodeId, Standing)>) {
+    pub fn members(&self, shard: ShardId) -> (Vec<NodeId>, Vec<(NodeId, ReplicaStatus)>) {
         let running = self.nodes().into_iter().filter_map(|id| Some((id, self.running(id)?.1)));
-        let all: Vec<(NodeId, Standing)> = running
-            .flat_map(|(id, node)| node.standings().into_iter().map(move |it| (id, it)))
+        let all: Vec<(NodeId, ReplicaStatus)> = running
+            .flat_map(|(id, node)| node.replica_statuses().into_iter().map(move |it| (id, it)))
             .filter(|(_, standing)| standing.shard == shard)
             .collect();
         let leaders: Vec<NodeId> =
@@ -261,19 +261,19 @@ impl World {
     }
 
     /// Makes the disk fail, or cuts the power, at one of the next writes or syncs.
-    pub fn order(&self, id: NodeId, steps: u64, trouble: Trouble) {
+    pub fn order(&self, id: NodeId, steps: u64, trouble: StepFault) {
         self.site(id, |site| {
             site.trouble = true;
-            site.engine.order(site.engine.step() + steps, trouble);
+            site.engine.inject(site.engine.step() + steps, trouble);
         });
     }
 
     /// Leaves the disk room for this many more bytes. `None`: no limit.
-    pub fn leave_room(&self, id: NodeId, bytes: Option<usize>) {
+    pub fn set_free_bytes(&self, id: NodeId, bytes: Option<usize>) {
         self.site(id, |site| {
             site.full = bytes.is_some();
             site.trouble |= site.full;
-            site.engine.leave_room(bytes);
+            site.engine.set_free_bytes(bytes);
         });
     }
 
@@ -285,11 +285,11 @@ impl World {
     }
 
     /// Starts the node on what a power cut left of its disk, unless it runs.
-    pub async fn start(self: &Arc<Self>, id: NodeId, kept: Kept) {
+    pub async fn start(self: &Arc<Self>, id: NodeId, surviving: Surviving) {
         if self.running(id).is_some() || self.site(id, |site| site.lost) {
             return;
         }
-        self.site(id, |site| site.engine = site.engine.after_power_cut(kept));
+        self.site(id, |site| site.engine = site.engine.after_power_cut(surviving));
         self.boot(id).await;
     }
 
@@ -301,9 +301,9 @@ impl World {
             (site.engine.clone(), Arc::clone(&site.time), site.full)
         });
         let machine = Machine::default();
-        let carrier = Arc::new(NodeNet { world: Arc::downgrade(self), here: id });
+        let network = Arc::new(NodeNet { world: Arc::downgrade(self), here: id });
         let log_length = self.shape.log_length;
-        let given = Given { engine: Arc::new(engine), time, carrier, log_length, spares: 1 };
+        let given = Given { engine: Arc::new(engine), time, network, log_length, spares: 1 };
         let config = self.config(id);
         let opening = machine.clone().run(Node::open(&config, given));
         let node = match tokio::time::timeout(OPEN_MAX, opening).await {
@@ -392,7 +392,7 @@ async fn watch_faults(world: Arc<World>, machine: Machine, node: Arc<Node>) {
 fn fresh_disk(sabotage: Option<Sabotage>) -> MemEngine {
     let engine = MemEngine::new();
     if let Some(Sabotage::Disk(lie)) = sabotage {
-        engine.lie(Some(lie));
+        engine.set_silent_fault(Some(lie));
     }
     engine
 }

@@ -6,7 +6,7 @@ use rowlock_core::fault_injection;
 use rowlock_core::fault_injection::{Bug, RuleBug};
 use rowlock_jepsen::sim::parts::Part;
 use rowlock_jepsen::sim::{Kind, Plan, Sabotage, simulate};
-use rowlock_raft_store::engine::memory::Lie;
+use rowlock_raft_store::engine::memory::SilentFault;
 use rowlock_raft_store::keys::Space;
 
 use crate::machine;
@@ -90,18 +90,18 @@ fn world(name: &str, kinds: &[Kind], sabotage: Sabotage) {
 
 #[test]
 fn a_sync_that_is_skipped_is_found() {
-    world("sync skipped", CRASHES, Sabotage::Disk(Lie::SyncSkipped));
+    world("sync skipped", CRASHES, Sabotage::Disk(SilentFault::SyncSkipped));
 }
 
 #[test]
 fn a_vote_that_is_not_kept_is_found() {
-    let lie = Lie::Forgotten { space: Space::Meta, end: VOTE };
+    let lie = SilentFault::Lost { space: Space::Meta, end: VOTE };
     world("vote not kept", &[Kind::PowerCutAll, Kind::Reorder], Sabotage::Disk(lie));
 }
 
 #[test]
 fn an_applied_index_apart_from_its_data_is_found() {
-    let lie = Lie::Apart { space: Space::Meta, end: APPLIED };
+    let lie = SilentFault::NonAtomic { space: Space::Meta, end: APPLIED };
     world("applied index apart from its data", CRASHES, Sabotage::Disk(lie));
 }
 
@@ -112,7 +112,7 @@ fn stale_reads_are_found() {
 
 #[test]
 fn a_vote_that_is_written_behind_an_append_is_found() {
-    let lie = Lie::Behind { space: Space::Meta, end: VOTE };
+    let lie = SilentFault::Delayed { space: Space::Meta, end: VOTE };
     world("vote behind an append", &[Kind::PowerCutAll, Kind::Reorder], Sabotage::Disk(lie));
 }
 

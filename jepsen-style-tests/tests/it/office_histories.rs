@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use rowlock_jepsen::checker::deadline::Way;
 use rowlock_jepsen::checker::office::{
-    Ask, Booking, Change, Claim, Counts, Held, Last, Life, Line, Money, Request, Told, What, check,
+    Ask, Booking, Change, Claim, Counts, Held, Last, Lifecycle, Line, Money, Request, Response,
+    What, check,
 };
 use rowlock_jepsen::checker::record::{self, Call, End, Seen};
 use rowlock_jepsen::history::{BookingState, Position, SeatState};
@@ -15,7 +16,7 @@ fn at(revision: u64) -> Option<Position> {
     Some(Position { shard: 0, term: 1, index: revision, revision, log_time_ms: revision })
 }
 
-fn call(of: &str, ask: Ask, end: End<Told>, revision: u64) -> Line {
+fn call(of: &str, ask: Ask, end: End<Response>, revision: u64) -> Line {
     let (start_ns, end_ns) = (revision * 10, revision * 10 + 5);
     let (of, at, way) = (of.to_owned(), at(revision), Way::Cluster);
     record::Line::Call(Call { of, ask, end, start_ns, end_ns, at, way })
@@ -26,13 +27,13 @@ fn request(key: &str, known: bool, claim: Claim) -> Ask {
 }
 
 fn order(key: &str, claim: Claim, revision: u64) -> Line {
-    call(HALL, request(key, false, claim), End::Done(Told::Nothing), revision)
+    call(HALL, request(key, false, claim), End::Done(Response::Nothing), revision)
 }
 
 fn held(key: &str, id: &str, seats: &[u32], revision: u64) -> Line {
     let told = Held { id: id.to_owned(), refund: None, seats: Some(seats.to_vec()) };
     let ask = request(key, true, Claim::Nothing);
-    call(HALL, ask, End::Done(Told::Booking(told)), revision)
+    call(HALL, ask, End::Done(Response::Booking(told)), revision)
 }
 
 fn seen(key: &str, what: What, revision: u64) -> Line {
@@ -60,7 +61,7 @@ fn last() -> Last {
         inside: Vec::new(),
     };
     Last {
-        life: Life::Published,
+        life: Lifecycle::Published,
         prices: vec![12],
         seats: vec![SeatState::Available, SeatState::Sold, SeatState::Blocked],
         counts: Counts { available: 1, held: 0, sold: 1, blocked: 1 },
@@ -79,8 +80,8 @@ fn good() -> Vec<Line> {
     let exchanged = What::Sold { booking: booking.clone(), seats: vec![1] };
     let blocked = || (vec![2], reason());
     vec![
-        seen("", What::Is(Life::Published), 1),
-        call(HALL, Ask::Open { prices: vec![10] }, End::Done(Told::Nothing), 1),
+        seen("", What::Is(Lifecycle::Published), 1),
+        call(HALL, Ask::Open { prices: vec![10] }, End::Done(Response::Nothing), 1),
         seen("k1", What::Held { booking: booking.clone(), seats: seats.clone() }, 2),
         held("k1", "a", &[0], 2),
         seen("k2", What::Blocked { seats: blocked().0, reason: blocked().1 }, 3),
@@ -92,11 +93,11 @@ fn good() -> Vec<Line> {
         held("k4", "a", &[1], 5),
         seen("k5", What::Void { booking: booking.clone(), place: 0 }, 6),
         order("k5", Claim::Void { booking, place: 0 }, 6),
-        seen("k6", What::Is(Life::Published), 7),
+        seen("k6", What::Is(Lifecycle::Published), 7),
         order("k6", Claim::Prices(vec![12]), 7),
         seen("k7", What::Other, 8),
         order("k7", Claim::Closed("HALF".to_owned()), 8),
-        call(HALL, Ask::Last, End::Done(Told::Last(Box::new(last()))), 9),
+        call(HALL, Ask::Last, End::Done(Response::Last(Box::new(last()))), 9),
     ]
 }
 
@@ -119,7 +120,7 @@ fn ends(change: impl FnOnce(&mut Last), what: &str) {
     let (mut lines, mut last) = (good(), last());
     change(&mut last);
     lines.pop();
-    lines.push(call(HALL, Ask::Last, End::Done(Told::Last(Box::new(last))), 9));
+    lines.push(call(HALL, Ask::Last, End::Done(Response::Last(Box::new(last))), 9));
     refused(lines, what);
 }
 
@@ -168,17 +169,17 @@ fn p4_a_request_with_two_effects_or_two_answers() {
 }
 
 /// Seat 0 is blocked by one order and freed by another. Then a copy of the first arrives.
-fn after_a_late_copy(told: Told, more: Option<What>) -> Vec<Line> {
+fn after_a_late_copy(told: Response, more: Option<What>) -> Vec<Line> {
     let seats = vec![0];
     let claim = Claim::Blocked { seats: seats.clone(), reason: reason() };
     let order =
         |told, revision| call(HALL, request("o1", true, claim.clone()), End::Done(told), revision);
     let blocked = What::Blocked { seats: seats.clone(), reason: reason() };
     let mut lines = vec![
-        seen("", What::Is(Life::Published), 1),
-        call(HALL, Ask::Open { prices: vec![10] }, End::Done(Told::Nothing), 1),
+        seen("", What::Is(Lifecycle::Published), 1),
+        call(HALL, Ask::Open { prices: vec![10] }, End::Done(Response::Nothing), 1),
         seen("o1", blocked, 2),
-        order(Told::Nothing, 2),
+        order(Response::Nothing, 2),
         seen("o2", What::Unblocked { seats }, 3),
     ];
     lines.extend(more.map(|what| seen("o1", what, 4)));
@@ -188,10 +189,10 @@ fn after_a_late_copy(told: Told, more: Option<What>) -> Vec<Line> {
 
 #[test]
 fn p4_an_order_that_is_answered_again_and_not_done_again() {
-    assert_eq!(check(&after_a_late_copy(Told::Again, None)), []);
-    refused(after_a_late_copy(Told::Nothing, None), "acknowledged, and not so");
+    assert_eq!(check(&after_a_late_copy(Response::Again, None)), []);
+    refused(after_a_late_copy(Response::Nothing, None), "acknowledged, and not so");
     let again = What::Blocked { seats: vec![0], reason: reason() };
-    let lines = after_a_late_copy(Told::Nothing, Some(again));
+    let lines = after_a_late_copy(Response::Nothing, Some(again));
     refused(lines, "had effects by entries {2, 4}");
 }
 
@@ -199,7 +200,7 @@ fn p4_an_order_that_is_answered_again_and_not_done_again() {
 fn p4_an_order_that_was_so_already_and_takes_effect_later() {
     let claim = Claim::Unblocked { seats: vec![1] };
     let mut lines = good();
-    lines.insert(2, call(HALL, request("o", true, claim), End::Done(Told::Nothing), 1));
+    lines.insert(2, call(HALL, request("o", true, claim), End::Done(Response::Nothing), 1));
     assert_eq!(check(&lines), []);
     lines.insert(17, seen("o", What::Unblocked { seats: vec![1] }, 8));
     refused(lines, "not in the feed");
@@ -212,7 +213,7 @@ fn p7_a_void_ticket_that_is_let_in() {
 
 #[test]
 fn a_hold_while_the_sale_rests() {
-    let paused = seen("k", What::Is(Life::Paused), 1);
+    let paused = seen("k", What::Is(Lifecycle::Paused), 1);
     with(2, paused, "held while the event is Paused");
 }
 
@@ -243,14 +244,15 @@ fn p3_a_member_who_is_not_what_was_told() {
         let claim = Claim::Became { who: "bert".to_owned(), what: what.to_owned() };
         call("org", request(what, false, claim), end, revision)
     };
-    let found = |is: &str, after: End<Told>| {
+    let found = |is: &str, after: End<Response>| {
         let lives = BTreeMap::from([("bert".to_owned(), is.to_owned())]);
         let (seller, manager) =
-            (step("Seller", End::Done(Told::Nothing), 1), step("Manager", after, 2));
-        check(&[seller, manager, call("org", Ask::Last, End::Done(Told::Lives(lives)), 3)]).len()
+            (step("Seller", End::Done(Response::Nothing), 1), step("Manager", after, 2));
+        check(&[seller, manager, call("org", Ask::Last, End::Done(Response::Lives(lives)), 3)])
+            .len()
     };
-    assert_eq!(found("Manager", End::Done(Told::Nothing)), 0);
-    assert_eq!(found("Seller", End::Done(Told::Nothing)), 1);
+    assert_eq!(found("Manager", End::Done(Response::Nothing)), 0);
+    assert_eq!(found("Seller", End::Done(Response::Nothing)), 1);
     assert_eq!([found("Seller", End::Unknown), found("Manager", End::Unknown)], [0, 0]);
     assert_eq!(found("Manager", End::Undecided), 1);
 }

@@ -1,4 +1,4 @@
-//! Lets a request pass if its caller's role may make it, and logs what operators change.
+//! Middleware that authorises each request by its caller's role, and writes operators' changes to the audit log.
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -15,7 +15,7 @@ use tower::{Layer, Service};
 use super::AUDIT;
 use super::calls::find;
 
-/// A larger message is logged by its size, and a longer text is cut.
+/// A larger message is logged only by its size, and a longer text is truncated.
 const LOGGED_BYTES_MAX: usize = 64 << 10;
 const LOGGED_CHARS_MAX: usize = 500;
 /// Header of a gRPC message: whether it is compressed, and its length.
@@ -23,24 +23,24 @@ const PREFIX_BYTES: usize = 5;
 
 /// Middleware in front of all services.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Gate;
+pub(crate) struct AuthorizeLayer;
 
-impl<S> Layer<S> for Gate {
-    type Service = Gated<S>;
+impl<S> Layer<S> for AuthorizeLayer {
+    type Service = Authorize<S>;
 
-    fn layer(&self, inner: S) -> Gated<S> {
-        Gated { inner }
+    fn layer(&self, inner: S) -> Authorize<S> {
+        Authorize { inner }
     }
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Gated<S> {
+pub(crate) struct Authorize<S> {
     inner: S,
 }
 
-type Answer = Pin<Box<dyn Future<Output = Result<Response<Body>, Infallible>> + Send>>;
+type ResponseFuture = Pin<Box<dyn Future<Output = Result<Response<Body>, Infallible>> + Send>>;
 
-impl<S> Service<Request<Body>> for Gated<S>
+impl<S> Service<Request<Body>> for Authorize<S>
 where
     S: Service<Request<Body>, Response = Response<Body>, Error = Infallible>,
     S: Clone + Send + 'static,
@@ -48,13 +48,13 @@ where
 {
     type Response = Response<Body>;
     type Error = Infallible;
-    type Future = Answer;
+    type Future = ResponseFuture;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
         self.inner.poll_ready(context)
     }
 
-    fn call(&mut self, request: Request<Body>) -> Answer {
+    fn call(&mut self, request: Request<Body>) -> ResponseFuture {
         let caller = request.extensions().get::<Caller>().cloned();
         let (Some(caller), Some(call)) = (caller, find(request.uri().path())) else {
             return refuse(Status::unimplemented("there is no such call"));
@@ -66,16 +66,16 @@ where
             let why = format!("a certificate of the role {role} is not good for {}", call.name);
             return refuse(Status::permission_denied(why));
         }
-        // Calls between nodes are in their own logs.
-        let Some(shown) = call.shown.filter(|_| role != Some(Role::Node)) else {
+        // Calls between nodes are not audited: each node logs its own actions.
+        let Some(describe) = call.describe.filter(|_| role != Some(Role::Node)) else {
             return Box::pin(self.inner.call(request));
         };
         // Only the original is known to be ready, so the request uses it, and the clone takes its place.
         let fresh = self.inner.clone();
         let ready = std::mem::replace(&mut self.inner, fresh);
         Box::pin(async move {
-            let (request, asked) = match read(request, shown).await {
-                Ok(read) => read,
+            let (request, asked) = match peek_message(request, describe).await {
+                Ok(peeked) => peeked,
                 Err(refused) => return Ok(refused.into_http()),
             };
             let mut service = ready;
@@ -92,7 +92,7 @@ where
     }
 }
 
-fn refuse(status: Status) -> Answer {
+fn refuse(status: Status) -> ResponseFuture {
     Box::pin(async move { Ok(status.into_http()) })
 }
 
@@ -101,9 +101,9 @@ fn address(caller: &Caller) -> String {
 }
 
 /// Reads the first message of a request. Returns the complete request, and that message as text.
-async fn read(
+async fn peek_message(
     request: Request<Body>,
-    shown: fn(&[u8]) -> String,
+    describe: fn(&[u8]) -> String,
 ) -> Result<(Request<Body>, String), Status> {
     let (head, body) = request.into_parts();
     let (mut rest, mut frames, mut bytes) = (BodyStream::new(body), Vec::new(), Vec::new());
@@ -115,7 +115,7 @@ async fn read(
                 break format!("{length} bytes");
             }
             if let Some(message) = message.get(..length) {
-                break shown(message).chars().take(LOGGED_CHARS_MAX).collect();
+                break describe(message).chars().take(LOGGED_CHARS_MAX).collect();
             }
         }
         match rest.next().await {

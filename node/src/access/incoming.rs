@@ -1,4 +1,4 @@
-//! New connections, each after its handshake.
+//! Accepts new connections and runs their TLS handshakes.
 
 use std::collections::HashMap;
 use std::io;
@@ -16,25 +16,25 @@ use super::Access;
 /// Concurrent handshakes: clients that begin one and send nothing more must not shut out the others.
 const HANDSHAKES_MAX: usize = 1024;
 const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(5);
-/// A refused program tries again several times a second. It is logged once in this time.
-const TOLD_INTERVAL: Duration = Duration::from_secs(60);
-const TOLD_MAX: usize = 1000;
+/// A refused client retries several times a second, so it is logged only once in this interval.
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
+const LOGGED_MAX: usize = 1000;
 
-/// Returns the connections that are let in.
+/// Returns the connections that pass the handshake.
 pub(crate) fn incoming(
     access: Arc<Access>,
     connections: impl Stream<Item = io::Result<TcpStream>>,
 ) -> impl Stream<Item = io::Result<Connection>> {
-    let told = Arc::new(Told::default());
+    let logged = Arc::new(LoggedRefusals::default());
     connections
-        .map(move |tcp| greet(Arc::clone(&access), Arc::clone(&told), tcp))
+        .map(move |tcp| handshake(Arc::clone(&access), Arc::clone(&logged), tcp))
         .buffer_unordered(HANDSHAKES_MAX)
         .filter_map(future::ready)
 }
 
-async fn greet(
+async fn handshake(
     access: Arc<Access>,
-    told: Arc<Told>,
+    logged: Arc<LoggedRefusals>,
     tcp: io::Result<TcpStream>,
 ) -> Option<io::Result<Connection>> {
     let tcp = match tcp {
@@ -50,31 +50,31 @@ async fn greet(
     match connection {
         Ok(Ok(connection)) => Some(Ok(connection.counted(&access.plain))),
         Ok(Err(refused)) => {
-            if !refused.why.is_empty() && told.is_new(address.ip(), &refused, Instant::now()) {
+            if !refused.why.is_empty() && logged.is_new(address.ip(), &refused, Instant::now()) {
                 let Refused { who, why } = refused;
                 let who = who.unwrap_or_else(|| "somebody without a certificate".to_owned());
                 tracing::warn!(%address, who, why, "caller refused");
             }
             None
         }
-        Err(_late) => None,
+        Err(_timeout) => None,
     }
 }
 
-/// Refusals that are in the log already.
+/// Refusals that were logged recently, to suppress repeats.
 #[derive(Debug, Default)]
-struct Told(Mutex<HashMap<(IpAddr, Refused), Instant>>);
+struct LoggedRefusals(Mutex<HashMap<(IpAddr, Refused), Instant>>);
 
-impl Told {
+impl LoggedRefusals {
     fn is_new(&self, from: IpAddr, refused: &Refused, now: Instant) -> bool {
-        let mut told = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if told.len() >= TOLD_MAX {
-            told.retain(|_, last| now.duration_since(*last) < TOLD_INTERVAL);
+        let mut logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if logged.len() >= LOGGED_MAX {
+            logged.retain(|_, last| now.duration_since(*last) < LOG_INTERVAL);
         }
         let key = (from, refused.clone());
-        let is_new = told.get(&key).is_none_or(|last| now.duration_since(*last) >= TOLD_INTERVAL);
-        if is_new && told.len() < TOLD_MAX {
-            told.insert(key, now);
+        let is_new = logged.get(&key).is_none_or(|last| now.duration_since(*last) >= LOG_INTERVAL);
+        if is_new && logged.len() < LOGGED_MAX {
+            logged.insert(key, now);
         }
         is_new
     }
@@ -85,14 +85,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_comes_back_at_once_is_told_of_once_a_minute() {
-        let (told, began) = (Told::default(), Instant::now());
+    fn repeated_refusal_is_logged_once_a_minute() {
+        let (logged, began) = (LoggedRefusals::default(), Instant::now());
         let refused = |why: &str| Refused { who: Some("api/shop".into()), why: why.into() };
         let at = |seconds| began + Duration::from_secs(seconds);
         let from = IpAddr::from([10, 0, 0, 1]);
-        assert!(told.is_new(from, &refused("expired"), began));
-        assert!(!told.is_new(from, &refused("expired"), at(59)));
-        assert!(told.is_new(from, &refused("revoked"), at(59)));
-        assert!(told.is_new(from, &refused("expired"), at(60)));
+        assert!(logged.is_new(from, &refused("expired"), began));
+        assert!(!logged.is_new(from, &refused("expired"), at(59)));
+        assert!(logged.is_new(from, &refused("revoked"), at(59)));
+        assert!(logged.is_new(from, &refused("expired"), at(60)));
     }
 }

@@ -9,7 +9,7 @@
 //! ```
 //!
 //! Invariants:
-//! - With TLS, a caller without a certificate of this cluster gets no byte of an answer, and is logged.
+//! - With TLS, a caller without a certificate of this cluster gets no response, and is logged.
 //! - A call that is not in the table is refused.
 //! - Changes by operators are logged whatever the log level: who, what, when, and the outcome.
 
@@ -25,14 +25,14 @@ use rowlock_tls::{Expiry, Role, Tls};
 
 use crate::config::Config;
 
-pub(crate) use gate::Gate;
+pub(crate) use gate::AuthorizeLayer;
 pub(crate) use incoming::incoming;
-pub(crate) use tally::Tally;
+pub(crate) use tally::CommandAudit;
 
 /// Log target of the audit log. It is only filtered out if a filter names it.
 pub(crate) const AUDIT: &str = "audit";
 
-/// TLS of this node's connections, and a count of those without it.
+/// This node's TLS settings, and a count of its plaintext connections.
 #[derive(Debug)]
 pub(crate) struct Access {
     pub(crate) tls: Option<Tls>,

@@ -1,4 +1,5 @@
-//! Audit log of an operator's commands in the stream that API servers use: counted, since an import has thousands.
+//! Audit log of the commands that an operator sends on the `Exchange` stream. They are counted by kind, since an import
+//! sends thousands.
 
 use std::collections::HashMap;
 use std::mem::{Discriminant, discriminant};
@@ -17,7 +18,7 @@ const INTERVAL: Duration = Duration::from_secs(60);
 
 /// The commands of one operator's stream. Logs them when the last owner drops it.
 #[derive(Debug)]
-pub(crate) struct Tally {
+pub(crate) struct CommandAudit {
     caller: Caller,
     counts: Mutex<Counts>,
 }
@@ -39,8 +40,8 @@ impl Counts {
     }
 }
 
-impl Tally {
-    /// `None`: the caller is no operator.
+impl CommandAudit {
+    /// Returns `None` unless the caller is an operator.
     pub(crate) fn of<T>(request: &Request<T>) -> Option<Arc<Self>> {
         let caller = request.extensions().get::<Caller>()?;
         let is_operator = caller.identity()?.role() == Role::Operator;
@@ -48,7 +49,7 @@ impl Tally {
         is_operator.then(|| Arc::new(Self { caller: caller.clone(), counts }))
     }
 
-    pub(crate) fn asked(&self, call: &v1::Call) {
+    pub(crate) fn record_call(&self, call: &v1::Call) {
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
         if counts.since.elapsed() >= INTERVAL {
             let counts = std::mem::replace(&mut *counts, Counts::new());
@@ -64,7 +65,7 @@ impl Tally {
         }
     }
 
-    pub(crate) fn answered(&self, answers: &[v1::Answer]) {
+    pub(crate) fn record_answers(&self, answers: &[v1::Answer]) {
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
         for answer in answers {
             match &answer.body {
@@ -89,7 +90,7 @@ impl Tally {
     }
 }
 
-impl Drop for Tally {
+impl Drop for CommandAudit {
     fn drop(&mut self) {
         let counts = self.counts.get_mut().unwrap_or_else(PoisonError::into_inner);
         if !counts.commands.is_empty() || counts.queries > 0 {
@@ -101,6 +102,6 @@ impl Drop for Tally {
 
 /// Returns the name of a command's kind, such as `HoldSeats`, without its fields.
 fn name(kind: &v1::command::Kind) -> String {
-    let shown = format!("{kind:?}");
-    shown.split('(').next().unwrap_or_default().to_owned()
+    let text = format!("{kind:?}");
+    text.split('(').next().unwrap_or_default().to_owned()
 }

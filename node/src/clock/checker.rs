@@ -10,45 +10,45 @@ use rowlock_proto::{NodeId, v1};
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 
-use super::{Clock, Replicas, Sample, judge};
+use super::{Clock, Replicas, Sample, estimate_offset};
 
 const INTERVAL: Duration = Duration::from_secs(1);
-/// Before the first judgement nothing can be proposed: ask more often.
+/// Nothing can be proposed before the first successful check, so checks are more frequent until then.
 const FIRST_INTERVAL: Duration = Duration::from_millis(50);
-/// A slower answer says little about the time.
-const ANSWER_MAX: Duration = Duration::from_millis(400);
+/// A slower response gives too imprecise a sample.
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(400);
 
 /// The time at another node, in microseconds since 1970.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Shown {
+pub(crate) struct PeerTime {
     pub(crate) wall_us: u64,
-    /// The node's own estimate: the time that it believed last, and what has passed since.
+    /// The node's own estimate: the time that it last accepted, plus the time elapsed since.
     pub(crate) known_us: Option<u64>,
 }
 
 /// Another node, which can be asked for its time.
-pub(crate) trait AskTime: Clone + Send {
+pub(crate) trait TimeSource: Clone + Send {
     fn node(&self) -> NodeId;
-    fn shown(self) -> impl Future<Output = Option<Shown>> + Send;
+    fn read_time(self) -> impl Future<Output = Option<PeerTime>> + Send;
 }
 
 /// A node at the other end of a channel.
 #[derive(Clone, Debug)]
 pub(crate) struct Remote(pub(crate) NodeId, pub(crate) ClusterClient<Channel>);
 
-impl AskTime for Remote {
+impl TimeSource for Remote {
     fn node(&self) -> NodeId {
         self.0
     }
 
-    async fn shown(mut self) -> Option<Shown> {
-        let shown = self.1.clock(v1::ClockRequest {}).await.ok()?.into_inner();
-        let known_us = Some(shown.expected_unix_us).filter(|&known_us| known_us > 0);
-        Some(Shown { wall_us: shown.unix_us, known_us })
+    async fn read_time(mut self) -> Option<PeerTime> {
+        let time = self.1.clock(v1::ClockRequest {}).await.ok()?.into_inner();
+        let known_us = Some(time.expected_unix_us).filter(|&known_us| known_us > 0);
+        Some(PeerTime { wall_us: time.unix_us, known_us })
     }
 }
 
-/// The loop that keeps a [`Clock`] checked.
+/// Periodically checks a [`Clock`] against the other nodes.
 #[derive(Clone)]
 pub(crate) struct Checker<A> {
     pub(crate) clock: Arc<Clock>,
@@ -59,13 +59,13 @@ pub(crate) struct Checker<A> {
     pub(crate) bound: Duration,
 }
 
-impl<A: AskTime> Checker<A> {
+impl<A: TimeSource> Checker<A> {
     pub(crate) async fn run(self, shutdown: CancellationToken) {
         let (mut was_checked, mut had_jumped) = (true, false);
         loop {
-            let judged = self.round().await;
+            let confirmed = self.round().await;
             let reading = self.clock.reading(self.clock.now());
-            if was_checked && !judged {
+            if was_checked && !confirmed {
                 tracing::warn!("clock not confirmed by a majority within the bound");
             }
             let jumped = reading.jump_us > 0;
@@ -76,7 +76,7 @@ impl<A: AskTime> Checker<A> {
                      `rowctl clock accept` says that they are"
                 );
             }
-            (was_checked, had_jumped) = (judged, jumped);
+            (was_checked, had_jumped) = (confirmed, jumped);
             let pause = if reading.checked { INTERVAL } else { FIRST_INTERVAL };
             tokio::select! {
                 biased;
@@ -86,12 +86,12 @@ impl<A: AskTime> Checker<A> {
         }
     }
 
-    /// Asks all nodes once. Returns true if a majority agrees on the time, of all nodes or of those of a shard.
+    /// Samples all nodes once. Returns true if a majority of all nodes, or of some shard's nodes, agrees on the time.
     async fn round(&self) -> bool {
         let (at, wall, slept) = (self.clock.now(), self.clock.wall_us(), self.clock.time.slept());
         let others = (self.others)();
         let nodes = others.len() + 1;
-        let asked = join_all(others.into_iter().map(|node| self.ask(node))).await;
+        let asked = join_all(others.into_iter().map(|node| self.sample_node(node))).await;
         if self.clock.has_slept(slept) {
             // Some of these times are from before the sleep, and some from after it.
             return false;
@@ -99,28 +99,28 @@ impl<A: AskTime> Checker<A> {
         let asked: Vec<(NodeId, Sample, Option<u64>)> = asked.into_iter().flatten().collect();
         let known: Vec<u64> = asked.iter().filter_map(|&(.., known_us)| known_us).collect();
         let samples: Vec<Sample> = asked.iter().map(|&(_, sample, _)| sample).collect();
-        if let Some(judgement) = judge(&samples, nodes, self.bound) {
-            self.clock.offer(at, wall, judgement, &known, None);
+        if let Some(estimate) = estimate_offset(&samples, nodes, self.bound) {
+            self.clock.adopt_unless_jump(at, wall, estimate, &known, None);
             return true;
         }
         let mut agrees = false;
         for nodes in &(self.shards)() {
             let among = asked.iter().filter(|(node, ..)| nodes.contains(node));
             let samples: Vec<Sample> = among.map(|&(_, sample, _)| sample).collect();
-            if let Some(judgement) = judge(&samples, nodes.len(), self.bound) {
-                self.clock.offer(at, wall, judgement, &known, Some(nodes));
+            if let Some(estimate) = estimate_offset(&samples, nodes.len(), self.bound) {
+                self.clock.adopt_unless_jump(at, wall, estimate, &known, Some(nodes));
                 agrees = true;
             }
         }
         agrees
     }
 
-    async fn ask(&self, node: A) -> Option<(NodeId, Sample, Option<u64>)> {
+    async fn sample_node(&self, node: A) -> Option<(NodeId, Sample, Option<u64>)> {
         let id = node.node();
-        let (asked, asked_us) = (self.clock.now(), self.clock.wall_us());
-        let shown = tokio::time::timeout(ANSWER_MAX, node.shown()).await.ok()??;
+        let (asked, sent_us) = (self.clock.now(), self.clock.wall_us());
+        let time = tokio::time::timeout(RESPONSE_TIMEOUT, node.read_time()).await.ok()??;
         let round_trip = self.clock.now().saturating_duration_since(asked);
-        Some((id, Sample::of_round_trip(asked_us, shown.wall_us, round_trip), shown.known_us))
+        Some((id, Sample::of_round_trip(sent_us, time.wall_us, round_trip), time.known_us))
     }
 }
 
@@ -161,13 +161,13 @@ mod tests {
     #[derive(Clone)]
     struct Other(NodeId, Option<Arc<Clock>>);
 
-    impl AskTime for Other {
+    impl TimeSource for Other {
         fn node(&self) -> NodeId {
             self.0
         }
-        async fn shown(self) -> Option<Shown> {
+        async fn read_time(self) -> Option<PeerTime> {
             let clock = self.1?;
-            Some(Shown { wall_us: clock.wall_us(), known_us: clock.known_us(clock.now()) })
+            Some(PeerTime { wall_us: clock.wall_us(), known_us: clock.known_us(clock.now()) })
         }
     }
 
@@ -202,7 +202,7 @@ mod tests {
             }
         }
 
-        /// Lets every node check its clock. Returns the stamps that they would give, as time since the start.
+        /// Runs one check on every node. Returns each node's stamp, as time since the start.
         async fn stamps(&self) -> [Option<Duration>; 3] {
             for node in 0..3 {
                 let others = (0..3).filter(|&other| other != node);
@@ -240,7 +240,7 @@ mod tests {
     const BOUND: Duration = Duration::from_millis(250);
 
     #[tokio::test]
-    async fn a_shard_sells_as_long_as_a_majority_of_its_replicas_is_there() {
+    async fn shard_gets_stamps_while_a_majority_of_its_replicas_is_up() {
         let cluster = Cluster::new();
         let [here, there, _] = &cluster.clocks;
         let others = (2..=5).map(|id| Other(NodeId(id), (id == 2).then(|| Arc::clone(there))));
@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn clocks_that_all_jump_ahead_for_a_moment_change_no_stamp() {
+    async fn brief_jump_of_all_clocks_does_not_affect_stamps() {
         let cluster = Cluster::new();
         assert_eq!(cluster.stamps().await, [Some(Duration::ZERO); 3]);
         cluster.set_ahead(MONTHS);
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_node_that_is_restarted_meanwhile_hears_of_the_jump_from_the_others() {
+    async fn node_restarted_during_a_jump_detects_it_from_its_peers() {
         let mut cluster = Cluster::new();
         cluster.stamps().await;
         cluster.set_ahead(MONTHS);
@@ -277,14 +277,14 @@ mod tests {
             assert_eq!(cluster.stamps().await[node], None);
             let known_us = cluster.clocks[(node + 1) % 3].known_us(Instant::now()).unwrap();
             // As the restarted process reads it from its data directory.
-            cluster.clocks[node].remember(known_us);
+            cluster.clocks[node].restore(known_us);
         }
         cluster.set_ahead(Duration::ZERO);
         assert_eq!(cluster.stamps().await, [Some(Duration::ZERO); 3]);
     }
 
     #[tokio::test]
-    async fn machines_that_were_off_or_slept_for_months_are_believed() {
+    async fn time_is_accepted_after_months_of_downtime_or_suspend() {
         let mut cluster = Cluster::new();
         cluster.stamps().await;
         for machine in &cluster.machines {
@@ -298,7 +298,7 @@ mod tests {
 
     /// Otherwise holds of the first second would get a stamp from before the sleep, and end at once.
     #[tokio::test]
-    async fn p5_a_machine_that_slept_gives_no_stamp_before_it_has_checked_its_clock() {
+    async fn p5_resumed_machine_gives_no_stamp_before_a_clock_check() {
         let cluster = Cluster::new();
         cluster.stamps().await;
         for machine in &cluster.machines {
@@ -307,7 +307,7 @@ mod tests {
         let [here, there, _] = &cluster.clocks;
         assert_eq!(here.stamp_ms(here.now(), &BTreeSet::new()), None);
         assert!(!here.reading(here.now()).checked);
-        // One of four others is awake: enough for one shard, but what all nodes agreed on is still old.
+        // Only one of the four other nodes answers. That is a majority for one shard, but not for the cluster.
         let others = (2..=5).map(|id| Other(NodeId(id), (id == 2).then(|| Arc::clone(there))));
         let nodes = Replicas::from([1, 2, 3].map(NodeId));
         let (clock, others) = (Arc::clone(here), others.collect());
@@ -318,7 +318,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_check_during_which_the_machine_slept_does_not_count() {
+    async fn check_interrupted_by_suspend_is_discarded() {
         let Cluster { machines, clocks: [here, there, _] } = Cluster::new();
         let other = Other(NodeId(2), Some(there));
         let others = move || {
@@ -328,15 +328,15 @@ mod tests {
             vec![other.clone()]
         };
         let awake = checker(Arc::clone(&here), Vec::new(), BTreeSet::new());
-        let sleepy = Checker { others: Arc::new(others), ..awake };
-        assert!(!sleepy.round().await);
+        let sleeping = Checker { others: Arc::new(others), ..awake };
+        assert!(!sleeping.round().await);
         assert_eq!(here.stamp_ms(here.now(), &BTreeSet::new()), None);
-        assert!(sleepy.round().await);
+        assert!(sleeping.round().await);
         assert!(here.stamp_ms(here.now(), &BTreeSet::new()).is_some());
     }
 
     #[tokio::test]
-    async fn clocks_that_went_back_may_be_right_again() {
+    async fn correcting_a_backward_jump_is_not_a_forward_jump() {
         let cluster = Cluster::new();
         cluster.set_ahead(MONTHS);
         cluster.stamps().await;
@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_operator_who_names_the_time_ends_the_refusal() {
+    async fn jump_is_accepted_once_an_operator_confirms_the_time() {
         let cluster = Cluster::new();
         cluster.stamps().await;
         let now_us = START_US + micros(MONTHS);

@@ -1,4 +1,4 @@
-//! The time that a node knows, kept in its data directory over restarts of the process.
+//! Saves the node's time estimate in its data directory, so that it survives a restart of the process.
 //!
 //! The file is only valid until the machine is restarted, since the time that has passed is measured by the machine's
 //! uptime. A node that can't write or read the file works without it.
@@ -16,21 +16,21 @@ use super::{Clock, micros};
 const FILE: &str = "clock.json";
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 const INTERVAL: Duration = Duration::from_secs(10);
-/// Interval until there is a time to keep.
+/// Polling interval until there is a time to save.
 const FIRST_INTERVAL: Duration = Duration::from_millis(200);
-/// Longest time that is measured by the uptime: after that, it is too inaccurate to judge by.
-const PASSED_MAX: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+/// Longest interval that is measured by the uptime. Beyond it, drift makes the estimate useless.
+const ELAPSED_MAX: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 /// A known time, with the machine's uptime at that moment.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct Kept {
+pub(crate) struct SavedTime {
     /// Id of the machine's last boot.
     boot: String,
     since_boot_us: u64,
     unix_us: u64,
 }
 
-impl Kept {
+impl SavedTime {
     fn now(unix_us: u64) -> Option<Self> {
         let boot = std::fs::read_to_string(BOOT_ID).ok()?.trim().to_owned();
         let since_boot = Duration::from(clock_gettime(ClockId::CLOCK_BOOTTIME).ok()?);
@@ -41,29 +41,33 @@ impl Kept {
     /// Returns the time at `now`, by the uptime that has passed. `None` if the machine was restarted since, or if it
     /// was too long ago.
     fn at(&self, now: &Self) -> Option<u64> {
-        let passed_us = now.since_boot_us.checked_sub(self.since_boot_us)?;
-        let counts = self.boot == now.boot && passed_us <= micros(PASSED_MAX);
-        counts.then(|| self.unix_us.saturating_add(passed_us))
+        let elapsed_us = now.since_boot_us.checked_sub(self.since_boot_us)?;
+        let is_valid = self.boot == now.boot && elapsed_us <= micros(ELAPSED_MAX);
+        is_valid.then(|| self.unix_us.saturating_add(elapsed_us))
     }
 }
 
 /// Returns the current time, if the node knew it before it was restarted.
 pub(crate) fn read(dir: &Path) -> Option<u64> {
-    let kept: Kept = serde_json::from_slice(&std::fs::read(dir.join(FILE)).ok()?).ok()?;
-    kept.at(&Kept::now(0)?)
+    let saved: SavedTime = serde_json::from_slice(&std::fs::read(dir.join(FILE)).ok()?).ok()?;
+    saved.at(&SavedTime::now(0)?)
 }
 
 fn write(dir: &Path, unix_us: u64) -> std::io::Result<()> {
-    let Some(kept) = Kept::now(unix_us) else { return Ok(()) };
-    let fresh = dir.join(FILE).with_extension("new");
-    std::fs::write(&fresh, serde_json::to_vec(&kept)?)?;
-    std::fs::rename(fresh, dir.join(FILE))
+    let Some(saved) = SavedTime::now(unix_us) else { return Ok(()) };
+    let temporary = dir.join(FILE).with_extension("new");
+    std::fs::write(&temporary, serde_json::to_vec(&saved)?)?;
+    std::fs::rename(temporary, dir.join(FILE))
 }
 
-/// Writes the known time to the file again and again.
-pub(crate) async fn keep(dir: PathBuf, clock: Arc<Clock>, shutdown: CancellationToken) {
+/// Periodically writes the known time to the file.
+pub(crate) async fn save_periodically(
+    dir: PathBuf,
+    clock: Arc<Clock>,
+    shutdown: CancellationToken,
+) {
     let dir: Arc<Path> = dir.into();
-    let mut told = false;
+    let mut warned = false;
     loop {
         let known = clock.known_us(clock.now());
         if let Some(unix_us) = known {
@@ -71,9 +75,9 @@ pub(crate) async fn keep(dir: PathBuf, clock: Arc<Clock>, shutdown: Cancellation
             // Not on the thread that serves requests: the disk may hang.
             let written = tokio::task::spawn_blocking(move || write(&dir, unix_us)).await;
             if let Ok(Err(error)) = written
-                && !std::mem::replace(&mut told, true)
+                && !std::mem::replace(&mut warned, true)
             {
-                tracing::warn!(%error, "write the time down");
+                tracing::warn!(%error, "save the clock file");
             }
         }
         tokio::select! {
@@ -89,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_restarted_process_knows_the_time() {
+    fn saved_time_survives_a_process_restart() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(read(dir.path()), None);
         write(dir.path(), 5_000_000).unwrap();
@@ -98,16 +102,16 @@ mod tests {
     }
 
     #[test]
-    fn a_restarted_machine_does_not() {
-        let kept = |boot: &str, since_boot_us, unix_us| Kept {
+    fn saved_time_is_invalid_after_a_reboot() {
+        let saved = |boot: &str, since_boot_us, unix_us| SavedTime {
             boot: boot.to_owned(),
             since_boot_us,
             unix_us,
         };
-        let before = kept("a", 1_000, 70_000);
-        assert_eq!(before.at(&kept("a", 3_000, 0)), Some(72_000));
-        assert_eq!(before.at(&kept("b", 3_000, 0)), None);
-        assert_eq!(before.at(&kept("a", 500, 0)), None);
-        assert_eq!(before.at(&kept("a", 2_000 + micros(PASSED_MAX), 0)), None);
+        let before = saved("a", 1_000, 70_000);
+        assert_eq!(before.at(&saved("a", 3_000, 0)), Some(72_000));
+        assert_eq!(before.at(&saved("b", 3_000, 0)), None);
+        assert_eq!(before.at(&saved("a", 500, 0)), None);
+        assert_eq!(before.at(&saved("a", 2_000 + micros(ELAPSED_MAX), 0)), None);
     }
 }

@@ -1,18 +1,18 @@
 //! The time that this node stamps commands with.
 //!
-//! Owns: the judgement of clock samples ([`judge`]) and the monotonic clock that is advanced from
-//! the last judgement ([`Clock`]). Must not: do I/O; `checker.rs` takes the samples, and `kept.rs` keeps
-//! the time over restarts.
+//! Owns: the offset estimate from clock samples ([`estimate_offset`]), and the clock that advances monotonically from
+//! the last estimate ([`Clock`]). Must not: do I/O; `checker.rs` takes the samples, and `saved.rs` saves the time
+//! across restarts.
 //!
 //! Invariants:
 //! - A stamp is never below an earlier one of this process.
-//! - Between judgements time advances by the monotonic clock alone: a jump of the wall clock has
+//! - Between checks, time advances by the monotonic clock alone: a jump of the wall clock has
 //!   no effect until a majority has been asked.
-//! - P5: without a judgement younger than [`CHECK_AGE_MAX`] there is no stamp at all, nor with one from before the
-//!   machine slept: the monotonic clock stood still meanwhile.
+//! - P5: a stamp needs a check younger than [`CHECK_AGE_MAX`], made since the machine last slept: the monotonic clock
+//!   stops during sleep.
 //! - If no majority of all nodes answers, a majority of a shard's replicas is enough for that shard: it is also enough
 //!   to sell.
-//! - A majority whose time is far ahead of what has passed is not believed (`jump.rs`) until an operator confirms it.
+//! - A majority's time that is far ahead of the elapsed time is refused (`jump.rs`) until an operator confirms it.
 
 mod checker;
 mod judge;
@@ -24,20 +24,20 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-pub(crate) use checker::{AskTime, Checker, Remote, Shown};
-pub use judge::{Judgement, Sample, judge};
+pub(crate) use checker::{Checker, PeerTime, Remote, TimeSource};
+pub use judge::{OffsetEstimate, Sample, estimate_offset};
 pub use jump::JUMP_MAX;
 use jump::jump;
 use nix::time::{ClockId, clock_gettime};
 use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_proto::NodeId;
 
-/// Age of a judgement at which a leader stops proposing. Crystals drift by some 50 us a second, so what may be lost in
-/// this time is far below the bound.
+/// Age of the last check at which a leader stops proposing. Crystals drift by some 50 us a second, so the error that
+/// builds up in this time is far below the bound.
 pub const CHECK_AGE_MAX: Duration = Duration::from_secs(10);
 
-/// Longest time between two readings of [`Time::slept`] that is not taken for a sleep: the two clocks behind it are not
-/// read at the same moment.
+/// Tolerance for differences between two readings of [`Time::slept`]: it subtracts two clocks that are not read at the
+/// same moment.
 const SLEPT_MAX: Duration = Duration::from_millis(100);
 
 /// Clocks that a node reads: a monotonic one, and the wall clock, which can be set.
@@ -70,11 +70,11 @@ impl Time for MachineTime {
     }
 }
 
-/// The clock of this node, as far as a majority of the cluster's clocks supports it.
+/// This node's clock, corrected by a majority of the cluster's clocks.
 #[derive(Debug)]
 pub struct Clock {
     time: Arc<dyn Time>,
-    knowledge: Mutex<Knowledge>,
+    state: Mutex<ClockState>,
     /// The greatest stamp given, in milliseconds.
     last_ms: AtomicU64,
 }
@@ -83,39 +83,39 @@ pub struct Clock {
 pub(crate) type Replicas = BTreeSet<NodeId>;
 
 #[derive(Clone, Debug, Default)]
-struct Knowledge {
+struct ClockState {
     /// Time that a majority of all nodes agrees on.
     anchor: Option<Anchor>,
     /// Time that a majority of these replicas agrees on, if there was no majority of all nodes.
     of_shards: BTreeMap<Replicas, Anchor>,
-    known: Option<Known>,
-    refused: Option<Refused>,
+    known: Option<KnownTime>,
+    refused: Option<RefusedJump>,
 }
 
-/// The latest time that was ever believed, and when.
+/// The latest time that was ever accepted, and when.
 #[derive(Clone, Copy, Debug)]
-struct Known {
+struct KnownTime {
     at: Instant,
     slept: Duration,
     unix_us: u64,
 }
 
-impl Known {
+impl KnownTime {
     fn at(&self, now: Instant, slept: Duration) -> u64 {
-        let passed = now.saturating_duration_since(self.at) + slept.saturating_sub(self.slept);
-        self.unix_us.saturating_add(micros(passed))
+        let elapsed = now.saturating_duration_since(self.at) + slept.saturating_sub(self.slept);
+        self.unix_us.saturating_add(micros(elapsed))
     }
 }
 
-/// A majority's time that is not believed.
+/// A majority's time that was refused as a jump.
 #[derive(Clone, Copy, Debug)]
-struct Refused {
+struct RefusedJump {
     at: Instant,
     unix_us: u64,
     ahead: Duration,
 }
 
-/// The time that an operator confirms is not the majority's.
+/// Error: the time that an operator confirms differs from the majority's.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("the clocks of a majority of nodes show another time")]
 pub struct Disagreement {
@@ -132,7 +132,7 @@ struct Anchor {
     at: Instant,
     slept: Duration,
     unix_us: u64,
-    judgement: Judgement,
+    estimate: OffsetEstimate,
 }
 
 impl Anchor {
@@ -160,7 +160,7 @@ impl Default for Clock {
 
 impl Clock {
     pub fn new(time: Arc<dyn Time>) -> Self {
-        Self { time, knowledge: Mutex::default(), last_ms: AtomicU64::new(0) }
+        Self { time, state: Mutex::default(), last_ms: AtomicU64::new(0) }
     }
 
     /// Returns the monotonic time.
@@ -178,52 +178,58 @@ impl Clock {
         self.time.wall_us()
     }
 
-    /// Applies a judgement of samples that were taken around `at`, when the wall clock showed `wall_us`. The time may
-    /// jump by any amount.
-    pub fn adopt(&self, at: Instant, wall_us: u64, judgement: Judgement) {
-        self.take(at, wall_us, judgement, None);
+    /// Applies an estimate from samples taken around `at`, when the wall clock showed `wall_us`. Does not check for
+    /// jumps.
+    pub fn adopt(&self, at: Instant, wall_us: u64, estimate: OffsetEstimate) {
+        self.set_anchor(at, wall_us, estimate, None);
     }
 
-    fn take(&self, at: Instant, wall_us: u64, judgement: Judgement, of_shards: Option<&Replicas>) {
-        let unix_us = wall_us.saturating_add_signed(judgement.offset_us);
-        let slept = self.time.slept();
-        let mut knowledge = self.lock();
-        let known_us = knowledge.known.map_or(unix_us, |known| known.at(at, slept).max(unix_us));
-        let anchor = Anchor { at, slept, unix_us, judgement };
-        match of_shards {
-            None => knowledge.anchor = Some(anchor),
-            Some(replicas) => {
-                knowledge.of_shards.insert(replicas.clone(), anchor);
-            }
-        }
-        knowledge.known = Some(Known { at, slept, unix_us: known_us });
-        knowledge.refused = None;
-    }
-
-    /// Applies a judgement unless its time is far ahead of the time that this node and others know. It counts for all
-    /// shards, or only for those with the replicas `of_shards`.
-    pub(crate) fn offer(
+    fn set_anchor(
         &self,
         at: Instant,
         wall_us: u64,
-        judgement: Judgement,
-        others_know: &[u64],
+        estimate: OffsetEstimate,
         of_shards: Option<&Replicas>,
     ) {
-        let unix_us = wall_us.saturating_add_signed(judgement.offset_us);
-        let known: Vec<u64> = self.known_us(at).into_iter().chain(others_know.to_vec()).collect();
+        let unix_us = wall_us.saturating_add_signed(estimate.offset_us);
+        let slept = self.time.slept();
+        let mut state = self.lock();
+        let known_us = state.known.map_or(unix_us, |known| known.at(at, slept).max(unix_us));
+        let anchor = Anchor { at, slept, unix_us, estimate };
+        match of_shards {
+            None => state.anchor = Some(anchor),
+            Some(replicas) => {
+                state.of_shards.insert(replicas.clone(), anchor);
+            }
+        }
+        state.known = Some(KnownTime { at, slept, unix_us: known_us });
+        state.refused = None;
+    }
+
+    /// Applies an estimate, unless its time is far ahead of what this node and the others expect. It is valid for all
+    /// shards, or only for those on the nodes `of_shards`.
+    pub(crate) fn adopt_unless_jump(
+        &self,
+        at: Instant,
+        wall_us: u64,
+        estimate: OffsetEstimate,
+        peer_times_us: &[u64],
+        of_shards: Option<&Replicas>,
+    ) {
+        let unix_us = wall_us.saturating_add_signed(estimate.offset_us);
+        let known: Vec<u64> = self.known_us(at).into_iter().chain(peer_times_us.to_vec()).collect();
         match jump(unix_us, &known) {
-            Some(ahead) => self.lock().refused = Some(Refused { at, unix_us, ahead }),
-            None => self.take(at, wall_us, judgement, of_shards),
+            Some(ahead) => self.lock().refused = Some(RefusedJump { at, unix_us, ahead }),
+            None => self.set_anchor(at, wall_us, estimate, of_shards),
         }
     }
 
-    /// Sets the known time to `unix_us`, which was kept from before this process.
-    pub fn remember(&self, unix_us: u64) {
-        self.lock().known = Some(Known { at: self.now(), slept: self.time.slept(), unix_us });
+    /// Restores the known time that an earlier process saved.
+    pub fn restore(&self, unix_us: u64) {
+        self.lock().known = Some(KnownTime { at: self.now(), slept: self.time.slept(), unix_us });
     }
 
-    /// Returns the time that was last believed, plus what has passed since.
+    /// Returns the time that was last accepted, plus the time elapsed since.
     pub fn known_us(&self, now: Instant) -> Option<u64> {
         let slept = self.time.slept();
         self.lock().known.map(|known| known.at(now, slept))
@@ -232,29 +238,29 @@ impl Clock {
     /// Accepts the time that was refused, if an operator's `unix_us` confirms it. Returns false if none was refused.
     pub fn accept(&self, unix_us: u64) -> Result<bool, Disagreement> {
         let (now, slept) = (self.now(), self.time.slept());
-        let mut knowledge = self.lock();
-        let Some(refused) = knowledge.refused else { return Ok(false) };
-        let passed = now.saturating_duration_since(refused.at);
-        let clocks_us = refused.unix_us.saturating_add(micros(passed));
+        let mut state = self.lock();
+        let Some(refused) = state.refused else { return Ok(false) };
+        let elapsed = now.saturating_duration_since(refused.at);
+        let clocks_us = refused.unix_us.saturating_add(micros(elapsed));
         if clocks_us.abs_diff(unix_us) > micros(JUMP_MAX) {
             return Err(Disagreement { clocks_us });
         }
-        knowledge.known = Some(Known { at: now, slept, unix_us: clocks_us });
-        knowledge.refused = None;
+        state.known = Some(KnownTime { at: now, slept, unix_us: clocks_us });
+        state.refused = None;
         Ok(true)
     }
 
-    /// The stamp for a batch proposed at `now`, in milliseconds since 1970. `None`: this node does
-    /// not know the time well enough to propose.
+    /// Returns the stamp for a batch proposed at `now`, in milliseconds since 1970, or `None` if the clock has not been
+    /// checked recently.
     pub fn stamp_ms(&self, now: Instant, replicas: &BTreeSet<NodeId>) -> Option<u64> {
         if is_injected(Bug::ClockUnchecked) {
             return Some(self.time.wall_us() / 1000);
         }
         let slept = self.time.slept();
         let anchor = {
-            let knowledge = self.lock();
-            let of_all = knowledge.anchor.filter(|anchor| anchor.is_fresh(now, slept));
-            let of_shard = || knowledge.of_shards.get(replicas).copied();
+            let state = self.lock();
+            let of_all = state.anchor.filter(|anchor| anchor.is_fresh(now, slept));
+            let of_shard = || state.of_shards.get(replicas).copied();
             of_all.or_else(|| of_shard().filter(|anchor| anchor.is_fresh(now, slept)))?
         };
         let elapsed = now.saturating_duration_since(anchor.at);
@@ -264,19 +270,19 @@ impl Clock {
 
     pub fn reading(&self, now: Instant) -> Reading {
         let slept = self.time.slept();
-        let knowledge = self.lock();
-        let all = knowledge.anchor.iter().chain(knowledge.of_shards.values());
+        let state = self.lock();
+        let all = state.anchor.iter().chain(state.of_shards.values());
         let anchor = all.max_by_key(|anchor| anchor.at);
         let checked = anchor.is_some_and(|anchor| anchor.is_fresh(now, slept));
-        let jump_us = knowledge.refused.map_or(0, |refused| micros(refused.ahead));
+        let jump_us = state.refused.map_or(0, |refused| micros(refused.ahead));
         let (offset_us, error_us) = anchor
-            .map_or((0, 0), |Anchor { judgement, .. }| (judgement.offset_us, judgement.error_us));
+            .map_or((0, 0), |Anchor { estimate, .. }| (estimate.offset_us, estimate.error_us));
         Reading { offset_us, error_us, checked, jump_us }
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Knowledge> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, ClockState> {
         // A panic leaves nothing half done: each field is valid by itself.
-        self.knowledge.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+        self.state.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 }
 

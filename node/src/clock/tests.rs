@@ -7,33 +7,33 @@ fn sample(offset_ms: i64) -> Sample {
 }
 
 fn offset_ms(samples: &[Sample], nodes: usize) -> Option<i64> {
-    judge(samples, nodes, BOUND).map(|judgement| judgement.offset_us / 1000)
+    estimate_offset(samples, nodes, BOUND).map(|estimate| estimate.offset_us / 1000)
 }
 
 #[test]
-fn one_node_is_a_majority_of_one() {
+fn single_node_trusts_its_own_clock() {
     assert_eq!(offset_ms(&[], 1), Some(0));
 }
 
 #[test]
-fn a_node_alone_among_three_knows_nothing() {
+fn isolated_node_has_no_estimate() {
     assert_eq!(offset_ms(&[], 3), None);
 }
 
 #[test]
-fn a_clock_that_agrees_with_a_majority_is_left_alone() {
+fn clock_that_agrees_with_a_majority_is_not_corrected() {
     assert_eq!(offset_ms(&[sample(100), sample(-100)], 3), Some(0));
     assert_eq!(offset_ms(&[sample(3_600_000), sample(10)], 3), Some(0));
 }
 
 #[test]
-fn a_clock_that_is_off_is_moved_to_the_nearest_of_those_that_agree() {
+fn skewed_clock_is_corrected_to_the_nearest_majority_clock() {
     assert_eq!(offset_ms(&[sample(3_600_000), sample(3_600_040)], 3), Some(3_600_000));
     assert_eq!(offset_ms(&[sample(-9000), sample(-9100)], 3), Some(-9000));
 }
 
 #[test]
-fn three_clocks_that_all_differ_are_no_majority() {
+fn disagreeing_clocks_give_no_estimate() {
     assert_eq!(offset_ms(&[sample(2000), sample(-2000)], 3), None);
     assert_eq!(offset_ms(&[sample(2000)], 3), None);
 }
@@ -49,15 +49,15 @@ fn stamp_ms(clock: &Clock, now: Instant) -> Option<u64> {
     clock.stamp_ms(now, &BTreeSet::new())
 }
 
-fn judged(offset_us: i64) -> Judgement {
-    Judgement { offset_us, error_us: 0 }
+fn with_offset(offset_us: i64) -> OffsetEstimate {
+    OffsetEstimate { offset_us, error_us: 0 }
 }
 
 #[test]
-fn no_stamp_before_and_long_after_a_check() {
+fn stamp_requires_a_recent_check() {
     let (clock, start) = (Clock::default(), Instant::now());
     assert_eq!(stamp_ms(&clock, start), None);
-    clock.adopt(start, 5_000_000, judged(0));
+    clock.adopt(start, 5_000_000, with_offset(0));
     assert_eq!(stamp_ms(&clock, start + Duration::from_millis(20)), Some(5020));
     assert_eq!(stamp_ms(&clock, start + CHECK_AGE_MAX), Some(15_000));
     assert_eq!(stamp_ms(&clock, start + CHECK_AGE_MAX + Duration::from_millis(1)), None);
@@ -65,16 +65,16 @@ fn no_stamp_before_and_long_after_a_check() {
 }
 
 #[test]
-fn a_wall_clock_that_goes_back_does_not_take_stamps_with_it() {
+fn stamps_do_not_go_back_with_the_wall_clock() {
     let (clock, start) = (Clock::default(), Instant::now());
-    clock.adopt(start, 5_000_000, judged(0));
+    clock.adopt(start, 5_000_000, with_offset(0));
     let later = start + Duration::from_secs(1);
     assert_eq!(stamp_ms(&clock, later), Some(6000));
-    // The wall clock lost two seconds; the majority says so, and moves it forward again.
-    clock.adopt(later, 4_000_000, judged(2_000_000));
+    // The wall clock lost two seconds, and the majority's offset corrects that.
+    clock.adopt(later, 4_000_000, with_offset(2_000_000));
     assert_eq!(stamp_ms(&clock, later), Some(6000));
     // Even if the majority's time goes back, stamps don't: they stay until it has caught up.
-    clock.adopt(later, 4_000_000, judged(0));
+    clock.adopt(later, 4_000_000, with_offset(0));
     assert_eq!(stamp_ms(&clock, later + Duration::from_secs(1)), Some(6000));
     assert_eq!(stamp_ms(&clock, later + Duration::from_millis(2500)), Some(6500));
 }
@@ -82,8 +82,8 @@ fn a_wall_clock_that_goes_back_does_not_take_stamps_with_it() {
 #[test]
 fn a_wall_clock_that_jumps_ahead_is_corrected_by_the_majority() {
     let (clock, start) = (Clock::default(), Instant::now());
-    clock.adopt(start, 5_000_000, judged(0));
+    clock.adopt(start, 5_000_000, with_offset(0));
     let later = start + Duration::from_secs(1);
-    clock.adopt(later, 3_606_000_000, judged(-3_600_000_000));
+    clock.adopt(later, 3_606_000_000, with_offset(-3_600_000_000));
     assert_eq!(stamp_ms(&clock, later), Some(6000));
 }

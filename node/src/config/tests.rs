@@ -13,7 +13,7 @@ fn parse(extra: &[&str]) -> Result<Config, Error> {
 }
 
 #[test]
-fn a_whole_command_line() {
+fn valid_command_line_is_parsed() {
     let config = parse(&["--node", "2", "--peers", "1=a:1, 2=b:2,3=c:3", "--shards", "4"]).unwrap();
     assert_eq!(config.node, NodeId(2));
     assert_eq!(config.cluster.to_string(), "000102030405060708090a0b0c0d0e0f");
@@ -23,7 +23,7 @@ fn a_whole_command_line() {
 }
 
 #[test]
-fn a_new_cluster_has_a_shard_for_each_node_and_an_old_one_keeps_its_own() {
+fn shard_count_defaults_to_node_count_or_the_stored_value() {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().to_str().unwrap();
     let shards = |extra: &[&str]| {
@@ -36,7 +36,7 @@ fn a_new_cluster_has_a_shard_for_each_node_and_an_old_one_keeps_its_own() {
 }
 
 #[test]
-fn contradictions_are_refused() {
+fn inconsistent_flags_are_refused() {
     let refused = |extra: &[&str]| parse(extra).unwrap_err();
     assert_eq!(refused(&["--node", "4", "--peers", "1=a:1,2=b:2,3=c:3"]), Error::NotAPeer(4));
     assert_eq!(
@@ -53,7 +53,7 @@ fn contradictions_are_refused() {
 }
 
 #[test]
-fn peers_that_make_no_sense_are_refused() {
+fn malformed_peers_and_cluster_ids_are_refused() {
     assert_eq!("1=a:1,1=b:2".parse::<Peers>(), Err(Error::PeerRepeated(1)));
     assert_eq!("1:a".parse::<Peers>(), Err(Error::Peer("1:a".into())));
     assert!("+1234567890123456789012345678901".parse::<ClusterId>().is_err());

@@ -1,4 +1,4 @@
-//! A call on its way to a group, and the answer on its way back.
+//! A call to a group, and its answer.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -10,24 +10,24 @@ use tokio::time::Instant;
 
 use super::Found;
 
-/// A request to a group. It is answered once, whatever happens.
+/// A request to a group. It gets exactly one answer.
 #[derive(Debug)]
 pub(crate) struct Call<T> {
     pub(crate) id: u64,
     /// Size of the message that the call came in.
     pub(crate) bytes: usize,
     pub(crate) body: T,
-    /// When it came.
+    /// Arrival time.
     pub(crate) since: Instant,
     /// The caller waits until this time.
     pub(crate) deadline: Instant,
     /// True if the call has waited for its event to be read from disk.
-    pub(crate) fetched: bool,
+    pub(crate) event_loaded: bool,
     pub(crate) answer_to: AnswerTo,
     pub(crate) trace: Option<Box<Trace>>,
 }
 
-/// Names of a traced request.
+/// Ids of a traced request.
 #[derive(Debug)]
 pub(crate) struct Trace {
     pub(crate) parent: String,
@@ -35,7 +35,7 @@ pub(crate) struct Trace {
 }
 
 impl<T> Call<T> {
-    /// Answers a call that was not worked on, or whose outcome is not known.
+    /// Answers with a retry: the call was not processed, or its outcome is unknown.
     pub(crate) fn retry(self, retry: Retry) {
         self.answer_to.send(Answer { id: self.id, at: None, body: Body::Retry(retry) });
     }
@@ -55,21 +55,20 @@ pub(crate) struct Position {
     pub(crate) shard: ShardId,
     pub(crate) term: u64,
     pub(crate) index: u64,
-    /// Place of the command in its entry.
+    /// Position of the command in its log entry.
     pub(crate) offset: u32,
     pub(crate) revision: u64,
     pub(crate) log_time_ms: u64,
-    /// Index at which a repeated answer was first given; 0: here.
+    /// Log index of the original answer if this is a replayed one; otherwise 0.
     pub(crate) first_index: u64,
-    /// Only of a traced command: its wait for an entry, and from then on until it was applied.
+    /// For traced commands only: the time spent in the queue, and the time from proposal to apply.
     pub(crate) queued_us: u64,
     pub(crate) applied_us: u64,
-    /// Only of a query that any replica may answer: see `current.rs`.
+    /// Staleness of the replica that answered a query: see `staleness.rs`.
     pub(crate) age_ms: Option<u32>,
 }
 
-/// The three answers to a write (done, refused, and a retry of which one kind says *unknown*), and
-/// what a query finds.
+/// Content of an answer. A write gets a reply, a refusal or a retry; a query gets its result in place of a reply.
 #[derive(Debug)]
 pub(crate) enum Body {
     Reply(Reply),
@@ -78,7 +77,7 @@ pub(crate) enum Body {
     Retry(Retry),
 }
 
-/// Reason to try again. Nothing was decided here, except perhaps with an unknown outcome.
+/// Reason to try again. The call had no effect, except possibly with `UnknownOutcome`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Retry {
     NotLeader {
@@ -91,7 +90,7 @@ pub(crate) enum Retry {
     Unavailable {
         after_ms: u32,
     },
-    /// Unavailable for some time already, and nothing here will change that soon.
+    /// Unavailable for some time already, and unlikely to recover soon.
     Down,
     UnknownOutcome,
 }
@@ -143,7 +142,7 @@ impl Connection {
         drop(self.sender.send(answer));
     }
 
-    /// Answers that the client has not taken yet.
+    /// Returns the number of answers that the client has not received yet.
     pub(crate) fn waiting(&self) -> usize {
         self.waiting.load(Ordering::Relaxed)
     }

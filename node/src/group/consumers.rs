@@ -26,7 +26,7 @@ impl Group {
         let lag = |consumer: ConsumerView| {
             let changes = revision.saturating_sub(consumer.position);
             let next = || self.state().feed_after(consumer.position, 1).ok()?.first().cloned();
-            // Compacted changes came after the consumer last moved.
+            // If the next change is compacted, the consumer's last acknowledgement bounds its age.
             let oldest = || next().map_or(consumer.moved_ms, |change| change.time_ms);
             let ms = if changes > 0 { clock_ms.saturating_sub(oldest()) } else { 0 };
             ConsumerLag { name: consumer.name, changes, ms }

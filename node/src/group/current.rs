@@ -1,9 +1,9 @@
-//! Tracks how current a replica is, so that followers can answer queries and say how old the answer is (P9).
+//! Tracks a replica's staleness, so that followers can answer queries and report the age of the answer (P9).
 //!
-//! A follower can't know by itself what the others have committed meanwhile: it may be cut off, or have been stopped
-//! for a minute with old messages waiting. So it asks the leader for its commit index, which counts once a majority
-//! has confirmed that it leads. This index includes everything that was acknowledged before the question. Once it is
-//! applied here, the replica is current as of the moment of the question, by its own clock alone.
+//! A follower can't tell by itself what the others have committed: it may be partitioned, or have been paused with old
+//! messages waiting. So it asks the leader for a read index: the commit index, once a majority has confirmed the
+//! leader. That index covers everything acknowledged before the request. Once the follower has applied it, the follower
+//! is up to date as of the time of its request, measured by its own clock.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -11,42 +11,42 @@ use std::time::Duration;
 use rowlock_proto::v1;
 use tokio::time::Instant;
 
-/// Replicas that may answer a query.
+/// Consistency that a query requires, which decides which replicas may answer it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fresh {
+pub(crate) enum Consistency {
     /// Only the leader, with everything that was acknowledged before the query.
     Leader,
-    /// Any replica that has everything that was acknowledged at least this long ago.
+    /// Any replica whose staleness is below this bound.
     Within(Duration),
-    /// Any replica, with the state that it has.
-    Whatever,
+    /// Any replica, however stale.
+    Any,
 }
 
-impl Fresh {
+impl Consistency {
     pub(crate) fn of(query: &v1::Query) -> Self {
         match query.age_max_ms {
             _ if !query.stale => Self::Leader,
             Some(max_ms) => Self::Within(Duration::from_millis(max_ms.into())),
-            None => Self::Whatever,
+            None => Self::Any,
         }
     }
 
-    /// Returns true if a replica that was last current `age` ago may answer. An answer of age 0 may have been made
-    /// ready before the query came.
+    /// Returns true if a replica with staleness `age` may answer. The comparison is strict: even a measured age of 0
+    /// may predate the query.
     pub(super) fn allows(self, age: Option<Duration>) -> bool {
         match self {
             Self::Leader => false,
             Self::Within(max) => age.is_some_and(|age| age < max),
-            Self::Whatever => true,
+            Self::Any => true,
         }
     }
 }
 
-/// The latest moment at which the replica is known to have had everything. `None`: it has never asked.
+/// The latest time at which the replica is known to have been up to date. `None` before the first read index.
 #[derive(Debug, Default)]
-pub(super) struct Current(Mutex<Option<Instant>>);
+pub(super) struct Staleness(Mutex<Option<Instant>>);
 
-impl Current {
+impl Staleness {
     /// Notes that everything that was acknowledged before `as_of` is applied here.
     pub(super) fn renew(&self, as_of: Instant) {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -64,21 +64,24 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_replica_ages_from_its_question_on_and_is_never_taken_for_younger() {
+    async fn staleness_counts_from_the_latest_read_index_request() {
         let second = Duration::from_secs(1);
-        let current = Current::default();
-        let is_enough = |fresh: Fresh| fresh.allows(current.age());
-        assert!(!is_enough(Fresh::Within(second)) && is_enough(Fresh::Whatever));
+        let staleness = Staleness::default();
+        let is_enough = |consistency: Consistency| consistency.allows(staleness.age());
+        assert!(!is_enough(Consistency::Within(second)) && is_enough(Consistency::Any));
 
         let asked = Instant::now();
-        current.renew(asked);
-        assert!(is_enough(Fresh::Within(second)) && !is_enough(Fresh::Leader));
-        assert!(!is_enough(Fresh::Within(Duration::ZERO)), "it may lack what came a moment ago");
+        staleness.renew(asked);
+        assert!(is_enough(Consistency::Within(second)) && !is_enough(Consistency::Leader));
+        assert!(
+            !is_enough(Consistency::Within(Duration::ZERO)),
+            "it may lack what came a moment ago"
+        );
 
         tokio::time::advance(second).await;
-        assert!(!is_enough(Fresh::Within(second)));
-        // The answer to an older question comes late.
-        current.renew(asked - second);
-        assert_eq!(current.age(), Some(second));
+        assert!(!is_enough(Consistency::Within(second)));
+        // The response to an older request arrives late.
+        staleness.renew(asked - second);
+        assert_eq!(staleness.age(), Some(second));
     }
 }

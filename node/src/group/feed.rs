@@ -14,22 +14,21 @@ use tokio_util::sync::CancellationToken;
 
 use super::Group;
 
-/// Changes of one message.
+/// Maximum number of changes in one message.
 const CHANGES_PER_BATCH_MAX: usize = 1024;
-/// A feed that is further behind the newest change may have to read from disk.
+/// A watcher that lags by more changes may have to read from disk.
 const IN_MEMORY_CHANGES: u64 = 8192;
-/// Changes that come within this time of a message share the next one: at a sale, a message for each log entry
-/// and watcher would cost the node more than the sale.
+/// Minimum interval between messages. During a sale, one message per log entry and watcher would cost the node more
+/// than the sale itself.
 const PACE: Duration = Duration::from_millis(50);
-/// A message costs a node more than the changes in it, so many watchers get theirs less often, unless one is full.
+/// Each message has a high fixed cost, so the interval grows with the number of watchers, unless a message is full.
 const PACE_PER_WATCHER: Duration = Duration::from_millis(20);
 const PACE_MAX: Duration = Duration::from_millis(200);
-/// Heartbeat interval of a feed without changes: well within the 5 s after which clients leave a silent one.
+/// Heartbeat interval of an idle feed. Clients abandon a feed after 5 s of silence.
 const IDLE_INTERVAL: Duration = Duration::from_secs(2);
-/// Wait for a replica that can't serve its feed now. One that has applied nothing is new and about to catch up, or has
-/// lost its disk and never will. One that halted, or is no member any more, has sent all that it knows. None of them
-/// sends heartbeats.
-const DEAF_WAIT: Duration = Duration::from_secs(1);
+/// How long a watcher waits at a stalled replica before its feed ends. A replica is stalled if it has halted, has left
+/// its group, or has applied nothing (it is new, or has lost its disk). It sends no heartbeats.
+const STALLED_WAIT: Duration = Duration::from_secs(1);
 
 /// Changes that a watcher gets in one message.
 #[derive(Debug)]
@@ -54,11 +53,11 @@ pub(crate) struct Feed {
     shutdown: CancellationToken,
 }
 
-/// Returns true if a watcher that got all changes `rested` ago is due for the next message.
-fn is_due(rested: Duration, watchers: u32, waiting_changes: u64) -> bool {
+/// Returns true if a watcher that caught up `idle` ago is due for the next message.
+fn is_due(idle: Duration, watchers: u32, waiting_changes: u64) -> bool {
     let is_full = waiting_changes >= CHANGES_PER_BATCH_MAX as u64;
     let pace = if is_full { PACE } else { (PACE_PER_WATCHER * watchers).clamp(PACE, PACE_MAX) };
-    rested >= pace
+    idle >= pace
 }
 
 impl Drop for Feed {
@@ -81,7 +80,7 @@ impl Feed {
     /// to send, but others may have.
     pub(crate) async fn next(&mut self) -> Result<Option<Batch>, feed::Error> {
         if self.ready.is_empty() {
-            self.rest().await;
+            self.throttle().await;
             if !self.wait().await {
                 return Ok(None);
             }
@@ -97,7 +96,7 @@ impl Feed {
     }
 
     /// Waits until the next message is due.
-    async fn rest(&self) {
+    async fn throttle(&self) {
         let Some(since) = self.caught_up else { return };
         let mut until = since;
         loop {
@@ -110,15 +109,15 @@ impl Feed {
         }
     }
 
-    /// Waits for changes, or until a heartbeat is due. Returns false if there will be neither: a watcher that took
-    /// this silence for a quiet shard would miss the changes of the other replicas.
+    /// Waits for changes, or until a heartbeat is due. Returns false if the replica is stalled: the watcher must switch
+    /// to another, or it would mistake the silence for an idle shard.
     async fn wait(&mut self) -> bool {
         loop {
-            let wait = if self.is_deaf() { DEAF_WAIT } else { IDLE_INTERVAL };
+            let wait = if self.is_stalled() { STALLED_WAIT } else { IDLE_INTERVAL };
             tokio::select! {
                 biased;
                 changed = self.progress.changed() => if changed.is_err() { return false },
-                () = tokio::time::sleep(wait) => return !self.is_deaf(),
+                () = tokio::time::sleep(wait) => return !self.is_stalled(),
                 () = self.shutdown.cancelled() => return false,
             }
             if self.progress.borrow().applied.is_some() {
@@ -127,7 +126,7 @@ impl Feed {
         }
     }
 
-    fn is_deaf(&self) -> bool {
+    fn is_stalled(&self) -> bool {
         let Progress { applied, halted, .. } = *self.progress.borrow();
         halted || applied.is_none() || self.group.has_left()
     }
@@ -143,7 +142,7 @@ impl Feed {
                 Ok(changes) => changes?,
                 // Ends this feed, as a panic of the read below does, so that the watcher asks another node.
                 Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-                // The runtime is shutting down: there is nobody left to tell.
+                // The runtime is shutting down, so nobody waits for the result.
                 Err(_) => return Ok(()),
             }
         } else {
@@ -168,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn many_watchers_get_fewer_messages_unless_those_are_full() {
+    fn message_interval_grows_with_watchers_unless_messages_are_full() {
         let pace_ms = |watchers, waiting| {
             (0..).find(|&ms| is_due(Duration::from_millis(ms), watchers, waiting)).unwrap()
         };

@@ -1,4 +1,4 @@
-//! The leader's knowledge of the group's other replicas.
+//! The leader's view of the group's other replicas.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,9 +13,9 @@ use super::Group;
 /// A replica that has not answered for this long counts as missing: heartbeats are a hundred times as frequent.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 
-/// A replica that lacks at most this many entries catches up before anybody notices.
+/// A replica that lags by at most this many entries counts as caught up.
 const MISSING_ENTRIES_MAX: u64 = 100;
-/// A replica that has not answered a heartbeat for longer may be gone.
+/// A replica that has not answered a heartbeat for longer does not count as ready.
 const READY_SILENCE_MAX: Duration = Duration::from_secs(1);
 
 /// A member of the group other than its leader.
@@ -36,7 +36,7 @@ impl Group {
         let watch = self.raft.metrics();
         let metrics = watch.borrow_watched();
         let last = metrics.last_log_index.map_or(0, |last| last + 1);
-        let has = |replica: &u64| {
+        let matched_entries = |replica: &u64| {
             let matched = metrics.replication.as_ref().and_then(|all| all.get(replica));
             matched.and_then(Option::as_ref).map_or(0, |matched| matched.index + 1)
         };
@@ -47,16 +47,16 @@ impl Group {
         let members = metrics.membership_config.membership().nodes();
         let others = members.filter(|(replica, _)| **replica != self.replica.0);
         others
-            .map(|(replica, place)| Follower {
-                node: place.node,
-                lag: last.saturating_sub(has(replica)),
+            .map(|(replica, location)| Follower {
+                node: location.node,
+                lag: last.saturating_sub(matched_entries(replica)),
                 answers: answers(replica),
             })
             .collect()
     }
 
-    /// Returns the members that could lead at once, or get a vote: they answer, and are almost up to date. Empty if
-    /// this replica does not lead.
+    /// Returns the members that are ready to lead or to become voters: they respond and are caught up. Empty if this
+    /// replica does not lead.
     pub(crate) fn ready(&self) -> BTreeSet<ReplicaId> {
         let watch = self.raft.metrics();
         let metrics = watch.borrow_watched();
@@ -64,16 +64,21 @@ impl Group {
             return BTreeSet::new();
         };
         let last = metrics.last_log_index.unwrap_or(0);
-        let has_all = |id: &u64| {
-            let has = matched.get(id).and_then(Option::as_ref).map(|has| has.index);
-            has.is_some_and(|has| last.saturating_sub(has) <= MISSING_ENTRIES_MAX)
+        let is_caught_up = |id: &u64| {
+            let matched_entries = matched
+                .get(id)
+                .and_then(Option::as_ref)
+                .map(|matched_entries| matched_entries.index);
+            matched_entries.is_some_and(|matched_entries| {
+                last.saturating_sub(matched_entries) <= MISSING_ENTRIES_MAX
+            })
         };
         let answers = |id: &u64| {
             let heard = heard.get(id).and_then(Option::as_ref);
             heard.is_some_and(|heard| heard.elapsed() <= READY_SILENCE_MAX)
         };
         let members = metrics.membership_config.membership().nodes().map(|(id, _)| *id);
-        let ready = members.filter(|id| *id == self.replica.0 || (has_all(id) && answers(id)));
+        let ready = members.filter(|id| *id == self.replica.0 || (is_caught_up(id) && answers(id)));
         ready.map(ReplicaId).collect()
     }
 

@@ -1,4 +1,4 @@
-//! Leader of a group, as an atomic that the hot path can read.
+//! Tracks a group's leader in an atomic, so that the hot path can read it.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -18,10 +18,10 @@ use crate::net::Transports;
 const UNKNOWN: u64 = 0;
 /// The last leader has lost its majority, or is gone, and there is no other.
 const DOWN: u64 = u64::MAX;
-/// A leader without a sign of life for this long counts as lost: its heartbeats are twenty times as frequent, and
-/// followers that miss them elect another sooner, if they can.
+/// A leader that is silent for this long counts as down. Heartbeats are twenty times as frequent, and followers with a
+/// majority elect a new leader sooner.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
-const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The node that leads a group, as far as this replica knows.
 #[derive(Debug)]
@@ -46,8 +46,8 @@ impl Leadership {
         self.leader() == Some(self.here)
     }
 
-    /// Returns where a call has to go if not here.
-    pub(super) fn elsewhere(&self) -> Option<Retry> {
+    /// Returns the retry to answer with, unless this node leads.
+    pub(super) fn retry_unless_leader(&self) -> Option<Retry> {
         match self.leader.load(Ordering::Relaxed) {
             UNKNOWN => Some(Retry::Unavailable { after_ms: NO_LEADER_RETRY_MS }),
             DOWN => Some(Retry::Down),
@@ -69,39 +69,41 @@ pub(super) async fn follow(
     shutdown: &CancellationToken,
 ) {
     let mut metrics: Metrics = raft.server_metrics();
-    let (mut leader, mut heard) = (None, Instant::now());
+    let (mut leader, mut last_contact) = (None, Instant::now());
     loop {
-        let named = {
+        let reported = {
             let now = metrics.borrow_watched();
-            let place = now.current_leader.and_then(|it| now.membership_config.get_node(&it));
-            place.map(|place| NodeId(place.node))
+            let location = now.current_leader.and_then(|it| now.membership_config.get_node(&it));
+            location.map(|location| NodeId(location.node))
         };
         let now = Instant::now();
-        if std::mem::replace(&mut leader, named) != leader {
-            heard = now;
+        if std::mem::replace(&mut leader, reported) != leader {
+            last_contact = now;
         }
-        let sign = leader.and_then(|leader| sign_of_life(raft, others, leader));
-        heard = sign.and_then(|ago| now.checked_sub(ago)).map_or(heard, |sign| heard.max(sign));
-        let stands = stands(leader, now - heard);
-        if stands != leadership.leader.swap(stands, Ordering::Relaxed) {
-            if stands == DOWN {
+        let contact = leader.and_then(|leader| time_since_contact(raft, others, leader));
+        last_contact = contact
+            .and_then(|ago| now.checked_sub(ago))
+            .map_or(last_contact, |contact| last_contact.max(contact));
+        let leader_state = leader_state(leader, now - last_contact);
+        if leader_state != leadership.leader.swap(leader_state, Ordering::Relaxed) {
+            if leader_state == DOWN {
                 tracing::warn!(%shard, "no leader with a majority: nothing can be sold");
             } else {
-                tracing::info!(%shard, leader = stands, "leader changed");
+                tracing::info!(%shard, leader = leader_state, "leader changed");
             }
         }
         tokio::select! {
             biased;
             changed = metrics.changed() => if changed.is_err() { break },
             () = shutdown.cancelled() => break,
-            () = tokio::time::sleep(LOOK_INTERVAL), if leader.is_some() => {}
+            () = tokio::time::sleep(POLL_INTERVAL), if leader.is_some() => {}
         }
     }
     leadership.leader.store(UNKNOWN, Ordering::Relaxed);
 }
 
-/// Returns the state of a leader that has shown no sign of life for so long.
-fn stands(leader: Option<NodeId>, silent: Duration) -> u64 {
+/// Returns the value for [`Leadership`], given how long the leader has been silent.
+fn leader_state(leader: Option<NodeId>, silent: Duration) -> u64 {
     match leader {
         None => UNKNOWN,
         Some(_) if silent > SILENCE_MAX => DOWN,
@@ -109,9 +111,9 @@ fn stands(leader: Option<NodeId>, silent: Duration) -> u64 {
     }
 }
 
-/// Returns how long ago a leader showed that it can lead: here when a majority answered it, elsewhere by its
-/// connection. `None`: it does not.
-fn sign_of_life(raft: &Raft, others: &Transports, leader: NodeId) -> Option<Duration> {
+/// Returns the time since the leader last proved alive: by a majority's acknowledgement if it is this node, otherwise
+/// by an open connection. `None` if there is no proof.
+fn time_since_contact(raft: &Raft, others: &Transports, leader: NodeId) -> Option<Duration> {
     if let Some(other) = others.get(leader) {
         return other.is_up().then_some(Duration::ZERO);
     }
@@ -128,11 +130,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_leader_that_is_silent_for_long_leads_nobody() {
+    fn long_silent_leader_counts_as_down() {
         let moment = Duration::from_millis(1);
         let leader = Some(NodeId(3));
-        assert_eq!(stands(leader, SILENCE_MAX), 3);
-        assert_eq!(stands(leader, SILENCE_MAX + moment), DOWN);
-        assert_eq!(stands(None, SILENCE_MAX + moment), UNKNOWN, "an election is under way");
+        assert_eq!(leader_state(leader, SILENCE_MAX), 3);
+        assert_eq!(leader_state(leader, SILENCE_MAX + moment), DOWN);
+        assert_eq!(leader_state(None, SILENCE_MAX + moment), UNKNOWN, "an election is under way");
     }
 }

@@ -5,14 +5,14 @@
 //!
 //! ```text
 //!   propose ──> queue ──> proposer.rs ──> one entry ──> Raft ──> answers, fanned out
-//!   query   ──> queue ──> reads.rs ──> one read-index round ──> state      followers too: current.rs
-//!   aside.rs: what is about an event on disk waits there until the event is in memory
+//!   query   ──> queue ──> reads.rs ──> one read-index round ──> state      followers too: staleness.rs
+//!   cold_queue.rs: calls about an event on disk wait there until it is loaded
 //!   sweeper.rs: proposes what is due on leaders       feed.rs: changes after a revision
 //! ```
 //!
 //! Invariants:
 //! - Nothing here waits on a full queue: past the bound the answer is `Overloaded`, at once.
-//! - A crowd on one event does not keep the calls of others out (`queue.rs`).
+//! - Load on one event can't starve the calls for other events (`queue.rs`).
 //! - Every call gets exactly one answer.
 //! - A command that was handed to Raft and got no answer is *unknown*, never *unavailable*.
 
@@ -47,7 +47,7 @@ pub(crate) use call::{
     Answer, AnswerTo, Answers, Body, Call, Connection, Position, Retry, Trace, connection,
 };
 pub(crate) use consumers::ConsumerLag;
-pub(crate) use current::Fresh;
+pub(crate) use current::Consistency;
 pub(crate) use feed::{Batch as FeedBatch, Feed};
 pub(crate) use followers::Follower;
 pub(crate) use query::{Found, Query};
@@ -56,21 +56,21 @@ pub(crate) use sweeper::Sweeper;
 use crate::clock::Clock;
 use crate::metrics::GroupMetrics;
 use crate::net::Transports;
-use aside::{Aside, aside};
-use current::Current;
+use aside::{ColdQueue, cold_queue};
+use current::Staleness;
 use leadership::Leadership;
 use rowlock_types::Command;
 
-/// Commands of one group that wait to be proposed.
+/// Capacity of a group's command queue.
 const QUEUE_MAX: usize = 16_384;
-/// Queries of one group that wait for a round.
+/// Capacity of a group's query queue.
 const QUERIES_MAX: usize = 16_384;
 /// Pause before a client tries again at a full queue.
 const OVERLOADED_RETRY_MS: u32 = 20;
 /// Pause before a client tries again if no leader is known: an election takes about a second.
 pub(crate) const NO_LEADER_RETRY_MS: u32 = 50;
 
-/// Parts of a group.
+/// Everything that is needed to start a [`Group`].
 pub(crate) struct Parts {
     pub(crate) shard: ShardId,
     pub(crate) here: NodeId,
@@ -89,12 +89,12 @@ pub(crate) struct Group {
     replica: ReplicaId,
     raft: Raft,
     state: StateHandle,
-    aside: Aside<Query>,
+    cold_queue: ColdQueue<Query>,
     leadership: Arc<Leadership>,
     commands: queue::Sender<Command>,
     queries: queue::Sender<Query>,
-    current: Arc<Current>,
-    /// True if this replica was a member, and is none any more: it gets no new entries.
+    staleness: Arc<Staleness>,
+    /// True if this replica was removed from the group, and so gets no new entries.
     has_left: AtomicBool,
     /// Number of open feeds.
     watchers: AtomicU32,
@@ -111,26 +111,26 @@ impl Group {
         let Parts { shard, here, replica, raft, others, state, clock, metrics } = parts;
         let mut tasks = JoinSet::new();
         let leadership = Arc::new(Leadership::new(here));
-        let (current, asks) = (Arc::new(Current::default()), Arc::clone(&others));
+        let (staleness, transports) = (Arc::new(Staleness::default()), Arc::clone(&others));
         let following = (Arc::clone(&leadership), raft.clone(), shutdown.clone());
         let panics = metrics.panics.clone();
         tasks.spawn(on_this_machine(async move {
             let (leadership, raft, shutdown) = &following;
             let follow = || leadership::follow(leadership, raft, shard, &others, shutdown);
-            while panics.interrupt("leadership", follow()).await {}
+            while panics.catch("leadership", follow()).await {}
         }));
-        let (commands, waiting) = queue::queue(QUEUE_MAX, proposer::about);
-        let (later, fetcher) = aside(&state, QUEUE_MAX, proposer::about, &metrics.retries);
+        let (commands, waiting) = queue::queue(QUEUE_MAX, proposer::subject_of);
+        let (cold, loader) = cold_queue(&state, QUEUE_MAX, proposer::subject_of, &metrics.retries);
         let (again, retries) = (commands.clone(), metrics.retries.clone());
         let propose = move |call| {
             if let Err(retry) = again.put(call) {
                 retries.count(retry, 1);
             }
         };
-        tasks.spawn(on_this_machine(fetcher.run(shutdown.clone(), propose)));
+        tasks.spawn(on_this_machine(loader.run(shutdown.clone(), propose)));
         let proposer = proposer::Proposer {
             raft: raft.clone(),
-            aside: later,
+            cold_queue: cold,
             shard,
             leadership: Arc::clone(&leadership),
             clock,
@@ -138,19 +138,20 @@ impl Group {
         };
         tasks.spawn(on_this_machine(proposer.run(waiting, shutdown.clone())));
         let (queries, asked) = queue::queue(QUERIES_MAX, Query::subject);
-        let (later, fetcher) = aside(&state, QUERIES_MAX, Query::subject, &metrics.query_retries);
-        let (from, as_of) = (state.clone(), Arc::clone(&current));
+        let (cold, loader) =
+            cold_queue(&state, QUERIES_MAX, Query::subject, &metrics.query_retries);
+        let (from, as_of) = (state.clone(), Arc::clone(&staleness));
         let answer = move |call| reads::answer(&from, shard, &as_of, call);
-        tasks.spawn(on_this_machine(fetcher.run(shutdown.clone(), answer)));
+        tasks.spawn(on_this_machine(loader.run(shutdown.clone(), answer)));
         let reader = reads::Reader {
             raft: raft.clone(),
             state: state.clone(),
-            aside: later.clone(),
+            cold_queue: cold.clone(),
             shard,
             leadership: Arc::clone(&leadership),
             replica,
-            others: asks,
-            current: Arc::clone(&current),
+            others: transports,
+            staleness: Arc::clone(&staleness),
             metrics: metrics.clone(),
         };
         tasks.spawn(on_this_machine(reader.run(asked, shutdown.clone())));
@@ -159,11 +160,11 @@ impl Group {
             replica,
             raft,
             state,
-            aside: later,
+            cold_queue: cold,
             leadership,
             commands,
             queries,
-            current,
+            staleness,
             has_left: AtomicBool::new(false),
             watchers: AtomicU32::new(0),
             metrics,
@@ -188,13 +189,14 @@ impl Group {
         &self.state
     }
 
-    /// Returns the incarnation of the store that `node` became a member with. `None`: it is no member, as far as is
-    /// known here.
+    /// Returns the store incarnation that the membership records for `node`, or `None` if it is not a known member.
     pub(crate) fn incarnation_of(&self, node: NodeId) -> Option<Incarnation> {
         let watch = self.raft.server_metrics();
         let metrics = watch.borrow_watched();
         let mut members = metrics.membership_config.membership().nodes();
-        members.find(|(_, place)| place.node == node.0).map(|(_, place)| place.incarnation)
+        members
+            .find(|(_, location)| location.node == node.0)
+            .map(|(_, location)| location.incarnation)
     }
 
     /// Returns the nodes of all voters, as far as is known here.
@@ -202,17 +204,17 @@ impl Group {
         members::nodes(&self.raft)
     }
 
-    /// The node that a member lives on. `None`: it is no member, as far as is known here.
+    /// Returns the node of a replica, or `None` if it is not a known member.
     pub(crate) fn node_of(&self, replica: ReplicaId) -> Option<NodeId> {
         members::node_of(&self.raft, replica)
     }
 
-    /// The member with a vote that lives on a node.
+    /// Returns the voter on a node.
     pub(crate) fn voter_on(&self, node: NodeId) -> Option<ReplicaId> {
         members::voter_on(&self.raft, node)
     }
 
-    /// Returns true if this replica is no member any more. It stays for a while, but must not serve anybody.
+    /// Returns true if this replica was removed from the group. It stays open for a while, but must not serve clients.
     pub(crate) fn has_left(&self) -> bool {
         self.has_left.load(Ordering::Relaxed)
     }
@@ -221,7 +223,7 @@ impl Group {
         self.has_left.store(has_left, Ordering::Relaxed);
     }
 
-    /// Cancelled when the group ends, before the node or with it.
+    /// Returns a token that is cancelled when the group or the node stops.
     pub(crate) fn shutdown(&self) -> &CancellationToken {
         &self.shutdown
     }
@@ -252,14 +254,14 @@ impl Group {
         next(metrics.last_log_index).saturating_sub(next(purged))
     }
 
-    /// Commands that wait.
+    /// Returns the number of queued commands.
     pub(crate) fn queue_len(&self) -> usize {
         self.commands.len()
     }
 
     /// Queues a command. Never waits.
     pub(crate) fn propose(&self, call: Call<Command>) {
-        if let Some(retry) = self.leadership.elsewhere() {
+        if let Some(retry) = self.leadership.retry_unless_leader() {
             self.metrics.retries.count(retry, 1);
             return call.retry(retry);
         }
@@ -279,15 +281,15 @@ impl Group {
     }
 
     /// Queues a query, or answers it at once if this replica is current enough. Never waits.
-    pub(crate) fn query(&self, call: Call<Query>, fresh: Fresh) {
-        // A replica that has applied nothing, and may have lost its disk, can't say that something is not there.
-        if fresh.allows(self.current.age()) && self.state.applied_index().is_some() {
+    pub(crate) fn query(&self, call: Call<Query>, consistency: Consistency) {
+        // A replica that has applied nothing may have lost its disk, so it must not answer "not found".
+        if consistency.allows(self.staleness.age()) && self.state.applied_index().is_some() {
             self.metrics.queries.inc();
-            let Self { state, shard, aside, current, .. } = self;
-            return reads::answer_all(state, *shard, aside, current, &mut vec![call]);
+            let Self { state, shard, cold_queue, staleness, .. } = self;
+            return reads::answer_all(state, *shard, cold_queue, staleness, &mut vec![call]);
         }
-        if fresh == Fresh::Leader
-            && let Some(retry) = self.leadership.elsewhere()
+        if consistency == Consistency::Leader
+            && let Some(retry) = self.leadership.retry_unless_leader()
         {
             self.metrics.query_retries.count(retry, 1);
             return call.retry(retry);
@@ -321,8 +323,8 @@ impl Groups {
         self.read().values().cloned().collect::<Vec<_>>().into_iter()
     }
 
-    /// Returns the nodes of each shard in which `here` has a vote, without duplicates.
-    pub(crate) fn companies(&self, here: NodeId) -> BTreeSet<BTreeSet<NodeId>> {
+    /// Returns the distinct sets of voter nodes of the shards in which `here` votes.
+    pub(crate) fn voter_sets(&self, here: NodeId) -> BTreeSet<BTreeSet<NodeId>> {
         self.iter().map(|group| group.nodes()).filter(|nodes| nodes.contains(&here)).collect()
     }
 

@@ -1,4 +1,4 @@
-//! Takes whatever commands wait, makes one log entry of them, and fans the answers out.
+//! Batches the queued commands into one log entry, proposes it, and sends each caller its answer.
 //!
 //! One entry is in flight at a time: while it is replicated and synced, the next batch forms. The cost of consensus is
 //! paid per entry, so load makes bigger batches instead of queues. With two entries in flight, each would get half of
@@ -16,26 +16,26 @@ use rowlock_types::{Batch, Command, Subject};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::aside::Aside;
+use super::aside::ColdQueue;
 use super::leadership::Leadership;
 use super::queue::Receiver;
 use super::{Answer, AnswerTo, Body, Call, NO_LEADER_RETRY_MS, Position, Retry, Trace, members};
 use crate::clock::Clock;
 use crate::metrics::GroupMetrics;
 
-/// Commands of one entry.
+/// Maximum number of commands in one entry.
 const BATCH_COMMANDS_MAX: usize = 2048;
 /// Most bytes of one entry, counted by the messages that its commands came in. A single command may exceed it. An
 /// entry that is too large for a message to a follower would never be replicated, nor anything after it.
 const BATCH_BYTES_MAX: usize = 4 << 20;
 /// Times that the proposer yields before a batch closes, so that clients that are ready can add to it.
 const YIELDS: u32 = 2;
-/// An entry costs as much as some thirty commands. So callers that were just answered get this long to
-/// ask again, before the next entry is made without them.
+/// An entry costs as much as some thirty commands. So the next batch waits this long for the callers that were just
+/// answered to send again.
 const GATHER_MAX: Duration = Duration::from_millis(1);
-/// With this many commands an entry is worth its cost, and does not wait for more.
+/// A batch of this many commands does not wait for more.
 const GATHERED_ENOUGH: usize = 32;
-/// Fewer callers than this are not waited for.
+/// A batch does not wait if the last one had fewer callers than this.
 const GATHERED_MIN: usize = 4;
 /// A leader that was just elected, or lost touch with its followers for a moment, refuses writes. The proposer tries
 /// again for this long, since no other node leads.
@@ -50,7 +50,7 @@ const CLOCK_RETRY_MS: u32 = 200;
 pub(super) struct Proposer {
     pub(super) raft: Raft,
     /// Queue for commands about events on disk, which come back when their event is in memory.
-    pub(super) aside: Aside<Command>,
+    pub(super) cold_queue: ColdQueue<Command>,
     pub(super) shard: ShardId,
     pub(super) leadership: Arc<Leadership>,
     pub(super) clock: Arc<Clock>,
@@ -59,7 +59,7 @@ pub(super) struct Proposer {
 
 type Calls = VecDeque<Call<Command>>;
 
-/// Waits a moment until most of `callers` have asked again.
+/// Waits briefly until most of the last batch's `callers` have sent another command.
 async fn gather(queue: &mut Receiver<Command>, fresh: &mut Vec<Call<Command>>, callers: usize) {
     let enough = (callers - callers / 10).min(GATHERED_ENOUGH);
     if enough < GATHERED_MIN {
@@ -75,8 +75,8 @@ async fn gather(queue: &mut Receiver<Command>, fresh: &mut Vec<Call<Command>>, c
     }
 }
 
-/// The event that a command is about, or belongs to.
-pub(super) fn about(command: &Command) -> Option<Subject> {
+/// Returns the event that a command concerns.
+pub(super) fn subject_of(command: &Command) -> Option<Subject> {
     command.kind.subject()
 }
 
@@ -84,7 +84,7 @@ impl Proposer {
     /// Runs until `shutdown` and the queue is empty.
     pub(super) async fn run(self, mut queue: Receiver<Command>, shutdown: CancellationToken) {
         let panics = &self.metrics.panics;
-        while panics.interrupt("proposer", self.work(&mut queue, &shutdown)).await {}
+        while panics.catch("proposer", self.work(&mut queue, &shutdown)).await {}
     }
 
     async fn work(&self, queue: &mut Receiver<Command>, shutdown: &CancellationToken) {
@@ -112,7 +112,7 @@ impl Proposer {
             }
             let room = BATCH_COMMANDS_MAX.saturating_sub(fresh.len() + waiting.len());
             queue.take_ready(&mut fresh, room);
-            self.aside.take(&mut fresh);
+            self.cold_queue.divert(&mut fresh);
             waiting.extend(fresh.drain(..));
             let asked = waiting.len();
             self.round(&mut waiting).await;
@@ -127,11 +127,11 @@ impl Proposer {
         let began = Instant::now();
         loop {
             let now = Instant::now();
-            self.drop_late(&mut entry, now);
+            self.drop_expired(&mut entry, now);
             if entry.callers.is_empty() {
                 return;
             }
-            if let Some(retry) = self.leadership.elsewhere() {
+            if let Some(retry) = self.leadership.retry_unless_leader() {
                 return self.retry_all(entry, retry);
             }
             let Some(stamp_ms) = self.clock.stamp_ms(self.clock.now(), &nodes) else {
@@ -171,7 +171,7 @@ impl Proposer {
         match tokio::time::timeout(ENTRY_WAIT_MAX, write).await {
             Ok(Ok(written)) => Proposed::Answers(written.data),
             Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward)))) => {
-                let leader = forward.leader_node.map(|place| NodeId(place.node));
+                let leader = forward.leader_node.map(|location| NodeId(location.node));
                 match (forward.reason, leader) {
                     (
                         ForwardReason::NotLeader | ForwardReason::LeadershipTransfer,
@@ -201,12 +201,13 @@ impl Proposer {
     }
 
     /// Removes calls that are past their deadline, and answers that they were not proposed.
-    fn drop_late(&self, entry: &mut Entry, now: Instant) {
+    fn drop_expired(&self, entry: &mut Entry, now: Instant) {
         if entry.callers.iter().all(|caller| caller.deadline > now) {
             return;
         }
-        let late: Vec<bool> = entry.callers.iter().map(|caller| caller.deadline <= now).collect();
-        let mut flags = late.iter();
+        let expired: Vec<bool> =
+            entry.callers.iter().map(|caller| caller.deadline <= now).collect();
+        let mut flags = expired.iter();
         entry.batch.commands.retain(|_| flags.next() == Some(&false));
         let retry = Retry::Unavailable { after_ms: NO_LEADER_RETRY_MS };
         for caller in entry.callers.extract_if(.., |caller| caller.deadline <= now) {
@@ -229,7 +230,7 @@ impl Proposer {
         let mut refused = 0;
         let total = callers.len() as u64;
         for ((caller, applied), offset) in callers.into_iter().zip(answers.answers).zip(0_u32..) {
-            let (queued_us, applied_us) = caller.took(proposed);
+            let (queued_us, applied_us) = caller.timings_us(proposed);
             let at = Position {
                 shard: self.shard,
                 term,
@@ -272,7 +273,7 @@ struct Caller {
 
 impl Caller {
     /// Returns the microseconds until the command was proposed, and from then until now. Both are 0 without a trace.
-    fn took(&self, proposed: Instant) -> (u64, u64) {
+    fn timings_us(&self, proposed: Instant) -> (u64, u64) {
         let us = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         match &self.trace {
             None => (0, 0),
@@ -330,17 +331,17 @@ mod tests {
         let (since, kind) = (Instant::now(), CommandKind::Checksum { nonce: 0 });
         let body = Command { principal: SYSTEM, by: None, key: RequestKey(0), kind };
         let answer_to = AnswerTo::Nobody;
-        let fetched = false;
-        Call { id: 0, bytes, body, since, deadline: since, fetched, answer_to, trace: None }
+        let event_loaded = false;
+        Call { id: 0, bytes, body, since, deadline: since, event_loaded, answer_to, trace: None }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_entry_waits_a_moment_for_those_who_were_just_answered() {
-        // Callers of the last entry, and those of them that wait already and that ask again at once.
+    async fn batch_waits_briefly_for_the_previous_callers() {
+        // Each case: callers of the last entry, calls already queued, calls that arrive at once, expected batch size.
         for (callers, waiting, soon, gathered) in
             [(20, 5, 13, 18), (20, 5, 0, 5), (200, 31, 169, 200), (3, 1, 2, 1)]
         {
-            let (sender, mut receiver) = queue(BATCH_COMMANDS_MAX, about);
+            let (sender, mut receiver) = queue(BATCH_COMMANDS_MAX, subject_of);
             let ask = |to: &Sender<Command>, count: usize| {
                 (0..count).for_each(|_| to.put(call(0)).expect("there is room"));
             };
@@ -354,7 +355,7 @@ mod tests {
             assert_eq!(fresh.len(), gathered, "of {callers}");
             assert!(began.elapsed() <= 2 * GATHER_MAX, "timers have steps of a millisecond");
         }
-        let (sender, mut receiver) = queue(BATCH_COMMANDS_MAX, about);
+        let (sender, mut receiver) = queue(BATCH_COMMANDS_MAX, subject_of);
         drop(sender);
         let mut fresh = vec![call(0)];
         gather(&mut receiver, &mut fresh, 20).await;
@@ -362,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_share_an_entry_as_far_as_it_can_be_replicated() {
+    fn batches_are_split_at_the_size_limit() {
         let entries = |bytes: &[usize]| {
             let mut waiting: Calls = bytes.iter().map(|&bytes| call(bytes)).collect();
             let mut sizes = Vec::new();
@@ -372,7 +373,7 @@ mod tests {
             sizes
         };
         assert_eq!(entries(&[100; BATCH_COMMANDS_MAX]), [BATCH_COMMANDS_MAX]);
-        // A thousand scans of each of many doors, which were without a network until now.
+        // Large commands, such as the offline scans that many doors upload when their network returns.
         assert_eq!(entries(&[BATCH_BYTES_MAX / 10; 25]), [10, 10, 5]);
         assert_eq!(entries(&[100, 2 * BATCH_BYTES_MAX, 100]), [1, 1, 1]);
     }

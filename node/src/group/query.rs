@@ -21,7 +21,7 @@ use rowlock_types::{
     Subject, TermsView, User, UserListView, Venue,
 };
 
-/// A question about the state of one shard.
+/// A query of one shard's state.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Query {
     Event(EventId),
@@ -60,9 +60,9 @@ pub(crate) enum Query {
         after: Option<OrganisationId>,
         limit: usize,
     },
-    /// Of a user.
+    /// Organisations of a user.
     Memberships(UserId),
-    /// Of a booking.
+    /// Receipts and credit notes of a booking.
     Papers(BookingId),
     PaperNumbers {
         seller: OrganisationId,
@@ -202,7 +202,7 @@ pub(crate) enum Found {
     Memberships(Vec<OrganisationId>),
     Papers(Vec<Paper>),
     Risk(Box<RiskView>),
-    /// By their places.
+    /// Each number with the position of its receipt in the booking.
     PaperNumbers(Vec<(u32, RunningNumber)>),
     Tills(Vec<(UserId, [u8; 3], Till)>),
     Shifts(Vec<(RequestKey, Shift)>),
@@ -233,7 +233,7 @@ impl Query {
                 [booking, ..] => Some(Subject::Booking(booking.locator())),
                 [] => None,
             },
-            // The data that they read is in memory, also of an event whose seats are on disk.
+            // These read only data that stays in memory when an event's seats are evicted.
             Self::Event(event)
             | Self::Takings(event)
             | Self::Queue(event)
@@ -263,7 +263,7 @@ impl Query {
         }
     }
 
-    /// Returns the result from the state, or the error code for what is not there.
+    /// Runs the query. Returns a not-found code if the object does not exist.
     pub(super) fn find(self, state: &State) -> Result<Found, ErrorCode> {
         match self {
             Self::Event(id) => {

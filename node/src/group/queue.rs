@@ -1,13 +1,13 @@
-//! The calls of one group that wait, and how many of them may be about one event.
+//! A group's bounded queue of calls, shared fairly between events.
 //!
-//! All events of a shard share one queue, first in, first out. A crowd on one of them must not keep the others out, so
-//! no event may have more calls in the queue than there are free places:
+//! All events of a shard share one FIFO queue. Load on one event must not starve the others, so no event may have more
+//! calls queued than the queue has free capacity:
 //!
 //! - one event alone gets half of the queue, two get a third each, and so on;
-//! - an event without calls in the queue finds a place, however many crowds there are.
+//! - an event without queued calls is admitted as long as the queue is not full.
 //!
-//! Holds name their event, but payments only their booking, which only the state can trace to its event. So the two
-//! are counted apart, and payments go on while a crowd wants seats.
+//! Holds name their event, but payments name only their booking, and only the state can map that to an event id. So the
+//! two are counted separately, and payments continue during a rush for seats.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -27,7 +27,7 @@ enum Share {
     /// Slot and number of the event that the bookings belong to.
     Bookings(u16, u32),
     /// Calls about no event.
-    Rest,
+    Other,
 }
 
 impl From<Option<Subject>> for Share {
@@ -37,15 +37,15 @@ impl From<Option<Subject>> for Share {
             Some(Subject::Booking(booking)) => {
                 Self::Bookings(booking.slot().number(), booking.event_no())
             }
-            None => Self::Rest,
+            None => Self::Other,
         }
     }
 }
 
 /// Function that returns the subject of a call.
-pub(super) type About<T> = fn(&T) -> Option<Subject>;
+pub(super) type SubjectOf<T> = fn(&T) -> Option<Subject>;
 
-/// Waiting calls by share; never 0.
+/// Number of queued calls by share. Entries of 0 are removed.
 #[derive(Debug, Default)]
 struct Shares(Mutex<HashMap<Share, usize>>);
 
@@ -54,17 +54,17 @@ impl Shares {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Counts a call. Returns false if its share has more calls than there are places left.
-    fn enter(&self, share: Share, places: usize) -> bool {
+    /// Counts a call. Returns false if its share already has more calls than the remaining capacity.
+    fn try_admit(&self, share: Share, capacity: usize) -> bool {
         let mut waiting = self.lock();
         let count = waiting.entry(share).or_default();
         // A share without calls is never refused, so that no 0 stays behind.
-        let may = *count <= places;
-        *count += usize::from(may);
-        may
+        let admitted = *count <= capacity;
+        *count += usize::from(admitted);
+        admitted
     }
 
-    fn leave(&self, shares: impl Iterator<Item = Share>) {
+    fn release(&self, shares: impl Iterator<Item = Share>) {
         let mut waiting = self.lock();
         for share in shares {
             if let Entry::Occupied(mut count) = waiting.entry(share) {
@@ -82,12 +82,16 @@ impl Shares {
 pub(super) struct Sender<T> {
     calls: mpsc::Sender<Call<T>>,
     shares: Arc<Shares>,
-    about: About<T>,
+    subject_of: SubjectOf<T>,
 }
 
 impl<T> Clone for Sender<T> {
     fn clone(&self) -> Self {
-        Self { calls: self.calls.clone(), shares: Arc::clone(&self.shares), about: self.about }
+        Self {
+            calls: self.calls.clone(),
+            shares: Arc::clone(&self.shares),
+            subject_of: self.subject_of,
+        }
     }
 }
 
@@ -96,27 +100,27 @@ impl<T> Clone for Sender<T> {
 pub(super) struct Receiver<T> {
     calls: mpsc::Receiver<Call<T>>,
     shares: Arc<Shares>,
-    about: About<T>,
+    subject_of: SubjectOf<T>,
 }
 
-/// Makes a queue for `places` calls.
-pub(super) fn queue<T>(places: usize, about: About<T>) -> (Sender<T>, Receiver<T>) {
-    let (sender, receiver) = mpsc::channel(places);
+/// Creates a queue for `capacity` calls.
+pub(super) fn queue<T>(capacity: usize, subject_of: SubjectOf<T>) -> (Sender<T>, Receiver<T>) {
+    let (sender, receiver) = mpsc::channel(capacity);
     let shares = Arc::new(Shares::default());
     (
-        Sender { calls: sender, shares: Arc::clone(&shares), about },
-        Receiver { calls: receiver, shares, about },
+        Sender { calls: sender, shares: Arc::clone(&shares), subject_of },
+        Receiver { calls: receiver, shares, subject_of },
     )
 }
 
 impl<T> Sender<T> {
-    /// Queues a call. Never waits. If there is no place, the returned retry is also the answer to the call.
+    /// Queues a call without waiting. If it is not admitted, answers it with a retry, and returns that retry too.
     pub(super) fn put(&self, call: Call<T>) -> Result<(), Retry> {
-        let share = (self.about)(&call.body).into();
+        let share = (self.subject_of)(&call.body).into();
         let retry = match self.calls.try_reserve() {
-            // The place that was reserved no longer counts in `capacity`.
-            Ok(place) if self.shares.enter(share, self.calls.capacity()) => {
-                place.send(call);
+            // `capacity()` already excludes the reserved permit.
+            Ok(permit) if self.shares.try_admit(share, self.calls.capacity()) => {
+                permit.send(call);
                 return Ok(());
             }
             Ok(_) | Err(TrySendError::Full(())) => {
@@ -128,7 +132,7 @@ impl<T> Sender<T> {
         Err(retry)
     }
 
-    /// Calls that wait.
+    /// Returns the number of queued calls.
     pub(super) fn len(&self) -> usize {
         self.calls.max_capacity() - self.calls.capacity()
     }
@@ -140,7 +144,7 @@ impl<T> Receiver<T> {
     pub(super) async fn take(&mut self, into: &mut Vec<Call<T>>, max: usize) -> usize {
         let before = into.len();
         let count = self.calls.recv_many(into, max).await;
-        self.left(&into[before..]);
+        self.release_shares(&into[before..]);
         count
     }
 
@@ -152,16 +156,16 @@ impl<T> Receiver<T> {
         {
             into.push(call);
         }
-        self.left(&into[before..]);
+        self.release_shares(&into[before..]);
     }
 
-    fn left(&self, taken: &[Call<T>]) {
+    fn release_shares(&self, taken: &[Call<T>]) {
         if !taken.is_empty() {
-            self.shares.leave(taken.iter().map(|call| (self.about)(&call.body).into()));
+            self.shares.release(taken.iter().map(|call| (self.subject_of)(&call.body).into()));
         }
     }
 
-    /// Calls that wait.
+    /// Returns the number of queued calls.
     pub(super) fn len(&self) -> usize {
         self.calls.len()
     }
@@ -183,60 +187,62 @@ mod tests {
     use super::*;
     use crate::group::AnswerTo;
 
-    const PLACES: usize = 12;
+    const CAPACITY: usize = 12;
     const CROWDED: Subject = Subject::Event(EventId(1));
 
-    fn call(about: Option<Subject>) -> Call<Option<Subject>> {
+    fn call(subject_of: Option<Subject>) -> Call<Option<Subject>> {
         let since = Instant::now();
         let answer_to = AnswerTo::Nobody;
-        let fetched = false;
+        let event_loaded = false;
         Call {
             id: 0,
             bytes: 0,
-            body: about,
+            body: subject_of,
             since,
             deadline: since,
-            fetched,
+            event_loaded,
             answer_to,
             trace: None,
         }
     }
 
     /// Returns the number of calls that get in before the first is refused.
-    fn crowd(sender: &Sender<Option<Subject>>, about: Option<Subject>) -> usize {
-        let count = (0..=PLACES).take_while(|_| sender.put(call(about)).is_ok()).count();
-        let refused = sender.put(call(about));
+    fn fill(sender: &Sender<Option<Subject>>, subject_of: Option<Subject>) -> usize {
+        let count = (0..=CAPACITY).take_while(|_| sender.put(call(subject_of)).is_ok()).count();
+        let refused = sender.put(call(subject_of));
         assert_eq!(refused, Err(Retry::Overloaded { after_ms: OVERLOADED_RETRY_MS }));
         count
     }
 
     #[test]
-    fn a_crowd_on_one_event_leaves_places_for_the_others() {
-        let (sender, mut receiver) = queue(PLACES, |about: &Option<Subject>| *about);
-        assert_eq!(crowd(&sender, Some(CROWDED)), 6, "half of the queue");
-        assert_eq!(crowd(&sender, Some(Subject::Event(EventId(2)))), 3, "half of what is left");
-        sender.put(call(Some(Subject::Event(EventId(3))))).expect("a place for who has none");
-        sender.put(call(None)).expect("and for what is about no event");
+    fn one_event_cannot_fill_the_queue() {
+        let (sender, mut receiver) = queue(CAPACITY, |subject: &Option<Subject>| *subject);
+        assert_eq!(fill(&sender, Some(CROWDED)), 6, "half of the queue");
+        assert_eq!(fill(&sender, Some(Subject::Event(EventId(2)))), 3, "half of what is left");
+        sender
+            .put(call(Some(Subject::Event(EventId(3)))))
+            .expect("an event without queued calls is admitted");
+        sender.put(call(None)).expect("a call without an event is admitted");
         assert_eq!(sender.len(), 11);
 
         // First in, first out; the crowd gets in again as its calls are taken.
         let mut taken = Vec::new();
         receiver.take_ready(&mut taken, 5);
         assert!(taken.iter().all(|call| call.body == Some(CROWDED)));
-        assert_eq!(crowd(&sender, Some(CROWDED)), 3);
-        receiver.take_ready(&mut taken, PLACES);
+        assert_eq!(fill(&sender, Some(CROWDED)), 3);
+        receiver.take_ready(&mut taken, CAPACITY);
         assert_eq!((taken.len(), sender.len()), (14, 0));
-        assert!(sender.shares.lock().is_empty(), "nothing is kept of events that wait no more");
+        assert!(sender.shares.lock().is_empty(), "empty shares are removed");
     }
 
     #[test]
-    fn a_closed_queue_says_so() {
-        let (sender, mut receiver) = queue(PLACES, |about: &Option<Subject>| *about);
+    fn closed_queue_refuses_new_calls_and_keeps_queued_ones() {
+        let (sender, mut receiver) = queue(CAPACITY, |subject: &Option<Subject>| *subject);
         sender.put(call(None)).expect("there is room");
         receiver.close();
         assert!(matches!(sender.put(call(None)), Err(Retry::Unavailable { .. })));
         let mut taken = Vec::new();
-        receiver.take_ready(&mut taken, PLACES);
-        assert_eq!(taken.len(), 1, "what was let in is still worked on");
+        receiver.take_ready(&mut taken, CAPACITY);
+        assert_eq!(taken.len(), 1, "queued calls are still delivered");
     }
 }

@@ -1,8 +1,8 @@
-//! Answers queries: one read-index round for all that wait.
+//! Answers queries, with one read-index round for all queued ones.
 //!
 //! P9: a round begins after its queries came in. It ends when a majority has confirmed the leader, and this replica
 //! has applied everything that was committed at its beginning. Leases are not used: a restart forgets them. A follower
-//! asks the leader for the commit index, and answers as currently as the leader does.
+//! asks the leader for the commit index, so its answers are as up to date as the leader's.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,15 +20,15 @@ use rowlock_types::Refusal;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::aside::Aside;
-use super::current::Current;
+use super::aside::ColdQueue;
+use super::current::Staleness;
 use super::leadership::Leadership;
 use super::queue::Receiver;
 use super::{Answer, Body, Call, Found, NO_LEADER_RETRY_MS, Position, Query, Retry};
 use crate::metrics::GroupMetrics;
 use crate::net::{Transports, read_index as read_index_of};
 
-/// Queries of one round.
+/// Maximum number of queries in one round.
 const ROUND_QUERIES_MAX: usize = 1024;
 /// A leader that hears nothing from its followers for this long does not know whether it leads.
 const ROUND_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -37,12 +37,12 @@ const ROUND_WAIT_MAX: Duration = Duration::from_secs(1);
 pub(super) struct Reader {
     pub(super) raft: Raft,
     pub(super) state: StateHandle,
-    pub(super) aside: Aside<Query>,
+    pub(super) cold_queue: ColdQueue<Query>,
     pub(super) shard: ShardId,
     pub(super) leadership: Arc<Leadership>,
     pub(super) replica: ReplicaId,
     pub(super) others: Arc<Transports>,
-    pub(super) current: Arc<Current>,
+    pub(super) staleness: Arc<Staleness>,
     pub(super) metrics: GroupMetrics,
 }
 
@@ -50,7 +50,7 @@ impl Reader {
     /// Runs until `shutdown` and the queue is empty.
     pub(super) async fn run(self, mut queue: Receiver<Query>, shutdown: CancellationToken) {
         let panics = &self.metrics.panics;
-        while panics.interrupt("reader", self.work(&mut queue, &shutdown)).await {}
+        while panics.catch("reader", self.work(&mut queue, &shutdown)).await {}
     }
 
     async fn work(&self, queue: &mut Receiver<Query>, shutdown: &CancellationToken) {
@@ -73,10 +73,10 @@ impl Reader {
 
     async fn round(&self, waiting: &mut Vec<Call<Query>>) {
         let now = Instant::now();
-        let late = Retry::Unavailable { after_ms: NO_LEADER_RETRY_MS };
+        let retry = Retry::Unavailable { after_ms: NO_LEADER_RETRY_MS };
         for call in waiting.extract_if(.., |call| call.deadline <= now) {
-            self.metrics.query_retries.count(late, 1);
-            call.retry(late);
+            self.metrics.query_retries.count(retry, 1);
+            call.retry(retry);
         }
         if waiting.is_empty() {
             return;
@@ -84,8 +84,8 @@ impl Reader {
         match self.confirm().await {
             Ok(()) => {
                 self.metrics.queries.inc_by(waiting.len() as u64);
-                self.current.renew(now);
-                answer_all(&self.state, self.shard, &self.aside, &self.current, waiting);
+                self.staleness.renew(now);
+                answer_all(&self.state, self.shard, &self.cold_queue, &self.staleness, waiting);
             }
             Err(retry) => {
                 self.metrics.query_retries.count(retry, waiting.len() as u64);
@@ -98,10 +98,11 @@ impl Reader {
 
     /// Waits until this replica has applied everything that was committed when the call began.
     async fn confirm(&self) -> Result<(), Retry> {
-        match self.leadership.elsewhere() {
+        match self.leadership.retry_unless_leader() {
             None => {}
             Some(Retry::NotLeader { leader }) => {
-                let followed = tokio::time::timeout(ROUND_WAIT_MAX, self.follow(leader)).await;
+                let followed =
+                    tokio::time::timeout(ROUND_WAIT_MAX, self.catch_up_with(leader)).await;
                 return followed.ok().flatten().ok_or(Retry::NotLeader { leader });
             }
             Some(retry) => return Err(retry),
@@ -114,28 +115,28 @@ impl Reader {
         match tokio::time::timeout(ROUND_WAIT_MAX, round).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward)))) => {
-                let leader = forward.leader_node.map(|place| NodeId(place.node));
+                let leader = forward.leader_node.map(|location| NodeId(location.node));
                 Err(leader.map_or(unavailable, |leader| Retry::NotLeader { leader }))
             }
-            // A query decides nothing: it can always be asked again.
+            // A query has no effect, so it is always safe to retry.
             Ok(Err(_)) | Err(_) => Err(unavailable),
         }
     }
 
-    /// Applies everything that the leader has committed. `None`: the leader did not answer.
-    async fn follow(&self, leader: NodeId) -> Option<()> {
-        let (to, place) = {
+    /// Waits until this replica has applied the leader's commit index. Returns `None` if the leader did not answer.
+    async fn catch_up_with(&self, leader: NodeId) -> Option<()> {
+        let (to, location) = {
             let watch = self.raft.server_metrics();
             let metrics = watch.borrow_watched();
             let mut members = metrics.membership_config.membership().nodes();
             members
-                .find(|(_, place)| place.node == leader.0)
-                .map(|(id, place)| (*id, place.clone()))?
+                .find(|(_, location)| location.node == leader.0)
+                .map(|(id, location)| (*id, location.clone()))?
         };
         let (transport, from) = (self.others.get(leader)?, (self.shard, self.replica));
-        let index = read_index_of(&*transport, from, (to, &place), ROUND_WAIT_MAX).await?;
-        let has_it = |progress: &Progress| progress.applied.is_some_and(|it| it.index >= index);
-        self.state.watch().wait_for(has_it).await.ok().map(drop)
+        let index = read_index_of(&*transport, from, (to, &location), ROUND_WAIT_MAX).await?;
+        let is_applied = |progress: &Progress| progress.applied.is_some_and(|it| it.index >= index);
+        self.state.watch().wait_for(is_applied).await.ok().map(drop)
     }
 }
 
@@ -146,13 +147,13 @@ pub(super) async fn read_index(raft: &Raft) -> Option<u64> {
     Some(round.ok()?.ok()?.read_log_id().index())
 }
 
-/// Returns the head of an event's audit chain: not before what this replica had applied when it was asked.
+/// Returns the head of an event's audit chain. It includes at least everything applied before the call.
 fn audit_head(
     handle: &StateHandle,
     event: EventId,
 ) -> Result<(u64, u64, Result<Found, ErrorCode>), residency::Error> {
-    let look = |state: &State| (state.clock_ms(), state.event_number(event));
-    let (clock_ms, no) = handle.read(look)?;
+    let inspect = |state: &State| (state.clock_ms(), state.event_number(event));
+    let (clock_ms, no) = handle.read(inspect)?;
     let found = match (no, handle.audit_head(event)?) {
         (Some((_, no)), Some(head)) => Ok(Found::AuditHead(head, no)),
         _ => Err(ErrorCode::EventNotFound),
@@ -168,20 +169,25 @@ fn audit_head(
 pub(super) fn answer_all(
     handle: &StateHandle,
     shard: ShardId,
-    aside: &Aside<Query>,
-    current: &Current,
+    cold_queue: &ColdQueue<Query>,
+    staleness: &Staleness,
     calls: &mut Vec<Call<Query>>,
 ) {
-    aside.take(calls);
+    cold_queue.divert(calls);
     for call in calls.drain(..) {
-        answer(handle, shard, current, call);
+        answer(handle, shard, staleness, call);
     }
 }
 
 /// Answers one query, even if its event has to be read from disk.
-pub(super) fn answer(handle: &StateHandle, shard: ShardId, current: &Current, call: Call<Query>) {
+pub(super) fn answer(
+    handle: &StateHandle,
+    shard: ShardId,
+    staleness: &Staleness,
+    call: Call<Query>,
+) {
     let Call { id, body: query, answer_to, .. } = call;
-    let age = current.age().map(|age| u32::try_from(age.as_millis()).unwrap_or(u32::MAX));
+    let age = staleness.age().map(|age| u32::try_from(age.as_millis()).unwrap_or(u32::MAX));
     // Taken before the state is read: the answer may be newer than its position says, but never older.
     let index = handle.applied_index().unwrap_or(0);
     let read = match query {
@@ -190,7 +196,7 @@ pub(super) fn answer(handle: &StateHandle, shard: ShardId, current: &Current, ca
             (state.revision(), state.clock_ms(), query.find(state))
         }),
     };
-    // A group that has halted is not coming back by itself, but others may serve the shard.
+    // A halted group does not recover by itself, but other replicas may serve the shard.
     let Ok((revision, log_time_ms, found)) = read else {
         let body = Body::Retry(Retry::Unavailable { after_ms: NO_LEADER_RETRY_MS });
         return answer_to.send(Answer { id, at: None, body });

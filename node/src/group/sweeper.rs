@@ -1,9 +1,9 @@
 //! Proposes commands that are due: they retire expired holds, end sales, refund cancelled events, advance waiting
 //! rooms, free places that were reserved for closed channels, and delete data that is no longer needed.
 //!
-//! No seat and no sale depends on the sweeper: a hold that is due and a sale whose time has come count as ended for
-//! every reader and every command. It only bounds how long the records stay, when watchers hear of it, and when the
-//! buyers of a cancelled event get to see their refund.
+//! Correctness does not depend on the sweeper: every reader and command treats an expired hold, or a sale past its end,
+//! as ended. The sweeper only bounds how long the records stay, and how soon watchers and the buyers of a cancelled
+//! event see the effects.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,12 +54,13 @@ impl Sweeper {
         }
         let nodes = group.nodes();
         let Some(now_ms) = self.clock.stamp_ms(self.clock.now(), &nodes) else { return false };
-        // P5: due by the time that the command will be stamped with.
-        let look = |state: &State| {
+        // P5: "due" is measured by the stamp that the command will get.
+        let inspect = |state: &State| {
             let queues = state.queue_steps_due(now_ms, QUEUES_MAX);
             (state.next_deadline_ms(), state.next_tend_ms(), state.next_collect(), queues)
         };
-        let (deadline_ms, tend_ms, collect, queues) = group.state().read(look).unwrap_or_default();
+        let (deadline_ms, tend_ms, collect, queues) =
+            group.state().read(inspect).unwrap_or_default();
         let is_due = |at_ms: Option<u64>| at_ms.is_some_and(|at_ms| at_ms <= now_ms);
         let mut kinds = Vec::new();
         if is_due(deadline_ms) {
@@ -90,7 +91,7 @@ impl Sweeper {
             body: Command { principal: SYSTEM, by: None, key: RequestKey(0), kind },
             since,
             deadline: since + TIMEOUT,
-            fetched: false,
+            event_loaded: false,
             answer_to: AnswerTo::Nobody,
             trace: None,
         });

@@ -18,14 +18,14 @@ use futures_util::stream::{self, BoxStream, StreamExt as _};
 use openraft::async_runtime::WatchReceiver as _;
 use rowlock_proto::v1::backup_server::Backup;
 use rowlock_proto::{NodeId, ShardId, v1};
-use rowlock_raft_store::snapshot::{self, Moment, SnapshotReader, SnapshotReceiver};
-use rowlock_raft_store::types::{Incarnation, Place};
+use rowlock_raft_store::snapshot::{self, BackupPoint, SnapshotReader, SnapshotReceiver};
+use rowlock_raft_store::types::{Incarnation, ReplicaLocation};
 use tokio::sync::Mutex;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::cluster::blocking;
 use crate::group::{Group, Groups};
-use crate::host::{founders, meet};
+use crate::host::{await_founders, founders};
 use crate::last_backup;
 use crate::meta::CurrentMap;
 use crate::net::Transports;
@@ -97,7 +97,7 @@ impl Backup for Service {
         }
         // Checked again, since receiving the state took a while.
         self.check_unbegun(&group)?;
-        let beginning = blocking(move || receiver.finish_as_beginning(members)).await?;
+        let beginning = blocking(move || receiver.finish_as_bootstrap(members)).await?;
         let (vote, snapshot) = beginning.map_err(|error| damaged(&error))?;
         let installed = group.raft().install_full_snapshot(vote, snapshot).await;
         installed.map_err(|error| Status::internal(error.to_string()))?;
@@ -127,7 +127,7 @@ impl Service {
         let shard = group.shard();
         let (epoch, first) = {
             let map = self.map.borrow();
-            (map.record.epoch, map.first_node(shard))
+            (map.record.epoch, map.preferred_leader(shard))
         };
         if epoch > 0 {
             return Err(Status::failed_precondition(
@@ -139,12 +139,12 @@ impl Service {
                 "another node is the first of shard {shard}, and begins it"
             )));
         }
-        let has_never_been = {
+        let is_uninitialized = {
             let watch = group.raft().metrics();
             let metrics = watch.borrow_watched();
-            snapshot::has_never_been(&metrics.vote, metrics.last_log_index)
+            snapshot::is_uninitialized(&metrics.vote, metrics.last_log_index)
         };
-        if !has_never_been {
+        if !is_uninitialized {
             return Err(Status::failed_precondition(format!("shard {shard} has begun already")));
         }
         if self.bootstrap {
@@ -156,13 +156,13 @@ impl Service {
     }
 
     /// Returns the founders of the shard, each with its current disk.
-    async fn members(&self, group: &Group) -> Result<BTreeMap<u64, Place>, Status> {
+    async fn members(&self, group: &Group) -> Result<BTreeMap<u64, ReplicaLocation>, Status> {
         let shard = group.shard();
         let map = Arc::clone(&self.map.borrow());
         let known = map.shards.iter().find(|known| known.id == shard);
         let founders = known.map(|known| founders(known, &map)).unwrap_or_default();
         let nodes: Vec<u64> = founders.values().map(|place| place.node).collect();
-        let met = meet(&self.transports, self.here, self.incarnation, founders);
+        let met = await_founders(&self.transports, self.here, self.incarnation, founders);
         tokio::time::timeout(MEET_WAIT_MAX, met).await.ok().flatten().ok_or_else(|| {
             Status::unavailable(format!(
                 "not all nodes of shard {shard} have accepted one another: {nodes:?}"
@@ -172,8 +172,8 @@ impl Service {
 }
 
 /// Returns the parts of a saved state. Each is read only when the one before was taken.
-fn parts(moment: Moment, reader: SnapshotReader) -> Parts {
-    let Moment { term, index, revision, clock_ms } = moment;
+fn parts(moment: BackupPoint, reader: SnapshotReader) -> Parts {
+    let BackupPoint { term, index, revision, clock_ms } = moment;
     let moment = v1::SavedMoment { term, index, revision, clock_ms };
     let first = v1::SavedPart { moment: Some(moment), ..v1::SavedPart::default() };
     let rest = stream::unfold(Some(reader), |reader| async move {

@@ -17,10 +17,10 @@ use tonic::{Request, Response, Status, Streaming};
 use super::command::malformed;
 use super::feeds::FeedMessage;
 use super::{command, query, reply};
-use crate::access::Tally;
+use crate::access::CommandAudit;
 use crate::group::{
-    Answer, AnswerTo, Answers, Body, Call, Connection, Feed, Fresh, Group, Groups, Retry, Trace,
-    connection,
+    Answer, AnswerTo, Answers, Body, Call, Connection, Consistency, Feed, Group, Groups, Retry,
+    Trace, connection,
 };
 use crate::meta::{CurrentMap, Replica, Shard};
 use rowlock_types::Refusal;
@@ -88,7 +88,7 @@ impl Service {
                     body,
                     since: now,
                     deadline,
-                    fetched: false,
+                    event_loaded: false,
                     answer_to,
                     trace,
                 }),
@@ -98,7 +98,7 @@ impl Service {
                 }
             },
             Some(v1::call::Body::Query(query)) => {
-                let fresh = Fresh::of(&query);
+                let fresh = Consistency::of(&query);
                 match query::decode(query) {
                     Ok(body) => {
                         let call = Call {
@@ -107,7 +107,7 @@ impl Service {
                             body,
                             since: now,
                             deadline,
-                            fetched: false,
+                            event_loaded: false,
                             answer_to,
                             trace,
                         };
@@ -134,7 +134,7 @@ impl Service {
         let replica = |it: Replica| v1::ReplicaEntry { replica: it.id.0, node: it.node.0 };
         let shard = |shard: &Shard| v1::ShardEntry {
             shard: shard.id.0,
-            replicas: map.places(shard).into_iter().map(replica).collect(),
+            replicas: map.known_replicas(shard).into_iter().map(replica).collect(),
             leader_node: self
                 .groups
                 .get(shard.id)
@@ -196,33 +196,33 @@ impl Inventory for Service {
         request: Request<Streaming<v1::CallBatch>>,
     ) -> Result<Response<Self::ExchangeStream>, Status> {
         let (connection, answers) = connection();
-        let tally = Tally::of(&request);
-        tokio::spawn(calls(self.clone(), request.into_inner(), connection, tally.clone()));
+        let audit = CommandAudit::of(&request);
+        tokio::spawn(calls(self.clone(), request.into_inner(), connection, audit.clone()));
         let map = self.map.clone();
         let buffer = Vec::with_capacity(ANSWERS_PER_BATCH_MAX);
-        let start = (answers, map, buffer, tally);
-        let batches = stream::unfold(start, |(mut answers, map, mut buffer, tally)| async move {
+        let start = (answers, map, buffer, audit);
+        let batches = stream::unfold(start, |(mut answers, map, mut buffer, audit)| async move {
             let batch = next_answers(&mut answers, &map, &mut buffer).await?;
-            if let Some(tally) = &tally {
-                tally.answered(&batch.answers);
+            if let Some(audit) = &audit {
+                audit.record_answers(&batch.answers);
             }
-            Some((Ok(batch), (answers, map, buffer, tally)))
+            Some((Ok(batch), (answers, map, buffer, audit)))
         });
         Ok(Response::new(Box::pin(batches)))
     }
 
     async fn execute(&self, request: Request<v1::Call>) -> Result<Response<v1::Answer>, Status> {
         let (sender, answer) = oneshot::channel();
-        let (tally, call) = (Tally::of(&request), request.into_inner());
-        if let Some(tally) = &tally {
-            tally.asked(&call);
+        let (audit, call) = (CommandAudit::of(&request), request.into_inner());
+        if let Some(audit) = &audit {
+            audit.record_call(&call);
         }
         self.take(call, Instant::now(), AnswerTo::One(sender));
         // A call is dropped without an answer only after a failure, and its outcome is unknown.
         let answer = answer.await.map_err(|_| Status::internal("the call was dropped"))?;
         let answer = reply::answer(answer, &self.map.borrow());
-        if let Some(tally) = &tally {
-            tally.answered(std::slice::from_ref(&answer));
+        if let Some(audit) = &audit {
+            audit.record_answers(std::slice::from_ref(&answer));
         }
         Ok(Response::new(answer))
     }
@@ -249,7 +249,7 @@ async fn calls(
     service: Service,
     mut batches: Streaming<v1::CallBatch>,
     connection: Connection,
-    tally: Option<Arc<Tally>>,
+    audit: Option<Arc<CommandAudit>>,
 ) {
     let mut shutdown = pin!(service.shutdown.clone().cancelled_owned());
     loop {
@@ -264,8 +264,8 @@ async fn calls(
         }
         let now = Instant::now();
         for call in batch.calls {
-            if let Some(tally) = &tally {
-                tally.asked(&call);
+            if let Some(audit) = &audit {
+                audit.record_call(&call);
             }
             service.take(call, now, AnswerTo::Connection(connection.clone()));
         }

@@ -21,12 +21,12 @@ use tokio::time::{Instant, timeout};
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
-use crate::follow::{KEEPER, hear, own_record, record_of};
+use crate::follow::{RECORD_SHARD, own_record, poll_peers, record_of};
 use crate::group::{Answer, AnswerTo, Body, Call, Group, Groups};
 use crate::meta::record::{self, Refused};
 use crate::meta::{CurrentMap, Map};
-use crate::moves::{Replicas, led};
-use crate::net::{Here, Peers};
+use crate::moves::{Replicas, committed_members};
+use crate::net::{LocalNode, Peers};
 
 /// Timeouts of a change of the record, and of other nodes that are asked.
 const CHANGE_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -37,7 +37,7 @@ const TRIES: u32 = 10;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Service {
-    pub(crate) here: Here,
+    pub(crate) here: LocalNode,
     pub(crate) map: CurrentMap,
     pub(crate) groups: Arc<Groups>,
     pub(crate) replicas: Arc<Replicas>,
@@ -55,7 +55,7 @@ impl Members for Service {
         Ok(Response::new(v1::LookReply {
             node: self.here.node.0,
             record: (known < Some(record.epoch)).then_some(record),
-            led: self.groups.iter().filter_map(|group| led(&group)).collect(),
+            led: self.groups.iter().filter_map(|group| committed_members(&group)).collect(),
             cluster: Bytes::copy_from_slice(&map.layout.cluster.0),
             shards: map.layout.shards,
             replicas: map.layout.replicas,
@@ -72,7 +72,7 @@ impl Members for Service {
         if let Some(from) = &from {
             self.check_meant(from)?;
         }
-        let keeper = self.groups.get(KEEPER);
+        let keeper = self.groups.get(RECORD_SHARD);
         let leader = keeper.as_ref().and_then(|group| group.leader());
         match keeper.as_ref().filter(|group| group.is_leader()) {
             Some(group) => self.replace(group, &change).await.map(Response::new),
@@ -111,7 +111,7 @@ impl Members for Service {
 impl Service {
     /// Refuses a request that was meant for another node, which had this address before.
     fn check_meant(&self, from: &v1::Hello) -> Result<(), Status> {
-        let accepted = self.here.accepts(NodeId(from.from_node), from);
+        let accepted = self.here.check_hello(NodeId(from.from_node), from);
         accepted.map_err(Status::failed_precondition)?;
         Ok(())
     }
@@ -123,7 +123,7 @@ impl Service {
         change: Change,
     ) -> Result<Response<v1::ChangeReply>, Status> {
         let map = Arc::clone(&self.map.borrow());
-        let places = map.shards.first().map(|shard| map.places(shard)).unwrap_or_default();
+        let places = map.shards.first().map(|shard| map.known_replicas(shard)).unwrap_or_default();
         let keepers = leader.into_iter().chain(places.iter().map(|replica| replica.node));
         let mut last = Status::unavailable("no node that keeps the record answers");
         let keepers = keepers.filter_map(|node| Some((node, self.peers.members(node)?)));
@@ -236,7 +236,7 @@ impl Service {
             }
             Change::Remove(v1::RemoveNode { node }) => {
                 let map = Arc::clone(&self.map.borrow());
-                let shards = shards_on(&hear(&map, &self.groups, &self.peers).await, *node)?;
+                let shards = shards_on(&poll_peers(&map, &self.groups, &self.peers).await, *node)?;
                 record::remove(next, *node, shards).map(|()| 0)
             }
             Change::Replace(v1::ReplaceNode { node, addr }) => {
@@ -247,7 +247,7 @@ impl Service {
                 }
                 if next.nodes.iter().any(|known| known.node == *node) {
                     let map = Arc::clone(&self.map.borrow());
-                    let map = hear(&map, &self.groups, &self.peers).await;
+                    let map = poll_peers(&map, &self.groups, &self.peers).await;
                     check_without(&map, NodeId(*node), |node| self.is_up(node))?;
                 }
                 record::replace(next, *node, addr)
@@ -267,7 +267,8 @@ impl Service {
 /// it, and without a majority the data on its disk would still be needed.
 fn check_without(map: &Map, lost: NodeId, is_up: impl Fn(NodeId) -> bool) -> Result<(), Status> {
     for shard in &map.shards {
-        let nodes: Vec<NodeId> = map.places(shard).iter().map(|replica| replica.node).collect();
+        let nodes: Vec<NodeId> =
+            map.known_replicas(shard).iter().map(|replica| replica.node).collect();
         let (up, down): (Vec<NodeId>, Vec<NodeId>) =
             nodes.iter().filter(|&&node| node != lost).partition(|&&node| is_up(node));
         if nodes.contains(&lost) && up.len() * 2 <= nodes.len() {
@@ -310,7 +311,7 @@ async fn propose(group: &Group, epoch: u64, next: &ClusterRecord) -> Result<bool
         body: Command { principal: SYSTEM, by: None, key: RequestKey(0), kind },
         since,
         deadline: since + CHANGE_WAIT_MAX,
-        fetched: false,
+        event_loaded: false,
         answer_to: AnswerTo::One(sender),
         trace: None,
     });

@@ -1,4 +1,4 @@
-//! This node's copy of the cluster's own record: it has to know the others before it can ask them.
+//! This node's copy of the cluster record on disk. After a restart, the node needs it to find its peers.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -11,8 +11,8 @@ use super::identity::write_synced;
 
 const FILE: &str = "cluster.record";
 
-/// Returns the record that was kept last. `None`: the cluster was never changed.
-pub(crate) fn kept(data: &Path) -> std::io::Result<Option<ClusterRecord>> {
+/// Returns the record that was saved last, or `None` if the cluster was never reconfigured.
+pub(crate) fn load_record(data: &Path) -> std::io::Result<Option<ClusterRecord>> {
     match fs::read(data.join(FILE)) {
         Ok(bytes) => Ok(Some(ClusterRecord::decode(&bytes[..]).map_err(std::io::Error::other)?)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
@@ -20,7 +20,7 @@ pub(crate) fn kept(data: &Path) -> std::io::Result<Option<ClusterRecord>> {
     }
 }
 
-pub(crate) fn keep(data: &Path, record: &ClusterRecord) -> std::io::Result<()> {
+pub(crate) fn save_record(data: &Path, record: &ClusterRecord) -> std::io::Result<()> {
     fs::create_dir_all(data)?;
     write_synced(data, &data.join(FILE), &record.encode_to_vec())
 }

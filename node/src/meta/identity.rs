@@ -57,25 +57,25 @@ pub(crate) enum Error {
     Io { path: PathBuf, source: std::io::Error },
 }
 
-/// `None` also if the file can't be read: [`claim`] says why.
+/// Also returns `None` if the file is unreadable: [`claim`] reports that error.
 fn read(data: &Path) -> Option<Identity> {
     serde_json::from_slice(&fs::read(data.join(FILE)).ok()?).ok()
 }
 
 /// Returns the number of shards of the cluster that `data` belongs to.
-pub(crate) fn kept_shards(data: &Path) -> Option<u32> {
+pub(crate) fn stored_shards(data: &Path) -> Option<u32> {
     Some(read(data)?.shards)
 }
 
 /// Returns the node that the data belongs to, and the settings its cluster was started with.
-pub(crate) fn kept_layout(data: &Path) -> Option<(NodeId, Layout)> {
+pub(crate) fn stored_layout(data: &Path) -> Option<(NodeId, Layout)> {
     let Identity { cluster, node, shards, replicas, clock_bound_ms, .. } = read(data)?;
     let cluster = cluster.parse().ok()?;
     Some((NodeId(node), Layout { cluster, shards, replicas, clock_bound_ms }))
 }
 
-/// Claims the data directory for this node, or returns why it can't. Creates it on the first start. With `changed`,
-/// the cluster has a record of its own, and its nodes are no longer those that it began with.
+/// Claims the data directory for this node, and creates it on the first start. With `changed`, the cluster was
+/// reconfigured, so the list of nodes is not compared.
 pub(crate) fn claim(config: &Config, changed: bool) -> Result<(), Error> {
     let dir = &config.data;
     let path = dir.join(FILE);
@@ -92,7 +92,7 @@ pub(crate) fn claim(config: &Config, changed: bool) -> Result<(), Error> {
             compare(path, &was, &now)
         }
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            // A store without its identity could be anybody's. A new ext4 disk has a directory of its own.
+            // Data without an identity file could belong to any node. Only `lost+found` is expected on a new ext4 disk.
             let is_data = |e: fs::DirEntry| e.file_name() != "lost+found" && e.path().is_dir();
             if fs::read_dir(dir).map_err(io)?.any(|entry| entry.is_ok_and(is_data)) {
                 return Err(Error::Orphaned { path: dir.clone() });
@@ -134,11 +134,11 @@ fn compare(path: PathBuf, was: &Identity, now: &Identity) -> Result<(), Error> {
 
 /// Writes a file atomically, and syncs it, so that it survives a power cut.
 pub(super) fn write_synced(dir: &Path, path: &Path, bytes: &[u8]) -> std::io::Result<()> {
-    let fresh = path.with_extension("new");
-    let mut file = File::create(&fresh)?;
+    let temporary = path.with_extension("new");
+    let mut file = File::create(&temporary)?;
     file.write_all(bytes)?;
     file.sync_all()?;
-    fs::rename(&fresh, path)?;
+    fs::rename(&temporary, path)?;
     File::open(dir)?.sync_all()
 }
 
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_node_may_come_back_under_another_address() {
+    fn node_may_restart_with_another_address() {
         let dir = tempfile::tempdir().unwrap();
         let mut config = config(dir.path());
         claim(&config, false).unwrap();

@@ -16,7 +16,7 @@ pub(crate) struct Replica {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Shard {
     pub(crate) id: ShardId,
-    /// Index of the log entry that names them; `None`: they are the founders.
+    /// Index of the log entry that lists the replicas. `None` for the founding members.
     pub(crate) index: Option<u64>,
     pub(crate) replicas: Vec<Replica>,
 }
@@ -27,7 +27,7 @@ impl Shard {
     }
 }
 
-/// Settings that every node of a cluster must have been started with alike.
+/// Settings that must be equal on all nodes of a cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Layout {
     pub(crate) cluster: ClusterId,
@@ -53,13 +53,13 @@ pub(crate) struct Map {
     pub(crate) layout: Layout,
     /// Nodes of the cluster, and where replicas should be.
     pub(crate) record: ClusterRecord,
-    /// Actual replicas. By number: shard `i` stands at `i`.
+    /// Actual replicas, indexed by shard number.
     pub(crate) shards: Vec<Shard>,
 }
 
 impl Map {
-    /// The map that every node of the cluster computes from the same settings: replica `i` of
-    /// shard `s` lives on the node at place `(s + i) mod N`, so that leaders and load spread.
+    /// Returns the initial map, which every node computes from the same settings. Replica `i` of shard `s` is on the
+    /// node at position `(s + i) mod N`, which spreads leaders and load.
     pub(crate) fn at_bootstrap(config: &Config) -> Self {
         Self::with_spares(config, 0)
     }
@@ -72,9 +72,10 @@ impl Map {
             id: ReplicaId(u64::from(shard) * 1000 + node.0),
             node,
         };
-        let place = |shard: u32, i: u32| nodes[(shard as usize + i as usize) % nodes.len()];
-        let placement =
-            |shard| Placement { nodes: (0..config.replicas).map(|i| place(shard, i).0).collect() };
+        let node_at = |shard: u32, i: u32| nodes[(shard as usize + i as usize) % nodes.len()];
+        let placement = |shard| Placement {
+            nodes: (0..config.replicas).map(|i| node_at(shard, i).0).collect(),
+        };
         let placements: Vec<Placement> = (0..config.shards).map(placement).collect();
         let shards = (0..).zip(&placements).map(|(shard, placement)| {
             let founders = placement.nodes.iter().copied().map(NodeId);
@@ -96,8 +97,7 @@ impl Map {
         Self { layout: Layout::of(config), record, shards }
     }
 
-    /// Returns the map of a cluster that was changed since it began. The places of replicas are unknown until their
-    /// leaders report them.
+    /// Returns the map of a reconfigured cluster. The actual replicas are unknown until their leaders report them.
     pub(crate) fn of_record(layout: Layout, record: ClusterRecord) -> Self {
         let shard = |shard| Shard { id: ShardId(shard), index: None, replicas: Vec::new() };
         Self { layout, record, shards: (0..layout.shards).map(shard).collect() }
@@ -108,15 +108,15 @@ impl Map {
         if let Some(record) = record.filter(|record| record.epoch > self.record.epoch) {
             self.record = record;
         }
-        for said in led {
-            let known = usize::try_from(said.shard).ok().and_then(|it| self.shards.get_mut(it));
-            if let Some(shard) = known.filter(|shard| shard.index < Some(said.index)) {
-                let voters = said.members.iter().filter(|member| member.votes);
+        for reported in led {
+            let known = usize::try_from(reported.shard).ok().and_then(|it| self.shards.get_mut(it));
+            if let Some(shard) = known.filter(|shard| shard.index < Some(reported.index)) {
+                let voters = reported.members.iter().filter(|member| member.votes);
                 let replica = |member: &ShardMember| Replica {
                     id: ReplicaId(member.replica),
                     node: NodeId(member.node),
                 };
-                shard.index = Some(said.index);
+                shard.index = Some(reported.index);
                 shard.replicas = voters.map(replica).collect();
             }
         }
@@ -143,14 +143,14 @@ impl Map {
         shard.replicas.iter().find(|known| known.id == replica).map(|known| known.node)
     }
 
-    /// Nodes that should have a replica of the shard.
+    /// Returns the nodes that should have a replica of the shard.
     pub(crate) fn wanted(&self, shard: ShardId) -> &[u64] {
         let placement = usize::try_from(shard.0).ok().and_then(|it| self.record.placements.get(it));
         placement.map_or(&[], |placement| &placement.nodes)
     }
 
-    /// Returns the number of replicas that a node has to reckon with: those that it should have, or its part of all.
-    pub(crate) fn share(&self, node: NodeId) -> usize {
+    /// Returns the number of replicas that a node should budget memory for: its own, or the average if that is more.
+    pub(crate) fn expected_replicas(&self, node: NodeId) -> usize {
         let placements = &self.record.placements;
         let own = placements.iter().filter(|placement| placement.nodes.contains(&node.0)).count();
         let all: usize = placements.iter().map(|placement| placement.nodes.len()).sum();
@@ -158,12 +158,12 @@ impl Map {
     }
 
     /// Returns the node that should lead the shard, and bootstraps its group.
-    pub(crate) fn first_node(&self, shard: ShardId) -> Option<NodeId> {
+    pub(crate) fn preferred_leader(&self, shard: ShardId) -> Option<NodeId> {
         self.wanted(shard).first().copied().map(NodeId)
     }
 
-    /// Returns the nodes that are known to have a replica, or if there are none, those that should have one.
-    pub(crate) fn places(&self, shard: &Shard) -> Vec<Replica> {
+    /// Returns the shard's known replicas or, if none are known, its desired placement.
+    pub(crate) fn known_replicas(&self, shard: &Shard) -> Vec<Replica> {
         if !shard.replicas.is_empty() {
             return shard.replicas.clone();
         }
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn replicas_live_on_different_nodes_under_ids_of_their_own() {
+    fn replicas_have_distinct_nodes_and_unique_ids() {
         let map = map(5, 16, 3);
         let mut ids = BTreeSet::new();
         for shard in &map.shards {
@@ -216,8 +216,11 @@ mod tests {
     fn first_leaders_spread_over_the_nodes() {
         let map = map(3, 16, 3);
         for node in 1..=3 {
-            let first =
-                map.shards.iter().filter(|s| map.first_node(s.id) == Some(NodeId(node))).count();
+            let first = map
+                .shards
+                .iter()
+                .filter(|s| map.preferred_leader(s.id) == Some(NodeId(node)))
+                .count();
             assert!((5..=6).contains(&first), "{first}");
         }
     }
@@ -232,14 +235,17 @@ mod tests {
     }
 
     #[test]
-    fn a_map_goes_on_and_never_back() {
+    fn map_ignores_older_records_and_memberships() {
         let mut map = map(3, 2, 3);
-        let said = |index, node| {
+        let reported = |index, node| {
             let members = vec![ShardMember { replica: 7, node, votes: true, missing: 0 }];
             ShardMembers { shard: 1, index, members }
         };
-        map.learn(None, &[said(5, 9), said(4, 8), ShardMembers { shard: 7, ..said(9, 7) }]);
-        let places = |map: &Map| map.places(&map.shards[1]);
+        map.learn(
+            None,
+            &[reported(5, 9), reported(4, 8), ShardMembers { shard: 7, ..reported(9, 7) }],
+        );
+        let places = |map: &Map| map.known_replicas(&map.shards[1]);
         assert_eq!(places(&map), [Replica { id: ReplicaId(7), node: NodeId(9) }]);
         let record = ClusterRecord { epoch: 2, ..map.record.clone() };
         map.learn(Some(record.clone()), &[]);
@@ -247,6 +253,6 @@ mod tests {
         assert_eq!(map.record, record);
         let fresh = Map::of_record(map.layout, record);
         let nodes: Vec<u64> = places(&fresh).iter().map(|replica| replica.node.0).collect();
-        assert_eq!(nodes, [2, 3, 1], "where they should be, until somebody says where they are");
+        assert_eq!(nodes, [2, 3, 1], "the desired placement, until a leader reports the members");
     }
 }

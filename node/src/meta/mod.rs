@@ -1,10 +1,10 @@
 //! Layout of the cluster: its nodes, and where each shard's replicas live.
 //!
-//! Owns: the placement rule, the cluster map, the cluster's own record, and this node's identity on disk. Must not:
+//! Owns: the placement rule, the cluster map, the cluster record, and this node's identity on disk. Must not:
 //! know Raft or gRPC services.
 //!
 //! ```text
-//!   flags ──> Map::at_bootstrap            until somebody changes the cluster
+//!   flags ──> Map::at_bootstrap            until the cluster is reconfigured
 //!   shard 0 ──> record, by epoch ──┐
 //!   leaders ──> members, by index ─┴──> Map::learn ──> clients, peers, moves
 //! ```
@@ -24,9 +24,9 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
-pub(crate) use copy::{keep, kept};
-pub(crate) use identity::{claim, kept_layout, kept_shards};
+pub(crate) use copy::{load_record, save_record};
+pub(crate) use identity::{claim, stored_layout, stored_shards};
 pub(crate) use map::{Layout, Map, Replica, Shard};
 
-/// The map as it is now.
+/// Receiver of the current map.
 pub(crate) type CurrentMap = watch::Receiver<Arc<Map>>;

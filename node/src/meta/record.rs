@@ -1,12 +1,12 @@
-//! Changes that operators may make to the cluster's own record, and where replicas go then.
+//! Operators' changes to the cluster record, and the placement of replicas that follows from them.
 //!
 //! Pure: takes a record and a requested change, and returns the next record or the reason against it. The record only
 //! says where replicas *should* be; `moves` moves them.
 //!
 //! Invariants:
 //! - No node id is used twice.
-//! - A shard has as many places as it began with, all on different nodes.
-//! - Places are spread evenly over the nodes that may have some, and so are the nodes that should lead.
+//! - A shard's number of replicas never changes, and they are all on different nodes.
+//! - Replicas and preferred leaders are spread evenly over the nodes that are not draining.
 
 use std::collections::BTreeMap;
 
@@ -60,7 +60,7 @@ fn check_addr(addr: &str) -> Result<(), Refused> {
 }
 
 /// Returns the node at this address.
-fn at(record: &ClusterRecord, addr: &str) -> Option<u64> {
+fn node_at(record: &ClusterRecord, addr: &str) -> Option<u64> {
     record.nodes.iter().find(|node| node.addr == addr).map(|node| node.node)
 }
 
@@ -77,20 +77,20 @@ fn add_at(record: &mut ClusterRecord, addr: &str) -> Result<u64, Refused> {
 /// Adds a node at an address, unless there is one already. Returns its id.
 pub(crate) fn add(record: &mut ClusterRecord, addr: &str) -> Result<u64, Refused> {
     check_addr(addr)?;
-    if let Some(node) = at(record, addr) {
+    if let Some(node) = node_at(record, addr) {
         return Ok(node);
     }
     let node = add_at(record, addr)?;
-    spread(record);
+    rebalance(record);
     Ok(node)
 }
 
-/// Replicas that each shard has.
+/// Returns the replication factor.
 fn replicas(record: &ClusterRecord) -> usize {
     record.placements.iter().map(|placement| placement.nodes.len()).max().unwrap_or(0)
 }
 
-fn check_enough(record: &ClusterRecord, without: u64) -> Result<(), Refused> {
+fn check_enough_nodes(record: &ClusterRecord, without: u64) -> Result<(), Refused> {
     let left = record.nodes.iter().filter(|node| !node.draining && node.node != without).count();
     let replicas = replicas(record);
     if left < replicas {
@@ -99,18 +99,18 @@ fn check_enough(record: &ClusterRecord, without: u64) -> Result<(), Refused> {
     Ok(())
 }
 
-/// Moves all replicas off a node; with `undo`, it may have some again.
+/// Marks a node as draining and moves its replicas away. With `undo`, clears the mark.
 pub(crate) fn drain(record: &mut ClusterRecord, id: u64, undo: bool) -> Result<(), Refused> {
     node(record, id)?;
     if !undo {
-        check_enough(record, id)?;
+        check_enough_nodes(record, id)?;
     }
     node(record, id)?.draining = !undo;
-    spread(record);
+    rebalance(record);
     Ok(())
 }
 
-/// Removes a node, unless it still has replicas: by the record, or in fact on `shards` shards.
+/// Removes a node, unless the record still places replicas on it, or it actually still has `shards` replicas.
 pub(crate) fn remove(record: &mut ClusterRecord, id: u64, shards: usize) -> Result<(), Refused> {
     if id > 0 && id <= record.last_node && node(record, id).is_err() {
         return Ok(());
@@ -125,25 +125,25 @@ pub(crate) fn remove(record: &mut ClusterRecord, id: u64, shards: usize) -> Resu
     Ok(())
 }
 
-/// Replaces a lost node by a new one in all its places. Returns the id of the new node.
+/// Replaces a lost node with a new one in all placements. Returns the id of the new node.
 pub(crate) fn replace(record: &mut ClusterRecord, lost: u64, addr: &str) -> Result<u64, Refused> {
     check_addr(addr)?;
     if node(record, lost).is_err() {
         let is_done = lost > 0 && lost <= record.last_node;
-        return at(record, addr).filter(|_| is_done).ok_or(Refused::NoNode(lost));
+        return node_at(record, addr).filter(|_| is_done).ok_or(Refused::NoNode(lost));
     }
-    if let Some(other) = at(record, addr).filter(|&other| other != lost) {
+    if let Some(other) = node_at(record, addr).filter(|&other| other != lost) {
         return Err(Refused::AddrTaken(other));
     }
     record.nodes.retain(|node| node.node != lost);
-    let fresh = add_at(record, addr)?;
-    for place in record.placements.iter_mut().flat_map(|placement| &mut placement.nodes) {
-        if *place == lost {
-            *place = fresh;
+    let new_id = add_at(record, addr)?;
+    for position in record.placements.iter_mut().flat_map(|placement| &mut placement.nodes) {
+        if *position == lost {
+            *position = new_id;
         }
     }
-    spread(record);
-    Ok(fresh)
+    rebalance(record);
+    Ok(new_id)
 }
 
 pub(crate) fn move_replica(
@@ -162,8 +162,8 @@ pub(crate) fn move_replica(
         (None, true) => Ok(()),
         (None, false) => Err(Refused::NotThere { shard, node: from }),
         (Some(_), true) => Err(Refused::IsThere { shard, node: to }),
-        (Some(place), false) => {
-            nodes[place] = to;
+        (Some(position), false) => {
+            nodes[position] = to;
             Ok(())
         }
     }
@@ -171,54 +171,54 @@ pub(crate) fn move_replica(
 
 pub(crate) fn set_address(record: &mut ClusterRecord, id: u64, addr: &str) -> Result<(), Refused> {
     check_addr(addr)?;
-    if let Some(other) = at(record, addr).filter(|&other| other != id) {
+    if let Some(other) = node_at(record, addr).filter(|&other| other != id) {
         return Err(Refused::AddrTaken(other));
     }
     addr.clone_into(&mut node(record, id)?.addr);
     Ok(())
 }
 
-/// Gives each place to a node that may have it, and evens the load out with as few moves as possible.
-fn spread(record: &mut ClusterRecord) {
-    let may = record.nodes.iter().filter(|node| !node.draining);
-    let mut load: BTreeMap<u64, usize> = may.map(|node| (node.node, 0)).collect();
-    for place in record.placements.iter().flat_map(|placement| &placement.nodes) {
-        load.entry(*place).and_modify(|load| *load += 1);
+/// Moves replicas off draining and removed nodes, and balances the load with as few moves as possible.
+fn rebalance(record: &mut ClusterRecord) {
+    let eligible = record.nodes.iter().filter(|node| !node.draining);
+    let mut load: BTreeMap<u64, usize> = eligible.map(|node| (node.node, 0)).collect();
+    for position in record.placements.iter().flat_map(|placement| &placement.nodes) {
+        load.entry(*position).and_modify(|load| *load += 1);
     }
     for placement in &mut record.placements {
-        for place in 0..placement.nodes.len() {
-            if load.contains_key(&placement.nodes[place]) {
+        for position in 0..placement.nodes.len() {
+            if load.contains_key(&placement.nodes[position]) {
                 continue;
             }
             let others = load.iter().filter(|(node, _)| !placement.nodes.contains(node));
             let Some(to) = others.min_by_key(|&(_, load)| *load).map(|(&node, _)| node) else {
                 continue;
             };
-            placement.nodes[place] = to;
+            placement.nodes[position] = to;
             load.entry(to).and_modify(|load| *load += 1);
         }
     }
-    let ends = |load: &BTreeMap<u64, usize>| {
+    let most_and_least_loaded = |load: &BTreeMap<u64, usize>| {
         let most = load.iter().max_by_key(|&(_, load)| *load)?;
         let least = load.iter().min_by_key(|&(_, load)| *load)?;
         (most.1 - least.1 > 1).then_some((*most.0, *least.0))
     };
-    while let Some((most, least)) = ends(&load) {
-        // The node with more shards has one that the other has not.
+    while let Some((most, least)) = most_and_least_loaded(&load) {
+        // The most loaded node must have a shard that the least loaded one lacks.
         let mut all = record.placements.iter_mut().map(|placement| &mut placement.nodes);
         let one = all.find(|nodes| nodes.contains(&most) && !nodes.contains(&least));
-        let Some(place) = one.and_then(|it| it.iter_mut().find(|node| **node == most)) else {
+        let Some(position) = one.and_then(|it| it.iter_mut().find(|node| **node == most)) else {
             break;
         };
-        *place = least;
+        *position = least;
         load.entry(most).and_modify(|load| *load -= 1);
         load.entry(least).and_modify(|load| *load += 1);
     }
-    spread_first(record);
+    rebalance_leaders(record);
 }
 
-/// Spreads the leaders that shards should have evenly over the nodes.
-fn spread_first(record: &mut ClusterRecord) {
+/// Spreads the preferred leaders evenly over the nodes.
+fn rebalance_leaders(record: &mut ClusterRecord) {
     let mut leads: BTreeMap<u64, usize> = BTreeMap::new();
     for first in record.placements.iter().filter_map(|placement| placement.nodes.first()) {
         *leads.entry(*first).or_default() += 1;
@@ -229,8 +229,8 @@ fn spread_first(record: &mut ClusterRecord) {
         let swapped = all.find_map(|nodes| {
             let first = *nodes.first()?;
             let fewer = |&node: &u64| count(&leads, node) + 1 < count(&leads, first);
-            let place = nodes.iter().position(fewer)?;
-            nodes.swap(0, place);
+            let position = nodes.iter().position(fewer)?;
+            nodes.swap(0, position);
             Some((first, nodes[0]))
         });
         let Some((before, now)) = swapped else { return };
@@ -249,26 +249,28 @@ mod tests {
 
     fn record(nodes: u64, shards: u64) -> ClusterRecord {
         let node = |node| ClusterNode { node, addr: format!("h{node}:1"), draining: false };
-        let place = |shard| Placement { nodes: (0..3).map(|i| (shard + i) % nodes + 1).collect() };
+        let position =
+            |shard| Placement { nodes: (0..3).map(|i| (shard + i) % nodes + 1).collect() };
         ClusterRecord {
             epoch: 1,
             nodes: (1..=nodes).map(node).collect(),
             last_node: nodes,
-            placements: (0..shards).map(place).collect(),
+            placements: (0..shards).map(position).collect(),
         }
     }
 
-    /// Checks that each shard has different nodes, that all of them may have replicas, and that the load is even.
+    /// Checks that each shard is on distinct nodes that are not draining, and that the load is balanced.
     fn check(record: &ClusterRecord) {
-        let may: BTreeSet<u64> =
+        let eligible: BTreeSet<u64> =
             record.nodes.iter().filter(|node| !node.draining).map(|node| node.node).collect();
-        let mut load: BTreeMap<u64, [usize; 2]> = may.iter().map(|&node| (node, [0, 0])).collect();
+        let mut load: BTreeMap<u64, [usize; 2]> =
+            eligible.iter().map(|&node| (node, [0, 0])).collect();
         for Placement { nodes } in &record.placements {
             assert_eq!(nodes.iter().collect::<BTreeSet<_>>().len(), 3, "{record:?}");
-            for (place, node) in nodes.iter().enumerate() {
+            for (position, node) in nodes.iter().enumerate() {
                 let load = load.get_mut(node).expect("a node that may have replicas");
                 load[0] += 1;
-                load[1] += usize::from(place == 0);
+                load[1] += usize::from(position == 0);
             }
         }
         for what in [0, 1] {
@@ -284,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn replicas_are_spread_by_as_few_moves_as_it_takes() {
+    fn rebalancing_makes_the_fewest_moves() {
         for shards in [3, 4, 16, 64] {
             let before = record(3, shards);
             let mut after = before.clone();
@@ -309,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_node_gives_its_places_to_another() {
+    fn replacement_takes_over_all_replicas_of_a_lost_node() {
         let before = record(3, 16);
         let mut after = before.clone();
         assert_eq!(replace(&mut after, 3, "h2:1"), Err(Refused::AddrTaken(2)));
@@ -324,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_cost_a_majority_is_refused_and_changes_nothing() {
+    fn unsafe_or_invalid_change_is_refused_and_has_no_effect() {
         let before = record(3, 4);
         let mut after = before.clone();
         let few = Refused::TooFewNodes { node: 1, left: 2, replicas: 3 };

@@ -1,21 +1,21 @@
-//! Moves replicas to where the cluster's record wants them.
+//! Moves replicas to the nodes that the cluster record assigns them to.
 //!
-//! Each node looks after the shards that it leads, and takes one step at a time ([`step`]). There is no other driver
-//! and no list of moves: if a leader dies, the next one finds the same state in the shard's log.
+//! Each node reconciles the shards that it leads, one step at a time ([`step`]). There is no coordinator and no list of
+//! moves: if a leader dies, its successor finds the same state in the shard's log.
 //!
 //! ```text
 //!   record: shard 5 on 1, 2, 4         leader of shard 5: members are on 1, 2, 3
 //!     open a replica on 4 ──> learner ──> snapshot and log ──> joint entry ──> voters on 1, 2, 4
-//!     node 3 hears that its replica is no member any more, and deletes it
+//!     node 3 learns that its replica was removed, and deletes it
 //! ```
 //!
-//! Owns: the steps, and the replicas of this node that come and go. Must not: decide where replicas should be.
+//! Owns: the steps, and the creation and deletion of this node's replicas. Must not: decide where replicas should be.
 //!
 //! Invariants:
-//! - A leader fills one new replica at a time, so that moves cost sales little.
+//! - A leader catches up one new replica at a time, so that moves barely slow down sales.
 //! - Each change names the members that it is based on, and fails if they have changed since.
-//! - A replica is deleted only once a committed entry says that it is no member, and never comes back under its id.
-//! - A replica is also kept while a leader that has yet to hear of the newest record could give it a vote: it would be
+//! - A replica is deleted only once a committed entry has removed it, and its id is never reused.
+//! - A replica is also kept while a leader with an outdated record could still promote it: it would be
 //!   a voter without data.
 
 mod step;
@@ -29,7 +29,7 @@ use openraft::async_runtime::WatchReceiver as _;
 use openraft::raft::Precondition;
 use rowlock_proto::{NodeId, ReplicaId, ShardId, v1};
 use rowlock_raft_store::store;
-use rowlock_raft_store::types::{Incarnation, LogId, Place};
+use rowlock_raft_store::types::{Incarnation, LogId, ReplicaLocation};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -43,16 +43,15 @@ use step::{View, next_step};
 pub(crate) const INTERVAL: Duration = Duration::from_millis(250);
 /// Timeout for another node to open a replica.
 const OPEN_WAIT_MAX: Duration = Duration::from_secs(2);
-/// Timeout of a change of members, which needs a majority. After it, the shard is looked at again.
+/// Timeout of a membership change, which needs a majority. Afterwards the shard is examined again.
 const CHANGE_WAIT_MAX: Duration = Duration::from_secs(5);
 const DRAIN_WAIT_MAX: Duration = Duration::from_secs(3);
-/// After this time, every leader that reaches this node knows the node's record, and whatever it had begun before is
-/// over.
-const TIDY_AFTER: Duration = Duration::from_secs(10);
+/// Delay before unwanted replicas are deleted. By then every leader that can reach this node has the same record, and
+/// has finished any step based on an older one.
+const CLEANUP_DELAY: Duration = Duration::from_secs(10);
 
-/// Returns the members of a group by its last committed change. `None`: this node does not lead it, or a change is
-/// under way.
-pub(crate) fn led(group: &Group) -> Option<v1::ShardMembers> {
+/// Returns a group's committed membership, or `None` if this node does not lead it or a change is in progress.
+pub(crate) fn committed_members(group: &Group) -> Option<v1::ShardMembers> {
     if !group.is_leader() {
         return None;
     }
@@ -64,10 +63,10 @@ pub(crate) fn led(group: &Group) -> Option<v1::ShardMembers> {
     let matched = metrics.replication.as_ref().filter(|_| is_settled)?;
     let last = metrics.last_log_index.unwrap_or(0);
     let voters: BTreeSet<u64> = members.voter_ids().collect();
-    let member = |(&replica, place): (&u64, &Place)| {
+    let member = |(&replica, location): (&u64, &ReplicaLocation)| {
         let has = matched.get(&replica).and_then(Option::as_ref).map_or(0, |id: &LogId| id.index);
         let missing = if replica == group.replica().0 { 0 } else { last.saturating_sub(has) };
-        v1::ShardMember { replica, node: place.node, votes: voters.contains(&replica), missing }
+        v1::ShardMember { replica, node: location.node, votes: voters.contains(&replica), missing }
     };
     Some(v1::ShardMembers {
         shard: group.shard().0,
@@ -88,30 +87,30 @@ impl Replicas {
         Self { opener, busy: tokio::sync::Mutex::new(()) }
     }
 
-    /// Creates a replica of a shard that has these members, by the entry at `index`. A replica that is no member any
-    /// more is deleted first: no node speaks to it again.
+    /// Creates a replica of a shard whose membership at `index` is `members`. If the local replica was removed from the
+    /// group, deletes it first.
     pub(crate) async fn open(
         &self,
         shard: ShardId,
         members: &[u64],
         index: u64,
     ) -> anyhow::Result<(ReplicaId, Incarnation)> {
-        let _one = self.busy.lock().await;
+        let _guard = self.busy.lock().await;
         let group = self.opener.groups.get(shard);
-        // A replica that is not open was closed before, but could not be deleted then.
-        let has_gone = group.is_none_or(|group| has_left(&group, members, index) == Some(true));
-        if has_gone {
+        // A stored replica that is not open was closed earlier, but could not be deleted then.
+        let is_removed = group.is_none_or(|group| has_left(&group, members, index) == Some(true));
+        if is_removed {
             self.close(shard).await?;
         }
         let group = self.opener.join(shard).await?;
         Ok((group.replica(), self.opener.store.incarnation()))
     }
 
-    /// Deletes replicas that are no members any more, and are not to become members. Does nothing if the record is not
-    /// that of `epoch` any more.
-    async fn tidy(&self, map: &CurrentMap, epoch: u64) {
-        let _one = self.busy.lock().await;
-        // Read only now: a newer record may want a replica that was opened a moment ago and has no log yet.
+    /// Deletes the replicas that are neither members nor wanted here. Does nothing if the record has changed since
+    /// `epoch`.
+    async fn delete_unwanted(&self, map: &CurrentMap, epoch: u64) {
+        let _guard = self.busy.lock().await;
+        // Read the map under the lock: a newer record may want a replica that was just opened and has no log yet.
         let map = Arc::clone(&map.borrow());
         if map.record.epoch != epoch {
             return;
@@ -124,7 +123,7 @@ impl Replicas {
             };
             let members: Vec<u64> = known.replicas.iter().map(|replica| replica.id.0).collect();
             let group = self.opener.groups.get(shard);
-            let has_gone = match (&group, known.index) {
+            let is_removed = match (&group, known.index) {
                 // A replica without a log was to join, and is not wanted any more.
                 (Some(group), Some(index)) => has_left(group, &members, index) != Some(false),
                 (Some(_), None) => false,
@@ -132,7 +131,7 @@ impl Replicas {
                 (None, _) => true,
             };
             drop(group);
-            if has_gone && let Err(error) = self.close(shard).await {
+            if is_removed && let Err(error) = self.close(shard).await {
                 tracing::debug!(%shard, %replica, %error, "a replica stays for now");
             }
         }
@@ -151,26 +150,26 @@ impl Replicas {
     }
 }
 
-/// Returns true if the replica was a member, and is none since the committed entry at `index`. `None`: it has no log.
+/// Returns true if the committed membership at `index` has removed the replica. Returns `None` if it has no log.
 fn has_left(group: &Group, members: &[u64], index: u64) -> Option<bool> {
     if members.contains(&group.replica().0) {
         return Some(false);
     }
     let watch = group.raft().server_metrics();
     let metrics = watch.borrow_watched();
-    // The replica may know newer members than those it is told.
+    // The replica's own membership may be newer than the one passed in.
     metrics.membership_config.log_id().as_ref().map(|own| own.index <= index)
 }
 
-/// True if the replica here is no member any more, as its shard's leader says, and is not to become one.
-fn is_former(group: &Group, map: &Map, here: NodeId) -> bool {
+/// Returns true if the shard's leader reports the local replica as removed, and the record does not want it here.
+fn is_obsolete(group: &Group, map: &Map, here: NodeId) -> bool {
     let known = usize::try_from(group.shard().0).ok().and_then(|it| map.shards.get(it));
     let Some((known, index)) = known.and_then(|it| Some((it, it.index?))) else { return false };
     let members: Vec<u64> = known.replicas.iter().map(|replica| replica.id.0).collect();
     !map.wanted(known.id).contains(&here.0) && has_left(group, &members, index) == Some(true)
 }
 
-/// See the module.
+/// The loop that reconciles the shards that this node leads.
 pub(crate) struct Mover {
     pub(crate) here: NodeId,
     pub(crate) groups: Arc<Groups>,
@@ -183,8 +182,8 @@ fn nodes(map: &Map, shard: ShardId) -> Vec<NodeId> {
     map.wanted(shard).iter().copied().map(NodeId).collect()
 }
 
-/// Knowledge that a leader bases its next step on.
-struct Decision {
+/// The state on which a leader bases its next step.
+struct StepInput {
     view: View,
     /// The entry that names the members.
     at: Option<LogId>,
@@ -207,7 +206,7 @@ impl Mover {
                 (epoch, since) = (map.record.epoch, Instant::now());
             }
             for group in self.groups.iter() {
-                group.set_left(is_former(&group, &map, self.here));
+                group.set_left(is_obsolete(&group, &map, self.here));
             }
             for group in self.groups.iter().filter(|group| group.is_leader()) {
                 match advance(&group, &nodes(&map, group.shard()), self).await {
@@ -216,14 +215,14 @@ impl Mover {
                     Some(_) => break,
                 }
             }
-            if since.elapsed() >= TIDY_AFTER {
-                self.replicas.tidy(&self.map, epoch).await;
+            if since.elapsed() >= CLEANUP_DELAY {
+                self.replicas.delete_unwanted(&self.map, epoch).await;
             }
         }
     }
 }
 
-impl Ask for Mover {
+impl ReplicaHosts for Mover {
     async fn open(
         &self,
         node: NodeId,
@@ -248,9 +247,9 @@ impl Ask for Mover {
 }
 
 /// Requests of a leader to other nodes.
-pub(crate) trait Ask: Sync {
-    /// Asks a node for its replica of a shard, which it creates if it has none. The shard has these members by the
-    /// entry at `index`. `None`: the node does not answer, or can't have a replica now.
+pub(crate) trait ReplicaHosts: Sync {
+    /// Asks a node for its replica of a shard, which the node creates if necessary. `members` is the membership at
+    /// `index`. Returns `None` if the node does not answer or can't create a replica now.
     fn open(
         &self,
         node: NodeId,
@@ -264,42 +263,47 @@ pub(crate) trait Ask: Sync {
 
 /// Takes the next step towards replicas on the `wanted` nodes, for a shard that this node leads, and returns it.
 /// `None`: no step can be taken now.
-pub(crate) async fn advance(group: &Group, wanted: &[NodeId], ask: &impl Ask) -> Option<Step> {
+pub(crate) async fn advance(
+    group: &Group,
+    wanted: &[NodeId],
+    hosts: &impl ReplicaHosts,
+) -> Option<Step> {
     let shard = group.shard();
-    let Decision { view, at } = decision(group)?;
+    let StepInput { view, at } = step_input(group)?;
     let (mut open, mut incarnations) = (BTreeMap::new(), BTreeMap::new());
     let step = loop {
         let step = next_step(&view, wanted, &open);
         let Step::Open(node) = step else { break step };
         let members = view.voters.keys().chain(view.learners.keys()).map(|id| id.0).collect();
-        let opened = ask.open(node, shard, members, at.as_ref()?.index).await;
+        let opened = hosts.open(node, shard, members, at.as_ref()?.index).await;
         incarnations.extend(opened.map(|(_, incarnation)| (node, incarnation)));
         open.insert(node, opened.map(|(replica, _)| replica));
     };
     let change = match &step {
         Step::Done | Step::Open(_) => return Some(step),
-        // A node that does not answer keeps nobody else waiting.
+        // An unresponsive node must not block the moves of other shards.
         Step::Wait => {
             let others = group.followers();
             let answers = |node: NodeId| others.iter().any(|it| it.node == node.0 && it.answers);
             let mut open = open.iter().filter_map(|(&node, &replica)| Some((node, replica?)));
-            let learns = open.any(|(node, it)| view.learners.contains_key(&it) && answers(node));
-            return learns.then_some(step);
+            let is_catching_up =
+                open.any(|(node, it)| view.learners.contains_key(&it) && answers(node));
+            return is_catching_up.then_some(step);
         }
-        Step::HandOver(to) => {
-            hand_over(group, *to).await;
+        Step::TransferLeader(to) => {
+            transfer_leadership(group, *to).await;
             return Some(step);
         }
-        Step::Learn(replica, node) => {
+        Step::AddLearner(replica, node) => {
             let incarnation = incarnations.get(node).copied().unwrap_or_default();
-            let place = Place { node: node.0, incarnation, addr: ask.addr(*node) };
-            ChangeMembers::AddNodes(BTreeMap::from([(replica.0, place)]))
+            let location = ReplicaLocation { node: node.0, incarnation, addr: hosts.addr(*node) };
+            ChangeMembers::AddNodes(BTreeMap::from([(replica.0, location)]))
         }
-        Step::Settle => ChangeMembers::AddVoterIds(BTreeSet::new()),
-        Step::Vote(voters) => {
+        Step::LeaveJoint => ChangeMembers::AddVoterIds(BTreeSet::new()),
+        Step::SetVoters(voters) => {
             ChangeMembers::ReplaceAllVoters(voters.iter().map(|id| id.0).collect())
         }
-        Step::Forget(learners) => {
+        Step::RemoveLearners(learners) => {
             ChangeMembers::RemoveNodes(learners.iter().map(|id| id.0).collect())
         }
     };
@@ -315,7 +319,7 @@ pub(crate) async fn advance(group: &Group, wanted: &[NodeId], ask: &impl Ask) ->
     None
 }
 
-async fn hand_over(group: &Group, to: ReplicaId) {
+async fn transfer_leadership(group: &Group, to: ReplicaId) {
     let shard = group.shard();
     tracing::info!(%shard, %to, "hands the shard over");
     if let Err(error) = group.raft().trigger().transfer_leader(to.0).await {
@@ -324,7 +328,7 @@ async fn hand_over(group: &Group, to: ReplicaId) {
 }
 
 /// Returns the group as its leader sees it. `None`: the last change of members is not committed yet.
-fn decision(group: &Group) -> Option<Decision> {
+fn step_input(group: &Group) -> Option<StepInput> {
     let ready = group.ready();
     let watch = group.raft().metrics();
     let metrics = watch.borrow_watched();
@@ -334,15 +338,16 @@ fn decision(group: &Group) -> Option<Decision> {
     }
     let sets = members.get_joint_config();
     let (voters, all) = (sets.last()?, members.voter_ids().collect::<BTreeSet<u64>>());
-    let place = |(&id, place): (&u64, &Place)| (ReplicaId(id), NodeId(place.node));
+    let location =
+        |(&id, location): (&u64, &ReplicaLocation)| (ReplicaId(id), NodeId(location.node));
     let view = View {
         here: group.replica(),
-        voters: members.nodes().filter(|(id, _)| voters.contains(id)).map(place).collect(),
-        learners: members.nodes().filter(|(id, _)| !all.contains(id)).map(place).collect(),
+        voters: members.nodes().filter(|(id, _)| voters.contains(id)).map(location).collect(),
+        learners: members.nodes().filter(|(id, _)| !all.contains(id)).map(location).collect(),
         is_joint: sets.len() > 1,
         ready,
     };
-    Some(Decision { view, at: *members.log_id() })
+    Some(StepInput { view, at: *members.log_id() })
 }
 
 #[cfg(test)]
@@ -375,7 +380,7 @@ mod tests {
         }
     }
 
-    /// The map by a record that wants the shard on one node. Its only member is replica 1.
+    /// Returns a map whose record places the shard on `node`. The shard's only member is replica 1.
     fn map(epoch: u64, node: NodeId) -> Arc<Map> {
         let cluster = ClusterId([0; 16]);
         let layout = Layout { cluster, shards: 1, replicas: 1, clock_bound_ms: 250 };
@@ -388,19 +393,19 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn p10_a_round_that_began_with_an_older_record_deletes_nothing() {
+    async fn p10_cleanup_with_an_outdated_record_deletes_nothing() {
         let dir = tempfile::tempdir().unwrap();
         let opener = opener(dir.path());
         let groups = Arc::clone(&opener.groups);
         let replicas = Replicas::new(opener);
         replicas.open(SHARD, &[1], 5).await.unwrap();
-        let (told, current) = watch::channel(map(2, HERE));
-        replicas.tidy(&current, 1).await;
+        let (map_sender, current) = watch::channel(map(2, HERE));
+        replicas.delete_unwanted(&current, 1).await;
         assert!(groups.get(SHARD).is_some(), "it is wanted by now");
-        told.send_replace(map(3, NodeId(1)));
-        replicas.tidy(&current, 2).await;
+        map_sender.send_replace(map(3, NodeId(1)));
+        replicas.delete_unwanted(&current, 2).await;
         assert!(groups.get(SHARD).is_some(), "others may not know yet that it is not wanted");
-        replicas.tidy(&current, 3).await;
+        replicas.delete_unwanted(&current, 3).await;
         assert!(groups.get(SHARD).is_none());
     }
 }

@@ -1,22 +1,20 @@
-//! Decides the next step that brings a shard's replicas nearer to where they should be. Pure.
+//! Decides the next step that moves a shard's replicas towards their desired placement. Pure.
 //!
-//! The shard's leader takes it, and remembers nothing: the next leader decides from the shard's own log again. So
-//! every step may be the last of the leader that took it, and may be taken twice.
+//! The shard's leader carries it out and keeps no state: the next leader decides from the shard's log again. So a
+//! leader may die after any step, and any step may be repeated.
 //!
-//! The code handles these failures (P10; decisions 0019 and 0036):
-//! - Two majorities that do not meet: openraft changes members by a joint entry, and one replica comes and one goes
-//!   at a time.
-//! - A vote for a replica that has nothing yet, so that the next loss stops the shard: a replica learns first, and
-//!   gets its vote once it lacks next to nothing.
-//! - A leader that writes itself out of its shard, and is restarted: nobody could be elected before that entry is
-//!   committed. It hands over first.
-//! - A leader that dies between the joint entry and the next: its successor ends the change before it begins another.
-//! - A replica that has gone before its successor has a vote: nobody goes while a node is missing.
-//! - A replica that is there goes before one that is lost, and the next loss stops the shard: the lost one goes first.
-//! - New voters without a majority that answers: from that entry on nothing could be committed. It is not written.
-//! - A node that loses its disk while it learns: its old replica stays a member, and the others refuse who comes back
-//!   without its data. The old one is forgotten first.
-//! - A node that does not answer: it is passed over, and what is there stays.
+//! The code handles these risks (P10; decisions 0019 and 0036):
+//! - Disjoint majorities: openraft uses joint consensus, and each change adds and removes at most one voter.
+//! - An empty voter, so that one more failure stops the shard: a replica joins as a learner, and is promoted once it
+//!   has caught up.
+//! - A leader that removes itself and then restarts, after which nobody could be elected: it transfers leadership
+//!   first.
+//! - A leader that dies in a joint configuration: its successor completes that change before it starts another.
+//! - A voter removed before its replacement is promoted: no voter is removed while a wanted node has none.
+//! - A healthy voter removed before a failed one, so that one more failure stops the shard: the failed one goes first.
+//! - A new set of voters without a responsive majority, which could commit nothing: that change is not proposed.
+//! - A learner that loses its disk, and whose node the others then refuse: its old replica is removed first.
+//! - An unresponsive node: it is skipped, and the existing replicas stay.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,10 +25,10 @@ use rowlock_proto::{NodeId, ReplicaId};
 pub(crate) struct View {
     /// The leader.
     pub(crate) here: ReplicaId,
-    /// Replicas with a vote; while a change is under way, those that will have one.
+    /// The voters. In a joint configuration, those of the new set.
     pub(crate) voters: BTreeMap<ReplicaId, NodeId>,
     pub(crate) learners: BTreeMap<ReplicaId, NodeId>,
-    /// A change is under way: a majority of the old voters counts, too.
+    /// True in a joint configuration, where a majority of the old voters is needed too.
     pub(crate) is_joint: bool,
     /// Replicas that answer and are almost up to date.
     pub(crate) ready: BTreeSet<ReplicaId>,
@@ -44,46 +42,46 @@ pub(crate) enum Step {
     Wait,
     /// Ask the node which replica it has.
     Open(NodeId),
-    /// Make a replica that is no member yet a learner.
-    Learn(ReplicaId, NodeId),
-    HandOver(ReplicaId),
-    /// End a change that is under way.
-    Settle,
+    /// Add a replica as a learner.
+    AddLearner(ReplicaId, NodeId),
+    TransferLeader(ReplicaId),
+    /// Leave the joint configuration.
+    LeaveJoint,
     /// Make these replicas the voters.
-    Vote(BTreeSet<ReplicaId>),
-    /// Remove these members, none of which has a vote.
-    Forget(BTreeSet<ReplicaId>),
+    SetVoters(BTreeSet<ReplicaId>),
+    /// Remove these learners.
+    RemoveLearners(BTreeSet<ReplicaId>),
 }
 
 impl View {
-    fn on(&self, node: NodeId) -> bool {
+    fn has_voter_on(&self, node: NodeId) -> bool {
         self.voters.values().any(|&it| it == node)
     }
 
-    /// Returns the next leader: of those that can lead, the one on the node that is named first, or else any. While a
-    /// change is under way, all may be on nodes that are not wanted any more.
+    /// Returns the next leader: the ready voter whose node comes first in `wanted`. In a joint configuration it may be
+    /// on an unwanted node.
     fn successor(&self, wanted: &[NodeId]) -> Option<ReplicaId> {
         let others = self.voters.iter().filter(|(id, _)| **id != self.here);
-        let place = |node: &NodeId| wanted.iter().position(|it| it == node).unwrap_or(usize::MAX);
+        let rank = |node: &NodeId| wanted.iter().position(|it| it == node).unwrap_or(usize::MAX);
         let ready = others.filter(|(id, _)| self.ready.contains(id));
-        ready.min_by_key(|(_, node)| place(node)).map(|(&id, _)| id)
+        ready.min_by_key(|(_, node)| rank(node)).map(|(&id, _)| id)
     }
 
-    /// Returns the voter to remove next: one that is lost before one that is there, and the leader last.
-    fn goes(&self, wanted: &[NodeId]) -> Option<ReplicaId> {
+    /// Returns the voter to remove next: failed ones first, the leader last.
+    fn next_to_remove(&self, wanted: &[NodeId]) -> Option<ReplicaId> {
         let unwanted = self.voters.iter().filter(|(_, node)| !wanted.contains(node));
         unwanted.map(|(&id, _)| id).min_by_key(|id| (*id == self.here, self.ready.contains(id)))
     }
 
     /// Makes these replicas the voters, if a majority of them is ready.
-    fn vote(&self, voters: impl Iterator<Item = ReplicaId>) -> Step {
+    fn set_voters(&self, voters: impl Iterator<Item = ReplicaId>) -> Step {
         let voters: BTreeSet<ReplicaId> = voters.collect();
         let ready = voters.intersection(&self.ready).count();
-        if ready * 2 > voters.len() { Step::Vote(voters) } else { Step::Wait }
+        if ready * 2 > voters.len() { Step::SetVoters(voters) } else { Step::Wait }
     }
 
-    fn hand_over(&self, wanted: &[NodeId]) -> Step {
-        self.successor(wanted).map_or(Step::Wait, Step::HandOver)
+    fn transfer_leadership(&self, wanted: &[NodeId]) -> Step {
+        self.successor(wanted).map_or(Step::Wait, Step::TransferLeader)
     }
 }
 
@@ -96,11 +94,12 @@ pub(crate) fn next_step(
 ) -> Step {
     let votes = |id: &ReplicaId| view.voters.contains_key(id);
     if view.is_joint {
-        return if votes(&view.here) { Step::Settle } else { view.hand_over(wanted) };
+        return if votes(&view.here) { Step::LeaveJoint } else { view.transfer_leadership(wanted) };
     }
-    let goes = view.goes(wanted);
+    let outgoing = view.next_to_remove(wanted);
     let voters = || view.voters.keys().copied();
-    let missing: Vec<NodeId> = wanted.iter().copied().filter(|&node| !view.on(node)).collect();
+    let missing: Vec<NodeId> =
+        wanted.iter().copied().filter(|&node| !view.has_voter_on(node)).collect();
     for &node in &missing {
         let replica = match open.get(&node) {
             None => return Step::Open(node),
@@ -110,35 +109,37 @@ pub(crate) fn next_step(
         let before = view.learners.iter().filter(|&(&id, &at)| at == node && id != replica);
         let before: BTreeSet<ReplicaId> = before.map(|(&id, _)| id).collect();
         if !before.is_empty() {
-            return Step::Forget(before);
+            return Step::RemoveLearners(before);
         }
         if !view.learners.contains_key(&replica) {
-            return Step::Learn(replica, node);
+            return Step::AddLearner(replica, node);
         }
         if !view.ready.contains(&replica) {
             return Step::Wait;
         }
-        return match goes {
-            // A single voter can't hand over to anybody before the new replica has a vote.
-            Some(goes) if goes == view.here && view.voters.len() > 1 => view.hand_over(wanted),
-            Some(goes) if goes != view.here => {
-                view.vote(voters().filter(|&id| id != goes).chain([replica]))
+        return match outgoing {
+            // A sole voter has nobody to transfer leadership to until the new replica is promoted.
+            Some(outgoing) if outgoing == view.here && view.voters.len() > 1 => {
+                view.transfer_leadership(wanted)
             }
-            Some(_) | None => view.vote(voters().chain([replica])),
+            Some(outgoing) if outgoing != view.here => {
+                view.set_voters(voters().filter(|&id| id != outgoing).chain([replica]))
+            }
+            Some(_) | None => view.set_voters(voters().chain([replica])),
         };
     }
     if !missing.is_empty() {
         return Step::Wait;
     }
-    match goes {
-        Some(goes) if goes == view.here => return view.hand_over(wanted),
-        Some(goes) => return view.vote(voters().filter(|&id| id != goes)),
+    match outgoing {
+        Some(outgoing) if outgoing == view.here => return view.transfer_leadership(wanted),
+        Some(outgoing) => return view.set_voters(voters().filter(|&id| id != outgoing)),
         None => {}
     }
     if view.learners.is_empty() {
         Step::Done
     } else {
-        Step::Forget(view.learners.keys().copied().collect())
+        Step::RemoveLearners(view.learners.keys().copied().collect())
     }
 }
 
@@ -146,7 +147,7 @@ pub(crate) fn next_step(
 mod tests {
     use super::*;
 
-    /// A shard whose members do what they are told, on nodes that come and go.
+    /// A model of a shard that executes steps, on nodes that can fail.
     struct World {
         view: View,
         /// The open replica of each node, and whether the node is up.
@@ -187,7 +188,7 @@ mod tests {
         }
 
         /// Takes one step. With `dies`, its leader dies in the middle of a change.
-        fn go(&mut self, wanted: &[NodeId], dies: bool) -> Step {
+        fn take_step(&mut self, wanted: &[NodeId], dies: bool) -> Step {
             let (nodes, mut open) = (self.nodes.clone(), BTreeMap::new());
             let is_up = |id| nodes.values().any(|&(has, is_up)| is_up && has == Some(id));
             self.view.ready.retain(|&id| is_up(id));
@@ -218,19 +219,21 @@ mod tests {
                     let up = all.into_iter().filter(|&id| self.is_up(id)).collect::<Vec<_>>();
                     self.view.ready.extend(up);
                 }
-                Step::Learn(replica, node) => {
+                Step::AddLearner(replica, node) => {
                     view.learners.insert(replica, node);
                 }
-                Step::HandOver(to) => {
+                Step::TransferLeader(to) => {
                     assert!(view.voters.contains_key(&to) && view.ready.contains(&to));
                     view.here = to;
                 }
-                Step::Settle => {
+                Step::LeaveJoint => {
                     assert!(view.is_joint && view.voters.contains_key(&view.here));
                     view.is_joint = false;
                 }
-                Step::Forget(learners) => view.learners.retain(|id, _| !learners.contains(id)),
-                Step::Vote(voters) => {
+                Step::RemoveLearners(learners) => {
+                    view.learners.retain(|id, _| !learners.contains(id))
+                }
+                Step::SetVoters(voters) => {
                     let before: BTreeSet<ReplicaId> = view.voters.keys().copied().collect();
                     assert!(voters.contains(&view.here), "a leader does not write itself out");
                     assert!(
@@ -259,10 +262,10 @@ mod tests {
         }
 
         /// Takes steps until nothing is left to do. Returns their number.
-        fn settle(&mut self, wanted: &[u64], dies: bool) -> usize {
+        fn converge(&mut self, wanted: &[u64], dies: bool) -> usize {
             let wanted: Vec<NodeId> = wanted.iter().copied().map(NodeId).collect();
             let mut steps = 0;
-            while self.go(&wanted, dies && steps % 2 == 0) != Step::Done {
+            while self.take_step(&wanted, dies && steps % 2 == 0) != Step::Done {
                 steps += 1;
                 assert!(steps < 100, "{:?}", self.view);
             }
@@ -274,80 +277,80 @@ mod tests {
     }
 
     #[test]
-    fn p10_replicas_get_where_they_should_be_whoever_dies_on_the_way() {
+    fn p10_placement_converges_even_if_leaders_die() {
         for dies in [false, true] {
             let mut world = World::new(5, 3);
-            assert_eq!(world.settle(&[1, 2, 3], dies), 0);
-            world.settle(&[4, 2, 3], dies);
-            world.settle(&[3, 4, 5], dies);
-            world.settle(&[1, 2, 5], dies);
+            assert_eq!(world.converge(&[1, 2, 3], dies), 0);
+            world.converge(&[4, 2, 3], dies);
+            world.converge(&[3, 4, 5], dies);
+            world.converge(&[1, 2, 5], dies);
             // More and fewer replicas than before.
-            world.settle(&[1, 2, 3, 4, 5], dies);
-            world.settle(&[5], dies);
-            world.settle(&[2], dies);
+            world.converge(&[1, 2, 3, 4, 5], dies);
+            world.converge(&[5], dies);
+            world.converge(&[2], dies);
         }
     }
 
     #[test]
-    fn p10_a_lost_node_is_replaced_and_nobody_goes_for_one_that_is_not_there() {
+    fn p10_voter_is_removed_only_once_its_replacement_is_up() {
         let mut world = World::new(5, 3);
         world.nodes.insert(NodeId(3), (None, false));
-        world.settle(&[1, 2, 4], true);
+        world.converge(&[1, 2, 4], true);
         // The next node that is to get a replica is not started yet.
         world.nodes.insert(NodeId(5), (None, false));
         let wanted = [1, 2, 5].map(NodeId);
         let before = world.view.voters.clone();
         for _ in 0..5 {
-            assert_eq!(world.go(&wanted, false), Step::Wait);
+            assert_eq!(world.take_step(&wanted, false), Step::Wait);
         }
         assert_eq!(world.view.voters, before);
         world.nodes.insert(NodeId(5), (None, true));
-        world.settle(&[1, 2, 5], true);
+        world.converge(&[1, 2, 5], true);
     }
 
     #[test]
-    fn p10_who_is_lost_goes_before_who_is_there() {
+    fn p10_failed_voter_is_removed_before_a_healthy_one() {
         let mut world = World::new(5, 3);
         world.nodes.insert(NodeId(3), (None, false));
         let wanted = [1, 4, 5].map(NodeId);
         let first = loop {
-            if let Step::Vote(voters) = world.go(&wanted, false) {
+            if let Step::SetVoters(voters) = world.take_step(&wanted, false) {
                 break voters;
             }
         };
         assert!(first.contains(&ReplicaId(2)) && !first.contains(&ReplicaId(3)), "{first:?}");
-        world.settle(&[1, 4, 5], true);
+        world.converge(&[1, 4, 5], true);
     }
 
     #[test]
-    fn a_node_that_loses_its_disk_while_it_learns_begins_again() {
+    fn learner_that_loses_its_disk_is_removed_and_added_again() {
         let mut world = World::new(4, 3);
         let wanted = [1, 2, 4].map(NodeId);
-        assert!(matches!(world.go(&wanted, false), Step::Learn(..)));
+        assert!(matches!(world.take_step(&wanted, false), Step::AddLearner(..)));
         let lost: BTreeSet<ReplicaId> = world.view.learners.keys().copied().collect();
         world.nodes.insert(NodeId(4), (None, true));
-        assert_eq!(world.go(&wanted, false), Step::Forget(lost));
-        world.settle(&[1, 2, 4], false);
+        assert_eq!(world.take_step(&wanted, false), Step::RemoveLearners(lost));
+        world.converge(&[1, 2, 4], false);
     }
 
-    /// Otherwise a shard is stuck if its places change faster than its replicas move.
+    /// Otherwise a shard gets stuck if its placement changes faster than its replicas move.
     #[test]
-    fn p10_a_leader_that_is_on_its_way_out_hands_over_though_nobody_else_is_wanted() {
+    fn p10_outgoing_leader_transfers_even_to_an_unwanted_node() {
         let mut world = World::new(6, 3);
         world.view.is_joint = true;
         world.old = world.view.voters.keys().copied().collect();
         world.nodes.insert(NodeId(4), (Some(ReplicaId(4)), true));
         world.view.voters = [2, 3, 4].map(|id| (ReplicaId(id), NodeId(id))).into();
         world.view.ready.insert(ReplicaId(4));
-        assert!(matches!(world.go(&[1, 5, 6].map(NodeId), false), Step::HandOver(_)));
-        world.settle(&[1, 5, 6], false);
+        assert!(matches!(world.take_step(&[1, 5, 6].map(NodeId), false), Step::TransferLeader(_)));
+        world.converge(&[1, 5, 6], false);
     }
 
     #[test]
-    fn who_stopped_to_be_wanted_while_it_learned_is_forgotten() {
+    fn unwanted_learner_is_removed() {
         let mut world = World::new(4, 3);
-        assert!(matches!(world.go(&[1, 2, 4].map(NodeId), false), Step::Learn(..)));
-        assert!(matches!(world.go(&[1, 2, 3].map(NodeId), false), Step::Forget(_)));
-        world.settle(&[1, 2, 3], false);
+        assert!(matches!(world.take_step(&[1, 2, 4].map(NodeId), false), Step::AddLearner(..)));
+        assert!(matches!(world.take_step(&[1, 2, 3].map(NodeId), false), Step::RemoveLearners(_)));
+        world.converge(&[1, 2, 3], false);
     }
 }

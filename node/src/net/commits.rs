@@ -1,8 +1,8 @@
-//! Spares followers the appends that only say how far the log is committed.
+//! Piggybacks commit notifications on the next append.
 //!
-//! Once an entry is committed, Raft tells each follower so by an append without entries. Under load, the next entry is
-//! already being made then, and says the same. So such an append waits a moment for it. Otherwise half of all messages
-//! between nodes would be of this kind.
+//! Once an entry is committed, Raft notifies each follower with an empty append. Under load the next entry follows at
+//! once and carries the same commit index, so the empty append is delayed briefly and dropped if that happens.
+//! Otherwise half of all messages between nodes would be empty appends.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -18,26 +18,26 @@ const WAIT_MAX: Duration = Duration::from_millis(5);
 
 type Request = AppendEntriesRequest<TypeConfig>;
 
-/// The appends of one run, without those that the next one makes redundant.
-pub(crate) struct WithCommits<S> {
+/// A stream of appends, without the empty ones that a following append makes redundant.
+pub(crate) struct PiggybackCommits<S> {
     /// `None` once it has ended.
     requests: Option<S>,
-    /// True once an append was sent. The first one always goes at once: a heartbeat is a run of one append without
-    /// entries, and a run begins by asking where the follower's log ends.
+    /// True once an append was sent. The first is never delayed: it is either a heartbeat, or the probe for the end of
+    /// the follower's log.
     began: bool,
     waiting: Option<Request>,
     /// Runs while an append is waiting.
     timer: Pin<Box<Sleep>>,
 }
 
-impl<S> WithCommits<S> {
+impl<S> PiggybackCommits<S> {
     pub(super) fn new(requests: S) -> Self {
         let timer = Box::pin(tokio::time::sleep(Duration::ZERO));
         Self { requests: Some(requests), began: false, waiting: None, timer }
     }
 }
 
-impl<S: Stream<Item = Request> + Unpin> Stream for WithCommits<S> {
+impl<S: Stream<Item = Request> + Unpin> Stream for PiggybackCommits<S> {
     type Item = Request;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Request>> {
@@ -45,7 +45,7 @@ impl<S: Stream<Item = Request> + Unpin> Stream for WithCommits<S> {
         while let Some(requests) = &mut this.requests {
             match Pin::new(requests).poll_next(cx) {
                 Poll::Ready(Some(request)) if this.began && request.entries.is_empty() => {
-                    // The newest append says everything that the waiting one said, and does not extend the wait.
+                    // The newer append supersedes the waiting one, without extending the delay.
                     if this.waiting.replace(request).is_none() {
                         this.timer.as_mut().reset(Instant::now() + WAIT_MAX);
                     }
@@ -98,9 +98,9 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_commit_travels_with_the_next_entry_or_after_a_moment() {
+    async fn commit_is_piggybacked_or_sent_after_a_delay() {
         let (sender, requests) = mpsc::unbounded_channel();
-        let mut sent = WithCommits::new(UnboundedReceiverStream::new(requests));
+        let mut sent = PiggybackCommits::new(UnboundedReceiverStream::new(requests));
         let start = Instant::now();
 
         sender.send(append(1, vec![])).unwrap();

@@ -1,8 +1,7 @@
-//! A run of appends to one follower as a stream: requests go in, results come out.
+//! The append stream to one follower: requests go in, results come out.
 //!
-//! Polling the results also sends the requests, so no separate task is needed. Raft polls them for as long as the run
-//! lasts, and has as many requests ready as the log has entries for: a follower that is far behind gets a few at a
-//! time.
+//! Polling the results also sends the requests, so no separate task is needed. Raft offers requests for the whole log
+//! at once, so the bytes in flight are limited here.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -23,9 +22,8 @@ use super::wire;
 
 /// With at least this many bytes in flight, no further request is sent until one is answered.
 const IN_FLIGHT_BYTES_MAX: usize = 8 << 20;
-/// A run to a follower that lacks more entries fails. The leader can't cut its log while a run needs it, and a
-/// follower that is slower than its leader would fill the leader's disk. After the failure the log is cut, and the
-/// follower gets a snapshot.
+/// The stream fails if the follower lags by more entries. The leader can't purge entries that a stream still needs, so
+/// a slow follower would fill the leader's disk. After the failure the log is purged, and the follower gets a snapshot.
 const MISSING_ENTRIES_MAX: u64 = 100_000;
 
 /// Returns the number of committed entries that the follower does not have before this request.
@@ -56,7 +54,7 @@ impl InFlight {
     }
 }
 
-/// The results of one run of appends.
+/// The results of one append stream.
 pub(super) struct Appends {
     peer: Arc<Peer>,
     route: Route,
@@ -65,7 +63,7 @@ pub(super) struct Appends {
     requests: Option<Requests>,
     in_flight: InFlight,
     answers: mpsc::UnboundedReceiver<v1::Frame>,
-    over: bool,
+    ended: bool,
 }
 
 impl Appends {
@@ -84,7 +82,7 @@ impl Appends {
             requests: Some(requests),
             in_flight,
             answers,
-            over: false,
+            ended: false,
         })
     }
 
@@ -97,7 +95,7 @@ impl Appends {
     }
 
     fn fail(&mut self, why: &dyn ToString) -> Poll<Option<Appended>> {
-        self.over = true;
+        self.ended = true;
         Poll::Ready(Some(Err(RPCError::Unreachable(Unreachable::from_string(why.to_string())))))
     }
 }
@@ -106,7 +104,7 @@ impl Stream for Appends {
     type Item = Appended;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Appended>> {
-        if self.over {
+        if self.ended {
             return Poll::Ready(None);
         }
         while !self.in_flight.is_full()
@@ -143,7 +141,7 @@ impl Stream for Appends {
                 }
             }
             Kind::End => {
-                self.over = true;
+                self.ended = true;
                 Poll::Ready(None)
             }
             Kind::Reject => self.fail(&peer::Error::Rejected),
@@ -151,7 +149,7 @@ impl Stream for Appends {
             | Kind::Vote
             | Kind::PreVote
             | Kind::TransferLeader
-            | Kind::ReadIndex => self.fail(&"a frame of another kind in a run of appends"),
+            | Kind::ReadIndex => self.fail(&"unexpected frame kind in an append stream"),
         }
     }
 }
@@ -161,7 +159,7 @@ impl Drop for Appends {
     fn drop(&mut self) {
         self.peer.forget(&self.exchange);
         if self.requests.is_some() && self.send(Kind::End, bytes::Bytes::new()).is_err() {
-            self.peer.give_up(&self.exchange);
+            self.peer.abort_connection(&self.exchange);
         }
     }
 }
@@ -174,7 +172,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_follower_that_lacks_too_much_is_told_from_one_that_catches_up() {
+    fn lag_limit_is_exceeded_only_by_a_follower_far_behind() {
         let at = |index| LogId { leader_id: LeaderId { term: 1, node_id: 1 }, index };
         let request = |before: Option<u64>, commit| AppendEntriesRequest {
             vote: Vote::new(1, 1),
@@ -189,11 +187,11 @@ mod tests {
     }
 
     #[test]
-    fn more_is_sent_as_answers_come() {
+    fn answers_free_the_send_window() {
         let mut in_flight = InFlight::default();
         in_flight.sent(IN_FLIGHT_BYTES_MAX - 1);
         assert!(!in_flight.is_full());
-        // As long as it is not full, the next one goes, whatever its size.
+        // While the window is not full, a request of any size may be sent.
         in_flight.sent(IN_FLIGHT_BYTES_MAX);
         assert!(in_flight.is_full());
         in_flight.answered();

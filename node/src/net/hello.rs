@@ -1,23 +1,24 @@
 //! Handshake between nodes, and how a wiped node is recognised.
 //!
 //! A node is identified by its id and by the incarnation of its store. The operator chooses the id. The incarnation is
-//! drawn when the disk is empty, and is part of the membership of every group that has a replica there.
+//! a random number generated when the disk is empty, and is part of the membership of every group that has a replica
+//! there.
 //!
 //! Invariant: a vote, or the acknowledgement of an entry, is counted only if it comes from the disk that the replica
-//! became a member with. Each request names that disk, as the sender's own log has it, and a node answers for no other
-//! disk ([`Here::is`]). So the invariant holds whichever nodes have restarted, and whatever a node has not heard of
-//! yet:
+//! became a member with. Each request names that disk, as the sender's own log has it, and a node ignores requests for
+//! any other disk ([`LocalNode::has_incarnation`]). So the invariant holds across restarts, and however outdated a node's
+//! knowledge is:
 //!
 //! - *first start*: nothing is counted before the first entry, which names the disks of all founders (host.rs);
 //! - *restart, snapshot*: the disk keeps its incarnation, and a snapshot has the members;
 //! - *an empty disk under an old id*: no member whose vote counts sends requests to it, and since it learns of no
 //!   members, it sends none itself;
 //! - *a replacement* is named by the entry that makes it a member;
-//! - *an update from builds without incarnations*: their stores and members have [`Incarnation::UNDRAWN`]. Their
-//!   frames and greetings say the same, and no new store has it.
+//! - *an update from builds without incarnations*: their stores and members have [`Incarnation::LEGACY`]. Their frames
+//!   and handshakes carry that value, and no new store gets it.
 //!
-//! The greeting ([`recognise`]) enforces the same earlier, and reports it to those who can put it right. Only the
-//! greeting keeps an empty node from bootstrapping a group again.
+//! The handshake ([`check_incarnation`]) enforces the same rule earlier, and reports a violation to the operator. Only
+//! the handshake keeps a wiped node from bootstrapping a group again.
 
 use bytes::Bytes;
 use rowlock_core::fault_injection::{Bug, is_injected};
@@ -30,13 +31,13 @@ use crate::meta::Layout;
 
 /// Identity of this node.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Here {
+pub(crate) struct LocalNode {
     pub(crate) layout: Layout,
     pub(crate) node: NodeId,
     pub(crate) incarnation: Incarnation,
 }
 
-impl Here {
+impl LocalNode {
     pub(crate) fn hello(&self, there: NodeId) -> v1::Hello {
         v1::Hello {
             cluster: Bytes::copy_from_slice(&self.layout.cluster.0),
@@ -51,7 +52,11 @@ impl Here {
     }
 
     /// Checks that `hello` comes from `there` and is meant for this node. Returns the sender's incarnation.
-    pub(crate) fn accepts(&self, there: NodeId, hello: &v1::Hello) -> Result<Incarnation, String> {
+    pub(crate) fn check_hello(
+        &self,
+        there: NodeId,
+        hello: &v1::Hello,
+    ) -> Result<Incarnation, String> {
         if hello.cluster[..] != self.layout.cluster.0 {
             return Err("another cluster".to_owned());
         }
@@ -65,8 +70,8 @@ impl Here {
             return Err(format!("protocol {}, not {PROTOCOL_VERSION}", hello.protocol));
         }
         let Layout { cluster: _, shards, replicas, clock_bound_ms } = self.layout;
-        let differs = |what: &str, told: u64, here: u64| {
-            Err(format!("node {there} was started with {what} {told}, this one with {here}"))
+        let differs = |what: &str, theirs: u64, here: u64| {
+            Err(format!("node {there} was started with {what} {theirs}, this one with {here}"))
         };
         if hello.shards != shards {
             return differs("--shards", hello.shards.into(), shards.into());
@@ -80,15 +85,15 @@ impl Here {
         Ok(Incarnation(hello.incarnation))
     }
 
-    /// Returns true if a frame that is meant for the store of `incarnation` is meant for this one.
-    pub(super) fn is(&self, incarnation: u64) -> bool {
+    /// Returns true if `incarnation`, the addressee of a frame, is that of this node's store.
+    pub(super) fn has_incarnation(&self, incarnation: u64) -> bool {
         incarnation == self.incarnation.0 || is_injected(Bug::StrangerTrusted)
     }
 }
 
 /// Refuses a node that comes back under an old id without the data that it had acknowledged: it would vote with an
 /// empty log, and a leader without committed entries could win.
-pub(super) fn recognise(
+pub(super) fn check_incarnation(
     groups: &Groups,
     node: NodeId,
     incarnation: Incarnation,

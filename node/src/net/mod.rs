@@ -10,12 +10,12 @@
 //!
 //! Invariants:
 //! - Frames reach only the replica that they name, on the node and in the cluster that the stream
-//!   was opened for, and on the disk that it became a member with: one that lost it must never answer for
-//!   its old id (hello.rs).
+//!   was opened for, and on the disk that it became a member with: a wiped node must never answer under its old id
+//!   (handshake.rs).
 //! - Every exchange ends: by END, by REJECT, or with its connection.
 //! - No group waits for another: passing a frame on never blocks.
 //! - Queues are bounded. A full one ends the exchange, and Raft tries again later.
-//! - The bytes of a message are bounded too, and so are those that a run of appends has in flight: a follower that is
+//! - The bytes of a message are bounded too, and so are those that an append stream has in flight: a follower that is
 //!   far behind can't use up the connection or the memory that the others need.
 
 mod commits;
@@ -30,12 +30,12 @@ mod snapshot;
 mod transport;
 pub(crate) mod wire;
 
-pub(crate) use hello::Here;
+pub(crate) use hello::LocalNode;
 pub(crate) use network::Factory;
 pub(crate) use peer::channel;
 pub(crate) use peers::Peers;
 pub(crate) use serve::Service;
-pub(crate) use simulated::{Simulated, carried};
+pub(crate) use simulated::{Simulated, serve_simulated};
 pub(crate) use snapshot::counts as snapshot_counts;
 pub(crate) use transport::{Transports, read_index};
 
@@ -43,13 +43,13 @@ use rowlock_proto::v1;
 
 /// Version of the frame format.
 const PROTOCOL_VERSION: u32 = 1;
-/// Frames that wait for one connection.
+/// Capacity of one connection's frame queue.
 const QUEUE_MAX: usize = 8192;
-/// Frames of one message.
+/// Maximum number of frames in one message.
 const FRAMES_PER_BATCH_MAX: usize = 256;
 /// A message of at least this size takes no further frame, so that it stays far below the limit.
 const BATCH_BYTES_MAX: usize = 4 << 20;
-/// Bytes of one message of any of our services, both ways.
+/// Maximum size of a request or response of any of our services.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 64 << 20;
 /// Flow-control window of a stream and of a connection: a whole catch-up batch in flight.
 pub(crate) const WINDOW_BYTES: u32 = 16 << 20;
@@ -77,7 +77,7 @@ mod tests {
 
     /// A message that is too large ends the connection of all groups, and the next one would be as large.
     #[tokio::test]
-    async fn a_follower_that_is_far_behind_gets_messages_that_can_be_sent() {
+    async fn large_backlog_is_split_into_bounded_messages() {
         let (sender, mut queue) = tokio::sync::mpsc::channel(QUEUE_MAX);
         let body = bytes::Bytes::from(vec![7; 2 << 20]);
         for exchange in 0..FRAMES_PER_BATCH_MAX as u64 {

@@ -16,16 +16,16 @@ use openraft::raft::{
 use rowlock_proto::v1::frame::Kind;
 use rowlock_proto::{NodeId, ReplicaId, ShardId};
 use rowlock_raft_store::snapshot::SnapshotData;
-use rowlock_raft_store::types::{Place, Snapshot, TypeConfig, Vote};
+use rowlock_raft_store::types::{ReplicaLocation, Snapshot, TypeConfig, Vote};
 
-use super::commits::WithCommits;
+use super::commits::PiggybackCommits;
 use super::transport::{Route, Transport, Transports, unreachable};
 use super::wire;
 
 type Rpc = RPCError<TypeConfig>;
 
-/// A node that can't be reached is tried again this often: short, since a restarted follower
-/// should catch up at once, and a failed try costs little.
+/// Retry interval for an unreachable node. It is short: a restarted follower should catch up at once, and a failed
+/// attempt is cheap.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// Makes the connections of one group.
@@ -39,9 +39,9 @@ pub(crate) struct Factory {
 impl RaftNetworkFactory<TypeConfig> for Factory {
     type Network = Network;
 
-    async fn new_client(&mut self, target: u64, place: &Place) -> Network {
-        let route = Route::new(self.shard, self.replica, target, place);
-        Network { transports: Arc::clone(&self.transports), node: NodeId(place.node), route }
+    async fn new_client(&mut self, target: u64, location: &ReplicaLocation) -> Network {
+        let route = Route::new(self.shard, self.replica, target, location);
+        Network { transports: Arc::clone(&self.transports), node: NodeId(location.node), route }
     }
 }
 
@@ -93,15 +93,16 @@ impl RaftNetworkV2<TypeConfig> for Network {
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
-        // A run may last for hours: pings, not a deadline, tell whether the node is there.
+        // A stream may last for hours, so pings detect a dead node instead of a deadline.
         Box::pin(async move {
-            let append =
-                |it: Arc<dyn Transport>| it.append(self.route, WithCommits::new(Box::pin(input)));
+            let append = |it: Arc<dyn Transport>| {
+                it.append(self.route, PiggybackCommits::new(Box::pin(input)))
+            };
             match self.transport().and_then(append) {
                 Ok(results) => Ok(results as BoxStream<'s, _>),
                 Err(error) => {
-                    // The pause of `backoff` is part of the request stream, which is not polled yet: without this one
-                    // a leader would retry as fast as it can.
+                    // Raft applies `backoff` inside the request stream, which is not polled yet. Without this pause the
+                    // leader would retry in a busy loop.
                     tokio::time::sleep(RETRY_PAUSE).await;
                     Err(error.into())
                 }

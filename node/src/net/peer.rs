@@ -16,14 +16,14 @@ use tokio_util::sync::CancellationToken;
 use tonic::Code;
 use tonic::transport::{Channel, Endpoint};
 
-use super::hello::{Here, recognise};
+use super::hello::{LocalNode, check_incarnation};
 use super::{MESSAGE_BYTES_MAX, QUEUE_MAX, WINDOW_BYTES, next_batch};
 use crate::group::Groups;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_millis(500);
-/// A peer that does not even answer pings is gone, whatever its sockets say.
+/// A peer that does not answer pings counts as down, even if its socket is open.
 const PING_INTERVAL: Duration = Duration::from_millis(500);
 const PING_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -42,10 +42,10 @@ struct Link {
 
 /// One other node. Reconnects by itself whenever the connection ends.
 pub(crate) struct Peer {
-    here: Here,
+    here: LocalNode,
     there: NodeId,
     /// Incarnation of the other node, while the two are connected.
-    met: watch::Sender<Option<Incarnation>>,
+    remote_incarnation: watch::Sender<Option<Incarnation>>,
     channel: Channel,
     link: Mutex<Option<Link>>,
     /// Reason why one of the two nodes refuses the other's identity.
@@ -74,7 +74,7 @@ pub(super) enum Error {
     Rejected,
 }
 
-/// A channel to a node that connects when it is first used.
+/// Returns a channel to a node, which connects on first use.
 pub(crate) fn channel(addr: &str, tls: Option<&Tls>) -> Result<Channel, tonic::transport::Error> {
     let endpoint = Endpoint::from_shared(format!("http://{addr}"))?
         .tcp_nodelay(true)
@@ -88,10 +88,10 @@ pub(crate) fn channel(addr: &str, tls: Option<&Tls>) -> Result<Channel, tonic::t
 }
 
 impl Peer {
-    pub(crate) fn new(here: Here, there: NodeId, channel: Channel) -> Arc<Self> {
+    pub(crate) fn new(here: LocalNode, there: NodeId, channel: Channel) -> Arc<Self> {
         let (link, refused) = (Mutex::new(None), Mutex::new(None));
-        let (met, next_exchange) = (watch::Sender::new(None), AtomicU64::new(1));
-        Arc::new(Self { here, there, met, channel, link, refused, next_exchange })
+        let (remote_incarnation, next_exchange) = (watch::Sender::new(None), AtomicU64::new(1));
+        Arc::new(Self { here, there, remote_incarnation, channel, link, refused, next_exchange })
     }
 
     pub(super) fn hello(&self) -> v1::Hello {
@@ -102,8 +102,7 @@ impl Peer {
         self.lock().is_some()
     }
 
-    /// Returns why this node refuses the other one, or is refused by it. `None`: they have accepted one another, or
-    /// have not reached one another yet.
+    /// Returns why the handshake was refused by either side, or `None` if it succeeded or has not happened yet.
     pub(crate) fn refused(&self) -> Option<String> {
         self.refused.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -112,10 +111,11 @@ impl Peer {
         *self.refused.lock().unwrap_or_else(PoisonError::into_inner) = why;
     }
 
-    /// Waits until this node and the other one have accepted one another.
-    pub(crate) async fn met(&self) -> Incarnation {
-        let met = self.met.subscribe().wait_for(Option::is_some).await.map(|met| *met);
-        match met {
+    /// Waits for a successful handshake, and returns the other node's incarnation.
+    pub(crate) async fn await_handshake(&self) -> Incarnation {
+        let seen =
+            self.remote_incarnation.subscribe().wait_for(Option::is_some).await.map(|seen| *seen);
+        match seen {
             Ok(Some(incarnation)) => incarnation,
             // The sender lives as long as this peer, so this never happens.
             Ok(None) | Err(_) => std::future::pending().await,
@@ -142,7 +142,7 @@ impl Peer {
                 }
             };
             let was_live = self.lock().take().is_some();
-            self.met.send_replace(None);
+            self.remote_incarnation.send_replace(None);
             match ended {
                 // This lasts until an operator acts, so it is logged once, not at every try.
                 Ended::Refused(why) if self.refused().as_ref() != Some(&why) => {
@@ -194,12 +194,12 @@ impl Peer {
             Err(_) => return down("no answer to the first message"),
         };
         let Some(hello) = hello else { return down("no hello") };
-        let accepted = self.here.accepts(self.there, &hello).and_then(|incarnation| {
-            recognise(groups, self.there, incarnation)?;
+        let accepted = self.here.check_hello(self.there, &hello).and_then(|incarnation| {
+            check_incarnation(groups, self.there, incarnation)?;
             Ok(incarnation)
         });
         match accepted {
-            Ok(incarnation) => self.met.send_replace(Some(incarnation)),
+            Ok(incarnation) => self.remote_incarnation.send_replace(Some(incarnation)),
             Err(why) => return Ended::Refused(why),
         };
         *self.lock() = Some(Link { serial, out, waiting: HashMap::new() });
@@ -208,7 +208,7 @@ impl Peer {
         loop {
             match answers.message().await {
                 Ok(Some(batch)) => {
-                    // `None`: an exchange gave this connection up.
+                    // `None`: an exchange has aborted this connection.
                     let mut guard = self.lock();
                     let Some(link) = guard.as_mut() else { return down("given up") };
                     for frame in batch.frames {
@@ -237,9 +237,9 @@ impl Peer {
         }
     }
 
-    /// Gives up the connection of an exchange whose END could not be sent: the other side would
-    /// keep the exchange for ever.
-    pub(super) fn give_up(&self, exchange: &Exchange) {
+    /// Aborts the connection of an exchange whose END could not be sent: the other side would keep the exchange for
+    /// ever.
+    pub(super) fn abort_connection(&self, exchange: &Exchange) {
         let mut guard = self.lock();
         if guard.as_ref().is_some_and(|link| link.serial == exchange.serial) {
             *guard = None;
@@ -305,7 +305,7 @@ impl Link {
             }
             return;
         }
-        // The receiver may have gone away in this moment: nothing is lost by it.
+        // The receiver may just have been dropped, which is harmless.
         match self.waiting.remove(&number) {
             Some(Waiting::Once(sender)) => drop(sender.send(frame)),
             Some(Waiting::Many(sender)) => drop(sender.send(frame)),

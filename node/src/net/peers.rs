@@ -1,7 +1,6 @@
-//! The other nodes of the cluster, as its map has them now.
+//! Connections to the other nodes in the current cluster map.
 //!
-//! Nodes that are added are connected to; nodes that are removed, or have moved to another address, are not spoken to
-//! there any more.
+//! A connection is opened when a node is added, and closed when the node is removed or changes its address.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -13,7 +12,7 @@ use rowlock_tls::Tls;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 
-use super::hello::Here;
+use super::hello::LocalNode;
 use super::peer::{Peer, channel};
 use super::transport::{Transport, Transports};
 use crate::group::Groups;
@@ -21,7 +20,7 @@ use crate::meta::Map;
 use crate::panics::Panics;
 
 #[derive(Debug)]
-struct Other {
+struct PeerEntry {
     addr: String,
     channel: Channel,
     peer: Arc<Peer>,
@@ -29,21 +28,21 @@ struct Other {
     stop: CancellationToken,
 }
 
-/// See the module.
+/// The connections to all other nodes.
 #[derive(Debug)]
 pub(crate) struct Peers {
-    here: Here,
+    here: LocalNode,
     tls: Option<Tls>,
     groups: Arc<Groups>,
     transports: Arc<Transports>,
     panics: Panics,
     shutdown: CancellationToken,
-    others: RwLock<BTreeMap<NodeId, Other>>,
+    others: RwLock<BTreeMap<NodeId, PeerEntry>>,
 }
 
 impl Peers {
     pub(crate) fn new(
-        here: Here,
+        here: LocalNode,
         tls: Option<Tls>,
         groups: Arc<Groups>,
         transports: Arc<Transports>,
@@ -54,9 +53,9 @@ impl Peers {
     }
 
     /// Connects to nodes that are new in the map, and disconnects from those that are not in it any more.
-    pub(crate) fn follow(&self, map: &Map) {
+    pub(crate) fn update(&self, map: &Map) {
         let mut others = self.others.write().unwrap_or_else(PoisonError::into_inner);
-        let stays = |node: NodeId, other: &Other| map.addr(node) == Some(other.addr.as_str());
+        let stays = |node: NodeId, other: &PeerEntry| map.addr(node) == Some(other.addr.as_str());
         for (node, other) in others.extract_if(.., |&node, other| !stays(node, other)) {
             self.transports.set(node, None);
             other.stop.cancel();
@@ -74,7 +73,7 @@ impl Peers {
         }
     }
 
-    fn connect(&self, node: NodeId, addr: &str, channel: Channel) -> Other {
+    fn connect(&self, node: NodeId, addr: &str, channel: Channel) -> PeerEntry {
         let peer = Peer::new(self.here, node, channel.clone());
         self.transports.set(node, Some(Arc::clone(&peer) as Arc<dyn Transport>));
         let stop = self.shutdown.child_token();
@@ -82,12 +81,12 @@ impl Peers {
         tokio::spawn(async move {
             let (peer, groups, stop, panics) = run;
             let connected = || Arc::clone(&peer).run(Arc::clone(&groups), stop.clone());
-            while panics.interrupt("peer", connected()).await {}
+            while panics.catch("peer", connected()).await {}
         });
-        Other { addr: addr.to_owned(), channel, peer, stop }
+        PeerEntry { addr: addr.to_owned(), channel, peer, stop }
     }
 
-    /// Returns the greeting for a request that only the node `there` may answer.
+    /// Returns the handshake message for a request to the node `there`.
     pub(crate) fn hello(&self, there: NodeId) -> v1::Hello {
         self.here.hello(there)
     }
@@ -121,7 +120,7 @@ impl Peers {
         self.channel(node).map(MembersClient::new)
     }
 
-    /// Returns a client for a node that may have moved to this address. `None`: it is no address.
+    /// Returns a client for any address, such as a node's new one. Returns `None` if the address is invalid.
     pub(crate) fn members_at(&self, addr: &str) -> Option<MembersClient<Channel>> {
         channel(addr, self.tls.as_ref()).ok().map(MembersClient::new)
     }
@@ -132,7 +131,7 @@ impl Peers {
         others.get(&node).is_some_and(|other| other.peer.is_connected())
     }
 
-    /// Nodes that this one refuses, or that refuse it.
+    /// Returns the nodes with which the handshake was refused by either side.
     pub(crate) fn refused(&self) -> Vec<v1::RefusedNode> {
         let others = self.others.read().unwrap_or_else(PoisonError::into_inner);
         let refused = others.iter().filter_map(|(node, other)| Some((node, other.peer.refused()?)));

@@ -17,14 +17,14 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::hello::{Here, recognise};
+use super::hello::{LocalNode, check_incarnation};
 use super::{QUEUE_MAX, next_batch, snapshot, wire};
 use crate::group::{Group, Groups};
 use crate::meta::CurrentMap;
 
-/// Requests of one exchange that wait for their group.
+/// Capacity of one exchange's request queue.
 const EXCHANGE_QUEUE_MAX: usize = 1024;
-/// Exchanges open on one connection: some for every group of the two nodes.
+/// Maximum number of open exchanges on one connection. Each group of the two nodes needs a few.
 const EXCHANGES_MAX: usize = 65_536;
 const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -32,28 +32,28 @@ const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug)]
 pub(crate) struct Service {
     pub(crate) map: CurrentMap,
-    pub(crate) here: Here,
+    pub(crate) here: LocalNode,
     pub(crate) groups: Arc<Groups>,
     pub(crate) shutdown: CancellationToken,
 }
 
 impl Service {
-    /// Returns the sender of `hello`, if it is meant for this node and comes from one that it knows.
-    pub(super) fn greet(&self, hello: Option<&v1::Hello>) -> Result<NodeId, Status> {
+    /// Validates a handshake message: it must be addressed to this node, from a known node. Returns the sender.
+    pub(super) fn accept_handshake(&self, hello: Option<&v1::Hello>) -> Result<NodeId, Status> {
         let hello = hello.ok_or_else(|| Status::failed_precondition("no hello"))?;
         let there = NodeId(hello.from_node);
-        let incarnation = self.here.accepts(there, hello).map_err(Status::failed_precondition)?;
+        let incarnation =
+            self.here.check_hello(there, hello).map_err(Status::failed_precondition)?;
         if there == self.here.node || self.map.borrow().addr(there).is_none() {
             return Err(Status::failed_precondition(format!(
                 "node {there} is not of this cluster"
             )));
         }
-        recognise(&self.groups, there, incarnation).map_err(Status::failed_precondition)?;
+        check_incarnation(&self.groups, there, incarnation).map_err(Status::failed_precondition)?;
         Ok(there)
     }
 
-    /// Returns the group that a frame is for, if the replica it names is on this node, and the one it comes from is on
-    /// the node `there`.
+    /// Returns the group that a frame is for, if its target replica is on this node and its source replica on `there`.
     pub(super) fn group(
         &self,
         there: NodeId,
@@ -63,9 +63,10 @@ impl Service {
     ) -> Option<Arc<Group>> {
         let group = self.groups.get(ShardId(group))?;
         let from = ReplicaId(from);
-        let home = group.node_of(from).or_else(|| self.map.borrow().node_of(group.shard(), from));
-        // A replica that joins does not know the members yet: its leader has to tell it.
-        let fits = home.is_none_or(|node| node == there);
+        let source_node =
+            group.node_of(from).or_else(|| self.map.borrow().node_of(group.shard(), from));
+        // A joining replica does not know the members yet, so it accepts an unknown sender.
+        let fits = source_node.is_none_or(|node| node == there);
         (fits && group.replica() == ReplicaId(to)).then_some(group)
     }
 }
@@ -82,7 +83,7 @@ impl Raft for Service {
         let first = tokio::time::timeout(HELLO_TIMEOUT, frames.message()).await;
         let first = first.map_err(|_| Status::deadline_exceeded("no hello"))??;
         let first = first.ok_or_else(|| Status::failed_precondition("no hello"))?;
-        let there = self.greet(first.hello.as_ref())?;
+        let there = self.accept_handshake(first.hello.as_ref())?;
         let (out, queue) = mpsc::channel(QUEUE_MAX);
         let connection =
             Connection { service: self.clone(), there, out, exchanges: HashMap::new() };
@@ -107,8 +108,8 @@ struct Connection {
     service: Service,
     there: NodeId,
     out: mpsc::Sender<v1::Frame>,
-    /// Runs of appends until their END comes. `None`: the run is over here, and further frames of it are dropped.
-    /// Dropping a sender ends its run.
+    /// Append streams, until their END arrives. `None`: the stream has ended here, and its further frames are dropped.
+    /// Dropping a sender ends its stream.
     exchanges: HashMap<u64, Option<Requests>>,
 }
 
@@ -121,7 +122,7 @@ impl Connection {
         loop {
             for frame in batch.drain(..) {
                 // The other side has to reconnect.
-                if let Err(why) = self.take(frame) {
+                if let Err(why) = self.dispatch(frame) {
                     tracing::warn!(node = %self.there, %why, "connection ended");
                     return;
                 }
@@ -138,14 +139,14 @@ impl Connection {
     }
 
     /// Hands a frame to its group; never waits.
-    fn take(&mut self, frame: v1::Frame) -> Result<(), Broken> {
+    fn dispatch(&mut self, frame: v1::Frame) -> Result<(), ConnectionError> {
         let kind = frame.kind();
         if kind == Kind::End {
             self.exchanges.remove(&frame.exchange);
             return Ok(());
         }
-        if !self.service.here.is(frame.to_incarnation) {
-            return Err(Broken::Mistaken);
+        if !self.service.here.has_incarnation(frame.to_incarnation) {
+            return Err(ConnectionError::WrongIncarnation);
         }
         let found =
             self.service.group(self.there, frame.group, frame.from_replica, frame.to_replica);
@@ -159,7 +160,7 @@ impl Connection {
         match kind {
             Kind::Append => self.append(&group, frame),
             Kind::Vote | Kind::PreVote | Kind::TransferLeader | Kind::ReadIndex => {
-                tokio::spawn(voting(group, kind, frame, self.out.clone()));
+                tokio::spawn(serve_request(group, kind, frame, self.out.clone()));
                 Ok(())
             }
             // `End` is dealt with above.
@@ -167,7 +168,7 @@ impl Connection {
         }
     }
 
-    fn append(&mut self, group: &Arc<Group>, mut frame: v1::Frame) -> Result<(), Broken> {
+    fn append(&mut self, group: &Arc<Group>, mut frame: v1::Frame) -> Result<(), ConnectionError> {
         let request = match wire::decode_append(std::mem::take(&mut frame.body)) {
             Ok(request) => request,
             Err(error) => {
@@ -181,10 +182,15 @@ impl Connection {
                 return self.reply(&frame, Kind::Reject);
             }
             let (sender, requests) = mpsc::channel(EXCHANGE_QUEUE_MAX);
-            tokio::spawn(appends(Arc::clone(group), requests, frame.clone(), self.out.clone()));
+            tokio::spawn(serve_appends(
+                Arc::clone(group),
+                requests,
+                frame.clone(),
+                self.out.clone(),
+            ));
             self.exchanges.insert(frame.exchange, Some(sender));
         }
-        // A run that is over or too far behind takes no more requests: Raft goes on from the answers it got.
+        // A stream that has ended or overflowed takes no more requests: Raft resumes from the answers that it got.
         if let Some(requests) = self.exchanges.get_mut(&frame.exchange)
             && let Some(sender) = requests
             && sender.try_send(request).is_err()
@@ -194,20 +200,20 @@ impl Connection {
         Ok(())
     }
 
-    fn reply(&self, to: &v1::Frame, kind: Kind) -> Result<(), Broken> {
-        self.out.try_send(answer(to, kind, Bytes::new())).map_err(|_| Broken::Unread)
+    fn reply(&self, to: &v1::Frame, kind: Kind) -> Result<(), ConnectionError> {
+        self.out.try_send(answer(to, kind, Bytes::new())).map_err(|_| ConnectionError::Backlog)
     }
 }
 
 /// Why a connection can't go on.
 #[derive(Debug, thiserror::Error)]
-enum Broken {
+enum ConnectionError {
     /// The queue of answers is full, or nobody reads it.
     #[error("answers pile up")]
-    Unread,
-    /// Since its greeting, the other side has learnt that another store is the member.
-    #[error("it takes this node for one that has other data")]
-    Mistaken,
+    Backlog,
+    /// Since the handshake, the other side has learnt that the member is another incarnation of this node.
+    #[error("frame addressed to another incarnation of this node")]
+    WrongIncarnation,
 }
 
 pub(super) fn answer(to: &v1::Frame, kind: Kind, body: Bytes) -> v1::Frame {
@@ -217,14 +223,14 @@ pub(super) fn answer(to: &v1::Frame, kind: Kind, body: Bytes) -> v1::Frame {
         group: to.group,
         from_replica: to.to_replica,
         to_replica: to.from_replica,
-        // An answer needs none: it goes back to the sender of the request.
+        // An answer needs no incarnation: it returns on the connection of its request.
         to_incarnation: 0,
         body,
     }
 }
 
-/// One run of appends, until its requests end.
-async fn appends(
+/// Serves one append stream until its requests end.
+async fn serve_appends(
     group: Arc<Group>,
     requests: mpsc::Receiver<AppendEntriesRequest<TypeConfig>>,
     to: v1::Frame,
@@ -242,9 +248,14 @@ async fn appends(
 
 /// Answers a vote, a pre-vote, a transfer of leadership, or a follower that asks for the commit index. A group that
 /// stops gives no answer: the request times out, as if this node were gone.
-async fn voting(group: Arc<Group>, kind: Kind, mut frame: v1::Frame, out: mpsc::Sender<v1::Frame>) {
+async fn serve_request(
+    group: Arc<Group>,
+    kind: Kind,
+    mut frame: v1::Frame,
+    out: mpsc::Sender<v1::Frame>,
+) {
     let body = std::mem::take(&mut frame.body);
-    match decide(&group, kind, body).await {
+    match handle_request(&group, kind, body).await {
         Ok(Some(body)) => drop(out.send(answer(&frame, kind, body)).await),
         Ok(None) => {}
         Err(error) => tracing::warn!(group = frame.group, %error, "no answer to a vote"),
@@ -253,7 +264,7 @@ async fn voting(group: Arc<Group>, kind: Kind, mut frame: v1::Frame, out: mpsc::
 
 /// Returns the group's answer to a vote, a pre-vote, a transfer, or a request for the commit index. `None`: the frame
 /// is none of these.
-pub(super) async fn decide(
+pub(super) async fn handle_request(
     group: &Group,
     kind: Kind,
     body: Bytes,

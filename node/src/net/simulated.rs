@@ -1,8 +1,8 @@
 //! [`Transport`] over a simulated network, which may lose, delay, repeat and reorder.
 //!
-//! It carries the frames of the real one, encoded and decoded by the same code; only the streams are gone: each
-//! request is carried alone, with a greeting of its own, and a run of appends is one request after the other. A
-//! request that was carried twice is answered twice; the asker takes one answer.
+//! It carries the real transport's frames, with the same encoding, but has no streams: each request travels alone with
+//! its own handshake, and an append stream is a sequence of requests. A duplicated request is answered twice, and the
+//! sender uses one answer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,18 +18,18 @@ use rowlock_proto::{NodeId, v1};
 use rowlock_raft_store::raft_bytes;
 use rowlock_raft_store::types::{Incarnation, Snapshot, TypeConfig, Vote};
 
-use super::hello::Here;
+use super::hello::LocalNode;
 use super::network::RETRY_PAUSE;
-use super::serve::{Service, answer, decide};
+use super::serve::{Service, answer, handle_request};
 use super::transport::{Requests, Results, Route, Transport, unreachable};
 use super::{snapshot, wire};
-use crate::simulated::{Carrier, Reply, Request};
+use crate::simulated::{Reply, Request, SimulatedNetwork};
 
 /// One other node of the simulation.
 #[derive(Clone, Debug)]
 pub(crate) struct Simulated {
-    pub(crate) carrier: Arc<dyn Carrier>,
-    pub(crate) here: Here,
+    pub(crate) network: Arc<dyn SimulatedNetwork>,
+    pub(crate) here: LocalNode,
     pub(crate) there: NodeId,
 }
 
@@ -42,14 +42,14 @@ impl Simulated {
     ) -> Result<Bytes, Unreachable<TypeConfig>> {
         let hello = self.here.hello(self.there);
         let request = Request::Frame { hello, frame: route.frame(kind, 0, body) };
-        match self.carrier.ask(self.there, request).await {
+        match self.network.ask(self.there, request).await {
             Some(Reply::Frame(frame)) if frame.kind() == kind => Ok(frame.body),
-            Some(_) => Err(unreachable("an answer of another kind")),
+            Some(_) => Err(unreachable("unexpected answer kind")),
             None => Err(unreachable("no answer")),
         }
     }
 
-    async fn carry(
+    async fn send_snapshot(
         &self,
         route: Route,
         vote: Vote,
@@ -71,17 +71,17 @@ impl Simulated {
         while let Some(chunk) = reader.next_chunk().map_err(unreachable)? {
             chunks.push(chunk);
         }
-        match self.carrier.ask(self.there, Request::Snapshot { head, chunks }).await {
+        match self.network.ask(self.there, Request::Snapshot { head, chunks }).await {
             Some(Reply::Installed(body)) => wire::decode_installed(body).map_err(unreachable),
             Some(_) | None => Err(unreachable("no answer to a snapshot")),
         }
     }
 
-    async fn greet(&self) -> Incarnation {
+    async fn handshake(&self) -> Incarnation {
         loop {
             let hello = Request::Hello(self.here.hello(self.there));
-            if let Some(Reply::Hello(hello)) = self.carrier.ask(self.there, hello).await
-                && let Ok(incarnation) = self.here.accepts(self.there, &hello)
+            if let Some(Reply::Hello(hello)) = self.network.ask(self.there, hello).await
+                && let Ok(incarnation) = self.here.check_hello(self.there, &hello)
             {
                 return incarnation;
             }
@@ -91,8 +91,8 @@ impl Simulated {
 }
 
 impl Transport for Simulated {
-    fn met(&self) -> BoxFuture<'_, Incarnation> {
-        Box::pin(self.greet())
+    fn await_handshake(&self) -> BoxFuture<'_, Incarnation> {
+        Box::pin(self.handshake())
     }
 
     /// There are no connections here: each message arrives or is lost.
@@ -126,7 +126,7 @@ impl Transport for Simulated {
             if result.is_err() && is_injected(Bug::SilenceCounted) {
                 result = Ok(Ok(last));
             }
-            // A run ends with its first failure, as a stream does.
+            // The first failure ends the stream, as on a real connection.
             let rest = result.is_ok().then_some((link, requests));
             Some((result, rest))
         });
@@ -139,22 +139,23 @@ impl Transport for Simulated {
         vote: Vote,
         snapshot: Snapshot,
     ) -> BoxFuture<'_, Result<SnapshotResponse<TypeConfig>, Unreachable<TypeConfig>>> {
-        Box::pin(self.carry(route, vote, snapshot))
+        Box::pin(self.send_snapshot(route, vote, snapshot))
     }
 }
 
 /// Answers a request from another node's [`Simulated`]. `None`: no answer.
-pub(crate) async fn carried(service: &Service, request: Request) -> Option<Reply> {
+pub(crate) async fn serve_simulated(service: &Service, request: Request) -> Option<Reply> {
     match request {
         Request::Hello(hello) => {
-            let there = service.greet(Some(&hello)).ok()?;
+            let there = service.accept_handshake(Some(&hello)).ok()?;
             Some(Reply::Hello(service.here.hello(there)))
         }
         Request::Frame { hello, frame } => {
-            let there = service.greet(Some(&hello)).ok();
-            let found = there.filter(|_| service.here.is(frame.to_incarnation)).and_then(|it| {
-                service.group(it, frame.group, frame.from_replica, frame.to_replica)
-            });
+            let there = service.accept_handshake(Some(&hello)).ok();
+            let found =
+                there.filter(|_| service.here.has_incarnation(frame.to_incarnation)).and_then(
+                    |it| service.group(it, frame.group, frame.from_replica, frame.to_replica),
+                );
             let Some(group) = found else {
                 return Some(Reply::Frame(answer(&frame, Kind::Reject, Bytes::new())));
             };
@@ -165,16 +166,16 @@ pub(crate) async fn carried(service: &Service, request: Request) -> Option<Reply
                 let mut results = std::pin::pin!(group.raft().stream_append(one));
                 wire::encode_appended(&results.next().await?.ok()?)
             } else {
-                decide(&group, kind, body).await.ok()??
+                handle_request(&group, kind, body).await.ok()??
             };
             Some(Reply::Frame(answer(&frame, kind, body)))
         }
         Request::Snapshot { head, chunks } => {
-            let there = service.greet(head.hello.as_ref()).ok()?;
+            let there = service.accept_handshake(head.hello.as_ref()).ok()?;
             let found = service.group(there, head.group, head.from_replica, head.to_replica);
-            let group = found.filter(|_| service.here.is(head.to_incarnation))?;
+            let group = found.filter(|_| service.here.has_incarnation(head.to_incarnation))?;
             let vote = wire::decode_plain_vote(head.vote).ok()?;
-            let promised = raft_bytes::decode_snapshot_meta(&head.meta).ok()?;
+            let announced = raft_bytes::decode_snapshot_meta(&head.meta).ok()?;
             let mut receiver = group.state().receive_snapshot();
             for chunk in chunks {
                 // Between two chunks, other tasks can run, and the machine can die.
@@ -183,7 +184,7 @@ pub(crate) async fn carried(service: &Service, request: Request) -> Option<Reply
                     break;
                 }
             }
-            let ack = snapshot::install(&group, receiver, &promised, vote).await.ok()?;
+            let ack = snapshot::install(&group, receiver, &announced, vote).await.ok()?;
             Some(Reply::Installed(ack.body))
         }
         Request::WallTime | Request::Call(_) | Request::Map => None,

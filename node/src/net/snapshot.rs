@@ -1,4 +1,4 @@
-//! Snapshots, each on a stream of its own so that it holds up nothing.
+//! Sends and receives snapshots. Each has its own stream, so that it delays no other messages.
 //!
 //! Memory is bounded on both sides: a chunk is read when the stream has room, and written before
 //! the next is taken. Chunks carry their own checksums, so `SnapshotChunk.crc` stays empty.
@@ -22,11 +22,11 @@ use super::transport::Route;
 use super::wire;
 use crate::group::Group;
 
-/// Chunks between the disk and the stream.
+/// Number of chunks buffered between the disk and the stream.
 const CHUNKS_READY_MAX: usize = 2;
-/// A stream on which nothing comes for this long is dead.
+/// Timeout for the next incoming chunk.
 const CHUNK_WAIT_MAX: Duration = Duration::from_secs(10);
-/// A receiver that takes no chunk for this long is stuck. One that is gone is noticed by the pings of its connection.
+/// A receiver that accepts no chunk for this long is stuck. A dead one is detected earlier by the connection's pings.
 const TAKEN_WAIT_MAX: Duration = Duration::from_secs(60);
 /// Installing loads the whole state before it is answered: half a minute a GiB on a slow machine.
 const INSTALL_WAIT_MAX: Duration = Duration::from_secs(60 * 60);
@@ -99,8 +99,8 @@ async fn send_once(
     Ok(wire::decode_installed(ack.into_inner().body)?)
 }
 
-/// Waits for an answer for as long as chunks are taken, and then for as long as an installation may take. There is no
-/// limit for sending all chunks: a snapshot that was given up would begin again from nothing.
+/// Waits for the answer while chunks are being accepted, and then for the time that an installation may take. The whole
+/// transfer has no deadline, since an aborted snapshot starts again from the beginning.
 async fn answer<T>(
     answered: impl Future<Output = T>,
     mut progress: watch::Receiver<()>,
@@ -112,7 +112,7 @@ async fn answer<T>(
             answer = &mut answered => return Some(answer),
             taken = tokio::time::timeout(TAKEN_WAIT_MAX, progress.changed()) => match taken {
                 Ok(Ok(())) => {}
-                // All are.
+                // All chunks are sent.
                 Ok(Err(_)) => break,
                 Err(_) => return None,
             }
@@ -142,7 +142,7 @@ fn read(
     Ok(())
 }
 
-/// Takes a snapshot and installs it.
+/// Receives a snapshot and installs it.
 pub(super) async fn receive(
     service: &Service,
     mut chunks: Streaming<v1::SnapshotChunk>,
@@ -151,14 +151,14 @@ pub(super) async fn receive(
     let head = first
         .and_then(|chunk| chunk.head)
         .ok_or_else(|| Status::failed_precondition("a snapshot without its head"))?;
-    let there = service.greet(head.hello.as_ref())?;
+    let there = service.accept_handshake(head.hello.as_ref())?;
     let group = service
         .group(there, head.group, head.from_replica, head.to_replica)
-        .filter(|_| service.here.is(head.to_incarnation))
+        .filter(|_| service.here.has_incarnation(head.to_incarnation))
         .ok_or_else(|| Status::failed_precondition("no such replica is here"))?;
     let vote =
         wire::decode_plain_vote(head.vote).map_err(|e| Status::invalid_argument(e.to_string()))?;
-    let promised = raft_bytes::decode_snapshot_meta(&head.meta)
+    let announced = raft_bytes::decode_snapshot_meta(&head.meta)
         .map_err(|error| Status::invalid_argument(error.to_string()))?;
     tracing::info!(shard = head.group, from = %there, "receiving a snapshot");
     let mut receiver = group.state().receive_snapshot();
@@ -173,7 +173,7 @@ pub(super) async fn receive(
             break;
         }
     }
-    let ack = install(&group, receiver, &promised, vote).await?;
+    let ack = install(&group, receiver, &announced, vote).await?;
     INSTALLED.fetch_add(1, Ordering::Relaxed);
     tracing::info!(shard = head.group, from = %there, "installed a snapshot");
     Ok(ack)
@@ -183,11 +183,11 @@ pub(super) async fn receive(
 pub(super) async fn install(
     group: &Group,
     receiver: SnapshotReceiver,
-    promised: &SnapshotMeta,
+    announced: &SnapshotMeta,
     vote: Vote,
 ) -> Result<v1::SnapshotAck, Status> {
     let (meta, data) = receiver.finish().map_err(|error| Status::data_loss(error.to_string()))?;
-    if meta != *promised {
+    if meta != *announced {
         return Err(Status::data_loss("the snapshot is not the one that was promised"));
     }
     let snapshot = Snapshot { meta, snapshot: data };
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_slow_snapshot_arrives_and_one_that_hangs_is_given_up() {
+    async fn slow_transfer_succeeds_and_stalled_transfer_times_out() {
         let (second, minutes) = (Duration::from_secs(1), Duration::from_secs(60 * 20));
         assert_eq!(check(600, second, minutes).await, (true, second * 600 + minutes));
         let (hangs, slow) = (TAKEN_WAIT_MAX * 2, Duration::from_secs(50));

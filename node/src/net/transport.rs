@@ -13,20 +13,20 @@ use openraft::errors::{RPCError, Unreachable};
 use openraft::raft::{AppendEntriesRequest, SnapshotResponse, StreamAppendResult};
 use rowlock_proto::v1::frame::Kind;
 use rowlock_proto::{NodeId, ReplicaId, ShardId, v1};
-use rowlock_raft_store::types::{Incarnation, Place, Snapshot, TypeConfig, Vote};
+use rowlock_raft_store::types::{Incarnation, ReplicaLocation, Snapshot, TypeConfig, Vote};
 
-use super::commits::WithCommits;
+use super::commits::PiggybackCommits;
 use super::exchange::Appends;
 use super::peer::Peer;
 use super::{snapshot, wire};
 
-/// The requests of one run of appends.
-pub(super) type Requests = WithCommits<BoxStream<'static, AppendEntriesRequest<TypeConfig>>>;
+/// The requests of one append stream.
+pub(super) type Requests = PiggybackCommits<BoxStream<'static, AppendEntriesRequest<TypeConfig>>>;
 /// Results of the requests, in the same order. Polling them also sends the requests.
 pub(super) type Results = BoxStream<'static, Appended>;
 pub(super) type Appended = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
-/// All other nodes. They come and go, and may change their addresses.
+/// Transports to all other nodes. They change when nodes are added, removed or moved.
 #[derive(Debug, Default)]
 pub(crate) struct Transports(RwLock<BTreeMap<NodeId, Arc<dyn Transport>>>);
 
@@ -57,8 +57,13 @@ pub(crate) struct Route {
 
 impl Route {
     /// Returns the route to a member, as the group's membership names it.
-    pub(super) fn new(shard: ShardId, from: ReplicaId, to: u64, place: &Place) -> Self {
-        let (to, to_incarnation) = (ReplicaId(to), place.incarnation);
+    pub(super) fn new(
+        shard: ShardId,
+        from: ReplicaId,
+        to: u64,
+        location: &ReplicaLocation,
+    ) -> Self {
+        let (to, to_incarnation) = (ReplicaId(to), location.incarnation);
         Self { group: shard.0, from, to, to_incarnation }
     }
 
@@ -77,8 +82,8 @@ impl Route {
 
 /// Carries the messages of all groups to one other node.
 pub(crate) trait Transport: std::fmt::Debug + Send + Sync {
-    /// Waits until the other node and this one have accepted one another.
-    fn met(&self) -> BoxFuture<'_, Incarnation>;
+    /// Waits for a successful handshake, and returns the other node's incarnation.
+    fn await_handshake(&self) -> BoxFuture<'_, Incarnation>;
 
     /// Returns true if there is a connection to that node.
     fn is_up(&self) -> bool;
@@ -92,7 +97,7 @@ pub(crate) trait Transport: std::fmt::Debug + Send + Sync {
         timeout: Duration,
     ) -> BoxFuture<'_, Result<Bytes, Unreachable<TypeConfig>>>;
 
-    /// Begins a run of appends.
+    /// Opens an append stream.
     fn append(
         self: Arc<Self>,
         route: Route,
@@ -112,10 +117,10 @@ pub(crate) trait Transport: std::fmt::Debug + Send + Sync {
 pub(crate) async fn read_index(
     transport: &dyn Transport,
     (shard, from): (ShardId, ReplicaId),
-    (to, place): (u64, &Place),
+    (to, location): (u64, &ReplicaLocation),
     timeout: Duration,
 ) -> Option<u64> {
-    let route = Route::new(shard, from, to, place);
+    let route = Route::new(shard, from, to, location);
     let answer = transport.ask(route, Kind::ReadIndex, Bytes::new(), timeout).await.ok()?;
     wire::decode_read_index(answer).ok()?
 }
@@ -125,8 +130,8 @@ pub(super) fn unreachable(why: impl ToString) -> Unreachable<TypeConfig> {
 }
 
 impl Transport for Peer {
-    fn met(&self) -> BoxFuture<'_, Incarnation> {
-        Box::pin(self.met())
+    fn await_handshake(&self) -> BoxFuture<'_, Incarnation> {
+        Box::pin(self.await_handshake())
     }
 
     fn is_up(&self) -> bool {

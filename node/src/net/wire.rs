@@ -138,13 +138,13 @@ struct WireVoting {
     vote: Option<WireVote>,
     #[prost(message, optional, tag = "2")]
     last_log: Option<WireLogId>,
-    /// Request: the election was asked for by the leader.
+    /// In a request: the leader triggered this election.
     #[prost(bool, tag = "3")]
     leadership_transfer: bool,
     /// Answer: the vote is given.
     #[prost(bool, tag = "4")]
     granted: bool,
-    /// Transfer: to whom.
+    /// In a transfer: the target replica.
     #[prost(uint64, tag = "5")]
     to: u64,
 }

@@ -23,7 +23,7 @@ async fn execute(client: &mut Client, kind: command::Kind) -> Result<reply::Kind
     }
 }
 
-async fn tell(client: &mut Client, kind: account_command::Kind) -> Result<reply::Kind, ErrorCode> {
+async fn send(client: &mut Client, kind: account_command::Kind) -> Result<reply::Kind, ErrorCode> {
     let command = v1::AccountCommand { user: user(ANNA), kind: Some(kind) };
     execute(client, command::Kind::Account(command)).await
 }
@@ -64,11 +64,11 @@ fn alive(alive: bool) -> Result<reply::Kind, ErrorCode> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_account_outlives_every_node_and_is_gone_when_its_user_says_so() {
+async fn account_survives_a_full_restart_and_can_be_deleted() {
     let done = Ok(reply::Kind::Done(v1::Done {}));
     let mut cluster = Cluster::start(3);
     let mut client = cluster.client();
-    assert_eq!(tell(&mut client, start(0)).await, Err(ErrorCode::UserNotFound));
+    assert_eq!(send(&mut client, start(0)).await, Err(ErrorCode::UserNotFound));
     let doc = v1::User {
         email: "anna@example.org".to_owned(),
         password_hash: "oak".to_owned(),
@@ -76,39 +76,39 @@ async fn an_account_outlives_every_node_and_is_gone_when_its_user_says_so() {
     };
     let register = v1::RegisterUser { user: user(ANNA), doc: Some(doc) };
     assert_eq!(execute(&mut client, command::Kind::RegisterUser(register)).await, done);
-    assert_eq!(tell(&mut client, start(0)).await, done);
-    assert_eq!(tell(&mut client, rotate(1, 2)).await, alive(true));
+    assert_eq!(send(&mut client, start(0)).await, done);
+    assert_eq!(send(&mut client, rotate(1, 2)).await, alive(true));
     let link = account_command::Kind::IssueLink(v1::IssueLink {
         purpose: v1::LinkPurpose::Verify.into(),
         secret: secret(7),
         ttl_ms: DAY_MS,
     });
-    assert_eq!(tell(&mut client, link).await, done);
+    assert_eq!(send(&mut client, link).await, done);
 
     for id in cluster.running() {
         cluster.stop(id);
     }
     for id in 1..=3 {
-        cluster.start_again(id);
+        cluster.restart(id);
     }
     let mut client = cluster.client();
-    let kept = account(&mut client).await;
-    assert_eq!((kept.sessions.len(), kept.passwords, kept.verified_ms), (1, 0, 0));
-    assert_eq!(tell(&mut client, rotate(1, 2)).await, alive(true), "asked again, under its key");
-    assert_eq!(tell(&mut client, rotate(2, 3)).await, alive(true));
+    let stored = account(&mut client).await;
+    assert_eq!((stored.sessions.len(), stored.passwords, stored.verified_ms), (1, 0, 0));
+    assert_eq!(send(&mut client, rotate(1, 2)).await, alive(true), "asked again, under its key");
+    assert_eq!(send(&mut client, rotate(2, 3)).await, alive(true));
     let verify = account_command::Kind::VerifyEmail(secret(7));
-    assert_eq!(tell(&mut client, verify).await, done);
-    assert_eq!(tell(&mut client, rotate(1, 2)).await, alive(false), "used twice");
-    let kept = account(&mut client).await;
-    assert_eq!((kept.sessions.len(), kept.verified_ms > 0), (0, true));
+    assert_eq!(send(&mut client, verify).await, done);
+    assert_eq!(send(&mut client, rotate(1, 2)).await, alive(false), "used twice");
+    let stored = account(&mut client).await;
+    assert_eq!((stored.sessions.len(), stored.verified_ms > 0), (0, true));
 
     let proof = Some(v1::set_password::Proof::Passwords(0));
     let set = v1::SetPassword { password_hash: "elm".to_owned(), proof };
-    assert_eq!(tell(&mut client, account_command::Kind::SetPassword(set)).await, done);
-    assert_eq!(tell(&mut client, start(0)).await, Err(ErrorCode::CredentialsChanged));
-    assert_eq!(tell(&mut client, start(1)).await, done);
+    assert_eq!(send(&mut client, account_command::Kind::SetPassword(set)).await, done);
+    assert_eq!(send(&mut client, start(0)).await, Err(ErrorCode::CredentialsChanged));
+    assert_eq!(send(&mut client, start(1)).await, done);
     let short = account_command::Kind::VerifyEmail(Bytes::from_static(&[7; 31]));
-    assert_eq!(tell(&mut client, short).await, Err(ErrorCode::Malformed));
+    assert_eq!(send(&mut client, short).await, Err(ErrorCode::Malformed));
 
     let grant = v1::ApiKey {
         secret: secret(8),
@@ -118,12 +118,12 @@ async fn an_account_outlives_every_node_and_is_gone_when_its_user_says_so() {
         until_ms: 0,
     };
     let set = v1::SetApiKey { key: user(77), grant: Some(grant.clone()) };
-    assert_eq!(tell(&mut client, account_command::Kind::SetApiKey(set)).await, done);
+    assert_eq!(send(&mut client, account_command::Kind::SetApiKey(set)).await, done);
     let entry = v1::ApiKeyEntry { key: user(77), grant: Some(grant) };
     assert_eq!(account(&mut client).await.api_keys, [entry]);
 
     let leave = account_command::Kind::DeleteUser(v1::Done {});
-    assert_eq!(tell(&mut client, leave).await, done);
+    assert_eq!(send(&mut client, leave).await, done);
     let gone = account(&mut client).await;
     assert!(gone.deleted && gone.sessions.is_empty() && gone.api_keys.is_empty());
 }

@@ -20,7 +20,7 @@ async fn head(client: &mut Client, event: EventId) -> v1::AuditHead {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn anybody_can_compute_the_chain_of_an_event_from_the_feed() {
+async fn audit_chain_can_be_recomputed_from_the_feed() {
     let cluster = Cluster::start(3);
     let mut client = cluster.client();
     let event = client.event_on_sale(50, 600_000).await;
@@ -41,7 +41,7 @@ async fn anybody_can_compute_the_chain_of_an_event_from_the_feed() {
         for change in feed.message().await.unwrap().unwrap().changes {
             revision = change.revision;
             assert!(!change.command.is_empty() && change.key.len() == 16, "{change:?}");
-            let is_its = match change.kind.as_ref().unwrap() {
+            let is_about_event = match change.kind.as_ref().unwrap() {
                 Kind::EventChanged(it) => it.event[..] == event.to_bytes(),
                 Kind::SeatsHeld(it) => {
                     assert_eq!(change.command, "hold-seats");
@@ -50,7 +50,7 @@ async fn anybody_can_compute_the_chain_of_an_event_from_the_feed() {
                 }
                 _ => false,
             };
-            if is_its && revision <= head.revision {
+            if is_about_event && revision <= head.revision {
                 let digest = Sha256::digest(change.encode_to_vec());
                 computed =
                     Sha256::new().chain_update(computed).chain_update(digest).finalize().into();

@@ -24,7 +24,7 @@ use crate::ports;
 pub(crate) const CLUSTER: ClusterId = ClusterId([0xc1; 16]);
 pub(crate) const SHARDS: u32 = 4;
 /// Timeout of every wait: even on a slow machine that is busy, only something broken takes longer.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Running nodes, and everything that is needed to start them again.
 pub(crate) struct Cluster {
@@ -39,12 +39,12 @@ impl Cluster {
         Self::start_first(nodes, nodes)
     }
 
-    /// Starts nodes that keep events only on disk whenever they may.
-    pub(crate) fn start_forgetful(nodes: u64) -> Self {
+    /// Starts nodes with an event cache of size 0, which evict events as soon as they can.
+    pub(crate) fn start_without_cache(nodes: u64) -> Self {
         Self::start_with(nodes, nodes, 0)
     }
 
-    /// Starts the first `running` of `nodes` nodes. No shard begins before all its founders have met.
+    /// Starts the first `running` of `nodes` nodes. A shard is bootstrapped only once all its founding members run.
     pub(crate) fn start_first(nodes: u64, running: u64) -> Self {
         Self::start_with(nodes, running, 64)
     }
@@ -92,13 +92,13 @@ impl Cluster {
         self.nodes.remove(&id).unwrap().stop().unwrap();
     }
 
-    pub(crate) fn start_again(&mut self, id: u64) {
+    pub(crate) fn restart(&mut self, id: u64) {
         let node = Node::start(self.config(id)).unwrap();
         self.nodes.insert(id, node);
     }
 
     /// Starts a node again on another port, which the others do not know.
-    pub(crate) fn start_elsewhere(&mut self, id: u64) {
+    pub(crate) fn restart_on_new_port(&mut self, id: u64) {
         let listener = listener();
         self.addrs.insert(id, listener.local_addr().unwrap());
         let node = Node::start_on(self.config(id), listener).unwrap();
@@ -119,7 +119,7 @@ impl Cluster {
         Client { channels, next_key: 0 }
     }
 
-    /// The sum of a node's metrics that begin with `name` and have this label.
+    /// Returns the sum of a node's metrics that begin with `name` and have this label.
     pub(crate) async fn metric(&self, id: u64, name: &str, label: &str) -> u64 {
         let mut stream = TcpStream::connect(self.nodes[&id].metrics_addr()).await.unwrap();
         let get = b"GET /metrics HTTP/1.1\r\nhost: node\r\nconnection: close\r\n\r\n";
@@ -135,7 +135,7 @@ impl Cluster {
         admin.status(v1::StatusRequest {}).await.unwrap().into_inner()
     }
 
-    /// The node that leads a shard, once one does.
+    /// Waits until a node leads the shard, and returns it.
     pub(crate) async fn leader(&self, shard: u32) -> u64 {
         let mut found = None;
         until("a leader", async || {
@@ -179,18 +179,18 @@ pub(crate) fn channel(addr: SocketAddr) -> Channel {
 pub(crate) async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
     let began = Instant::now();
     while !condition().await {
-        assert!(began.elapsed() < PATIENCE, "waited in vain for {what}");
+        assert!(began.elapsed() < WAIT_TIMEOUT, "waited in vain for {what}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
 
-/// A client that sends a call to one node after the other, until it is decided.
+/// A client that tries the nodes in turn until a call gets a final answer.
 pub(crate) struct Client {
     channels: BTreeMap<u64, Channel>,
     next_key: u64,
 }
 
-/// Answer that decides a call.
+/// Final answer to a call: anything but a retry.
 #[derive(Debug)]
 pub(crate) enum Decided {
     Reply(reply::Kind),
@@ -237,7 +237,7 @@ impl Client {
                     }
                 }
             }
-            assert!(began.elapsed() < PATIENCE, "nothing was decided in time");
+            assert!(began.elapsed() < WAIT_TIMEOUT, "nothing was decided in time");
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }

@@ -11,7 +11,7 @@ const SHORT_MS: u64 = 1_000;
 /// Longer than the test.
 const LONG_MS: u64 = 600_000;
 
-async fn ask(
+async fn send(
     client: &mut Client,
     slot: Slot,
     kind: consumer_command::Kind,
@@ -35,39 +35,39 @@ fn acknowledge(holder: &str, lease: u64, revision: u64) -> consumer_command::Kin
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn another_takes_over_and_the_position_outlives_every_node() {
+async fn expired_lease_is_taken_over_and_position_survives_a_full_restart() {
     let mut cluster = Cluster::start(3);
     let mut client = cluster.client();
     let event: EventId = client.event_on_sale(40, 600_000).await;
     let slot = event.slot();
-    let nobody = ask(&mut client, slot, lease("api-1", SHORT_MS)).await;
+    let nobody = send(&mut client, slot, lease("api-1", SHORT_MS)).await;
     assert_eq!(nobody, Err(ErrorCode::ConsumerNotFound));
     let register = consumer_command::Kind::Register(v1::RegisterConsumer { after: Some(0) });
-    assert_eq!(ask(&mut client, slot, register).await.unwrap().position, 0);
+    assert_eq!(send(&mut client, slot, register).await.unwrap().position, 0);
     let began = std::time::Instant::now();
-    let first = ask(&mut client, slot, lease("api-1", SHORT_MS)).await.unwrap();
-    let done = ask(&mut client, slot, acknowledge("api-1", first.lease, 2)).await.unwrap();
+    let first = send(&mut client, slot, lease("api-1", SHORT_MS)).await.unwrap();
+    let done = send(&mut client, slot, acknowledge("api-1", first.lease, 2)).await.unwrap();
     assert_eq!(done.position, 2);
     let mut second = None;
     until("the end of a lease", async || {
-        second = ask(&mut client, slot, lease("api-2", LONG_MS)).await.ok();
+        second = send(&mut client, slot, lease("api-2", LONG_MS)).await.ok();
         second.is_some()
     })
     .await;
     assert!(began.elapsed() >= Duration::from_millis(SHORT_MS), "its time was not over");
     let second = second.unwrap();
     assert!(second.lease > first.lease);
-    let back = ask(&mut client, slot, lease("api-1", SHORT_MS)).await;
+    let back = send(&mut client, slot, lease("api-1", SHORT_MS)).await;
     assert_eq!(back, Err(ErrorCode::ConsumerLeased));
-    let late = ask(&mut client, slot, acknowledge("api-1", first.lease, 3)).await;
+    let late = send(&mut client, slot, acknowledge("api-1", first.lease, 3)).await;
     assert_eq!(late, Err(ErrorCode::ConsumerFenced));
-    ask(&mut client, slot, acknowledge("api-2", second.lease, 3)).await.unwrap();
+    send(&mut client, slot, acknowledge("api-2", second.lease, 3)).await.unwrap();
 
     for id in cluster.running() {
         cluster.stop(id);
     }
     for id in 1..=3 {
-        cluster.start_again(id);
+        cluster.restart(id);
     }
     let mut client = cluster.client();
     let list = query::Kind::ListConsumers(v1::ListConsumers {});

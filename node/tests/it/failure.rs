@@ -28,20 +28,20 @@ async fn another_node_leads_when_the_leader_stops() {
     assert_ne!(cluster.leader(shard(event)).await, leader);
 
     // The stopped node comes back, and catches up.
-    cluster.start_again(leader);
+    cluster.restart(leader);
     replicas_agree(&cluster, shard(event)).await;
 }
 
 /// Otherwise `rowctl status` and the alert on shards without a leader show no problem while nothing can be sold.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_has_lost_its_majority_leads_nothing() {
+async fn leader_without_a_majority_reports_no_leadership() {
     let mut cluster = Cluster::start(3);
     let mut client = cluster.client();
     let event = client.event_on_sale(11, 600_000).await;
     let (shard, mut leader) = (shard(event), cluster.leader(shard(event)).await);
     let metric = |shard: u32| format!("shard=\"{shard}\"");
     for _ in 0..2 {
-        // A node that stops hands over its leadership: the last one leads all.
+        // A stopping node transfers its leaderships, so the last node leads all shards.
         leader = cluster.leader(shard).await;
         let other = cluster.running().into_iter().find(|&id| id != leader).unwrap();
         cluster.stop(other);
@@ -72,7 +72,7 @@ async fn who_has_lost_its_majority_leads_nothing() {
     assert_eq!(retry.kind(), v1::retry::Kind::Unavailable, "nothing was proposed");
 
     for id in (1..=3).filter(|&id| id != leader) {
-        cluster.start_again(id);
+        cluster.restart(id);
     }
     cluster.client().hold(event, &[1]).await;
 }
@@ -87,7 +87,7 @@ async fn each_node_leads_its_share_again_after_all_were_restarted() {
     }
     for id in 1..=3 {
         cluster.stop(id);
-        cluster.start_again(id);
+        cluster.restart(id);
     }
     until("leaders as they were", async || {
         let mut now = Vec::new();
@@ -100,7 +100,7 @@ async fn each_node_leads_its_share_again_after_all_were_restarted() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_cluster_that_stopped_whole_comes_back_with_everything() {
+async fn full_restart_loses_no_data() {
     let mut cluster = Cluster::start(3);
     let mut client = cluster.client();
     let mut events = Vec::new();
@@ -113,7 +113,7 @@ async fn a_cluster_that_stopped_whole_comes_back_with_everything() {
         cluster.stop(id);
     }
     for id in 1..=3 {
-        cluster.start_again(id);
+        cluster.restart(id);
     }
     let mut client = cluster.client();
     for event in events {
@@ -123,7 +123,7 @@ async fn a_cluster_that_stopped_whole_comes_back_with_everything() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn leadership_goes_where_it_is_sent() {
+async fn leadership_is_transferred_to_the_requested_node() {
     let cluster = Cluster::start(3);
     // A node that has just started takes its shard back, and on a slow machine another one may be elected: either can
     // happen before the new leader is seen.

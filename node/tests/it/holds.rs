@@ -12,7 +12,7 @@ fn code(refusal: &v1::Refusal) -> ErrorCode {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn seats_are_held_once_and_come_back() {
+async fn seats_are_held_once_and_freed_on_release() {
     let cluster = Cluster::start(3);
     let mut client = cluster.client();
     let event = client.event_on_sale(1, 600_000).await;
@@ -45,10 +45,10 @@ async fn seats_are_held_once_and_come_back() {
     assert_eq!(client.seats(event).await[3..6], [0, 0, 0]);
 }
 
-/// Commands and queries about an event on disk wait apart from the others until it was read back.
+/// Commands and queries about an evicted event wait in the cold-event queue until it is loaded.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_event_on_disk_is_sold_and_shown_like_any_other() {
-    let cluster = Cluster::start_forgetful(1);
+async fn evicted_event_is_loaded_for_commands_and_queries() {
+    let cluster = Cluster::start_without_cache(1);
     let mut client = cluster.client();
     let event = client.event_on_sale(6, 600_000).await;
     let count = async |what: &str| {
@@ -69,7 +69,7 @@ async fn an_event_on_disk_is_sold_and_shown_like_any_other() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_can_never_be_right_is_refused_before_the_log() {
+async fn invalid_command_is_refused_before_the_log() {
     let cluster = Cluster::start(1);
     let mut client = cluster.client();
     let event = client.event_on_sale(2, 600_000).await;
@@ -115,7 +115,7 @@ async fn p5_a_hold_ends_by_itself_and_never_early() {
     })
     .await;
     let held_for = held_for.unwrap();
-    // The simulation and the fault suite judge how late it may be.
+    // The simulation and the fault suite check the upper bound.
     assert!(held_for.as_millis() >= 1000, "{held_for:?}");
     let get = v1::GetBooking { booking: booking.booking, locator: 0 };
     let found = client.query(event.slot(), query::Kind::GetBooking(get)).await;
@@ -125,7 +125,7 @@ async fn p5_a_hold_ends_by_itself_and_never_early() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn p2_places_are_exchanged_for_others_whole_or_not_at_all() {
+async fn p2_seat_exchange_is_atomic() {
     let cluster = Cluster::start(1);
     let mut client = cluster.client();
     let event = client.event_on_sale(4, 600_000).await;
@@ -143,9 +143,9 @@ async fn p2_places_are_exchanged_for_others_whole_or_not_at_all() {
     assert_eq!((code(&refusal), refusal.seats), (ErrorCode::SeatTaken, vec![5]));
     assert_eq!(client.seats(event).await[3..8], [1, 1, 1, 0, 0]);
     // One of the booking's own seats is chosen again, and gets another number.
-    let (key, wish) = (client.key(), exchange(&[0, 1], &[4, 6]));
+    let (key, request) = (client.key(), exchange(&[0, 1], &[4, 6]));
     for _ in 0..2 {
-        let (_, done) = client.command(event.slot(), key.clone(), wish.clone()).await;
+        let (_, done) = client.command(event.slot(), key.clone(), request.clone()).await;
         let Decided::Reply(reply::Kind::Booking(moved)) = done else { panic!("{done:?}") };
         assert_eq!((moved.seats, moved.numbers), (vec![4, 6], vec![2, 3]));
         assert_eq!(client.seats(event).await[3..8], [0, 1, 1, 1, 0]);
@@ -153,7 +153,7 @@ async fn p2_places_are_exchanged_for_others_whole_or_not_at_all() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_not_for_sale_is_known_with_its_reason() {
+async fn blocked_seats_are_listed_with_their_reasons() {
     let cluster = Cluster::start(1);
     let mut client = cluster.client();
     let event = client.event_on_sale(5, 600_000).await;
@@ -184,9 +184,9 @@ async fn what_is_not_for_sale_is_known_with_its_reason() {
     client.hold(event, &[4, 5, 7]).await;
 }
 
-/// Followers answer queries: as currently as the leader, or from what they have if that is recent enough.
+/// Followers answer queries either as up to date as the leader, or within the staleness that the query allows.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn p9_followers_answer_as_currently_as_they_are_asked_to() {
+async fn p9_follower_reads_respect_the_staleness_bound() {
     let mut cluster = Cluster::start(3);
     let mut client = cluster.client();
     let event = client.event_on_sale(7, 600_000).await;
@@ -224,7 +224,7 @@ async fn p9_followers_answer_as_currently_as_they_are_asked_to() {
     for node in 1..=3 {
         until("a follower's answer", async || ask(&cluster, node, 0).await.is_some()).await;
     }
-    // Without a majority no answer is current, but an old state is still shown to those who accept it, with its age.
+    // Without a majority there is no up-to-date answer, but a query that allows staleness still gets one, with its age.
     cluster.stop(1);
     cluster.stop(2);
     until("a shard that is down", async || ask(&cluster, 3, 0).await.is_none()).await;

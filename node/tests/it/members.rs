@@ -1,4 +1,4 @@
-//! Requests that nodes refuse to one another, and to operators, while the cluster changes.
+//! Membership changes, and the requests that nodes refuse during them.
 
 use rowlock_proto::v1;
 use rowlock_proto::v1::change_request::Change;
@@ -37,13 +37,13 @@ async fn p10_a_node_is_replaced_only_where_a_majority_is_left() {
     let port = cluster.addr(1).port();
     let first = Change::SetAddress(v1::SetAddress { node: 1, addr: format!("localhost:{port}") });
     refused(&cluster, first.clone(), "node 5 does not answer").await;
-    cluster.start_again(5);
+    cluster.restart(5);
     until("the first change", async || change(&cluster, first.clone()).await.is_ok()).await;
     cluster.stop(4);
     cluster.stop(5);
     let replace = Change::Replace(v1::ReplaceNode { node: 5, addr: "127.0.0.1:9".to_owned() });
     refused(&cluster, replace.clone(), "do not answer either: 4").await;
-    cluster.start_again(4);
+    cluster.restart(4);
     until("a replacement", async || change(&cluster, replace.clone()).await.is_ok()).await;
     let reply = change(&cluster, replace).await.unwrap();
     assert_eq!(reply.node, 6, "it is done once");
@@ -51,14 +51,14 @@ async fn p10_a_node_is_replaced_only_where_a_majority_is_left() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_first_change_may_say_where_a_node_has_moved() {
+async fn first_reconfiguration_may_set_a_new_address() {
     // Shard 0, which keeps the record, is on nodes 1 to 3: node 4 never decides about itself.
     let mut cluster = Cluster::start(4);
     for shard in 0..SHARDS {
         cluster.leader(shard).await;
     }
     cluster.stop(4);
-    cluster.start_elsewhere(4);
+    cluster.restart_on_new_port(4);
     let is_at = |addr| Change::SetAddress(v1::SetAddress { node: 4, addr });
     let of_another = format!("localhost:{}", cluster.addr(1).port());
     refused(&cluster, is_at(of_another), "node 4 does not answer").await;
@@ -67,7 +67,7 @@ async fn the_first_change_may_say_where_a_node_has_moved() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_meant_for_another_node_or_cluster_is_refused() {
+async fn request_for_another_node_or_cluster_is_refused() {
     let cluster = Cluster::start(1);
     let mut node = MembersClient::new(channel(cluster.addr(1)));
     let hello = |cluster: [u8; 16], to_node| v1::Hello {
@@ -92,9 +92,9 @@ async fn what_is_meant_for_another_node_or_cluster_is_refused() {
     }
 }
 
-/// Otherwise a client that follows the shard there takes the silence for a quiet shard, until the replica is deleted.
+/// Otherwise a watcher would mistake the silence for an idle shard until the replica is deleted.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_replica_that_has_left_its_shard_sends_its_followers_elsewhere() {
+async fn removed_replica_ends_and_refuses_watches() {
     // Shard 0 is on nodes 1 to 3.
     let cluster = Cluster::start(4);
     for shard in 0..SHARDS {
@@ -127,11 +127,12 @@ async fn a_replica_that_has_left_its_shard_sends_its_followers_elsewhere() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nobody_hands_over_to_a_node_that_is_gone() {
+async fn transfer_to_a_stopped_node_is_refused() {
     let mut cluster = Cluster::start(3);
     let gone = cluster.leader(0).await % 3 + 1;
     cluster.stop(gone);
-    // Until the leader notices that the node is gone, it hands over in vain, and another leader is elected.
+    // Until the leader notices that the node is down, the transfer is attempted and fails, and another leader is
+    // elected.
     until("a refusal", async || {
         let mut leader = ClusterClient::new(channel(cluster.addr(cluster.leader(0).await)));
         let request = v1::TransferLeaderRequest { shard: 0, to_node: gone };

@@ -1,5 +1,4 @@
-//! Organisations on nodes that are all restarted in between: their members, what belongs to them, and callers that are
-//! refused.
+//! Organisations: members, venues and permissions, across a restart of all nodes.
 
 use bytes::Bytes;
 use rowlock_proto::v1::{call, command, organisation_command, query, query_reply, reply};
@@ -12,22 +11,22 @@ const ANNA: u128 = 5;
 const BERT: u128 = 6;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
-async fn ask(
+async fn send(
     client: &mut Client,
     principal: u128,
     kind: organisation_command::Kind,
 ) -> Result<reply::Kind, ErrorCode> {
-    // Notes of members go to the shard of the user, all else to that of the organisation.
+    // Membership notes go to the user's shard, all other commands to the organisation's.
     let slot = match &kind {
         organisation_command::Kind::Note(_) => UserId(BERT).slot(),
         _ => HALL.slot(),
     };
-    let ask = v1::OrganisationCommand { organisation: user(HALL.0), kind: Some(kind) };
+    let inner = v1::OrganisationCommand { organisation: user(HALL.0), kind: Some(kind) };
     let command = v1::Command {
         principal: user(principal),
         by: Bytes::new(),
         key: client.key(),
-        kind: Some(command::Kind::Organisation(ask)),
+        kind: Some(command::Kind::Organisation(inner)),
     };
     match client.execute(slot, call::Body::Command(command)).await.1 {
         Decided::Reply(reply) => Ok(reply),
@@ -55,18 +54,18 @@ fn member(id: u128, role: v1::MemberRole) -> v1::Member {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_organisation_outlives_every_node_with_its_members_and_what_is_theirs() {
+async fn organisation_members_and_venue_survive_a_full_restart() {
     let done = Ok(reply::Kind::Done(v1::Done {}));
     let mut cluster = Cluster::start(3);
     let mut client = cluster.client();
     let rename = || organisation_command::Kind::Rename("Town hall".to_owned());
-    let refused = ask(&mut client, ANNA, rename()).await;
+    let refused = send(&mut client, ANNA, rename()).await;
     assert_eq!(refused, Err(ErrorCode::OrganisationNotFound));
     let create = v1::CreateOrganisation { owner: user(ANNA), name: "Hall".to_owned() };
     let create = organisation_command::Kind::Create(create);
-    assert_eq!(ask(&mut client, ANNA, create).await, done);
-    assert_eq!(ask(&mut client, BERT, rename()).await, Err(ErrorCode::NotAllowed));
-    assert_eq!(ask(&mut client, ANNA, rename()).await, done);
+    assert_eq!(send(&mut client, ANNA, create).await, done);
+    assert_eq!(send(&mut client, BERT, rename()).await, Err(ErrorCode::NotAllowed));
+    assert_eq!(send(&mut client, ANNA, rename()).await, done);
     let invite = v1::InviteMember {
         invitation: user(8),
         email: "bert@example.org".to_owned(),
@@ -74,7 +73,7 @@ async fn an_organisation_outlives_every_node_with_its_members_and_what_is_theirs
         secret: Bytes::from_static(&[1; 32]),
         ttl_ms: DAY_MS,
     };
-    assert_eq!(ask(&mut client, ANNA, organisation_command::Kind::Invite(invite)).await, done);
+    assert_eq!(send(&mut client, ANNA, organisation_command::Kind::Invite(invite)).await, done);
     let venue_slot = VenueId(9).slot();
     let map = client.hall(venue_slot).await;
     let venue = v1::Venue {
@@ -91,30 +90,30 @@ async fn an_organisation_outlives_every_node_with_its_members_and_what_is_theirs
         cluster.stop(id);
     }
     for id in 1..=3 {
-        cluster.start_again(id);
+        cluster.restart(id);
     }
     let mut client = cluster.client();
-    let kept = organisation(&mut client).await;
-    assert_eq!((kept.name.as_str(), kept.invitations.len()), ("Town hall", 1));
-    assert_eq!(kept.members, [member(ANNA, v1::MemberRole::Owner)]);
+    let stored = organisation(&mut client).await;
+    assert_eq!((stored.name.as_str(), stored.invitations.len()), ("Town hall", 1));
+    assert_eq!(stored.members, [member(ANNA, v1::MemberRole::Owner)]);
     let get = query::Kind::GetVenue(v1::GetVenue { venue: user(9) });
     let query_reply::Kind::Venue(found) = client.query(venue_slot, get).await else {
         panic!("no venue")
     };
     assert_eq!(found.doc.unwrap(), venue);
 
-    assert_eq!(ask(&mut client, BERT, accept(2)).await, Err(ErrorCode::InvitationUnknown));
-    assert_eq!(ask(&mut client, BERT, accept(1)).await, done);
-    let kept = organisation(&mut client).await;
+    assert_eq!(send(&mut client, BERT, accept(2)).await, Err(ErrorCode::InvitationUnknown));
+    assert_eq!(send(&mut client, BERT, accept(1)).await, done);
+    let stored = organisation(&mut client).await;
     let both = [member(ANNA, v1::MemberRole::Owner), member(BERT, v1::MemberRole::Seller)];
-    assert_eq!((kept.members.as_slice(), kept.invitations.len()), (both.as_slice(), 0));
+    assert_eq!((stored.members.as_slice(), stored.invitations.len()), (both.as_slice(), 0));
     let leave = organisation_command::Kind::Remove(user(ANNA));
-    assert_eq!(ask(&mut client, ANNA, leave).await, Err(ErrorCode::LastOwner));
+    assert_eq!(send(&mut client, ANNA, leave).await, Err(ErrorCode::LastOwner));
 
     let note = v1::MembershipNote { user: user(BERT), revision: 1, member: true };
     let note = organisation_command::Kind::Note(note);
-    assert_eq!(ask(&mut client, BERT, note.clone()).await, Err(ErrorCode::NotAllowed));
-    assert_eq!(ask(&mut client, 0, note).await, done);
+    assert_eq!(send(&mut client, BERT, note.clone()).await, Err(ErrorCode::NotAllowed));
+    assert_eq!(send(&mut client, 0, note).await, done);
     let get = query::Kind::GetMemberships(v1::GetMemberships { user: user(BERT) });
     let noted = client.query(UserId(BERT).slot(), get).await;
     let expected = v1::Memberships { organisations: vec![user(HALL.0)] };

@@ -1,4 +1,4 @@
-//! Frames go only where they are meant to go.
+//! The handshake between nodes, and the addressing of frames.
 
 use rowlock_proto::v1;
 use rowlock_proto::v1::frame::Kind;
@@ -61,13 +61,13 @@ async fn streams_of_another_cluster_or_node_are_refused() {
 }
 
 /// Returns the node's own hello to a caller that it accepts.
-async fn greeted(cluster: &Cluster, hello: v1::Hello) -> Result<v1::Hello, Status> {
+async fn handshake(cluster: &Cluster, hello: v1::Hello) -> Result<v1::Hello, Status> {
     let (_sender, mut answers) = open(cluster, hello.to_node, hello).await?;
     Ok(answers.message().await?.unwrap().hello.unwrap())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn p3_a_node_without_its_data_takes_no_part_under_its_old_id() {
+async fn p3_wiped_node_is_refused_under_its_old_id() {
     let mut cluster = Cluster::start(3);
     let mut client = cluster.client();
     let event = client.event_on_sale(40, 600_000).await;
@@ -75,16 +75,16 @@ async fn p3_a_node_without_its_data_takes_no_part_under_its_old_id() {
     // Nodes recognise a wiped node only once they know the members of a group.
     replicas_agree(&cluster, u32::from(event.slot().number()) % SHARDS).await;
     cluster.stop(3);
-    let (data, aside) = (cluster.data(3), cluster.data(9));
-    std::fs::rename(&data, &aside).unwrap();
-    cluster.start_again(3);
+    let (data, moved_away) = (cluster.data(3), cluster.data(9));
+    std::fs::rename(&data, &moved_away).unwrap();
+    cluster.restart(3);
 
     // The empty node knows no members, and so accepts every node. The nodes that know its old store refuse it.
     let to_it = v1::Hello { from_node: 1, to_node: 3, ..hello() };
-    let stranger = greeted(&cluster, to_it).await.unwrap().incarnation;
+    let wiped = handshake(&cluster, to_it).await.unwrap().incarnation;
     for knows in [1, 2] {
-        let as_it = v1::Hello { from_node: 3, to_node: knows, incarnation: stranger, ..hello() };
-        let refused = greeted(&cluster, as_it).await.unwrap_err();
+        let as_it = v1::Hello { from_node: 3, to_node: knows, incarnation: wiped, ..hello() };
+        let refused = handshake(&cluster, as_it).await.unwrap_err();
         assert_eq!(refused.code(), Code::FailedPrecondition);
         assert!(refused.message().contains("put its data directory back"), "{refused}");
     }
@@ -101,7 +101,7 @@ async fn p3_a_node_without_its_data_takes_no_part_under_its_old_id() {
         .await;
     }
 
-    // Clients must not take it for a replica of a quiet shard.
+    // Clients must not mistake it for a replica of an idle shard.
     let mut node = InventoryClient::new(channel(cluster.addr(3)));
     let shard = u32::from(event.slot().number()) % SHARDS;
     let mut feed = node.watch(v1::WatchRequest { shard, after: 0 }).await.unwrap().into_inner();
@@ -116,8 +116,8 @@ async fn p3_a_node_without_its_data_takes_no_part_under_its_old_id() {
 
     cluster.stop(3);
     std::fs::remove_dir_all(&data).unwrap();
-    std::fs::rename(&aside, &data).unwrap();
-    cluster.start_again(3);
+    std::fs::rename(&moved_away, &data).unwrap();
+    cluster.restart(3);
     replicas_agree(&cluster, u32::from(event.slot().number()) % SHARDS).await;
     until("nodes that accept one another", async || {
         cluster.status(1).await.refused_nodes.is_empty()

@@ -1,4 +1,4 @@
-//! Lists of users, from a booking's shard to a user's.
+//! Users' booking lists, which are copied from a booking's shard to the user's.
 
 use bytes::Bytes;
 use rowlock_proto::v1::{call, command, query, query_reply, reply, user_list_command};
@@ -7,7 +7,7 @@ use rowlock_proto::{ErrorCode, Slot, UserId, v1};
 use crate::cluster::{Client, Cluster, Decided, user};
 
 /// Sends a command about users' lists. The cluster itself is principal 0.
-async fn tell(
+async fn send(
     client: &mut Client,
     slot: Slot,
     principal: u128,
@@ -56,7 +56,7 @@ fn apply(listings: Vec<v1::Listing>) -> user_list_command::Kind {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_list_outlives_every_node_and_what_is_old_changes_nothing() {
+async fn user_list_survives_a_full_restart_and_ignores_stale_updates() {
     const ANNA: u128 = 5;
     let mut cluster = Cluster::start(3);
     let mut client = cluster.client();
@@ -77,23 +77,23 @@ async fn a_list_outlives_every_node_and_what_is_old_changes_nothing() {
 
     let slot = UserId(ANNA).slot();
     let both = vec![listing(ANNA, &one, 7), listing(ANNA, &two, 7)];
-    let by_a_user = tell(&mut client, slot, ANNA, apply(both.clone())).await;
+    let by_a_user = send(&mut client, slot, ANNA, apply(both.clone())).await;
     assert_eq!(by_a_user, Err(ErrorCode::NotAllowed));
-    assert_eq!(tell(&mut client, slot, 0, apply(Vec::new())).await, Err(ErrorCode::Invalid));
-    tell(&mut client, slot, 0, apply(both.clone())).await.unwrap();
+    assert_eq!(send(&mut client, slot, 0, apply(Vec::new())).await, Err(ErrorCode::Invalid));
+    send(&mut client, slot, 0, apply(both.clone())).await.unwrap();
     let sold = v1::Listing {
         state: v1::BookingState::Confirmed.into(),
         tickets: vec![0],
         ..listing(ANNA, &one, 9)
     };
-    tell(&mut client, slot, 0, apply(vec![sold.clone()])).await.unwrap();
-    tell(&mut client, slot, 0, apply(both)).await.unwrap();
+    send(&mut client, slot, 0, apply(vec![sold.clone()])).await.unwrap();
+    send(&mut client, slot, 0, apply(both)).await.unwrap();
 
     for id in cluster.running() {
         cluster.stop(id);
     }
     for id in 1..=3 {
-        cluster.start_again(id);
+        cluster.restart(id);
     }
     let mut client = cluster.client();
     let all = list(&mut client, slot, ANNA, 10).await;
@@ -115,7 +115,7 @@ async fn a_list_outlives_every_node_and_what_is_old_changes_nothing() {
     assert_eq!((old.listings, old.next), (vec![key], None));
 
     let forget = user_list_command::Kind::Forget(Bytes::copy_from_slice(&user(ANNA)));
-    tell(&mut client, slot, 0, forget).await.unwrap();
-    tell(&mut client, slot, 0, apply(vec![sold])).await.unwrap();
+    send(&mut client, slot, 0, forget).await.unwrap();
+    send(&mut client, slot, 0, apply(vec![sold])).await.unwrap();
     assert_eq!(list(&mut client, slot, ANNA, 10).await.total, 0);
 }

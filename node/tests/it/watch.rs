@@ -8,7 +8,7 @@ use crate::cluster::{Cluster, channel};
 use crate::failure::replicas_agree;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn changes_come_in_order_and_go_on_from_a_revision() {
+async fn feed_is_ordered_and_resumes_from_a_revision() {
     let cluster = Cluster::start(3);
     let mut client = cluster.client();
     let event = client.event_on_sale(30, 600_000).await;

@@ -71,11 +71,11 @@ fn heads(changes: &[Change], runs: &[usize], reopen: bool) -> Vec<ChainRecord> {
             chains = Chains::default();
         }
     }
-    (0..3).map(|no| on_disk(&disk, GROUP, Generation::FIRST, (5, no)).unwrap()).collect()
+    (0..3).map(|no| read_head(&disk, GROUP, Generation::FIRST, (5, no)).unwrap()).collect()
 }
 
 #[test]
-fn a_head_is_what_its_changes_make_it_however_they_were_flushed() {
+fn head_does_not_depend_on_flush_boundaries() {
     let changes = changes(60);
     let all = heads(&changes, &[60], false);
     for runs in [&[1][..], &[7, 1, 13], &[30, 29]] {
@@ -101,14 +101,14 @@ fn a_head_is_what_its_changes_make_it_however_they_were_flushed() {
 }
 
 #[test]
-fn a_cut_an_edit_and_a_swap_show() {
-    let honest = changes(60);
-    let all = heads(&honest, &[60], false);
-    let mut cut = honest.clone();
+fn removed_edited_or_swapped_change_alters_the_head() {
+    let original = changes(60);
+    let all = heads(&original, &[60], false);
+    let mut cut = original.clone();
     cut.remove(16);
-    let mut edited = honest.clone();
+    let mut edited = original.clone();
     edited[16].principal = UserId(2);
-    let mut swapped = honest;
+    let mut swapped = original;
     swapped.swap(15, 18);
     for changes in [cut, edited, swapped] {
         assert_ne!(heads(&changes, &[60], false), all);

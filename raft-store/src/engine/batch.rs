@@ -2,8 +2,8 @@
 
 use crate::keys::{KeyRange, Space};
 
-/// Memory that an emptied batch keeps.
-const KEPT_BYTES_MAX: usize = 4 << 20;
+/// Capacity that a cleared batch retains.
+const RETAINED_BYTES_MAX: usize = 4 << 20;
 
 /// One write of a batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -42,7 +42,7 @@ impl Batch {
         self.put_with(space, key, |out| out.extend_from_slice(value));
     }
 
-    /// A put whose value `write` appends to the buffer in place.
+    /// Adds a put whose value `write` appends directly to the buffer.
     pub fn put_with(&mut self, space: Space, key: &[u8], write: impl FnOnce(&mut Vec<u8>)) {
         self.bytes.extend_from_slice(key);
         let first_end = self.bytes.len();
@@ -66,11 +66,11 @@ impl Batch {
         self.records.push(Record { kind, space, first_end, second_end: self.bytes.len() });
     }
 
-    /// Empties the batch and keeps its memory for reuse, except what a rare big one used above `KEPT_BYTES_MAX`.
+    /// Empties the batch, and retains up to `RETAINED_BYTES_MAX` of its memory for reuse.
     pub fn clear(&mut self) {
         self.records.clear();
         self.bytes.clear();
-        self.bytes.shrink_to(KEPT_BYTES_MAX);
+        self.bytes.shrink_to(RETAINED_BYTES_MAX);
     }
 
     pub fn is_empty(&self) -> bool {

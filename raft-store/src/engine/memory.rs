@@ -1,10 +1,9 @@
 //! In-memory engine, on a simulated disk that can lose power and fail.
 //!
-//! The disk is the bytes of one write-ahead log and a mark up to which they are synced. A power cut
-//! keeps the synced bytes and any part of the others, cut anywhere, also within a record: opening
-//! reads records for as long as they are whole, as RocksDB does. Every write and every sync is a
-//! *step*; a test orders the machine to die at step k, or the sync of step k to fail. A disk can be
-//! filled, and freed again.
+//! The disk is one write-ahead log and the offset up to which it is synced. A power cut keeps the synced bytes and any
+//! prefix of the rest, which may end within a record. Recovery reads records until the first incomplete one, as RocksDB
+//! does. Every write and every sync is a *step*, and a test can inject a power cut or an I/O error at any step. A test
+//! can also fill the disk, and free it again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -16,27 +15,27 @@ use crate::keys::{self, KeyRange, Space};
 
 type Spaces = [Arc<BTreeMap<Vec<u8>, Vec<u8>>>; 4];
 
-/// Fault that a test orders for a step.
+/// Fault that a test injects at a step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Trouble {
+pub enum StepFault {
     /// The machine dies; a write of this step may be torn.
     PowerCut,
-    /// The step fails and the machine lives on: a failed write or sync.
+    /// The write or sync fails, but the machine keeps running.
     Failure,
 }
 
-/// Share of unsynced data that a power cut leaves.
+/// How much of the unsynced data survives a power cut.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Kept {
+pub enum Surviving {
     Nothing,
-    /// A part, cut anywhere: this many thousandths of the bytes.
+    /// A prefix: this many thousandths of the bytes.
     Part(u16),
     /// All but the last byte: the last write is torn.
     AllButTheLastByte,
     Everything,
 }
 
-impl Kept {
+impl Surviving {
     /// The cuts that tests try at every step.
     pub const ALL: [Self; 4] =
         [Self::Nothing, Self::Part(500), Self::AllButTheLastByte, Self::Everything];
@@ -50,35 +49,35 @@ struct Disk {
     rows: Spaces,
     /// Keys of entries that were written since the last sync.
     unsynced: BTreeSet<Vec<u8>>,
-    /// Data that a lie keeps back until something else is written.
-    behind: Vec<u8>,
+    /// Writes that [`SilentFault::Delayed`] holds back until the next write.
+    delayed: Vec<u8>,
     step: u64,
-    trouble: Option<(u64, Trouble)>,
+    fault: Option<(u64, StepFault)>,
     /// A sync failed: its dirty data is lost, and later syncs find nothing to do.
-    forgotten: bool,
+    sync_failed: bool,
     /// Bytes that still fit; `None`: the disk is not full.
-    room: Option<usize>,
-    lie: Option<Lie>,
+    free_bytes: Option<usize>,
+    silent_fault: Option<SilentFault>,
     dead: bool,
 }
 
 /// Silent fault of a disk or a store that can't be trusted: injected by tests, which have to find it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Lie {
+pub enum SilentFault {
     /// A sync reports success without syncing.
     SyncSkipped,
     /// Writes to keys that end in `end` are lost.
-    Forgotten { space: Space, end: u8 },
-    /// Writes to keys that end in `end` are kept before the others of their batch, not with them.
-    Apart { space: Space, end: u8 },
-    /// Writes to keys that end in `end` are kept only after the next write.
-    Behind { space: Space, end: u8 },
+    Lost { space: Space, end: u8 },
+    /// Writes to keys that end in `end` reach the log before the rest of their batch, not atomically with it.
+    NonAtomic { space: Space, end: u8 },
+    /// Writes to keys that end in `end` reach the log only after the next write.
+    Delayed { space: Space, end: u8 },
 }
 
-impl Lie {
-    /// Returns true if a lie about such keys affects `op`. The row with the store's identity is never affected:
-    /// without it a node would be a different one.
-    fn is_about(space: Space, end: u8, op: &Op<'_>) -> bool {
+impl SilentFault {
+    /// Returns true if a fault for such keys affects `op`. The store's identity row is exempt: without it the node
+    /// would count as a different one.
+    fn affects(space: Space, end: u8, op: &Op<'_>) -> bool {
         match op {
             Op::Put { space: found, key, .. } | Op::Delete { space: found, key } => {
                 *found == space && key.last() == Some(&end) && key[..] != keys::identity()
@@ -88,7 +87,7 @@ impl Lie {
     }
 }
 
-/// See the module. Clones share the disk.
+/// The in-memory engine. Clones share the disk.
 #[derive(Clone, Debug, Default)]
 pub struct MemEngine {
     disk: Arc<Mutex<Disk>>,
@@ -116,26 +115,26 @@ impl Disk {
     /// Writes the batch to the log, as far as there is room.
     fn log_batch(&mut self, batch: &Batch) -> Result<(), Error> {
         let before = self.log.len();
-        put_batch(batch, self.lie, &mut self.log, &mut self.behind);
-        let Some(room) = &mut self.room else { return Ok(()) };
-        match room.checked_sub(self.log.len() - before) {
-            Some(left) => *room = left,
+        put_batch(batch, self.silent_fault, &mut self.log, &mut self.delayed);
+        let Some(free_bytes) = &mut self.free_bytes else { return Ok(()) };
+        match free_bytes.checked_sub(self.log.len() - before) {
+            Some(left) => *free_bytes = left,
             None => {
-                self.log.truncate(before + *room);
-                *room = 0;
+                self.log.truncate(before + *free_bytes);
+                *free_bytes = 0;
                 return Err(Error::Simulated("no space left on the disk"));
             }
         }
         Ok(())
     }
 
-    /// Counts a step, and returns the trouble that was ordered for it.
-    fn begin_step(&mut self) -> Result<Option<Trouble>, Error> {
+    /// Counts a step, and returns the fault that was injected for it.
+    fn begin_step(&mut self) -> Result<Option<StepFault>, Error> {
         if self.dead {
             return Err(Error::Simulated("machine is down"));
         }
         self.step += 1;
-        Ok(self.trouble.filter(|(step, _)| *step == self.step).map(|(_, trouble)| trouble))
+        Ok(self.fault.filter(|(step, _)| *step == self.step).map(|(_, fault)| fault))
     }
 }
 
@@ -164,24 +163,29 @@ fn put_record<'a>(ops: impl Iterator<Item = Op<'a>>, log: &mut Vec<u8>) {
     log.extend_from_slice(&body);
 }
 
-/// Appends the batch as the disk keeps it, with the faults of `lie`.
-fn put_batch(batch: &Batch, lie: Option<Lie>, log: &mut Vec<u8>, behind: &mut Vec<u8>) {
-    match lie {
-        None | Some(Lie::SyncSkipped) => put_record(batch.ops(), log),
-        Some(Lie::Forgotten { space, end }) => {
-            put_record(batch.ops().filter(|op| !Lie::is_about(space, end, op)), log);
+/// Appends the batch to the log, distorted by `silent_fault`.
+fn put_batch(
+    batch: &Batch,
+    silent_fault: Option<SilentFault>,
+    log: &mut Vec<u8>,
+    delayed: &mut Vec<u8>,
+) {
+    match silent_fault {
+        None | Some(SilentFault::SyncSkipped) => put_record(batch.ops(), log),
+        Some(SilentFault::Lost { space, end }) => {
+            put_record(batch.ops().filter(|op| !SilentFault::affects(space, end, op)), log);
         }
-        Some(Lie::Apart { space, end }) => {
-            put_record(batch.ops().filter(|op| Lie::is_about(space, end, op)), log);
-            put_record(batch.ops().filter(|op| !Lie::is_about(space, end, op)), log);
+        Some(SilentFault::NonAtomic { space, end }) => {
+            put_record(batch.ops().filter(|op| SilentFault::affects(space, end, op)), log);
+            put_record(batch.ops().filter(|op| !SilentFault::affects(space, end, op)), log);
         }
-        Some(Lie::Behind { space, end }) => {
-            if batch.ops().any(|op| !Lie::is_about(space, end, &op)) {
-                put_record(batch.ops().filter(|op| !Lie::is_about(space, end, op)), log);
-                log.append(behind);
+        Some(SilentFault::Delayed { space, end }) => {
+            if batch.ops().any(|op| !SilentFault::affects(space, end, &op)) {
+                put_record(batch.ops().filter(|op| !SilentFault::affects(space, end, op)), log);
+                log.append(delayed);
             }
-            if batch.ops().any(|op| Lie::is_about(space, end, &op)) {
-                put_record(batch.ops().filter(|op| Lie::is_about(space, end, op)), behind);
+            if batch.ops().any(|op| SilentFault::affects(space, end, &op)) {
+                put_record(batch.ops().filter(|op| SilentFault::affects(space, end, op)), delayed);
             }
         }
     }
@@ -198,7 +202,7 @@ fn take_len(bytes: &mut &[u8]) -> Option<usize> {
     usize::try_from(u32::from_be_bytes(len.try_into().ok()?)).ok()
 }
 
-/// The body of the next record, if it is whole.
+/// Returns the body of the next record, if it is complete.
 fn take_record<'a>(log: &mut &'a [u8]) -> Option<&'a [u8]> {
     let len = take_len(log)?;
     let crc = take(log, 4)?;
@@ -234,19 +238,19 @@ impl MemEngine {
         self.disk().step
     }
 
-    /// Orders `trouble` at the step with this number (the first is 1).
-    pub fn order(&self, step: u64, trouble: Trouble) {
-        self.disk().trouble = Some((step, trouble));
+    /// Injects `fault` at the step with this number. The first step is 1.
+    pub fn inject(&self, step: u64, fault: StepFault) {
+        self.disk().fault = Some((step, fault));
     }
 
-    /// Only so many more bytes fit on the disk; `None`: it has room again.
-    pub fn leave_room(&self, bytes: Option<usize>) {
-        self.disk().room = bytes;
+    /// Limits the free space on the disk. `None` removes the limit.
+    pub fn set_free_bytes(&self, bytes: Option<usize>) {
+        self.disk().free_bytes = bytes;
     }
 
     /// Sets the silent fault that the disk has from now on.
-    pub fn lie(&self, lie: Option<Lie>) {
-        self.disk().lie = lie;
+    pub fn set_silent_fault(&self, silent_fault: Option<SilentFault>) {
+        self.disk().silent_fault = silent_fault;
     }
 
     /// Returns true if the log has this very entry, and it would survive a power cut.
@@ -256,12 +260,12 @@ impl MemEngine {
         there.is_some_and(|there| there == entry) && !disk.unsynced.contains(key)
     }
 
-    /// The machine dies now.
+    /// Crashes the machine now.
     pub fn kill(&self) {
         self.disk().dead = true;
     }
 
-    /// Another disk that begins with all that this one has.
+    /// Returns an independent copy of the disk.
     pub fn copy(&self) -> Self {
         let disk = self.disk().clone();
         Self { disk: Arc::new(Mutex::new(disk)) }
@@ -273,15 +277,15 @@ impl MemEngine {
     }
 
     /// Returns the disk as a restart would find it if the machine lost power now.
-    pub fn after_power_cut(&self, kept: Kept) -> Self {
+    pub fn after_power_cut(&self, surviving: Surviving) -> Self {
         let old = self.disk();
         let unsynced = old.log.len() - old.synced;
         let keep = old.synced
-            + match kept {
-                Kept::Nothing => 0,
-                Kept::Part(thousandths) => unsynced * usize::from(thousandths) / 1000,
-                Kept::AllButTheLastByte => unsynced.saturating_sub(1),
-                Kept::Everything => unsynced,
+            + match surviving {
+                Surviving::Nothing => 0,
+                Surviving::Part(thousandths) => unsynced * usize::from(thousandths) / 1000,
+                Surviving::AllButTheLastByte => unsynced.saturating_sub(1),
+                Surviving::Everything => unsynced,
             };
         let mut new = Disk::default();
         let mut rest = &old.log[..keep];
@@ -292,14 +296,14 @@ impl MemEngine {
             new.log = old.log[..keep - rest.len()].to_vec();
         }
         new.synced = new.log.len();
-        (new.lie, new.room) = (old.lie, old.room);
+        (new.silent_fault, new.free_bytes) = (old.silent_fault, old.free_bytes);
         Self { disk: Arc::new(Mutex::new(new)) }
     }
 
     /// Overwrites a value in place, as a fault of the disk or of our own code would.
-    pub fn damage(&self, space: Space, key: &[u8], damage: impl FnOnce(&mut Vec<u8>)) {
+    pub fn corrupt(&self, space: Space, key: &[u8], change: impl FnOnce(&mut Vec<u8>)) {
         if let Some(value) = self.disk().space(space).get_mut(key) {
-            damage(value);
+            change(value);
         }
     }
 }
@@ -318,8 +322,8 @@ impl Engine for MemEngine {
         let mut disk = self.disk();
         match disk.begin_step()? {
             None => {}
-            Some(Trouble::Failure) => return Err(Error::Simulated("write failure")),
-            Some(Trouble::PowerCut) => {
+            Some(StepFault::Failure) => return Err(Error::Simulated("write failure")),
+            Some(StepFault::PowerCut) => {
                 disk.dead = true;
                 disk.log_batch(batch)?;
                 return Err(Error::Simulated("power cut"));
@@ -338,16 +342,16 @@ impl Engine for MemEngine {
     fn sync(&self) -> Result<(), Error> {
         let mut disk = self.disk();
         match disk.begin_step()? {
-            None if disk.lie == Some(Lie::SyncSkipped) || disk.forgotten => {}
+            None if disk.silent_fault == Some(SilentFault::SyncSkipped) || disk.sync_failed => {}
             None => {
                 disk.synced = disk.log.len();
                 disk.unsynced.clear();
             }
-            Some(Trouble::Failure) => {
-                disk.forgotten = true;
+            Some(StepFault::Failure) => {
+                disk.sync_failed = true;
                 return Err(Error::Simulated("sync failure"));
             }
-            Some(Trouble::PowerCut) => {
+            Some(StepFault::PowerCut) => {
                 disk.dead = true;
                 return Err(Error::Simulated("power cut"));
             }

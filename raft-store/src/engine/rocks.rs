@@ -1,4 +1,4 @@
-//! RocksDB as the storage engine: one database a node, shared by all groups.
+//! RocksDB as the storage engine: one database per node, shared by all groups.
 
 use std::fmt;
 use std::path::Path;
@@ -25,16 +25,16 @@ const LEVELS: usize = 7;
 const UPPER_LEVELS: usize = 2;
 pub const OPEN_FILES_MAX: u32 = 5_000;
 const LIVE_BYTES: &str = "rocksdb.live-sst-files-size";
-/// A new log file would reserve more than a write buffer of space at its first write, and all groups would wait for
-/// that: in a memory file system for up to 100 ms. RocksDB takes this setting only as text.
-const NO_RESERVED_SPACE: &str = "allow_fallocate=false";
+/// Turns off preallocation. A new log file would otherwise reserve more than a write buffer of space at its first
+/// write, and stall all groups: on tmpfs for up to 100 ms. RocksDB takes this setting only as text.
+const NO_PREALLOCATION: &str = "allow_fallocate=false";
 
-/// Treatment of a write-ahead log that is damaged or torn. Nodes have no choice: the others are here so that the fault
-/// suite can show what each of them loses.
+/// Recovery mode for a corrupt or torn write-ahead log. Nodes always use the default. The other modes let the fault
+/// suite show what each of them loses.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub enum Recovery {
-    /// Cuts off a torn end, refuses damage: [`Self::TolerateTail`], once `wal.rs` has ruled out damage that RocksDB
-    /// would take for a torn end.
+    /// Truncates a torn tail and refuses corruption: [`Self::TolerateTail`], after `wal.rs` has ruled out corruption
+    /// that RocksDB would mistake for a torn tail.
     #[default]
     Checked,
     /// RocksDB's `kTolerateCorruptedTailRecords`.
@@ -49,7 +49,8 @@ pub enum Recovery {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Setup {
     pub recovery: Recovery,
-    /// Memory of each space before it is written to a table file and the write-ahead log is changed.
+    /// Size of each column family's memtable. When it is full, it is flushed to a table file and the write-ahead log is
+    /// rotated.
     pub write_buffer_bytes: usize,
     /// Limit of files that RocksDB keeps open; others are opened when they are read. Without a limit it would keep all
     /// open, and a large database would leave the process no file descriptor for its next log.
@@ -84,10 +85,10 @@ fn options(Setup { recovery, open_files_max, .. }: Setup) -> Result<Options, Err
     // A write only fills a buffer; the log writer's sync hands it to the kernel and the disk.
     options.set_manual_wal_flush(true);
     options.set_max_total_wal_size(WAL_BYTES_MAX);
-    // A record that is cut off at the end of the log was never synced, and goes. Damage is an error:
-    // point-in-time recovery, the default, would open with a shorter log, and this replica would vote
-    // without entries that it acknowledged. The tests in `tests/it/storage/rocks.rs` hold that in
-    // place. The manifest's record of log files catches one that ends early before the newest.
+    // A torn record at the end of the log was never synced, and is dropped. Corruption is an error: point-in-time
+    // recovery, the default, would open with a shorter log, and this replica would vote without entries that it
+    // acknowledged. `tests/it/storage/rocks.rs` pins this. Tracking log files in the manifest detects the truncation of
+    // an older one.
     options.set_wal_recovery_mode(match recovery {
         Recovery::Checked | Recovery::TolerateTail => DBRecoveryMode::TolerateCorruptedTailRecords,
         Recovery::PointInTime => DBRecoveryMode::PointInTime,
@@ -97,7 +98,7 @@ fn options(Setup { recovery, open_files_max, .. }: Setup) -> Result<Options, Err
     options.set_paranoid_checks(true);
     options.set_keep_log_file_num(LOG_FILES_KEPT);
     options.set_max_open_files(i32::try_from(open_files_max).unwrap_or(i32::MAX));
-    Ok(options.get_options_from_string(NO_RESERVED_SPACE)?)
+    Ok(options.get_options_from_string(NO_PREALLOCATION)?)
 }
 
 fn space_options(space: Space, write_buffer_bytes: usize) -> Options {
@@ -166,8 +167,7 @@ impl RocksEngine {
         Ok(Self { db: Arc::new(DB::open_cf_descriptors(&options, dir, spaces)?) })
     }
 
-    /// Bytes of a space's files once all of it is compacted to the bottom: what it takes on disk in
-    /// the long run.
+    /// Compacts a column family fully, and returns the size of its files: its long-term size on disk.
     pub fn compacted_bytes(&self, space: Space) -> Result<u64, Error> {
         let family = handle(&self.db, space);
         self.db.flush_cf(family)?;
@@ -231,7 +231,7 @@ impl Engine for RocksEngine {
     }
 }
 
-enum Ask {
+enum ViewRequest {
     Get(Space, Vec<u8>, mpsc::Sender<Result<Option<Vec<u8>>, Error>>),
     Rows(Space, KeyRange, usize, mpsc::Sender<Result<Rows, Error>>),
 }
@@ -241,14 +241,14 @@ enum Ask {
 /// ends with the view.
 #[derive(Debug)]
 struct RocksView {
-    /// Emptied when the view is dropped: that ends the thread.
-    ask: Option<mpsc::Sender<Ask>>,
+    /// Dropping the sender ends the thread.
+    request: Option<mpsc::Sender<ViewRequest>>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl RocksView {
     fn open(db: Arc<DB>) -> Result<Self, Error> {
-        let (ask, asked) = mpsc::channel();
+        let (request, received) = mpsc::channel();
         let (ready, is_ready) = mpsc::channel();
         let thread = std::thread::Builder::new()
             .name("view".to_owned())
@@ -258,13 +258,13 @@ impl RocksView {
                 if ready.send(()).is_err() {
                     return;
                 }
-                for ask in asked {
-                    match ask {
-                        Ask::Get(space, key, answer) => {
+                for request in received {
+                    match request {
+                        ViewRequest::Get(space, key, answer) => {
                             let row = snapshot.get_cf(handle(&db, space), key);
                             answer.send(row.map_err(Error::from)).ok();
                         }
-                        Ask::Rows(space, range, bytes_max, answer) => {
+                        ViewRequest::Rows(space, range, bytes_max, answer) => {
                             let cursor =
                                 snapshot.raw_iterator_cf_opt(handle(&db, space), bounded(&range));
                             answer.send(read_rows(cursor, &range, bytes_max)).ok();
@@ -274,13 +274,13 @@ impl RocksView {
             })
             .map_err(Error::Thread)?;
         is_ready.recv().map_err(|_| Error::ViewGone)?;
-        Ok(Self { ask: Some(ask), thread: Some(thread) })
+        Ok(Self { request: Some(request), thread: Some(thread) })
     }
 
-    fn ask<T>(&self, question: impl FnOnce(mpsc::Sender<T>) -> Ask) -> Result<T, Error> {
+    fn request<T>(&self, build: impl FnOnce(mpsc::Sender<T>) -> ViewRequest) -> Result<T, Error> {
         let (answer, answered) = mpsc::channel();
-        let asked = self.ask.as_ref().is_some_and(|ask| ask.send(question(answer)).is_ok());
-        if !asked {
+        let sent = self.request.as_ref().is_some_and(|request| request.send(build(answer)).is_ok());
+        if !sent {
             return Err(Error::ViewGone);
         }
         answered.recv().map_err(|_| Error::ViewGone)
@@ -290,7 +290,7 @@ impl RocksView {
 impl Drop for RocksView {
     /// Waits for the thread, since it owns the database: a closed store must not stay open there.
     fn drop(&mut self) {
-        self.ask = None;
+        self.request = None;
         if let Some(thread) = self.thread.take() {
             thread.join().ok();
         }
@@ -299,10 +299,10 @@ impl Drop for RocksView {
 
 impl View for RocksView {
     fn get(&mut self, space: Space, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
-        self.ask(|answer| Ask::Get(space, key.to_vec(), answer))?
+        self.request(|answer| ViewRequest::Get(space, key.to_vec(), answer))?
     }
 
     fn rows(&mut self, space: Space, range: &KeyRange, bytes_max: usize) -> Result<Rows, Error> {
-        self.ask(|answer| Ask::Rows(space, range.clone(), bytes_max, answer))?
+        self.request(|answer| ViewRequest::Rows(space, range.clone(), bytes_max, answer))?
     }
 }

@@ -1,10 +1,10 @@
-//! Check of RocksDB's write-ahead logs, before RocksDB reads them.
+//! Checks RocksDB's write-ahead logs before RocksDB reads them.
 //!
-//! RocksDB cuts off the end of a log from a record that claims more bytes than there are, since a crash leaves such
-//! ends. It can't distinguish them from a complete record with a wrong bit in its length; then everything after that
-//! is lost too, synced or not, without an error. A wrong bit in the kind of a log's first record makes RocksDB skip
-//! the whole log, and in that of any other record makes it read forever. So this module finds damage that is no torn
-//! end, and the node refuses to start.
+//! RocksDB truncates a log at a record whose length exceeds the remaining bytes, since a crash leaves such torn tails.
+//! It can't distinguish that from a complete record with a flipped bit in its length, and then silently loses
+//! everything after it, synced or not. A flipped bit in the kind of a log's first record makes RocksDB skip the whole
+//! log; in the kind of any other record, it makes RocksDB read forever. So this module detects corruption that is not a
+//! torn tail, and the node refuses to start.
 //!
 //! ```text
 //! log      blocks of 32 KiB, the last one shorter
@@ -35,14 +35,14 @@ const POLYNOMIAL: u32 = 0x82f6_3b78;
 const MASK: u32 = 0xa282_ead8;
 const TABLE: [u32; 256] = table();
 
-/// A log has damage that no crash can leave.
+/// Reason why a write-ahead log can't be used.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("read {path}")]
     Read { path: PathBuf, source: io::Error },
     #[error("cut off what was never written of {path}")]
     Cut { path: PathBuf, source: io::Error },
-    /// Synced data may be gone: nothing of this store is to be trusted.
+    /// The log has corruption that no crash can cause. Synced data may be lost, so the store can't be trusted.
     #[error("write-ahead log {path} is damaged in the 32 KiB from byte {from}: {what}")]
     Damaged { path: PathBuf, from: u64, what: &'static str },
 }
@@ -63,66 +63,66 @@ const fn table() -> [u32; 256] {
     table
 }
 
-fn add(crc: u32, byte: u8) -> u32 {
+fn crc_update(crc: u32, byte: u8) -> u32 {
     TABLE[usize::from(crc.to_le_bytes()[0] ^ byte)] ^ (crc >> 8)
 }
 
-/// Returns the checksum as it is stored, from the result of [`add`].
-const fn written(crc: u32) -> u32 {
+/// Finishes and masks a running CRC, which gives the checksum as RocksDB stores it.
+const fn masked(crc: u32) -> u32 {
     (!crc).rotate_right(15).wrapping_add(MASK)
 }
 
-/// Inverse of [`written`]: returns what [`add`] had gathered.
-const fn gathered(checksum: u32) -> u32 {
+/// Inverse of [`masked`]: returns the running CRC.
+const fn unmasked(checksum: u32) -> u32 {
     !checksum.wrapping_sub(MASK).rotate_left(15)
 }
 
-fn begin(kind: u8) -> u32 {
-    add(u32::MAX, kind)
+fn crc_start(kind: u8) -> u32 {
+    crc_update(u32::MAX, kind)
 }
 
 /// True if the checksum matches any number of the remaining bytes: then they are a complete record whose length is
 /// wrong. Of 130,000 records that were really torn, one matches by chance.
-fn fits_some_length(kind: u8, rest: &[u8], checksum: u32) -> bool {
-    let mut crc = begin(kind);
+fn matches_at_some_length(kind: u8, rest: &[u8], checksum: u32) -> bool {
+    let mut crc = crc_start(kind);
     rest.iter().any(|&byte| {
-        let fits = written(crc) == checksum;
-        crc = add(crc, byte);
+        let fits = masked(crc) == checksum;
+        crc = crc_update(crc, byte);
         fits
-    }) || written(crc) == checksum
+    }) || masked(crc) == checksum
 }
 
-/// True if a single wrong bit in the checksum, the kind or the payload explains why they don't fit.
+/// Returns true if one flipped bit in the checksum, the kind or the payload explains the checksum mismatch.
 fn is_one_bit_off(kind: u8, payload: &[u8], checksum: u32) -> bool {
-    let crc = payload.iter().fold(begin(kind), |crc, &byte| add(crc, byte));
-    if (0..u32::BITS).any(|bit| written(crc) ^ (1 << bit) == checksum) {
+    let crc = payload.iter().fold(crc_start(kind), |crc, &byte| crc_update(crc, byte));
+    if (0..u32::BITS).any(|bit| masked(crc) ^ (1 << bit) == checksum) {
         return true;
     }
     // A wrong bit changes the checksum in the same way whatever the other bits are. The bits are tried from the last
     // byte back.
-    let off = crc ^ gathered(checksum);
-    let mut changes = [0, 1, 2, 3, 4, 5, 6, 7].map(|bit| add(0, 1 << bit));
+    let off = crc ^ unmasked(checksum);
+    let mut changes = [0, 1, 2, 3, 4, 5, 6, 7].map(|bit| crc_update(0, 1 << bit));
     (0..=payload.len()).any(|_| {
         let explains = changes.contains(&off);
-        changes = changes.map(|change| add(change, 0));
+        changes = changes.map(|change| crc_update(change, 0));
         explains
     })
 }
 
-/// The first record of a block that is not whole.
+/// The first invalid record of a block.
 #[derive(PartialEq, Eq, Debug)]
-struct Fault {
+struct BadRecord {
     at: usize,
     what: &'static str,
 }
 
 /// Checks one block, and returns the offset at which the log ends, if it ends there.
-fn walk(block: &[u8]) -> Result<Option<usize>, Fault> {
+fn check_block(block: &[u8]) -> Result<Option<usize>, BadRecord> {
     let is_last = block.len() < BLOCK_BYTES;
     let mut rest = block;
     while let Some((head, payload)) = rest.split_first_chunk::<HEAD_BYTES>() {
         let at = block.len() - rest.len();
-        let fault = |what| Err(Fault { at, what });
+        let fault = |what| Err(BadRecord { at, what });
         if *head == [0; HEAD_BYTES] {
             let is_unwritten = payload.iter().all(|&byte| byte == 0);
             return if is_unwritten { Ok(Some(at)) } else { fault("records come after zeros") };
@@ -134,15 +134,15 @@ fn walk(block: &[u8]) -> Result<Option<usize>, Fault> {
         let checksum = u32::from_le_bytes([a, b, c, d]);
         let length = usize::from(u16::from_le_bytes([low, high]));
         let Some((payload, next)) = payload.split_at_checked(length) else {
-            let is_torn = is_last && !fits_some_length(kind, payload, checksum);
+            let is_torn = is_last && !matches_at_some_length(kind, payload, checksum);
             return if is_torn {
                 Ok(Some(block.len()))
             } else {
                 fault("a record has a wrong length")
             };
         };
-        let crc = payload.iter().fold(begin(kind), |crc, &byte| add(crc, byte));
-        if written(crc) != checksum {
+        let crc = payload.iter().fold(crc_start(kind), |crc, &byte| crc_update(crc, byte));
+        if masked(crc) != checksum {
             return fault("a record does not have its checksum");
         }
         rest = next;
@@ -150,11 +150,12 @@ fn walk(block: &[u8]) -> Result<Option<usize>, Fault> {
     Ok(None)
 }
 
-/// Returns where the unwritten pages begin, if they are why the record at `at` is not whole: it reaches into them, and
-/// they reach to the end of the log. A whole record may end in zeros too, and have a wrong bit.
+/// Returns the offset of the unwritten pages, if they explain why the record at `at` is invalid: the record extends
+/// into them, and they extend to the end of the log. A complete record that ends in zeros and has a flipped bit does
+/// not qualify.
 fn unwritten_from(block: &[u8], at: usize) -> Option<usize> {
-    let written = block.iter().rposition(|&byte| byte != 0)? + 1;
-    let from = written.next_multiple_of(PAGE_BYTES);
+    let data_end = block.iter().rposition(|&byte| byte != 0)? + 1;
+    let from = data_end.next_multiple_of(PAGE_BYTES);
     let (head, rest) = block.get(at..)?.split_first_chunk::<HEAD_BYTES>()?;
     let [a, b, c, d, low, high, kind] = *head;
     let checksum = u32::from_le_bytes([a, b, c, d]);
@@ -162,25 +163,25 @@ fn unwritten_from(block: &[u8], at: usize) -> Option<usize> {
     let reaches = at < from && from < block.len().min(at + HEAD_BYTES + length);
     let payload = rest.get(..length).unwrap_or(rest);
     let is_damaged =
-        || fits_some_length(kind, rest, checksum) || is_one_bit_off(kind, payload, checksum);
+        || matches_at_some_length(kind, rest, checksum) || is_one_bit_off(kind, payload, checksum);
     (reaches && !is_damaged()).then_some(from)
 }
 
 /// Checks that each record of a log is complete, up to an end that a crash can leave. `path` is for the error. If
 /// zeros follow that end, returns the number of bytes to keep.
 pub fn check_log(path: &Path, mut log: impl Read) -> Result<Option<u64>, Error> {
-    let unread = |source| Error::Read { path: path.to_owned(), source };
+    let read_error = |source| Error::Read { path: path.to_owned(), source };
     let mut block = Vec::with_capacity(BLOCK_BYTES);
     let (mut from, mut end) = (0, None);
     loop {
         block.clear();
-        log.by_ref().take(BLOCK_BYTES as u64).read_to_end(&mut block).map_err(unread)?;
+        log.by_ref().take(BLOCK_BYTES as u64).read_to_end(&mut block).map_err(read_error)?;
         if block.is_empty() {
             return Ok(end.filter(|end| *end < from));
         }
         let damaged = |what| Error::Damaged { path: path.to_owned(), from, what };
         if end.is_none() {
-            let in_block = walk(&block).or_else(|Fault { at, what }| {
+            let in_block = check_block(&block).or_else(|BadRecord { at, what }| {
                 unwritten_from(&block, at).map(Some).ok_or_else(|| damaged(what))
             })?;
             end = in_block.map(|end| from + end as u64);
@@ -191,22 +192,22 @@ pub fn check_log(path: &Path, mut log: impl Read) -> Result<Option<u64>, Error> 
     }
 }
 
-/// Checks every log in `dir`, and cuts off what was never written.
+/// Checks every log in `dir`, and truncates unwritten pages at their ends.
 pub(super) fn check(dir: &Path) -> Result<(), Error> {
-    let unread = |source| Error::Read { path: dir.to_owned(), source };
+    let read_error = |source| Error::Read { path: dir.to_owned(), source };
     let entries = match fs::read_dir(dir) {
         Ok(entries) => entries,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        Err(error) => return Err(unread(error)),
+        Err(error) => return Err(read_error(error)),
     };
     for entry in entries {
-        let path = entry.map_err(unread)?.path();
+        let path = entry.map_err(read_error)?.path();
         if path.extension().is_some_and(|end| end == "log") {
             let log = File::open(&path);
             let log = log.map_err(|source| Error::Read { path: path.clone(), source })?;
-            if let Some(kept) = check_log(&path, log)? {
+            if let Some(valid_bytes) = check_log(&path, log)? {
                 let cut = OpenOptions::new().write(true).open(&path).and_then(|log| {
-                    log.set_len(kept)?;
+                    log.set_len(valid_bytes)?;
                     log.sync_all()
                 });
                 cut.map_err(|source| Error::Cut { path, source })?;
@@ -221,8 +222,8 @@ mod tests {
     use super::*;
 
     fn record(kind: u8, payload: &[u8]) -> Vec<u8> {
-        let crc = payload.iter().fold(begin(kind), |crc, &byte| add(crc, byte));
-        let mut record = written(crc).to_le_bytes().to_vec();
+        let crc = payload.iter().fold(crc_start(kind), |crc, &byte| crc_update(crc, byte));
+        let mut record = masked(crc).to_le_bytes().to_vec();
         record.extend_from_slice(&u16::try_from(payload.len()).unwrap().to_le_bytes());
         record.push(kind);
         record.extend_from_slice(payload);
@@ -230,33 +231,33 @@ mod tests {
     }
 
     #[test]
-    fn the_checksum_is_castagnolis() {
-        let crc = b"123456789".iter().fold(u32::MAX, |crc, &byte| add(crc, byte));
+    fn checksum_is_crc32c() {
+        let crc = b"123456789".iter().fold(u32::MAX, |crc, &byte| crc_update(crc, byte));
         assert_eq!(!crc, 0xe306_9283);
     }
 
     #[test]
-    fn every_flipped_bit_is_told_from_a_torn_end() {
+    fn flipped_bit_is_never_mistaken_for_a_torn_tail() {
         let log = [record(1, b"first"), record(1, b"second"), record(1, b"last")].concat();
-        assert_eq!(walk(&log), Ok(None));
+        assert_eq!(check_block(&log), Ok(None));
         for bit in 0..log.len() * 8 {
             let mut damaged = log.clone();
             damaged[bit / 8] ^= 1 << (bit % 8);
-            walk(&damaged).expect_err(&format!("bit {bit}"));
+            check_block(&damaged).expect_err(&format!("bit {bit}"));
         }
         for end in 0..log.len() {
-            walk(&log[..end]).unwrap_or_else(|what| panic!("torn at {end}: {what:?}"));
+            check_block(&log[..end]).unwrap_or_else(|what| panic!("torn at {end}: {what:?}"));
         }
     }
 
     #[test]
-    fn zeros_end_a_log_and_nothing_comes_after_them() {
+    fn records_after_zeros_are_corruption() {
         let mut log = record(1, b"first");
         log.extend_from_slice(&[0; 50]);
-        assert_eq!(walk(&log), Ok(Some(record(1, b"first").len())));
+        assert_eq!(check_block(&log), Ok(Some(record(1, b"first").len())));
         log.extend_from_slice(&record(1, b"second"));
         let what = "records come after zeros";
-        assert_eq!(walk(&log), Err(Fault { at: record(1, b"first").len(), what }));
+        assert_eq!(check_block(&log), Err(BadRecord { at: record(1, b"first").len(), what }));
     }
 
     #[test]
@@ -265,12 +266,12 @@ mod tests {
         for (payload, pages) in [(9_000, 1), (9_000, 2), (30_000, 3)] {
             let mut log = [first.clone(), record(1, &vec![7; payload])].concat();
             log[pages * PAGE_BYTES..].fill(0);
-            let kept = check_log(Path::new("log"), &log[..]).unwrap();
-            assert_eq!(kept, Some((pages * PAGE_BYTES) as u64));
+            let valid_bytes = check_log(Path::new("log"), &log[..]).unwrap();
+            assert_eq!(valid_bytes, Some((pages * PAGE_BYTES) as u64));
             let at = first.len();
-            let fault = Fault { at, what: "a record does not have its checksum" };
-            assert_eq!(walk(&log), Err(fault));
-            // Data after the zeros: this is no end that a crash can leave.
+            let fault = BadRecord { at, what: "a record does not have its checksum" };
+            assert_eq!(check_block(&log), Err(fault));
+            // Data follows the zeros, which no crash can cause.
             log.extend_from_slice(&first);
             check_log(Path::new("log"), &log[..]).unwrap_err();
         }
@@ -280,12 +281,12 @@ mod tests {
     fn a_batch_whose_later_blocks_were_not_written_is_cut_off() {
         let mut log = record(2, &vec![7; BLOCK_BYTES - HEAD_BYTES]);
         log.resize(BLOCK_BYTES * 2 + 100, 0);
-        let kept = check_log(Path::new("log"), &log[..]).unwrap();
-        assert_eq!(kept, Some(BLOCK_BYTES as u64));
+        let valid_bytes = check_log(Path::new("log"), &log[..]).unwrap();
+        assert_eq!(valid_bytes, Some(BLOCK_BYTES as u64));
     }
 
     #[test]
-    fn a_wrong_bit_in_a_whole_record_that_ends_in_zeros_is_damage() {
+    fn flipped_bit_in_a_record_that_ends_in_zeros_is_corruption() {
         let mut payload = vec![7; PAGE_BYTES];
         payload.resize(PAGE_BYTES * 2, 0);
         let log = [record(1, b"first"), record(1, &payload)].concat();

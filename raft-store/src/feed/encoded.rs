@@ -1,12 +1,11 @@
-//! The newest changes as watchers get them. Each is encoded once, however many follow the feed.
+//! Cache of the newest changes in their wire encoding, so that each is encoded once for all watchers.
 
 use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-/// Limit of changes kept for watchers that have not had them yet. Watchers read five to twenty times a second, so
-/// few are needed.
-const KEPT_CHANGES_MAX: usize = 8_192;
+/// Capacity of the cache. Watchers read five to twenty times a second, so it can be small.
+const CHANGES_MAX: usize = 8_192;
 
 /// Changes without a gap, the newest last.
 #[derive(Debug, Default)]
@@ -37,11 +36,11 @@ impl Encoded {
         self.changes.iter().skip(known).take(max).cloned().collect()
     }
 
-    /// Takes the changes that follow the last.
+    /// Appends the changes that follow the last one.
     pub(crate) fn extend(&mut self, changes: impl ExactSizeIterator<Item = Bytes>) {
         self.last += changes.len() as u64;
         self.changes.extend(changes);
-        let surplus = self.changes.len().saturating_sub(KEPT_CHANGES_MAX);
+        let surplus = self.changes.len().saturating_sub(CHANGES_MAX);
         self.changes.drain(..surplus);
     }
 }

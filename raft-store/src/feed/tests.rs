@@ -27,7 +27,7 @@ fn revisions(changes: &[Change]) -> Vec<u64> {
 }
 
 #[test]
-fn the_tail_gives_what_follows_a_revision() {
+fn tail_returns_the_changes_after_a_revision() {
     let mut tail = Tail::at(10);
     tail.push(changes(11..=13));
     tail.push(Vec::new());
@@ -40,7 +40,7 @@ fn the_tail_gives_what_follows_a_revision() {
 }
 
 #[test]
-fn the_tail_drops_only_what_is_flushed() {
+fn tail_drops_only_flushed_changes() {
     let mut tail = Tail::at(0);
     for first in (0..3 * TAIL_CHANGES_MAX).step_by(64) {
         tail.push(changes(first + 1..=first + 64));
@@ -83,83 +83,84 @@ const fn newest(changes_max: u64) -> Retention {
 }
 
 #[test]
-fn rows_give_what_follows_a_revision_and_say_what_is_gone() {
+fn rows_return_later_changes_or_report_compaction() {
     let (disk, rows) = filled(newest(30), 100);
-    assert_eq!(rows.kept().floor, 70);
+    assert_eq!(rows.usage().floor, 70);
     let read = |revision, max| from_disk(&disk, GROUP, Generation::FIRST, revision, max);
     assert_eq!(revisions(&read(70, 3).unwrap()), [71, 72, 73]);
     assert_eq!(revisions(&read(88, 100).unwrap()), (89..=100).collect::<Vec<_>>());
     assert!(read(100, 9).unwrap().is_empty());
     assert!(matches!(read(12, 9), Err(Error::Compacted(Compacted { oldest: 70 }))));
     let tail = Tail::at(100);
-    assert_eq!(from_tail(&tail, rows.kept().floor, 69, 9), Err(Compacted { oldest: 70 }));
-    assert_eq!(from_tail(&tail, rows.kept().floor, 70, 9), Ok(None));
+    assert_eq!(from_tail(&tail, rows.usage().floor, 69, 9), Err(Compacted { oldest: 70 }));
+    assert_eq!(from_tail(&tail, rows.usage().floor, 70, 9), Ok(None));
 }
 
 #[test]
 fn retention_by_bytes_keeps_the_newest_row() {
     let (_, rows) = filled(Retention { bytes_max: 1, ..newest(u64::MAX) }, 100);
-    assert_eq!(rows.kept().floor, 90);
+    assert_eq!(rows.usage().floor, 90);
     assert_eq!(rows.rows.len(), 1);
 }
 
 #[test]
-fn an_opened_feed_counts_as_the_one_that_was_written() {
+fn reopened_feed_has_the_same_rows_and_floor() {
     let retention = newest(30);
     let (disk, rows) = filled(retention, 100);
-    let opened = Rows::open(&disk, retention, GROUP, Generation::FIRST, rows.kept().floor).unwrap();
+    let opened =
+        Rows::open(&disk, retention, GROUP, Generation::FIRST, rows.usage().floor).unwrap();
     assert_eq!(opened.rows.len(), rows.rows.len());
-    assert_eq!(opened.kept().floor, rows.kept().floor);
+    assert_eq!(opened.usage().floor, rows.usage().floor);
 }
 
 #[test]
-fn what_a_consumer_has_not_acknowledged_is_kept() {
+fn unacknowledged_changes_are_pinned() {
     let disk = Disk::new(Arc::new(MemEngine::new()));
     let mut rows = Rows::at(newest(30), 0);
     fill(&disk, &mut rows, 0..100, &[45, 72]);
-    // The row of 41 to 50 holds what follows 45.
-    assert_eq!(rows.kept().floor, 40);
-    let kept = rows.kept();
-    assert!(kept.pinned_bytes > 0 && kept.pinned_bytes < kept.bytes);
+    // The row with revisions 41 to 50 contains the changes after 45.
+    assert_eq!(rows.usage().floor, 40);
+    let usage = rows.usage();
+    assert!(usage.pinned_bytes > 0 && usage.pinned_bytes < usage.bytes);
     let read = from_disk(&disk, GROUP, Generation::FIRST, 45, 2).unwrap();
     assert_eq!(revisions(&read), [46, 47]);
     let mut opened = Rows::open(&disk, newest(30), GROUP, Generation::FIRST, 40).unwrap();
     // The acknowledgement alone frees the rows, without a new change, and also after a restart.
     for rows in [&mut rows, &mut opened] {
         rows.put(GROUP, Generation::FIRST, &[], &[72, 72], &mut Batch::default());
-        assert_eq!(rows.kept().floor, 70, "retention alone keeps as much");
-        assert_eq!((rows.kept().pinned_bytes, rows.kept().pins_broken), (0, 0));
+        assert_eq!(rows.usage().floor, 70, "retention alone keeps as much");
+        assert_eq!((rows.usage().pinned_bytes, rows.usage().pins_broken), (0, 0));
     }
 }
 
 #[test]
-fn a_consumer_that_is_gone_does_not_fill_the_disk() {
+fn abandoned_consumer_loses_its_pin_at_the_limit() {
     let disk = Disk::new(Arc::new(MemEngine::new()));
     let (_, one) = filled(newest(u64::MAX), 10);
-    let retention = Retention { pinned_bytes_max: one.kept().bytes * 4, ..newest(20) };
+    let retention = Retention { pinned_bytes_max: one.usage().bytes * 4, ..newest(20) };
     let mut rows = Rows::at(retention, 0);
     fill(&disk, &mut rows, 0..60, &[5, 31]);
-    assert_eq!((rows.kept().floor, rows.kept().pins_broken), (0, 0), "four rows fit");
+    assert_eq!((rows.usage().floor, rows.usage().pins_broken), (0, 0), "four rows fit");
     fill(&disk, &mut rows, 60..80, &[5, 31]);
-    assert_eq!(rows.kept().pins_broken, 1, "told once");
-    let floor = rows.kept().floor;
+    assert_eq!(rows.usage().pins_broken, 1, "counted once");
+    let floor = rows.usage().floor;
     assert!((10..=30).contains(&floor), "{floor}: the other one keeps its own");
     let read = |revision| from_disk(&disk, GROUP, Generation::FIRST, revision, 1);
     assert!(matches!(read(5), Err(Error::Compacted(Compacted { oldest })) if oldest == floor));
     assert_eq!(revisions(&read(31).unwrap()), [32]);
     fill(&disk, &mut rows, 80..90, &[5, 75]);
-    assert_eq!(rows.kept().floor, 70, "who is left behind keeps nothing");
-    assert_eq!(rows.kept().pins_broken, 1);
+    assert_eq!(rows.usage().floor, 70, "a broken pin retains nothing");
+    assert_eq!(rows.usage().pins_broken, 1);
 }
 
 #[test]
-fn rows_keep_the_commands_and_rows_from_before_are_read() {
+fn rows_store_commands_and_version_1_rows_are_readable() {
     let (disk, mut rows) = filled(newest(u64::MAX), 20);
     let mut batch = Batch::default();
     // A row in the format from before commands were stored.
     batch.put_with(Space::Feed, &keys::feed(GROUP, Generation::FIRST, 30), |out| {
         let old = changes(21..=30);
-        seal::seal(1, out, |out| out.extend_from_slice(&codec::encode_changes(old.iter())));
+        seal::wrap(1, out, |out| out.extend_from_slice(&codec::encode_changes(old.iter())));
     });
     disk.write("fill", &batch).unwrap();
     fill(&disk, &mut rows, 30..40, &[]);

@@ -10,11 +10,11 @@ const TAIL_BYTES_MAX: usize = 4 << 20;
 /// Size of an entry without its commands.
 const ENTRY_BYTES: usize = 128;
 
-fn weight(entry: &Entry) -> usize {
+fn size_of_entry(entry: &Entry) -> usize {
     ENTRY_BYTES + raft_bytes::payload_bytes(entry)
 }
 
-/// A run of entries without a hole.
+/// Consecutive entries at the end of the log.
 #[derive(Debug, Default)]
 pub(super) struct Tail {
     entries: VecDeque<Entry>,
@@ -27,7 +27,7 @@ impl Tail {
     }
 
     pub(super) fn push(&mut self, entry: Entry) {
-        self.bytes += weight(&entry);
+        self.bytes += size_of_entry(&entry);
         self.entries.push_back(entry);
         while self.bytes > TAIL_BYTES_MAX && self.entries.len() > 1 {
             self.pop_front();
@@ -36,7 +36,7 @@ impl Tail {
 
     fn pop_front(&mut self) {
         if let Some(entry) = self.entries.pop_front() {
-            self.bytes -= weight(&entry);
+            self.bytes -= size_of_entry(&entry);
         }
     }
 
@@ -51,7 +51,7 @@ impl Tail {
     pub(super) fn drop_from(&mut self, index: u64) {
         while self.entries.back().is_some_and(|entry| entry.log_id.index >= index) {
             if let Some(entry) = self.entries.pop_back() {
-                self.bytes -= weight(&entry);
+                self.bytes -= size_of_entry(&entry);
             }
         }
     }
@@ -74,7 +74,7 @@ impl Tail {
             if entry.log_id.index >= to || bytes >= bytes_max {
                 break;
             }
-            bytes += weight(entry);
+            bytes += size_of_entry(entry);
             found.push(entry.clone());
         }
         true

@@ -5,16 +5,16 @@ fn log_id(term: u64, index: u64) -> LogId {
 }
 
 fn membership() -> Membership {
-    let place = |node| Place {
+    let location = |node| ReplicaLocation {
         node,
         incarnation: Incarnation(node << 60 | 7),
         addr: format!("127.0.0.1:{}", 7000 + node),
     };
-    let places = (1..=3).map(|node| (1000 + node, place(node)));
+    let locations = (1..=3).map(|node| (1000 + node, location(node)));
     let voters = |ids: &[u64]| ids.iter().copied().collect::<BTreeSet<_>>();
     Membership::new(
         vec![voters(&[1001, 1002]), voters(&[1001, 1002, 1003])],
-        places.collect::<BTreeMap<_, _>>(),
+        locations.collect::<BTreeMap<_, _>>(),
     )
     .unwrap()
 }
@@ -31,7 +31,7 @@ fn entries() -> Vec<Entry> {
 }
 
 #[test]
-fn entries_come_back_as_they_were() {
+fn entries_round_trip() {
     for entry in entries() {
         let bytes = encode_entry(&entry);
         assert_eq!(decode_entry(&bytes).unwrap(), entry);
@@ -40,7 +40,7 @@ fn entries_come_back_as_they_were() {
 }
 
 #[test]
-fn votes_and_metas_come_back_as_they_were() {
+fn votes_and_snapshot_metas_round_trip() {
     let vote = Vote { leader_id: LeaderId { term: 9, node_id: 2 }, committed: true };
     let mut bytes = Vec::new();
     put_vote(&vote, &mut bytes);
@@ -60,7 +60,7 @@ fn votes_and_metas_come_back_as_they_were() {
 }
 
 #[test]
-fn a_membership_has_one_form() {
+fn unsorted_or_repeated_member_ids_are_rejected() {
     let mut bytes = Vec::new();
     put_stored_membership(&StoredMembership::new(None, membership()), &mut bytes);
     bytes.insert(0, 0);
@@ -75,10 +75,13 @@ fn a_membership_has_one_form() {
 
 /// The members of a cluster of two, encoded as before incarnations were introduced.
 #[test]
-fn members_without_incarnations_are_written_as_ever() {
-    let places = (1..=2).map(|node| (node, Place { node, addr: "a:1".into(), ..Place::default() }));
+fn members_without_incarnations_keep_the_old_encoding() {
+    let locations = (1..=2).map(|node| {
+        (node, ReplicaLocation { node, addr: "a:1".into(), ..ReplicaLocation::default() })
+    });
     let membership =
-        Membership::new(vec![BTreeSet::from([1, 2])], places.collect::<BTreeMap<_, _>>()).unwrap();
+        Membership::new(vec![BTreeSet::from([1, 2])], locations.collect::<BTreeMap<_, _>>())
+            .unwrap();
     let mut golden = vec![0, 1, 0, 2];
     golden.extend([1_u64, 2].map(u64::to_be_bytes).concat());
     golden.extend([0, 2]);
@@ -95,7 +98,7 @@ fn members_without_incarnations_are_written_as_ever() {
 }
 
 #[test]
-fn no_prefix_of_a_value_is_one() {
+fn truncated_entry_is_rejected() {
     for entry in entries() {
         // A batch runs to the end of the bytes, so only a cut in its head can be detected.
         let bytes = encode_entry(&entry);
@@ -107,7 +110,7 @@ fn no_prefix_of_a_value_is_one() {
 }
 
 #[test]
-fn the_bytes_are_golden() {
+fn entry_encoding_matches_golden_bytes() {
     let mut bytes = Vec::new();
     put_entry(&entries()[1], &mut bytes);
     let mut want = Vec::new();

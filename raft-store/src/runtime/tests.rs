@@ -9,7 +9,7 @@ fn simulated<T>(future: impl Future<Output = T>) -> T {
     builder.enable_time().start_paused(true).build().unwrap().block_on(future)
 }
 
-/// Counts once a virtual second, on a task that a task of the machine has spawned.
+/// Starts a counter that ticks once per virtual second, in a task spawned by a task of the machine.
 fn counting(machine: &Machine) -> Arc<AtomicU32> {
     let count = Arc::new(AtomicU32::new(0));
     let counted = Arc::clone(&count);

@@ -5,7 +5,7 @@
 //! snapshot, as after any absence.
 //!
 //! Invariants:
-//! - A saved state is one view, so it is of one index.
+//! - A saved state comes from one view, so it reflects one log index.
 //! - Indexes continue from the backup's, since bookings are compared with policies by index.
 //! - Revisions continue far above the backup's: see [`REVISIONS_SKIPPED`]. The old feed is missing, so consumers read
 //!   the whole state again.
@@ -23,22 +23,22 @@ use crate::engine::Batch;
 use crate::group::Group;
 use crate::keys::{Generation, Space};
 use crate::types::{
-    LeaderId, LogId, Membership, Place, Snapshot, SnapshotMeta, StoredMembership, Vote,
+    LeaderId, LogId, Membership, ReplicaLocation, Snapshot, SnapshotMeta, StoredMembership, Vote,
 };
 
-/// Leader in whose name a group begins: no replica has this id, so the first that is elected has a later term.
-const NOBODY: LeaderId = LeaderId { term: 1, node_id: 0 };
+/// Placeholder leader of a restored group. No replica has this id, so the first elected leader has a later term.
+const RESTORE_LEADER: LeaderId = LeaderId { term: 1, node_id: 0 };
 
-/// Returns true if a replica with such a vote and log is one of a group that never began. It may have been about to
-/// begin with a saved state when it stopped.
-pub fn has_never_been(vote: &Vote, last_log_index: Option<u64>) -> bool {
+/// Returns true if a replica with this vote and log was never initialised. That includes one that stopped in the middle
+/// of a restore.
+pub fn is_uninitialized(vote: &Vote, last_log_index: Option<u64>) -> bool {
     let LeaderId { term, node_id } = vote.leader_id;
-    last_log_index.is_none() && (term == 0 || node_id == NOBODY.node_id)
+    last_log_index.is_none() && (term == 0 || node_id == RESTORE_LEADER.node_id)
 }
 
-/// Origin of a saved state.
+/// Log position and time of a saved state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Moment {
+pub struct BackupPoint {
     pub term: u64,
     pub index: u64,
     pub revision: u64,
@@ -46,12 +46,12 @@ pub struct Moment {
     pub clock_ms: u64,
 }
 
-fn row_of(group: &Group, generation: Generation, key: RecordKey) -> Vec<u8> {
+fn row_key(group: &Group, generation: Generation, key: RecordKey) -> Vec<u8> {
     [&state_prefix(group.id, generation)[..], &key.to_bytes()[..]].concat()
 }
 
 /// Returns the current state for a backup.
-pub(crate) fn save(group: &Group) -> Result<(Moment, SnapshotReader), Error> {
+pub(crate) fn save(group: &Group) -> Result<(BackupPoint, SnapshotReader), Error> {
     if let Some(halted) = group.read().halted.clone() {
         return Err(Error::Applied(Box::new(halted)));
     }
@@ -59,29 +59,29 @@ pub(crate) fn save(group: &Group) -> Result<(Moment, SnapshotReader), Error> {
     let SnapshotData::Built(mut built) = current(group)?.snapshot else {
         return Err(Error::NotBuilt);
     };
-    let last = built.applied.log_id.ok_or(Error::NeverBegun)?;
-    let row = row_of(group, built.applied.generation, RecordKey::Shard);
+    let last = built.applied.log_id.ok_or(Error::Uninitialized)?;
+    let row = row_key(group, built.applied.generation, RecordKey::Shard);
     let clock_ms = match built.view.get(Space::State, &row)? {
         Some(record) => ShardRecord::decode(&record)?.clock_ms,
         None => 0,
     };
     let (term, revision) = (last.leader_id.term, built.applied.revision);
-    let moment = Moment { term, index: last.index, revision, clock_ms };
-    Ok((moment, SnapshotReader::new(built)))
+    let point = BackupPoint { term, index: last.index, revision, clock_ms };
+    Ok((point, SnapshotReader::new(built)))
 }
 
 impl SnapshotReceiver {
     /// Turns a saved state into the first snapshot of a group of `members`. Also returns the vote to install it under.
-    pub fn finish_as_beginning(
+    pub fn finish_as_bootstrap(
         self,
-        members: BTreeMap<u64, Place>,
+        members: BTreeMap<u64, ReplicaLocation>,
     ) -> Result<(Vote, Snapshot), Error> {
         let (saved, SnapshotData::Received(mut received)) = self.finish()? else {
             return Err(Error::NotBuilt);
         };
-        let index = saved.last_log_id.ok_or(Error::NeverBegun)?.index;
-        adopt(&mut received)?;
-        let last = Some(LogId { leader_id: NOBODY, index });
+        let index = saved.last_log_id.ok_or(Error::Uninitialized)?.index;
+        adapt_to_new_cluster(&mut received)?;
+        let last = Some(LogId { leader_id: RESTORE_LEADER, index });
         let voters = members.keys().copied().collect();
         let membership = Membership::new(vec![voters], members)
             .map_err(|error| Error::Members(error.to_string()))?;
@@ -90,27 +90,27 @@ impl SnapshotReceiver {
             last_membership: StoredMembership::new(last, membership),
         };
         received.meta = meta.clone();
-        let vote = Vote { leader_id: NOBODY, committed: true };
+        let vote = Vote { leader_id: RESTORE_LEADER, committed: true };
         Ok((vote, Snapshot { meta, snapshot: SnapshotData::Received(received) }))
     }
 }
 
 /// Changes the values that must differ between the two clusters.
-fn adopt(received: &mut Received) -> Result<(), Error> {
-    let row = row_of(&received.group, received.generation, RecordKey::Shard);
+fn adapt_to_new_cluster(received: &mut Received) -> Result<(), Error> {
+    let row = row_key(&received.group, received.generation, RecordKey::Shard);
     let mut record = match received.group.disk.get(Space::State, &row)? {
         Some(record) => ShardRecord::decode(&record)?,
         // No command was ever applied.
         None => ShardRecord { clock_ms: 0, revision: 0, events_created: Vec::new() },
     };
     if record.revision != received.revision {
-        return Err(Error::Chunk("is of another revision than the first one says"));
+        return Err(Error::Chunk("has a revision that differs from the head's"));
     }
     record.revision = record.revision.saturating_add(REVISIONS_SKIPPED);
     received.revision = record.revision;
     let mut batch = Batch::default();
     batch.put(Space::State, &row, &record.encode());
     // The new cluster has nodes of its own.
-    batch.delete(Space::State, &row_of(&received.group, received.generation, RecordKey::Cluster));
+    batch.delete(Space::State, &row_key(&received.group, received.generation, RecordKey::Cluster));
     Ok(received.group.disk.write("write a snapshot's rows", &batch)?)
 }

@@ -40,9 +40,9 @@ pub(crate) async fn install(
     let (state, rows) = load(received).await?;
     received = rows;
     failpoint::pass(Point::SnapshotLoaded);
-    group.behind().installing = true;
-    let result = flip(group, &mut received, state).await;
-    group.behind().installing = false;
+    group.disk_state().installing = true;
+    let result = switch_generation(group, &mut received, state).await;
+    group.disk_state().installing = false;
     result
 }
 
@@ -61,14 +61,14 @@ fn copy(group: &Arc<Group>, mut reader: SnapshotReader) -> Result<Received, Erro
 /// caller's thread serves every group of the node.
 async fn load(received: Received) -> Result<(State, Received), Error> {
     type Loaded = (Result<State, Fault>, Received);
-    if received.group.syncer.is_by_hand() {
-        return Ok((load_here(&received)?, received));
+    if received.group.syncer.is_manual() {
+        return Ok((load_blocking(&received)?, received));
     }
     let (done, is_done) = oneshot::channel::<Loaded>();
     std::thread::Builder::new()
         .name("snapshot-load".to_owned())
         .spawn(move || {
-            let state = load_here(&received);
+            let state = load_blocking(&received);
             // If nobody waits any more, the value is dropped here, which deletes the rows.
             done.send((state, received)).ok();
         })
@@ -77,7 +77,7 @@ async fn load(received: Received) -> Result<(State, Received), Error> {
     Ok((state?, received))
 }
 
-fn load_here(received: &Received) -> Result<State, Fault> {
+fn load_blocking(received: &Received) -> Result<State, Fault> {
     let Received { group, generation, revision, .. } = received;
     let (disk, bytes_max) = (&group.disk, group.event_cache_bytes);
     let mut state = load_state(disk, group.config, group.id, *generation, *revision, bytes_max)?;
@@ -87,7 +87,11 @@ fn load_here(received: &Received) -> Result<State, Fault> {
     Ok(state)
 }
 
-async fn flip(group: &Arc<Group>, received: &mut Received, state: State) -> Result<(), Error> {
+async fn switch_generation(
+    group: &Arc<Group>,
+    received: &mut Received,
+    state: State,
+) -> Result<(), Error> {
     let applied = Applied {
         generation: received.generation,
         log_id: received.meta.last_log_id,
@@ -97,7 +101,7 @@ async fn flip(group: &Arc<Group>, received: &mut Received, state: State) -> Resu
             received.meta.last_membership.clone()
         },
         revision: received.revision,
-        // The feed of the changes that the snapshot skipped is missing here.
+        // A snapshot carries no feed, so the feed restarts at its revision.
         feed_floor: received.revision,
     };
     let mut batch = Batch::default();
@@ -114,12 +118,12 @@ async fn flip(group: &Arc<Group>, received: &mut Received, state: State) -> Resu
     failpoint::pass(Point::SnapshotFlipped);
     group.syncer.barrier().await?;
     failpoint::pass(Point::SnapshotSynced);
-    swap(group, applied, state);
+    replace_live_state(group, applied, state);
     Ok(())
 }
 
-fn swap(group: &Group, applied: Applied, state: State) {
-    let mut behind = group.behind();
+fn replace_live_state(group: &Group, applied: Applied, state: State) {
+    let mut disk_state = group.disk_state();
     let feed = Rows::at(group.retention, applied.revision);
     if let Some(upto) = applied.log_id {
         group.log.purged_in_batch(upto);
@@ -130,7 +134,7 @@ fn swap(group: &Group, applied: Applied, state: State) {
         live.applied = applied.log_id;
         live.membership = applied.membership.clone();
         live.tail = Tail::at(applied.revision);
-        live.feed = feed.kept();
+        live.feed = feed.usage();
         live.generation = applied.generation;
         live.dirty_bytes = 0;
         live.halted = None;
@@ -142,9 +146,9 @@ fn swap(group: &Group, applied: Applied, state: State) {
         }
     };
     group.set_persisted(applied.log_id);
-    behind.feed = feed;
-    behind.chains = Chains::default();
-    behind.applied = applied;
-    behind.has_snapshot = true;
+    disk_state.feed = feed;
+    disk_state.chains = Chains::default();
+    disk_state.applied = applied;
+    disk_state.has_snapshot = true;
     group.progress.send_replace(progress);
 }

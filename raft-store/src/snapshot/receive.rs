@@ -69,7 +69,7 @@ impl SnapshotReceiver {
 
     /// Takes the next chunk. Returns true if it was the last.
     pub fn push(&mut self, chunk: &[u8]) -> Result<bool, Error> {
-        let ([kind], body) = split::<1>(seal::open(VERSION, chunk)?)?;
+        let ([kind], body) = split::<1>(seal::verify(VERSION, chunk)?)?;
         if self.ended {
             return Err(Error::Chunk("comes after the end"));
         }
@@ -114,11 +114,11 @@ impl SnapshotReceiver {
     fn end(&mut self, body: &[u8]) -> Result<(), Error> {
         let (rows, rest) = split(body)?;
         let (crc, rest) = split(rest)?;
-        let whole = u64::from_be_bytes(rows) == self.count
+        let is_complete = u64::from_be_bytes(rows) == self.count
             && u32::from_be_bytes(crc) == self.crc.clone().finalize()
             && rest.is_empty();
-        if !whole {
-            return Err(Error::Chunk("ends another snapshot than the one that came"));
+        if !is_complete {
+            return Err(Error::Chunk("has a row count or checksum that does not match the rows"));
         }
         self.ended = true;
         Ok(())

@@ -11,7 +11,7 @@ use rowlock_client::{CLUSTER, key};
 use rowlock_node::clock::Time;
 use rowlock_node::config::{ClusterId, Config, Peers};
 use rowlock_node::host::LogLength;
-use rowlock_node::simulated::{Carrier, Node, Reply, Request, World};
+use rowlock_node::simulated::{Node, Reply, Request, SimulatedNetwork, World};
 use rowlock_proto::shard::SLOTS;
 use rowlock_proto::{NodeId, ShardId, v1};
 use rowlock_raft_store::engine::memory::MemEngine;
@@ -58,7 +58,7 @@ impl Time for HandTime {
 #[derive(Clone, Debug)]
 struct Nobody;
 
-impl Carrier for Nobody {
+impl SimulatedNetwork for Nobody {
     fn ask(&self, _: NodeId, _: Request) -> BoxFuture<'_, Option<Reply>> {
         Box::pin(async { None })
     }
@@ -112,7 +112,7 @@ impl Site {
         let given = World {
             engine: Arc::new(self.engine.clone()),
             time: Arc::clone(&self.time) as Arc<dyn Time>,
-            carrier: Arc::new(Nobody),
+            network: Arc::new(Nobody),
             log_length: LogLength::default(),
             spares: 0,
         };

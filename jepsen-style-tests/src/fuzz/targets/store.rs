@@ -242,7 +242,7 @@ pub(super) fn chunks() -> Vec<Vec<u8>> {
 pub(super) fn chunk(input: &[u8]) -> Checked {
     let sealed = |body: &[u8]| {
         let mut out = Vec::new();
-        seal::seal(1, &mut out, |out| out.extend_from_slice(body));
+        seal::wrap(1, &mut out, |out| out.extend_from_slice(body));
         out
     };
     let part = sealed(input);

@@ -9,9 +9,9 @@ use std::time::Duration;
 use openraft::{Config, SnapshotPolicy};
 use rowlock_core::State;
 use rowlock_proto::ids::BookingId;
-use rowlock_raft_store::engine::memory::{Kept, MemEngine, Trouble};
+use rowlock_raft_store::engine::memory::{MemEngine, StepFault, Surviving};
 use rowlock_raft_store::store::Store;
-use rowlock_raft_store::types::{BatchAnswers, EntryPayload, Place, Raft};
+use rowlock_raft_store::types::{BatchAnswers, EntryPayload, Raft, ReplicaLocation};
 use rowlock_types::{Batch, Reply};
 use tokio::time::timeout;
 
@@ -65,13 +65,13 @@ async fn start(number: u64, engine: MemEngine, net: &Net) -> Node {
 
 impl Node {
     /// Waits for the fault that was ordered, and restarts from what it left.
-    async fn restart_after_fault(self, kept: Kept, net: &Net) -> Self {
+    async fn restart_after_fault(self, kept: Surviving, net: &Net) -> Self {
         let mut faults = self.replica.store.faults();
         timeout(DEADLINE, faults.wait_for(Option::is_some)).await.unwrap().unwrap();
         self.restart(kept, net).await
     }
 
-    async fn restart(self, kept: Kept, net: &Net) -> Self {
+    async fn restart(self, kept: Surviving, net: &Net) -> Self {
         let Self { number, engine, raft, replica } = self;
         engine.kill();
         net.leave(replica_id(number).0);
@@ -153,8 +153,11 @@ fn p3_holds_survive_power_cuts_in_turn_and_all_at_once() {
         for number in 1..=3 {
             nodes.push(start(number, MemEngine::new(), &net).await);
         }
-        let places: BTreeMap<u64, Place> =
-            (1..=3).map(|node| (replica_id(node).0, Place { node, ..Place::default() })).collect();
+        let places: BTreeMap<u64, ReplicaLocation> = (1..=3)
+            .map(|node| {
+                (replica_id(node).0, ReplicaLocation { node, ..ReplicaLocation::default() })
+            })
+            .collect();
         nodes[0].raft.initialize(places).await.unwrap();
         let answers = write(&nodes, payload(&Batch { stamp_ms: 1_000, commands: opening() })).await;
         assert!(answers.answers.iter().all(|applied| applied.answer.is_ok()));
@@ -163,15 +166,15 @@ fn p3_holds_survive_power_cuts_in_turn_and_all_at_once() {
         let mut number = 1;
         for round in 0..12_usize {
             let victim = round % 3;
-            let kept = Kept::ALL[round % 4];
+            let kept = Surviving::ALL[round % 4];
             let engine = nodes[victim].engine.clone();
-            engine.order(engine.step() + 3 + round as u64, Trouble::PowerCut);
+            engine.inject(engine.step() + 3 + round as u64, StepFault::PowerCut);
             // Writes go on while the replica goes down, and so long after that it needs a snapshot.
             hold_some(&nodes, number..number + 14, &mut told).await;
             number += 14;
             // A replica that was delayed got many entries at once, so its disk had fewer steps.
             while !engine.is_dead() {
-                engine.order(engine.step() + 1, Trouble::PowerCut);
+                engine.inject(engine.step() + 1, StepFault::PowerCut);
                 hold_some(&nodes, number..number + 2, &mut told).await;
                 number += 2;
             }
@@ -181,7 +184,7 @@ fn p3_holds_survive_power_cuts_in_turn_and_all_at_once() {
         check(&nodes, &told).await;
         assert!(net.snapshots.load(Ordering::Relaxed) > 0, "somebody needed a snapshot");
 
-        for kept in Kept::ALL {
+        for kept in Surviving::ALL {
             hold_some(&nodes, number..number + 5, &mut told).await;
             number += 5;
             for node in &nodes {

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftStateMachine};
 use openraft::{EntryPayload as Payload, RaftSnapshotBuilder};
 use rowlock_raft_store::audit::ChangeBytes;
-use rowlock_raft_store::engine::memory::{Kept, MemEngine, Trouble};
+use rowlock_raft_store::engine::memory::{MemEngine, StepFault, Surviving};
 use rowlock_raft_store::failpoint::{self, Point};
 use rowlock_raft_store::types::{Entry, Vote};
 
@@ -155,10 +155,10 @@ fn p3_what_was_acknowledged_survives_a_power_cut_at_every_step() {
         assert!(steps > 120, "the story is worth its name: {steps} steps");
         for step in 1..=steps {
             let engine = MemEngine::new();
-            engine.order(step, Trouble::PowerCut);
+            engine.inject(step, StepFault::PowerCut);
             let mut told = Told::default();
             live(&engine, &mut told).await.unwrap_err();
-            for kept in Kept::ALL {
+            for kept in Surviving::ALL {
                 let context = format!("cut at step {step}, kept {kept:?}");
                 check(engine.after_power_cut(kept), &told, &digests, &context).await;
             }
@@ -172,11 +172,11 @@ fn p3_what_was_acknowledged_survives_a_failure_at_every_step() {
         let digests = digests(Arc::new(MemEngine::new())).await;
         for step in 1..=steps_of_a_life().await {
             let engine = MemEngine::new();
-            engine.order(step, Trouble::Failure);
+            engine.inject(step, StepFault::Failure);
             let mut told = Told::default();
             live(&engine, &mut told).await.unwrap_err();
             let context = format!("failure at step {step}");
-            check(engine.after_power_cut(Kept::Nothing), &told, &digests, &context).await;
+            check(engine.after_power_cut(Surviving::Nothing), &told, &digests, &context).await;
         }
     });
 }
@@ -200,7 +200,7 @@ fn p3_what_was_acknowledged_survives_a_power_cut_at_every_fail_point() {
                 let mut told = Told::default();
                 live(&engine, &mut told).await.unwrap_err();
                 failpoint::disarm();
-                for kept in Kept::ALL {
+                for kept in Surviving::ALL {
                     let context = format!("killed at {point:?} {nth}, kept {kept:?}");
                     check(engine.after_power_cut(kept), &told, &digests, &context).await;
                 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use openraft::EntryPayload as Payload;
 use openraft::storage::{RaftLogStorage, RaftStateMachine};
 use rowlock_proto::ids::ReplicaId;
-use rowlock_raft_store::engine::memory::{Kept, MemEngine, Trouble};
+use rowlock_raft_store::engine::memory::{MemEngine, StepFault, Surviving};
 use rowlock_raft_store::engine::{Batch, Engine as _};
 use rowlock_raft_store::keys::{self, Meta, Space};
 use rowlock_raft_store::repair;
@@ -32,7 +32,7 @@ fn the_first_fault_is_final() {
         let faults = replica.store.faults();
         assert!(faults.borrow().is_none());
         // The next write succeeds, but its sync fails.
-        engine.order(engine.step() + 2, Trouble::Failure);
+        engine.inject(engine.step() + 2, StepFault::Failure);
         replica.append(vec![entry(5)]).await.unwrap_err();
         let fault = faults.borrow().clone().unwrap();
         assert_eq!(fault.what, "sync the write-ahead log");
@@ -43,7 +43,7 @@ fn the_first_fault_is_final() {
         replica.state.flush().unwrap_err();
         replica.store.close().unwrap_err();
         assert_eq!(faults.borrow().clone().unwrap().what, fault.what);
-        let left = Replica::open(Arc::new(engine.after_power_cut(Kept::Nothing))).unwrap();
+        let left = Replica::open(Arc::new(engine.after_power_cut(Surviving::Nothing))).unwrap();
         assert_eq!(left.log.last().unwrap().index, 4);
     });
 }
@@ -56,7 +56,7 @@ fn a_damaged_row_of_the_log_or_the_state_does_not_open() {
             let replica = lived(&engine, 9).await;
             replica.store.close().unwrap();
             drop(replica);
-            engine.damage(space, &key, |value| value[6] ^= 0x10);
+            engine.corrupt(space, &key, |value| value[6] ^= 0x10);
             Replica::open(Arc::new(engine)).unwrap_err()
         };
         for key in [
@@ -65,7 +65,7 @@ fn a_damaged_row_of_the_log_or_the_state_does_not_open() {
             (Space::Meta, keys::identity().to_vec()),
         ] {
             let error = damaged(key.0, key.1.clone()).await;
-            let known = matches!(error, store::Error::Fault(_) | store::Error::Seal(_));
+            let known = matches!(error, store::Error::Fault(_) | store::Error::Checksum(_));
             assert!(known, "{key:?}: {error:?}");
         }
     });
@@ -133,7 +133,8 @@ fn an_entry_that_nobody_can_apply_is_emptied() {
         replica.state.empty_entry(10).unwrap();
         replica.state.empty_entry(10).unwrap();
         // The repair is durable, and the next opening replays the rest.
-        let mut again = Replica::open(Arc::new(engine.after_power_cut(Kept::Nothing))).unwrap();
+        let mut again =
+            Replica::open(Arc::new(engine.after_power_cut(Surviving::Nothing))).unwrap();
         let from = again.state.applied_index().map_or(0, |applied| applied + 1);
         let left = again.state.log_entries(from, 12).unwrap();
         assert!(
@@ -199,7 +200,7 @@ fn a_store_keeps_its_incarnation_and_another_disk_has_another() {
     let engine = MemEngine::new();
     let first = open(&engine);
     // The incarnation was synced before it was returned.
-    assert_eq!(open(&engine.after_power_cut(Kept::Nothing)), first);
+    assert_eq!(open(&engine.after_power_cut(Surviving::Nothing)), first);
     assert_ne!(open(&MemEngine::new()), first);
 }
 
@@ -208,7 +209,7 @@ fn a_store_from_before_there_were_incarnations_opens_and_is_told_from_a_wiped_on
     let engine = MemEngine::new();
     let mut batch = Batch::default();
     batch.put_with(Space::Meta, &keys::identity(), |out| {
-        seal::seal(1, out, |out| {
+        seal::wrap(1, out, |out| {
             out.extend_from_slice(&[9; 16]);
             out.extend_from_slice(&1_u64.to_be_bytes());
             out.extend_from_slice(&SHARD.0.to_be_bytes());
@@ -220,7 +221,7 @@ fn a_store_from_before_there_were_incarnations_opens_and_is_told_from_a_wiped_on
         let store = Store::open_on(Arc::new(engine.clone()), identity(1), by_hand()).unwrap();
         store.incarnation()
     };
-    assert_eq!(open(&engine), Incarnation::UNDRAWN);
-    assert_eq!(open(&engine), Incarnation::UNDRAWN);
-    assert_ne!(open(&MemEngine::new()), Incarnation::UNDRAWN);
+    assert_eq!(open(&engine), Incarnation::LEGACY);
+    assert_eq!(open(&engine), Incarnation::LEGACY);
+    assert_ne!(open(&MemEngine::new()), Incarnation::LEGACY);
 }

@@ -9,12 +9,12 @@ use openraft::{EntryPayload, RaftSnapshotBuilder};
 use rowlock_core::State;
 use rowlock_proto::backup::REVISIONS_SKIPPED;
 use rowlock_raft_store::engine::Engine;
-use rowlock_raft_store::engine::memory::{Kept, MemEngine, Trouble};
+use rowlock_raft_store::engine::memory::{MemEngine, StepFault, Surviving};
 use rowlock_raft_store::engine::rocks::RocksEngine;
 use rowlock_raft_store::failpoint::{self, Point};
 use rowlock_raft_store::feed;
 use rowlock_raft_store::keys::{KeyRange, Space};
-use rowlock_raft_store::types::{Entry, Place, SnapshotMeta};
+use rowlock_raft_store::types::{Entry, ReplicaLocation, SnapshotMeta};
 use rowlock_types::{Batch, CommandKind};
 use tempfile::TempDir;
 
@@ -125,14 +125,14 @@ fn an_install_cut_at_every_step_leaves_the_old_state_or_the_new() {
         };
         assert!(last - first >= 2, "rows, flip, sync: {first} to {last}");
         for step in first..=last {
-            for trouble in [Trouble::PowerCut, Trouble::Failure] {
+            for trouble in [StepFault::PowerCut, StepFault::Failure] {
                 let engine = MemEngine::new();
                 let mut replica = Replica::open(Arc::new(engine.clone())).unwrap();
                 live_to(&mut replica, OLD).await.unwrap();
-                engine.order(step, trouble);
+                engine.inject(step, trouble);
                 install(&mut replica, &chunks).await.unwrap_err();
                 drop(replica);
-                for kept in Kept::ALL {
+                for kept in Surviving::ALL {
                     let context = format!("{trouble:?} at step {step}, kept {kept:?}");
                     check_some_state(engine.after_power_cut(kept), &digests, &context);
                 }
@@ -179,12 +179,12 @@ fn an_install_cut_at_every_fail_point_leaves_the_old_state_or_the_new() {
             told |= result.is_ok();
             assert_eq!(told, point == Point::SnapshotSynced, "{point:?}");
             drop(replica);
-            for kept in [Kept::Everything, Kept::AllButTheLastByte] {
+            for kept in [Surviving::Everything, Surviving::AllButTheLastByte] {
                 let context = format!("killed at {point:?}, kept {kept:?}");
                 check(engine.after_power_cut(kept), &digests, told, &context).await;
             }
             check_some_state(
-                engine.after_power_cut(Kept::Nothing),
+                engine.after_power_cut(Surviving::Nothing),
                 &digests,
                 &format!("{point:?}"),
             );
@@ -278,8 +278,10 @@ fn a_saved_state_begins_another_group() {
         while let Some(chunk) = reader.next_chunk().unwrap() {
             receiver.push(&chunk).unwrap();
         }
-        let places = (1..=5).map(|id| (id, Place { node: id, ..Place::default() })).collect();
-        let (vote, snapshot) = receiver.finish_as_beginning(places).unwrap();
+        let places = (1..=5)
+            .map(|id| (id, ReplicaLocation { node: id, ..ReplicaLocation::default() }))
+            .collect();
+        let (vote, snapshot) = receiver.finish_as_bootstrap(places).unwrap();
         let last = snapshot.meta.last_log_id.unwrap();
         assert_eq!((last.index, last.leader_id), (moment.index, vote.leader_id));
         new.machine.install_snapshot(&snapshot.meta, snapshot.snapshot).await.unwrap();

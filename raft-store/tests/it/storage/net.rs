@@ -15,7 +15,7 @@ use openraft::raft::{
 };
 use rowlock_raft_store::snapshot::SnapshotData;
 use rowlock_raft_store::state_machine::StateHandle;
-use rowlock_raft_store::types::{Place, Raft, Snapshot, TypeConfig, Vote};
+use rowlock_raft_store::types::{Raft, ReplicaLocation, Snapshot, TypeConfig, Vote};
 
 type Peer = (Raft, StateHandle);
 
@@ -42,7 +42,7 @@ impl Net {
 impl RaftNetworkFactory<TypeConfig> for Net {
     type Network = Link;
 
-    async fn new_client(&mut self, target: u64, _: &Place) -> Link {
+    async fn new_client(&mut self, target: u64, _: &ReplicaLocation) -> Link {
         Link { net: self.clone(), target }
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use rowlock_proto::{ReplicaId, ShardId};
-use rowlock_raft_store::engine::memory::{Kept, MemEngine, Trouble};
+use rowlock_raft_store::engine::memory::{MemEngine, StepFault, Surviving};
 use rowlock_raft_store::failpoint::{self, Point};
 use rowlock_raft_store::keys::Space;
 use rowlock_raft_store::seal;
@@ -34,7 +34,7 @@ fn in_small_parts(chunks: &[Bytes]) -> Vec<Bytes> {
             };
             let (row, after) = rest.split_at(8 + length(0) + length(4));
             let mut part = Vec::new();
-            seal::seal(1, &mut part, |out| {
+            seal::wrap(1, &mut part, |out| {
                 out.push(1);
                 out.extend_from_slice(row);
             });
@@ -130,15 +130,15 @@ fn an_opening_cut_at_every_step_after_an_install_was_cut_opens_at_last() {
             install(&mut replica, &parts).await.ok();
             failpoint::disarm();
             drop(replica);
-            let left = engine.after_power_cut(Kept::Everything);
-            let whole = left.after_power_cut(Kept::Everything);
+            let left = engine.after_power_cut(Surviving::Everything);
+            let whole = left.after_power_cut(Surviving::Everything);
             drop(Replica::open(Arc::new(whole.clone())).unwrap());
             for step in 1..=whole.step() {
-                let again = left.after_power_cut(Kept::Everything);
-                again.order(step, Trouble::PowerCut);
+                let again = left.after_power_cut(Surviving::Everything);
+                again.inject(step, StepFault::PowerCut);
                 Replica::open(Arc::new(again.clone())).unwrap_err();
                 cut += 1;
-                for kept in Kept::ALL {
+                for kept in Surviving::ALL {
                     let context = format!("{point:?}, opening cut at step {step}, kept {kept:?}");
                     check_some_state(again.after_power_cut(kept), &digests, &context);
                 }

@@ -13,7 +13,7 @@ use rowlock_raft_store::engine::Engine;
 use rowlock_raft_store::log::GroupLog;
 use rowlock_raft_store::state_machine::{StateHandle, StateMachine};
 use rowlock_raft_store::store::{self, Config, Identity, Store, Tuning};
-use rowlock_raft_store::types::{Entry, LeaderId, LogId, Membership, Place};
+use rowlock_raft_store::types::{Entry, LeaderId, LogId, Membership, ReplicaLocation};
 use rowlock_types::{Batch, Command, CommandKind, SYSTEM};
 
 use crate::fixture;
@@ -111,7 +111,11 @@ pub(crate) fn hold(number: u64) -> Command {
 }
 
 pub(crate) fn members() -> Membership {
-    let place = |node| Place { node, addr: format!("127.0.0.1:{node}"), ..Place::default() };
+    let place = |node| ReplicaLocation {
+        node,
+        addr: format!("127.0.0.1:{node}"),
+        ..ReplicaLocation::default()
+    };
     let places = (1..=3).map(|node| (replica_id(node).0, place(node)));
     let voters: BTreeSet<u64> = (1..=3).map(|node| replica_id(node).0).collect();
     Membership::new(vec![voters], places.collect::<BTreeMap<_, _>>()).unwrap()
