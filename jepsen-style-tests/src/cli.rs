@@ -17,14 +17,14 @@ use rowlock_proto::log;
 use serde::Serialize;
 use tracing_subscriber::EnvFilter;
 
+use crate::analysis::analyze;
 use crate::faults::Kind;
 use crate::history;
-use crate::judge::analyze;
 use crate::report::{NOT_BUILT, Source, Verdict};
 use crate::run::{self, Options};
 use crate::tools::{Tool, Tools};
 use crate::workload::choice::{self, Workload};
-use crate::{availability, fuzz, model, power, spaces, supervisor};
+use crate::{availability, fuzz, model, namespaces, power, supervisor};
 
 /// Longest duration of one run. Longer times are split into several runs, each with a cluster of its own.
 const RUN_MAX: Duration = Duration::from_secs(300);
@@ -305,7 +305,7 @@ fn run_all(
 ) -> anyhow::Result<()> {
     let binary = supervisor::sibling("rowlock-node").context("find the node")?;
     // Must come before any thread starts: existing threads would stay in the old namespaces.
-    let spaces = spaces::enter();
+    let spaces = namespaces::enter();
     let tools = probe(data, &spaces)?;
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("start")?;
@@ -430,7 +430,7 @@ fn availability(args: &AvailabilityArgs) -> ExitCode {
 fn measured(args: &AvailabilityArgs) -> anyhow::Result<availability::Report> {
     let data = folder(args.data.as_deref());
     let binary = supervisor::sibling("rowlock-node").context("find the node")?;
-    let tools = probe(&data, &spaces::enter())?;
+    let tools = probe(&data, &namespaces::enter())?;
     let options = availability::Options {
         binary,
         dir: fresh(&data, args.seed)?,
@@ -451,7 +451,7 @@ fn measured(args: &AvailabilityArgs) -> anyhow::Result<availability::Report> {
 
 #[expect(clippy::print_stdout, reason = "the list is what was asked for")]
 fn show_kinds(args: &RunArgs) -> ExitCode {
-    let spaces = spaces::enter();
+    let spaces = namespaces::enter();
     let tools = match probe(&folder(args.data.as_deref()), &spaces) {
         Ok(tools) => tools,
         Err(error) => {

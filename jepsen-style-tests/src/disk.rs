@@ -12,7 +12,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::spaces::command;
+use crate::namespaces::command;
 
 /// Sparse: what is not written takes no space.
 const IMAGE_BYTES: u64 = 2 << 30;

@@ -20,6 +20,7 @@
 //! - Failures of coverage and failures of safety are reported separately.
 
 pub mod admin;
+pub mod analysis;
 pub mod api_servers;
 pub mod availability;
 pub mod checker;
@@ -28,8 +29,8 @@ pub mod disk;
 pub mod faults;
 pub mod fuzz;
 pub mod history;
-pub mod judge;
 pub mod model;
+pub mod namespaces;
 pub mod nemesis;
 pub mod overtaking;
 pub mod packets;
@@ -39,7 +40,6 @@ pub mod recorder;
 pub mod report;
 pub mod run;
 pub mod sim;
-pub mod spaces;
 pub mod supervisor;
 pub mod tools;
 pub mod workload;

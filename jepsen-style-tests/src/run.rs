@@ -18,21 +18,21 @@ use rowlock_client::{Client, Config};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use crate::analysis::{Analysis, analyze};
 use crate::checker::deadline::CALL_TIMEOUT;
 use crate::checker::{Violation, coverage, final_state};
 use crate::faults::{FaultLog, Kind};
 use crate::history::{self, Operation};
-use crate::judge::{Analysis, analyze};
 use crate::nemesis::{self, Played, schedule};
 use crate::recorder::{Clock, Recorder};
 use crate::report::page;
 use crate::supervisor::{Cluster, Layout};
 use crate::tools::{self, Tool, Tools};
 use crate::workload::choice::Workload;
-use crate::workload::company::SideWorkloads;
-use crate::workload::party::{self, WorkloadEnv};
+use crate::workload::harness::{self, WorkloadEnv};
+use crate::workload::side_workloads::SideWorkloads;
 use crate::workload::stage::{Bounds, HOLDS_END, Stages};
-use crate::workload::{CallerProfile, Shared, Worker, final_read, front};
+use crate::workload::{CallerProfile, Shared, Worker, api_tier, final_read};
 use crate::{admin, supervisor};
 
 /// Separates the random numbers for events from all others.
@@ -62,7 +62,7 @@ pub enum Error {
     #[error("the cluster did not come up: {0}")]
     Start(String),
     #[error("a workload could not begin")]
-    Workload(#[from] party::Failed),
+    Workload(#[from] harness::Failed),
     #[error("a worker panicked")]
     Worker(#[from] tokio::task::JoinError),
 }
@@ -129,7 +129,7 @@ impl Kinds {
             let few = format!("needs {} nodes", kind.nodes_min());
             let why = why.or_else(|| (options.nodes < kind.nodes_min()).then_some(few));
             let has_apis = options.workloads.iter().any(|workload| workload.is_over_http());
-            let late = options.length < front::DEATHS_MIN;
+            let late = options.length < api_tier::DEATHS_MIN;
             match why {
                 Some(why) => drop(kinds.not_run.insert(kind, why)),
                 None if kind != Kind::KillApi => kinds.scheduled.push(kind),

@@ -26,18 +26,18 @@ use tonic::transport::Server;
 use tonic::transport::server::TcpIncoming;
 
 use crate::access::{Access, AuthorizeLayer, incoming};
-use crate::clock::{Checker, Clock, Remote, kept};
+use crate::clock::{Checker, Clock, Remote, saved};
 use crate::config::Config;
-use crate::follow::MapSync;
 use crate::group::{Groups, Sweeper};
-use crate::hand_over::transfer_all;
 use crate::host::{self, LogLength, Opener};
+use crate::leader_rebalance::rebalance_leaders;
+use crate::leader_transfer::transfer_all;
+use crate::map_sync::MapSync;
 use crate::meta::{self, Layout, Map, claim};
 use crate::metrics::Metrics;
 use crate::moves::{Mover, Replicas};
 use crate::net::{self, LocalNode, Peers, Transports};
 use crate::panics::Panics;
-use crate::take_back::rebalance_leaders;
 use crate::{grpc, http, open_files};
 
 /// Timeouts of the shutdown steps.
@@ -215,7 +215,7 @@ impl Core {
         if config.bootstrap {
             opener.bootstrap(&map, &mut tasks).await?;
         }
-        if let Some(unix_us) = kept::read(&config.data) {
+        if let Some(unix_us) = saved::read(&config.data) {
             clock.restore(unix_us);
         }
         let (others, own) = (Arc::clone(&peers), Arc::clone(&groups));
@@ -232,7 +232,7 @@ impl Core {
         supervise(&mut tasks, panics, "clock", move || checker.clone().run(stopped.clone()));
         let (dir, known, stopped) = (config.data.clone(), Arc::clone(&clock), shutdown.clone());
         supervise(&mut tasks, panics, "kept-clock", move || {
-            kept::save_periodically(dir.clone(), Arc::clone(&known), stopped.clone())
+            saved::save_periodically(dir.clone(), Arc::clone(&known), stopped.clone())
         });
         let sweeper = Sweeper { groups: Arc::clone(&groups), clock: Arc::clone(&clock) };
         let stopped = shutdown.clone();

@@ -7,10 +7,10 @@
 
 use rowlock_proto::shard::ShardId;
 
+use crate::checksum;
 use crate::engine::Batch;
 use crate::keys::{self, Generation, Meta, Space};
 use crate::raft_bytes;
-use crate::seal;
 use crate::types::{LogId, SnapshotMeta, StoredMembership};
 
 const VERSION: u8 = 1;
@@ -41,7 +41,7 @@ impl Default for Applied {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("applied record")]
-    Checksum(#[from] seal::Error),
+    Checksum(#[from] checksum::Error),
     #[error("applied record ends early")]
     Short,
     #[error("applied record")]
@@ -60,7 +60,7 @@ impl Applied {
 
     pub(crate) fn put(&self, group: ShardId, batch: &mut Batch) {
         batch.put_with(Space::Meta, &keys::meta(group, Meta::Applied), |out| {
-            seal::wrap(VERSION, out, |out| {
+            checksum::wrap(VERSION, out, |out| {
                 out.extend_from_slice(&self.generation.0.to_be_bytes());
                 out.extend_from_slice(&self.revision.to_be_bytes());
                 out.extend_from_slice(&self.feed_floor.to_be_bytes());
@@ -70,7 +70,7 @@ impl Applied {
     }
 
     pub(crate) fn decode(stored: &[u8]) -> Result<Self, Error> {
-        let body = seal::verify(VERSION, stored)?;
+        let body = checksum::verify(VERSION, stored)?;
         let (generation, rest) = body.split_first_chunk::<4>().ok_or(Error::Short)?;
         let meta = raft_bytes::decode_snapshot_meta(rest.get(16..).ok_or(Error::Short)?)?;
         Ok(Self {

@@ -28,7 +28,7 @@ use rowlock_types::Change;
 use crate::engine::Batch;
 use crate::fault::{Disk, Fault};
 use crate::keys::{Generation, KeyRange, Space};
-use crate::{keys, seal};
+use crate::{checksum, keys};
 
 mod encoded;
 
@@ -89,7 +89,7 @@ pub enum Error {
 #[derive(Debug, thiserror::Error)]
 enum Corruption {
     #[error("feed row")]
-    Checksum(#[from] seal::Error),
+    Checksum(#[from] checksum::Error),
     #[error("feed row")]
     Codec(#[from] codec::Error),
     #[error("feed row has a key of the wrong length")]
@@ -224,7 +224,7 @@ impl Rows {
             let before = batch.size();
             let key = keys::feed(group, generation, last.revision);
             batch.put_with(Space::Feed, &key, |out| {
-                seal::wrap(VERSION, out, |out| {
+                checksum::wrap(VERSION, out, |out| {
                     codec::encode_row(row.iter().copied(), out);
                 });
             });
@@ -290,10 +290,10 @@ pub(crate) fn from_tail(
 }
 
 fn decode_stored_row(stored: &[u8]) -> Result<Vec<Change>, Corruption> {
-    match seal::verify(VERSION, stored) {
+    match checksum::verify(VERSION, stored) {
         Ok(body) => Ok(codec::decode_row(body)?),
-        Err(seal::Error::Version(VERSION_1)) => {
-            Ok(codec::decode_changes(seal::verify(VERSION_1, stored)?)?)
+        Err(checksum::Error::Version(VERSION_1)) => {
+            Ok(codec::decode_changes(checksum::verify(VERSION_1, stored)?)?)
         }
         Err(error) => Err(error.into()),
     }

@@ -18,7 +18,7 @@
 
 mod applied;
 pub mod audit;
-pub mod by_hand;
+pub mod checksum;
 pub mod engine;
 pub mod failpoint;
 pub mod fault;
@@ -27,11 +27,11 @@ mod group;
 pub mod keys;
 pub mod log;
 pub mod log_writer;
+pub mod manual_driver;
 pub mod raft_bytes;
 pub mod repair;
 pub mod residency;
 pub mod runtime;
-pub mod seal;
 pub mod snapshot;
 pub mod state_machine;
 pub mod store;

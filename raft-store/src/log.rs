@@ -30,7 +30,7 @@ use crate::fault::{Disk, Fault};
 use crate::keys::{Meta, Space};
 use crate::log_writer::Syncer;
 use crate::types::{Entry, LogId, TypeConfig, Vote};
-use crate::{failpoint, keys, raft_bytes, seal};
+use crate::{checksum, failpoint, keys, raft_bytes};
 
 /// Version of an entry, a vote and a purge mark on disk.
 const VERSION: u8 = 1;
@@ -41,7 +41,7 @@ const READ_BYTES_MAX: usize = 2 << 20;
 #[derive(Debug, thiserror::Error)]
 pub enum Corruption {
     #[error("entry {index}")]
-    Checksum { index: u64, source: seal::Error },
+    Checksum { index: u64, source: checksum::Error },
     #[error("entry {index}")]
     Bytes { index: u64, source: raft_bytes::Error },
     #[error("entry {index} is where entry {expected} should be")]
@@ -57,7 +57,7 @@ pub enum Corruption {
 #[derive(Debug, thiserror::Error)]
 pub enum MetaCorruption {
     #[error(transparent)]
-    Checksum(#[from] seal::Error),
+    Checksum(#[from] checksum::Error),
     #[error(transparent)]
     Bytes(#[from] raft_bytes::Error),
 }
@@ -90,7 +90,7 @@ fn next_index(last: Option<&LogId>) -> u64 {
 
 /// Returns the entry under `expected`'s key, if its checksum and its index are right.
 fn check(expected: u64, stored: &[u8]) -> Result<&[u8], Corruption> {
-    let body = seal::verify(VERSION, stored)
+    let body = checksum::verify(VERSION, stored)
         .map_err(|source| Corruption::Checksum { index: expected, source })?;
     let id = raft_bytes::entry_log_id(body)
         .map_err(|source| Corruption::Bytes { index: expected, source })?;
@@ -108,7 +108,7 @@ fn read_meta<T>(
     decode: impl FnOnce(&[u8]) -> Result<T, raft_bytes::Error>,
 ) -> Result<Option<T>, Fault> {
     let Some(stored) = disk.get(Space::Meta, &keys::meta(group, what))? else { return Ok(None) };
-    seal::verify(VERSION, &stored)
+    checksum::verify(VERSION, &stored)
         .map_err(MetaCorruption::from)
         .and_then(|body| Ok(decode(body)?))
         .map(Some)
@@ -160,7 +160,7 @@ impl GroupLog {
     pub(crate) fn purge_in_batch(&self, upto: &LogId, batch: &mut Batch) {
         let group = self.shared.group;
         batch.put_with(Space::Meta, &keys::meta(group, Meta::Purged), |out| {
-            seal::wrap(VERSION, out, |out| raft_bytes::put_log_id(upto, out));
+            checksum::wrap(VERSION, out, |out| raft_bytes::put_log_id(upto, out));
         });
         batch.delete_range(Space::Log, &keys::log_range(group, 0, upto.index + 1));
     }
@@ -232,7 +232,7 @@ impl GroupLog {
     pub(crate) fn rewrite(&self, entry: &Entry) -> Result<(), Fault> {
         let mut batch = Batch::default();
         batch.put_with(Space::Log, &keys::log(self.shared.group, entry.log_id.index), |out| {
-            seal::wrap(VERSION, out, |out| raft_bytes::put_entry(entry, out));
+            checksum::wrap(VERSION, out, |out| raft_bytes::put_entry(entry, out));
         });
         self.shared.disk.write("rewrite an entry", &batch)?;
         self.shared.disk.sync()?;
@@ -370,7 +370,7 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         let mut batch = Batch::default();
         batch.put_with(Space::Meta, &keys::meta(self.shared.group, Meta::Vote), |out| {
-            seal::wrap(VERSION, out, |out| raft_bytes::put_vote(vote, out));
+            checksum::wrap(VERSION, out, |out| raft_bytes::put_vote(vote, out));
         });
         self.shared.disk.write("write a vote", &batch)?;
         // A vote counts only once it is durable: a voter that forgot its vote would break P3.
@@ -404,7 +404,7 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
             }
             last = Some(entry.log_id);
             batch.put_with(Space::Log, &keys::log(group, index), |out| {
-                seal::wrap(VERSION, out, |out| raft_bytes::put_entry(&entry, out));
+                checksum::wrap(VERSION, out, |out| raft_bytes::put_entry(&entry, out));
             });
             appended.push(entry);
         }

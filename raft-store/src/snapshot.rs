@@ -38,7 +38,7 @@ use crate::fault::Fault;
 use crate::group::Group;
 use crate::keys::{Generation, KeyRange, Meta, Space};
 use crate::types::{Snapshot, SnapshotMeta, TypeConfig};
-use crate::{applied, engine, keys, raft_bytes, seal};
+use crate::{applied, checksum, engine, keys, raft_bytes};
 
 /// Size limit of the rows in one chunk. The last row may exceed it.
 pub const CHUNK_BYTES_MAX: usize = 1 << 20;
@@ -57,7 +57,7 @@ pub enum Error {
     #[error("read a snapshot")]
     Engine(#[from] engine::Error),
     #[error("snapshot chunk")]
-    Checksum(#[from] seal::Error),
+    Checksum(#[from] checksum::Error),
     #[error("snapshot chunk")]
     Bytes(#[from] raft_bytes::Error),
     #[error("snapshot chunk {0}")]
@@ -184,7 +184,7 @@ pub struct SnapshotReader {
 
 fn chunk(kind: u8, body: impl FnOnce(&mut Vec<u8>)) -> Bytes {
     let mut out = Vec::new();
-    seal::wrap(VERSION, &mut out, |out| {
+    checksum::wrap(VERSION, &mut out, |out| {
         out.push(kind);
         body(out);
     });

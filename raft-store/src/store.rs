@@ -26,7 +26,7 @@ use crate::runtime::Random;
 use crate::state_machine::{StateHandle, StateMachine};
 use crate::types::Incarnation;
 use crate::write_behind::WriteBehind;
-use crate::{engine, group, keys, seal};
+use crate::{checksum, engine, group, keys};
 
 /// Version of the identity row.
 const VERSION: u8 = 2;
@@ -102,7 +102,7 @@ pub enum Error {
     #[error(transparent)]
     Fault(#[from] Fault),
     #[error("identity of the store")]
-    Checksum(#[from] seal::Error),
+    Checksum(#[from] checksum::Error),
     #[error("identity of the store ends early")]
     Short,
     /// The data directory belongs to another cluster or node: nothing was changed.
@@ -168,13 +168,13 @@ fn decode(body: &[u8]) -> Result<Identity, Error> {
 }
 
 fn read(stored: &[u8]) -> Result<(Incarnation, Identity), Error> {
-    match seal::verify(VERSION, stored) {
+    match checksum::verify(VERSION, stored) {
         Ok(body) => {
             let (incarnation, rest) = body.split_first_chunk::<8>().ok_or(Error::Short)?;
             Ok((Incarnation(u64::from_be_bytes(*incarnation)), decode(rest)?))
         }
-        Err(seal::Error::Version(VERSION_LEGACY)) => {
-            Ok((Incarnation::LEGACY, decode(seal::verify(VERSION_LEGACY, stored)?)?))
+        Err(checksum::Error::Version(VERSION_LEGACY)) => {
+            Ok((Incarnation::LEGACY, decode(checksum::verify(VERSION_LEGACY, stored)?)?))
         }
         Err(error) => Err(error.into()),
     }
@@ -182,7 +182,7 @@ fn read(stored: &[u8]) -> Result<(Incarnation, Identity), Error> {
 
 fn put(incarnation: Incarnation, identity: &Identity, batch: &mut Batch) {
     batch.put_with(Space::Meta, &keys::identity(), |out| {
-        seal::wrap(VERSION, out, |out| {
+        checksum::wrap(VERSION, out, |out| {
             out.extend_from_slice(&incarnation.0.to_be_bytes());
             encode(identity, out);
         });

@@ -7,7 +7,7 @@
 //! - Somebody changed a thing by this server, and looks at it as a stranger: no answer is older than the last change.
 //! - An event was published a moment ago: that there is none is not taken from an old answer.
 //! - Another replica answers than before, and is behind it: the client asks again (`Client::from_replicas`).
-//! - A follower is cut off: it knows its age by its own questions to the leader (`node/src/group/current.rs`).
+//! - A follower is cut off: it knows its age by its own questions to the leader (`node/src/group/staleness.rs`).
 //! - No follower answers: the leader does. Nobody leads: older answers will do, up to `BROWSING`.
 
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 //!
 //! Owns: the record's format, and the effect that each request promises. Must not: know what else the cluster does.
 //! [`hall`] adds up the change feed; [`end`] compares the result with the last reads, and these with one another;
-//! [`lives`] checks states that only go forward.
+//! [`lifecycles`] checks states that only go forward.
 //!
 //! Copies of a request may arrive late. The cluster recognises most requests by their keys: these have one effect, and
 //! are checked at its place in the log, whatever came after. The others take effect each time they arrive, and are
@@ -11,7 +11,7 @@
 
 mod end;
 mod hall;
-mod lives;
+mod lifecycles;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -177,7 +177,7 @@ pub fn check(lines: &[Line]) -> Vec<Violation> {
         let sent = sent(&event);
         repeats(&event, &sent, &mut tell);
         hall::verify(&event, &sent, &mut tell);
-        lives::verify(&event, &sent, &mut tell);
+        lifecycles::verify(&event, &sent, &mut tell);
     }
     found
 }

@@ -9,9 +9,9 @@ use indicatif::ProgressBar;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
+use super::durability::DurabilityChecker;
 use super::report::Report;
 use super::run::{Outcome, Run, Start};
-use super::told::DurabilityChecker;
 use super::{Bench, Mode, bar};
 use crate::disk::Disk;
 

@@ -8,9 +8,9 @@ use anyhow::Context as _;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
+use super::durability::DurabilityChecker;
 use super::report::Report;
 use super::run::{Outcome, Run, Start};
-use super::told::DurabilityChecker;
 use super::{Bench, Mode, bar};
 
 /// Acknowledgements before the store is killed: enough to fill some logs.

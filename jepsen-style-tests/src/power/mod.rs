@@ -14,12 +14,12 @@
 //! - Every cut and every flip has one [`Outcome`].
 
 mod cuts;
+mod durability;
 mod flips;
 pub mod replica;
 mod report;
 mod run;
 mod story;
-mod told;
 
 use std::path::{Path, PathBuf};
 
@@ -29,7 +29,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use rowlock_raft_store::engine::rocks::Recovery;
 
 use crate::cli::Output;
-use crate::spaces;
+use crate::namespaces;
 use crate::tools::{self, Tool};
 pub use report::{Counts, Report, Row};
 
@@ -112,7 +112,7 @@ pub fn run(args: &Args) -> anyhow::Result<Report> {
     });
     std::fs::create_dir_all(&dir).with_context(|| format!("create {}", dir.display()))?;
     // Must come before any thread starts: existing threads would stay in the old namespaces.
-    let images = spaces::enter().and_then(|()| tools::images(&dir));
+    let images = namespaces::enter().and_then(|()| tools::images(&dir));
     let binary = std::env::current_exe().context("find this program")?;
     let bench = Bench { binary, dir: &dir, seed };
     let mut report = Report::new(seed, dir.clone());

@@ -17,9 +17,9 @@ use rowlock_proto::{NodeId, ShardId};
 use rowlock_raft_store::engine::rocks::{RocksEngine, Setup};
 use rowlock_raft_store::store::{Group, Identity, Store, Tuning};
 use rowlock_raft_store::types::{Entry, LogId, Vote};
-use rowlock_raft_store::{by_hand, raft_bytes};
+use rowlock_raft_store::{manual_driver, raft_bytes};
 
-use super::told::ReplicaReport;
+use super::durability::ReplicaReport;
 use super::{Mode, story};
 
 /// Small, so that new logs and table files are written all the time.
@@ -156,10 +156,10 @@ impl Replica {
     /// wrong.
     async fn look(&mut self, kept: u64, drop_rest: bool) -> anyhow::Result<bool> {
         let shard = self.shard.0;
-        let mut entries = by_hand::entries(&mut self.group.log).await?;
+        let mut entries = manual_driver::entries(&mut self.group.log).await?;
         let next = end_of(self.group.log.last());
         let first = entries.first().map_or(next, |entry| entry.log_id.index);
-        let vote = by_hand::read_vote(&mut self.group.log).await?;
+        let vote = manual_driver::read_vote(&mut self.group.log).await?;
         let vote = vote.map_or(0, |vote| vote.leader_id.term);
         let found = terms(&entries);
         say(&ReplicaReport::Found {
@@ -182,7 +182,7 @@ impl Replica {
         }
         let last_kept = entries.iter().find(|entry| entry.log_id.index + 1 == kept);
         if let Some(last) = last_kept.map(|entry| entry.log_id).filter(|_| drop_rest) {
-            by_hand::truncate_after(&mut self.group.log, Some(last)).await?;
+            manual_driver::truncate_after(&mut self.group.log, Some(last)).await?;
             entries.retain(|entry| entry.log_id.index < kept);
         }
         self.next = end_of(self.group.log.last());
@@ -199,7 +199,7 @@ impl Replica {
             return self.wrong(&format!("has a state of {applied} entries, and {next} of them"));
         }
         entries.retain(|entry| entry.log_id.index >= applied);
-        by_hand::apply(&mut self.group.machine, entries).await?;
+        manual_driver::apply(&mut self.group.machine, entries).await?;
         let digest = hex::encode(self.group.state.read(State::digest)?);
         say(&ReplicaReport::State { shard, next: self.next, digest })?;
         Ok(true)
@@ -208,7 +208,7 @@ impl Replica {
     async fn vote(&mut self) -> io::Result<()> {
         self.term += 1;
         let vote = Vote::new_committed(self.term, story::replica(self.shard).0);
-        by_hand::save_vote(&mut self.group.log, &vote).await?;
+        manual_driver::save_vote(&mut self.group.log, &vote).await?;
         say(&ReplicaReport::Voted { shard: self.shard.0, term: self.term })
     }
 
@@ -221,15 +221,15 @@ impl Replica {
             let (from, next) = (self.next, self.next + count);
             let entries: Vec<Entry> =
                 (from..next).map(|index| story::entry(self.shard, index, self.term)).collect();
-            by_hand::append(&mut self.group.log, entries.clone()).await?;
+            manual_driver::append(&mut self.group.log, entries.clone()).await?;
             self.next = next;
             say(&ReplicaReport::Kept { shard: self.shard.0, from, next, term: self.term })?;
-            by_hand::apply(&mut self.group.machine, entries).await?;
+            manual_driver::apply(&mut self.group.machine, entries).await?;
             if round % INSTALL_EVERY == INSTALL_EVERY - 1 {
-                by_hand::reinstall(&mut self.group.machine).await?;
+                manual_driver::reinstall(&mut self.group.machine).await?;
             } else if round % COMPACT_EVERY == COMPACT_EVERY - 1 {
                 let Group { log, machine, .. } = &mut self.group;
-                by_hand::compact(log, machine, LOG_KEPT).await?;
+                manual_driver::compact(log, machine, LOG_KEPT).await?;
             }
         }
         Ok(())

@@ -11,7 +11,7 @@ use anyhow::Context as _;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::told::{DurabilityChecker, ReplicaReport};
+use super::durability::{DurabilityChecker, ReplicaReport};
 use super::{Bench, Mode};
 
 /// An opening that takes longer counts as endless: a normal one takes a few hundredths of a second if the machine is

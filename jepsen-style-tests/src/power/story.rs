@@ -5,7 +5,7 @@
 use rowlock_core::{Config, State};
 use rowlock_proto::shard::{ShardId, mix64};
 use rowlock_proto::{EventId, ReplicaId, RequestKey, SeatMapHash, UserId, VenueId};
-use rowlock_raft_store::by_hand;
+use rowlock_raft_store::manual_driver;
 use rowlock_raft_store::types::{Entry, LeaderId, LogId};
 use rowlock_types::{Batch, Command, CommandKind, EventSpec, SYSTEM};
 use sha2::{Digest as _, Sha256};
@@ -99,7 +99,7 @@ fn batch(shard: ShardId, index: u64) -> Batch {
 /// The entry at `index`, as the leader of `term` wrote it.
 pub(super) fn entry(shard: ShardId, index: u64, term: u64) -> Entry {
     let leader_id = LeaderId { term, node_id: replica(shard).0 };
-    by_hand::entry(LogId { leader_id, index }, &batch(shard, index))
+    manual_driver::entry(LogId { leader_id, index }, &batch(shard, index))
 }
 
 /// Expected state of a replica.

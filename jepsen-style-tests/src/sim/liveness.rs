@@ -18,7 +18,7 @@ use rowlock_proto::{EventId, RequestKey, ShardId, UserId};
 use tokio::time::Instant;
 
 use super::world::World;
-use crate::workload::party::insist;
+use crate::workload::harness::insist;
 use crate::workload::stage;
 
 /// Longest time from the end of all faults until each shard has one leader and serves.

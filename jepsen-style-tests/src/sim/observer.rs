@@ -24,7 +24,7 @@ use rowlock_raft_store::engine::memory::MemEngine;
 use rowlock_raft_store::keys::{self, Space};
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::types::LogId;
-use rowlock_raft_store::{raft_bytes, seal};
+use rowlock_raft_store::{checksum, raft_bytes};
 use sha2::{Digest as _, Sha256};
 
 use super::ledger::{self, ReplicaFeeds, Rules};
@@ -149,7 +149,7 @@ impl Observer {
         let (shard, applied) = (now.shard, now.applied.map_or(0, |applied| applied + 1));
         for index in applied..=now.last.unwrap_or(0) {
             let Ok(Some(row)) = engine.get(Space::Log, &keys::log(shard, index)) else { continue };
-            let entry = seal::verify(VERSION, &row).ok();
+            let entry = checksum::verify(VERSION, &row).ok();
             let Some(log_id) = entry.and_then(|entry| raft_bytes::entry_log_id(entry).ok()) else {
                 continue;
             };

@@ -11,7 +11,7 @@ use rowlock_proto::{NodeId, ReplicaId, ShardId};
 use rowlock_raft_store::engine::Engine as _;
 use rowlock_raft_store::engine::memory::MemEngine;
 use rowlock_raft_store::keys::{self, Meta, Space};
-use rowlock_raft_store::{raft_bytes, seal};
+use rowlock_raft_store::{checksum, raft_bytes};
 
 use super::world::World;
 
@@ -86,7 +86,7 @@ fn has_voted(disk: &MemEngine, leader: &ReplicaStatus) -> bool {
     let key = keys::meta(leader.shard, Meta::Vote);
     let Ok(Some(sealed)) = disk.get(Space::Meta, &key) else { return false };
     let vote =
-        seal::verify(VERSION, &sealed).ok().and_then(|vote| raft_bytes::decode_vote(vote).ok());
+        checksum::verify(VERSION, &sealed).ok().and_then(|vote| raft_bytes::decode_vote(vote).ok());
     let wanted = (leader.term, leader.replica.0);
     vote.is_some_and(|vote| (vote.leader_id.term, vote.leader_id.node_id) >= wanted)
 }
@@ -95,7 +95,7 @@ fn has_voted(disk: &MemEngine, leader: &ReplicaStatus) -> bool {
 fn has_entry(disk: &MemEngine, shard: ShardId, index: u64, row: &[u8]) -> bool {
     disk.has_durably(&keys::log(shard, index), row) || {
         let purged = disk.get(Space::Meta, &keys::meta(shard, Meta::Purged)).ok().flatten();
-        let upto = purged.as_deref().and_then(|sealed| seal::verify(VERSION, sealed).ok());
+        let upto = purged.as_deref().and_then(|sealed| checksum::verify(VERSION, sealed).ok());
         let upto = upto.and_then(|upto| raft_bytes::decode_log_id(upto).ok());
         upto.is_some_and(|upto| upto.index >= index)
     }

@@ -227,8 +227,8 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+    use crate::analysis::analyze;
     use crate::history::{Entry, Function, Kind, Value};
-    use crate::judge::analyze;
 
     fn sweep_of(seeds: u64) -> Sweep {
         let (steps, dir, keeps_all) = (None, PathBuf::new(), false);

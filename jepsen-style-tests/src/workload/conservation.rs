@@ -15,7 +15,7 @@ use rowlock_proto::{EventId, RequestKey, UserId};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::party::{
+use super::harness::{
     Events, Failed, PAUSE, Record, RunningWorkload, WorkloadEnv, insist, last, rest,
 };
 use super::pay::{buy, refund};

@@ -20,7 +20,9 @@ use rowlock_proto::{EventId, RequestKey, UserId};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::party::{Events, Failed, Record, RunningWorkload, WorkloadEnv, insist, last, place_of};
+use super::harness::{
+    Events, Failed, Record, RunningWorkload, WorkloadEnv, insist, last, place_of,
+};
 use super::pay::pay;
 use super::stage::{self, HOLD_TTL_MS};
 use crate::checker::crowd::{Function, Line, Outcome};

@@ -7,19 +7,19 @@
 //! - A worker that gets no answer goes on under a new process number.
 //! - A request that is sent several times under one key is recorded with a process for each copy.
 
+pub mod api_tier;
 pub mod choice;
-pub mod company;
 pub mod conservation;
 pub mod crowd;
 pub mod final_read;
-pub mod front;
+pub mod harness;
 pub mod money;
 pub mod office;
-pub mod party;
 pub mod pay;
 pub mod queue;
 pub mod seat_register;
 mod shop;
+pub mod side_workloads;
 pub mod stage;
 pub mod user_list;
 pub mod waitlist;

@@ -28,9 +28,9 @@ use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use super::api_tier::ApiTier;
 use super::crowd::over_http::Crowd;
-use super::front::ApiTier;
-use super::party::{Events, Failed, PAUSE, Record, RunningWorkload, WorkloadEnv, last};
+use super::harness::{Events, Failed, PAUSE, Record, RunningWorkload, WorkloadEnv, last};
 use super::web_cart::Carts;
 use super::{booking_state, stage, web};
 use crate::checker::deadline::Way;

@@ -32,7 +32,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::crowd::hall;
-use super::party::{
+use super::harness::{
     self, Events, Failed, Follower, PAUSE, Record, RunningWorkload, WorkloadEnv, insist, rest,
 };
 use super::stage::{self, PRICE};
@@ -99,7 +99,7 @@ pub async fn open(
         callers.spawn(caller.run(until, number == CALLERS));
     }
     let last =
-        party::last(
+        harness::last(
             move |client, deadline| async move { shared.read_last(&client, deadline).await },
         );
     Ok(RunningWorkload {

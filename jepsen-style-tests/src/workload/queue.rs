@@ -21,7 +21,7 @@ use sha2::{Digest as _, Sha256};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::party::{
+use super::harness::{
     Events, Failed, Follower, PAUSE, Record, RunningWorkload, WorkloadEnv, insist, last, rest,
 };
 use super::pay::buy;

@@ -16,7 +16,7 @@ use rand::{RngExt, SeedableRng};
 use tokio::task::JoinSet;
 
 use super::choice::Workload;
-use super::party::{Failed, RunningWorkload, WorkloadEnv, last};
+use super::harness::{Failed, RunningWorkload, WorkloadEnv, last};
 use super::stage::{Bounds, HOLDS_END, Stages, UNKNOWNS_MAX};
 use super::{CallerProfile, Shared, Worker, final_read};
 use crate::checker::record::path_of;

@@ -23,7 +23,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::booking_state;
-use super::party::{Events, Failed, PAUSE, Record, RunningWorkload, WorkloadEnv, last, rest};
+use super::harness::{Events, Failed, PAUSE, Record, RunningWorkload, WorkloadEnv, last, rest};
 use super::pay::{buy, refund};
 use super::shop::{Shop, Wanted};
 use super::stage;

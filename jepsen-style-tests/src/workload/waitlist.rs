@@ -18,7 +18,7 @@ use rowlock_proto::{BookingId, EventId, RequestKey, UserId};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::party::{
+use super::harness::{
     Events, Failed, Follower, Record, RunningWorkload, WorkloadEnv, insist, last, rest,
 };
 use super::pay::buy;

@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::party::Record;
+use super::harness::Record;
 use crate::checker::feed::Line;
 
 /// Most changes that a returning follower goes back.

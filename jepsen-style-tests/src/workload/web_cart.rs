@@ -23,7 +23,7 @@ use serde_json::{Value as Json, json};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::party::{Failed, WorkloadEnv, rest};
+use super::harness::{Failed, WorkloadEnv, rest};
 use super::stage::{Bounds, HOLD_TTL_MS, SEATS, Stage, Stages};
 use super::web::{Answer, Ask, Web, words};
 use super::{booking_state, final_read};

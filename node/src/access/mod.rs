@@ -1,10 +1,10 @@
 //! Access control: authenticates connections, and authorises calls by role.
 //!
 //! Owns: the handshake of each new connection ([`incoming`]), the table of calls by role ([`calls`]), and the audit
-//! log of operators ([`gate`], [`tally`]). Must not: know what a call does.
+//! log of operators ([`authorize`], [`command_audit`]). Must not: know what a call does.
 //!
 //! ```text
-//!  TCP ──> incoming.rs ──> gate.rs ──> the services of grpc/ and net/
+//!  TCP ──> incoming.rs ──> authorize.rs ──> the services of grpc/ and net/
 //!          certificate?    may the role call this? (calls.rs)
 //! ```
 //!
@@ -13,10 +13,10 @@
 //! - A call that is not in the table is refused.
 //! - Changes by operators are logged whatever the log level: who, what, when, and the outcome.
 
+mod authorize;
 mod calls;
-mod gate;
+mod command_audit;
 mod incoming;
-mod tally;
 
 use std::sync::Arc;
 
@@ -25,9 +25,9 @@ use rowlock_tls::{Expiry, Role, Tls};
 
 use crate::config::Config;
 
-pub(crate) use gate::AuthorizeLayer;
+pub(crate) use authorize::AuthorizeLayer;
+pub(crate) use command_audit::CommandAudit;
 pub(crate) use incoming::incoming;
-pub(crate) use tally::CommandAudit;
 
 /// Log target of the audit log. It is only filtered out if a filter names it.
 pub(crate) const AUDIT: &str = "audit";

@@ -15,9 +15,9 @@
 //! - A majority's time that is far ahead of the elapsed time is refused (`jump.rs`) until an operator confirms it.
 
 mod checker;
-mod judge;
 mod jump;
-pub(crate) mod kept;
+mod offset;
+pub(crate) mod saved;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -25,10 +25,10 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 pub(crate) use checker::{Checker, PeerTime, Remote, TimeSource};
-pub use judge::{OffsetEstimate, Sample, estimate_offset};
 pub use jump::JUMP_MAX;
 use jump::jump;
 use nix::time::{ClockId, clock_gettime};
+pub use offset::{OffsetEstimate, Sample, estimate_offset};
 use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_proto::NodeId;
 

@@ -16,10 +16,9 @@
 //! - Every call gets exactly one answer.
 //! - A command that was handed to Raft and got no answer is *unknown*, never *unavailable*.
 
-mod aside;
 mod call;
+mod cold_queue;
 mod consumers;
-mod current;
 mod feed;
 mod followers;
 mod leadership;
@@ -28,6 +27,7 @@ mod proposer;
 mod query;
 mod queue;
 mod reads;
+mod staleness;
 mod sweeper;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,19 +47,19 @@ pub(crate) use call::{
     Answer, AnswerTo, Answers, Body, Call, Connection, Position, Retry, Trace, connection,
 };
 pub(crate) use consumers::ConsumerLag;
-pub(crate) use current::Consistency;
 pub(crate) use feed::{Batch as FeedBatch, Feed};
 pub(crate) use followers::Follower;
 pub(crate) use query::{Found, Query};
+pub(crate) use staleness::Consistency;
 pub(crate) use sweeper::Sweeper;
 
 use crate::clock::Clock;
 use crate::metrics::GroupMetrics;
 use crate::net::Transports;
-use aside::{ColdQueue, cold_queue};
-use current::Staleness;
+use cold_queue::{ColdQueue, cold_queue};
 use leadership::Leadership;
 use rowlock_types::Command;
+use staleness::Staleness;
 
 /// Capacity of a group's command queue.
 const QUEUE_MAX: usize = 16_384;

@@ -16,7 +16,7 @@ use rowlock_types::{Batch, Command, Subject};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::aside::ColdQueue;
+use super::cold_queue::ColdQueue;
 use super::leadership::Leadership;
 use super::queue::Receiver;
 use super::{Answer, AnswerTo, Body, Call, NO_LEADER_RETRY_MS, Position, Retry, Trace, members};

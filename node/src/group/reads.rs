@@ -20,10 +20,10 @@ use rowlock_types::Refusal;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::aside::ColdQueue;
-use super::current::Staleness;
+use super::cold_queue::ColdQueue;
 use super::leadership::Leadership;
 use super::queue::Receiver;
+use super::staleness::Staleness;
 use super::{Answer, Body, Call, Found, NO_LEADER_RETRY_MS, Position, Query, Retry};
 use crate::metrics::GroupMetrics;
 use crate::net::{Transports, read_index as read_index_of};

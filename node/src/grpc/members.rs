@@ -2,7 +2,7 @@
 //!
 //! The record is replaced by a command in the log of the first shard, which is refused if another change came first.
 //! So a change is based on the latest record, or is not made at all. It takes effect as nodes learn of it
-//! (`follow.rs`, `moves`).
+//! (`map_sync.rs`, `moves`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,8 +21,8 @@ use tokio::time::{Instant, timeout};
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
-use crate::follow::{RECORD_SHARD, own_record, poll_peers, record_of};
 use crate::group::{Answer, AnswerTo, Body, Call, Group, Groups};
+use crate::map_sync::{RECORD_SHARD, own_record, poll_peers, record_of};
 use crate::meta::record::{self, Refused};
 use crate::meta::{CurrentMap, Map};
 use crate::moves::{Replicas, committed_members};

@@ -15,18 +15,18 @@
 //! - Replica ids are never used twice: a new placement of a group on a node takes a new id.
 //! - A data directory belongs to one node of one cluster for ever.
 
-mod copy;
 mod identity;
 mod map;
 pub(crate) mod record;
+mod record_file;
 
 use std::sync::Arc;
 
 use tokio::sync::watch;
 
-pub(crate) use copy::{load_record, save_record};
 pub(crate) use identity::{claim, stored_layout, stored_shards};
 pub(crate) use map::{Layout, Map, Replica, Shard};
+pub(crate) use record_file::{load_record, save_record};
 
 /// Receiver of the current map.
 pub(crate) type CurrentMap = watch::Receiver<Arc<Map>>;

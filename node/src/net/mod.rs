@@ -20,7 +20,7 @@
 
 mod commits;
 mod exchange;
-mod hello;
+mod handshake;
 mod network;
 mod peer;
 mod peers;
@@ -30,7 +30,7 @@ mod snapshot;
 mod transport;
 pub(crate) mod wire;
 
-pub(crate) use hello::LocalNode;
+pub(crate) use handshake::LocalNode;
 pub(crate) use network::Factory;
 pub(crate) use peer::channel;
 pub(crate) use peers::Peers;

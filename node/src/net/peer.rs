@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::Code;
 use tonic::transport::{Channel, Endpoint};
 
-use super::hello::{LocalNode, check_incarnation};
+use super::handshake::{LocalNode, check_incarnation};
 use super::{MESSAGE_BYTES_MAX, QUEUE_MAX, WINDOW_BYTES, next_batch};
 use crate::group::Groups;
 

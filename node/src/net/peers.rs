@@ -12,7 +12,7 @@ use rowlock_tls::Tls;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 
-use super::hello::LocalNode;
+use super::handshake::LocalNode;
 use super::peer::{Peer, channel};
 use super::transport::{Transport, Transports};
 use crate::group::Groups;

@@ -17,7 +17,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::hello::{LocalNode, check_incarnation};
+use super::handshake::{LocalNode, check_incarnation};
 use super::{QUEUE_MAX, next_batch, snapshot, wire};
 use crate::group::{Group, Groups};
 use crate::meta::CurrentMap;

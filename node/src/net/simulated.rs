@@ -18,7 +18,7 @@ use rowlock_proto::{NodeId, v1};
 use rowlock_raft_store::raft_bytes;
 use rowlock_raft_store::types::{Incarnation, Snapshot, TypeConfig, Vote};
 
-use super::hello::LocalNode;
+use super::handshake::LocalNode;
 use super::network::RETRY_PAUSE;
 use super::serve::{Service, answer, handle_request};
 use super::transport::{Requests, Results, Route, Transport, unreachable};

@@ -17,8 +17,8 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use crate::certificate::{Certificate, Identity, Role};
 use crate::connection::{Connection, Peer};
-use crate::judge::Verifier;
 use crate::material::{Error, Files, Material};
+use crate::verifier::Verifier;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// First byte of a TLS handshake. HTTP/2 without TLS begins with a letter.

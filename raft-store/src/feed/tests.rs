@@ -160,7 +160,7 @@ fn rows_store_commands_and_version_1_rows_are_readable() {
     // A row in the format from before commands were stored.
     batch.put_with(Space::Feed, &keys::feed(GROUP, Generation::FIRST, 30), |out| {
         let old = changes(21..=30);
-        seal::wrap(1, out, |out| out.extend_from_slice(&codec::encode_changes(old.iter())));
+        checksum::wrap(1, out, |out| out.extend_from_slice(&codec::encode_changes(old.iter())));
     });
     disk.write("fill", &batch).unwrap();
     fill(&disk, &mut rows, 30..40, &[]);

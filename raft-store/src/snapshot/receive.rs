@@ -10,7 +10,7 @@ use crate::failpoint::Point;
 use crate::group::Group;
 use crate::keys::{Generation, KeyRange, Space};
 use crate::types::SnapshotMeta;
-use crate::{failpoint, raft_bytes, seal};
+use crate::{checksum, failpoint, raft_bytes};
 
 /// Writes a snapshot's rows as they arrive, and deletes them if dropped before the end.
 #[derive(Debug)]
@@ -69,7 +69,7 @@ impl SnapshotReceiver {
 
     /// Takes the next chunk. Returns true if it was the last.
     pub fn push(&mut self, chunk: &[u8]) -> Result<bool, Error> {
-        let ([kind], body) = split::<1>(seal::verify(VERSION, chunk)?)?;
+        let ([kind], body) = split::<1>(checksum::verify(VERSION, chunk)?)?;
         if self.ended {
             return Err(Error::Chunk("comes after the end"));
         }

@@ -16,7 +16,7 @@ use rowlock_raft_store::snapshot::SnapshotReceiver;
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::store::{Identity, Store, Tuning};
 use rowlock_raft_store::types::{LeaderId, LogId, SnapshotMeta, Vote};
-use rowlock_raft_store::{raft_bytes, seal};
+use rowlock_raft_store::{checksum, raft_bytes};
 use rowlock_types::CommandKind;
 
 use super::{Checked, must};
@@ -94,7 +94,7 @@ pub(super) fn batches() -> Vec<Vec<u8>> {
     batches.extend(corpus::named("batch"));
     batches.extend(corpus::values(corpus::EVERY_COMMAND));
     let calls = super::wire::commands();
-    let commands = calls.iter().filter_map(|call| rowlock_node::rim::command(call));
+    let commands = calls.iter().filter_map(|call| rowlock_node::fuzz::command(call));
     let stamp_ms = world().clock_ms();
     batches.extend(
         commands.map(|command| codec::encode_batch(stamp_ms, std::iter::once(&command)).to_vec()),
@@ -242,7 +242,7 @@ pub(super) fn chunks() -> Vec<Vec<u8>> {
 pub(super) fn chunk(input: &[u8]) -> Checked {
     let sealed = |body: &[u8]| {
         let mut out = Vec::new();
-        seal::wrap(1, &mut out, |out| out.extend_from_slice(body));
+        checksum::wrap(1, &mut out, |out| out.extend_from_slice(body));
         out
     };
     let part = sealed(input);

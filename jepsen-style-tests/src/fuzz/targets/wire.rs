@@ -4,7 +4,7 @@ use std::sync::OnceLock;
 
 use rowlock_client::types::Change;
 use rowlock_core::codec;
-use rowlock_node::rim;
+use rowlock_node::fuzz;
 
 use super::store::world;
 use super::{Checked, must};
@@ -56,7 +56,7 @@ pub(super) fn commands() -> Vec<Vec<u8>> {
 
 /// Checks that a command that passes validation can be logged and applied.
 pub(super) fn command(input: &[u8]) -> Checked {
-    let Some(command) = rim::command(input) else { return Ok(false) };
+    let Some(command) = fuzz::command(input) else { return Ok(false) };
     let logged = codec::decode_batch(&codec::encode_batch(1, std::iter::once(&command)));
     let logged = logged.map_err(|error| format!("can't be read from the log: {error}"))?;
     must(logged.commands.first() == Some(&command), "a command is another one in the log")?;
@@ -76,7 +76,7 @@ pub(super) fn queries() -> Vec<Vec<u8>> {
 }
 
 pub(super) fn query(input: &[u8]) -> Checked {
-    Ok(rim::query(input))
+    Ok(fuzz::query(input))
 }
 
 pub(super) fn changes() -> Vec<Vec<u8>> {
@@ -100,7 +100,7 @@ pub(super) fn frames() -> Vec<Vec<u8>> {
 }
 
 pub(super) fn frame(input: &[u8]) -> Checked {
-    rim::raft_message(input)
+    fuzz::raft_message(input)
 }
 
 #[cfg(test)]

@@ -12,8 +12,8 @@
 //! - [`room`]: admissions and their rate (P8).
 
 mod deadlines;
+mod replica_feeds;
 mod room;
-mod truth;
 mod waitlist;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,8 +23,8 @@ use rowlock_proto::{BookingId, EventId, UserId};
 use rowlock_types::{Change, ChangeKind, Returned, TermsChange};
 
 use deadlines::Deadlines;
+pub use replica_feeds::ReplicaFeeds;
 use room::Room;
-pub use truth::ReplicaFeeds;
 use waitlist::Waitlist;
 
 /// Commands that sell without a payment of their own.

@@ -25,7 +25,7 @@ use crate::checker::{Violation, crowd, feed, office, witness};
 use crate::history::Operation;
 use crate::recorder::Clock;
 use crate::workload;
-use crate::workload::party::{Failed, Record, RunningWorkload};
+use crate::workload::harness::{Failed, Record, RunningWorkload};
 use crate::workload::watch::{BACK_MAX, Followers};
 use lists::Lists;
 use people::People;

@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use super::{DOORS, Shared};
 use crate::checker::crowd::{Function, Line, Outcome};
 use crate::checker::record::End;
-use crate::workload::party::{Events, Failed, WorkloadEnv, rest};
+use crate::workload::harness::{Events, Failed, WorkloadEnv, rest};
 use crate::workload::web::{Answer, Ask, Web, words};
 
 /// Name of the record.

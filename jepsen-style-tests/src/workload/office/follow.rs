@@ -7,7 +7,7 @@ use rowlock_client::types::{Change as Fed, ChangeKind, EventState, SeatsReturned
 use rowlock_proto::{BookingId, EventId};
 
 use crate::checker::office::{Change, Lifecycle, What};
-use crate::workload::party::Events;
+use crate::workload::harness::Events;
 
 pub(super) const fn life(state: EventState) -> Lifecycle {
     match state {

@@ -14,7 +14,7 @@ use super::clerk::Managed;
 use super::follow::life;
 use crate::checker::office::{Ask, Booking, Counts, Last, Money, Response};
 use crate::history::SeatState;
-use crate::workload::party::{Failed, PAUSE, insist};
+use crate::workload::harness::{Failed, PAUSE, insist};
 use crate::workload::{booking_state, crowd};
 
 const CODES_PAGE: u32 = 10;

@@ -14,7 +14,7 @@ use rowlock_types::{Batch, Change, CommandKind, ConsumerCommand};
 use sha2::{Digest as _, Sha256};
 
 use super::replica::{
-    EVENT, Replica, STORY, by_hand, entry, identity, log_id, payload, run, system,
+    EVENT, Replica, STORY, entry, identity, log_id, manual_flush, payload, run, system,
 };
 
 /// Computes the head of the story's only event from its changes.
@@ -86,7 +86,7 @@ fn a_change_is_encoded_once_for_all_who_follow() {
         change.revision.to_string().into_bytes()
     };
     run(async {
-        let tuning = Tuning { change_bytes: ChangeBytes(encode), ..by_hand() };
+        let tuning = Tuning { change_bytes: ChangeBytes(encode), ..manual_flush() };
         let store = Store::open_on(Arc::new(MemEngine::new()), identity(1), tuning).unwrap();
         let mut replica = Replica::of(store, 1).unwrap();
         let mut places = [0; 10];

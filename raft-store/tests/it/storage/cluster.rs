@@ -16,7 +16,7 @@ use rowlock_types::{Batch, Reply};
 use tokio::time::timeout;
 
 use super::net::Net;
-use super::replica::{Replica, by_hand, hold, identity, opening, payload, replica_id, run};
+use super::replica::{Replica, hold, identity, manual_flush, opening, payload, replica_id, run};
 
 /// Long enough for any machine; a test that passes never waits for it.
 const DEADLINE: Duration = Duration::from_secs(60);
@@ -54,7 +54,7 @@ fn config() -> Arc<Config> {
 }
 
 async fn start(number: u64, engine: MemEngine, net: &Net) -> Node {
-    let tuning = rowlock_raft_store::store::Tuning { flush_interval_ms: Some(5), ..by_hand() };
+    let tuning = rowlock_raft_store::store::Tuning { flush_interval_ms: Some(5), ..manual_flush() };
     let store = Store::open_on(Arc::new(engine.clone()), identity(number), tuning).unwrap();
     let Replica { log, machine, state, store } = Replica::of(store, number).unwrap();
     let id = replica_id(number).0;

@@ -17,13 +17,13 @@ use rowlock_types::{
 };
 
 use super::replica::{
-    EVENT, Replica, STORY, by_hand, entry, hold, identity, log_id, opening, payload, run, system,
-    term,
+    EVENT, Replica, STORY, entry, hold, identity, log_id, manual_flush, opening, payload, run,
+    system, term,
 };
 
 /// A replica that keeps as little in memory as it may.
 fn forgetful(engine: &MemEngine) -> Replica {
-    let tuning = Tuning { event_cache_bytes: 0, ..by_hand() };
+    let tuning = Tuning { event_cache_bytes: 0, ..manual_flush() };
     let store = Store::open_on(Arc::new(engine.clone()), identity(1), tuning).unwrap();
     Replica::of(store, 1).unwrap()
 }
@@ -216,7 +216,7 @@ fn an_event_is_in_memory_again_when_its_sale_begins() {
         }
         // The other event takes nine tenths of the cache, the level down to which events are evicted.
         let event_cache_bytes = ((bytes(&plain) - before) * 10).div_ceil(9);
-        let tuning = Tuning { event_cache_bytes, ..by_hand() };
+        let tuning = Tuning { event_cache_bytes, ..manual_flush() };
         let store = Store::open_on(Arc::new(MemEngine::new()), identity(1), tuning).unwrap();
         let mut full = Replica::of(store, 1).unwrap();
         for entry in entries().into_iter().map(|(entry, _)| entry).chain(after) {

@@ -5,15 +5,15 @@ use std::sync::Arc;
 use openraft::EntryPayload as Payload;
 use openraft::storage::{RaftLogStorage, RaftStateMachine};
 use rowlock_proto::ids::ReplicaId;
+use rowlock_raft_store::checksum;
 use rowlock_raft_store::engine::memory::{MemEngine, StepFault, Surviving};
 use rowlock_raft_store::engine::{Batch, Engine as _};
 use rowlock_raft_store::keys::{self, Meta, Space};
 use rowlock_raft_store::repair;
-use rowlock_raft_store::seal;
 use rowlock_raft_store::store::{self, Store};
 use rowlock_raft_store::types::{EntryPayload, Incarnation, Vote};
 
-use super::replica::{Replica, SHARD, by_hand, entry, identity, replica_id, run};
+use super::replica::{Replica, SHARD, entry, identity, manual_flush, replica_id, run};
 
 async fn lived(engine: &MemEngine, to: u64) -> Replica {
     let mut replica = Replica::open(Arc::new(engine.clone())).unwrap();
@@ -151,7 +151,10 @@ fn another_nodes_data_is_not_opened() {
     drop(Replica::open(Arc::new(engine.clone())).unwrap());
     let refused = |identity| {
         let engine = Arc::new(engine.clone());
-        matches!(Store::open_on(engine, identity, by_hand()), Err(store::Error::Foreign { .. }))
+        matches!(
+            Store::open_on(engine, identity, manual_flush()),
+            Err(store::Error::Foreign { .. })
+        )
     };
     assert!(refused(identity(2)));
     let mut other = identity(1);
@@ -161,7 +164,7 @@ fn another_nodes_data_is_not_opened() {
     // The replicas that live here are those that the data names.
     let mut other = identity(1);
     other.replicas.insert(SHARD, ReplicaId(99));
-    let store = Store::open_on(Arc::new(engine.clone()), other, by_hand()).unwrap();
+    let store = Store::open_on(Arc::new(engine.clone()), other, manual_flush()).unwrap();
     assert_eq!(store.identity(), identity(1));
     assert!(matches!(store.group(SHARD, replica_id(2)), Err(store::Error::NoReplica(..))));
     let group = store.group(SHARD, replica_id(1)).unwrap();
@@ -184,7 +187,7 @@ fn a_replica_that_goes_leaves_nothing_and_its_id_is_never_used_again() {
         let next = store.add_replica(SHARD).unwrap();
         assert_ne!(next, replica_id(1));
         drop(store);
-        let store = Store::open_on(Arc::new(engine), identity(1), by_hand()).unwrap();
+        let store = Store::open_on(Arc::new(engine), identity(1), manual_flush()).unwrap();
         assert_eq!(store.identity().replicas[&SHARD], next);
         let group = store.group(SHARD, next).unwrap();
         assert_eq!((group.log.last(), group.state.applied_index()), (None, None));
@@ -194,7 +197,7 @@ fn a_replica_that_goes_leaves_nothing_and_its_id_is_never_used_again() {
 #[test]
 fn a_store_keeps_its_incarnation_and_another_disk_has_another() {
     let open = |engine: &MemEngine| {
-        let store = Store::open_on(Arc::new(engine.clone()), identity(1), by_hand()).unwrap();
+        let store = Store::open_on(Arc::new(engine.clone()), identity(1), manual_flush()).unwrap();
         store.incarnation()
     };
     let engine = MemEngine::new();
@@ -209,7 +212,7 @@ fn a_store_from_before_there_were_incarnations_opens_and_is_told_from_a_wiped_on
     let engine = MemEngine::new();
     let mut batch = Batch::default();
     batch.put_with(Space::Meta, &keys::identity(), |out| {
-        seal::wrap(1, out, |out| {
+        checksum::wrap(1, out, |out| {
             out.extend_from_slice(&[9; 16]);
             out.extend_from_slice(&1_u64.to_be_bytes());
             out.extend_from_slice(&SHARD.0.to_be_bytes());
@@ -218,7 +221,7 @@ fn a_store_from_before_there_were_incarnations_opens_and_is_told_from_a_wiped_on
     });
     engine.write(&batch).unwrap();
     let open = |engine: &MemEngine| {
-        let store = Store::open_on(Arc::new(engine.clone()), identity(1), by_hand()).unwrap();
+        let store = Store::open_on(Arc::new(engine.clone()), identity(1), manual_flush()).unwrap();
         store.incarnation()
     };
     assert_eq!(open(&engine), Incarnation::LEGACY);

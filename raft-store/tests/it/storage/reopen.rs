@@ -8,15 +8,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use rowlock_proto::{ReplicaId, ShardId};
+use rowlock_raft_store::checksum;
 use rowlock_raft_store::engine::memory::{MemEngine, StepFault, Surviving};
 use rowlock_raft_store::failpoint::{self, Point};
 use rowlock_raft_store::keys::Space;
-use rowlock_raft_store::seal;
 use rowlock_raft_store::store::{Error, Identity, Store};
 use tempfile::TempDir;
 
 use super::install::{OLD, check_some_state, chunks, generations, install, live_to};
-use super::replica::{Replica, STORY, by_hand, digests, entry, identity, run};
+use super::replica::{Replica, STORY, digests, entry, identity, manual_flush, run};
 use super::rocks::copy;
 
 /// Size of the head of a part: checksum, version, kind.
@@ -34,7 +34,7 @@ fn in_small_parts(chunks: &[Bytes]) -> Vec<Bytes> {
             };
             let (row, after) = rest.split_at(8 + length(0) + length(4));
             let mut part = Vec::new();
-            seal::wrap(1, &mut part, |out| {
+            checksum::wrap(1, &mut part, |out| {
                 out.push(1);
                 out.extend_from_slice(row);
             });
@@ -153,7 +153,8 @@ fn an_opening_cut_at_every_step_after_an_install_was_cut_opens_at_last() {
 fn a_store_opens_all_its_groups_beside_one_another() {
     let shards = (0..9).map(|shard| (ShardId(shard), ReplicaId(u64::from(shard) * 1_000 + 1)));
     let identity = Identity { replicas: shards.collect(), ..identity(1) };
-    let store = Store::open_on(Arc::new(MemEngine::new()), identity.clone(), by_hand()).unwrap();
+    let store =
+        Store::open_on(Arc::new(MemEngine::new()), identity.clone(), manual_flush()).unwrap();
     let groups = store.groups().unwrap();
     assert!(groups.keys().eq(identity.replicas.keys()));
     for (&shard, &replica) in &identity.replicas {

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use openraft::EntryPayload as Payload;
 use rowlock_proto::ids::{EventId, NodeId, ReplicaId, RequestKey, UserId};
 use rowlock_proto::shard::ShardId;
-pub(crate) use rowlock_raft_store::by_hand::payload;
 use rowlock_raft_store::engine::Engine;
 use rowlock_raft_store::log::GroupLog;
+pub(crate) use rowlock_raft_store::manual_driver::payload;
 use rowlock_raft_store::state_machine::{StateHandle, StateMachine};
 use rowlock_raft_store::store::{self, Config, Identity, Store, Tuning};
 use rowlock_raft_store::types::{Entry, LeaderId, LogId, Membership, ReplicaLocation};
@@ -37,7 +37,7 @@ pub(crate) fn identity(node: u64) -> Identity {
 }
 
 /// Flushes happen only when a test asks for them.
-pub(crate) fn by_hand() -> Tuning {
+pub(crate) fn manual_flush() -> Tuning {
     Tuning { flush_interval_ms: None, checked: true, ..Tuning::default() }
 }
 
@@ -51,11 +51,11 @@ pub(crate) struct Replica {
 
 impl Replica {
     pub(crate) fn open(engine: Arc<dyn Engine>) -> Result<Self, store::Error> {
-        Self::of(Store::open_on(engine, identity(1), by_hand())?, 1)
+        Self::of(Store::open_on(engine, identity(1), manual_flush())?, 1)
     }
 
     pub(crate) fn open_dir(dir: &Path) -> Result<Self, store::Error> {
-        let config = Config { dir: dir.to_owned(), identity: identity(1), tuning: by_hand() };
+        let config = Config { dir: dir.to_owned(), identity: identity(1), tuning: manual_flush() };
         Self::of(Store::open(config)?, 1)
     }
 
@@ -66,11 +66,11 @@ impl Replica {
 
     /// Appends entries, and waits until they are durable.
     pub(crate) async fn append(&mut self, entries: Vec<Entry>) -> io::Result<()> {
-        rowlock_raft_store::by_hand::append(&mut self.log, entries).await
+        rowlock_raft_store::manual_driver::append(&mut self.log, entries).await
     }
 
     pub(crate) async fn apply(&mut self, entries: Vec<Entry>) -> io::Result<()> {
-        rowlock_raft_store::by_hand::apply(&mut self.machine, entries).await
+        rowlock_raft_store::manual_driver::apply(&mut self.machine, entries).await
     }
 
     pub(crate) fn digest(&self) -> [u8; 32] {

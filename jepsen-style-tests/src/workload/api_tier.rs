@@ -14,7 +14,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use tokio::sync::Mutex;
 
-use super::party::{Failed, WorkloadEnv};
+use super::harness::{Failed, WorkloadEnv};
 use super::web::Web;
 use crate::api_servers::{ApiServers, Error, Layout};
 use crate::faults::{Fault, Kind};

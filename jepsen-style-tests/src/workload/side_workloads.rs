@@ -11,9 +11,9 @@ use rowlock_client::Client;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::Instant;
 
+use super::api_tier::ApiTier;
 use super::choice::Workload;
-use super::front::ApiTier;
-use super::party::{Failed, Record, RunningWorkload, WorkloadEnv};
+use super::harness::{Failed, Record, RunningWorkload, WorkloadEnv};
 use super::watch::{BACK_MAX, Followers};
 use super::{conservation, crowd, money, office, queue, seat_register, user_list, waitlist};
 use crate::checker::feed;
