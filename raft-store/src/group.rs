@@ -60,11 +60,11 @@ pub(crate) enum Corruption {
     Key,
     #[error("record {key:?}")]
     Record { key: RecordKey, source: codec::Error },
-    #[error("state does not fit together")]
+    #[error("state is inconsistent")]
     State(#[source] codec::Error),
     #[error("state is of revision {found}, its applied record says {expected}")]
     Revision { expected: u64, found: u64 },
-    #[error("log is purged up to {purged}, beyond the state, which stands for {applied}")]
+    #[error("log is purged up to {purged}, but the state includes only {applied}")]
     Purged { purged: u64, applied: u64 },
 }
 

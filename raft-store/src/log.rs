@@ -48,7 +48,7 @@ pub enum Corruption {
     Gap { expected: u64, index: u64 },
     #[error("entry {index} is of an older leader than the one before it")]
     Leader { index: u64 },
-    #[error("a key that is no log index")]
+    #[error("invalid log key")]
     Key,
     #[error("{0}")]
     Meta(&'static str, #[source] MetaCorruption),

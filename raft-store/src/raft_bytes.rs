@@ -45,13 +45,13 @@ pub enum Error {
     Long(&'static str),
     #[error("{what} has the unknown tag {tag}")]
     Tag { what: &'static str, tag: u8 },
-    #[error("replica {0} of a membership comes too late or twice")]
+    #[error("replica {0} of a membership is out of order or repeated")]
     Order(u64),
     #[error("an address is not UTF-8")]
     Address,
-    #[error("a membership has room for incarnations, and none")]
+    #[error("a membership has the incarnation flag but no incarnation")]
     Incarnations,
-    #[error("a membership contradicts itself: {0}")]
+    #[error("invalid membership: {0}")]
     Membership(String),
 }
 

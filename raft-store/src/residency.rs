@@ -292,8 +292,11 @@ impl Group {
         Ok(inspect(&live.state))
     }
 
-    /// Runs `work` while the rows on disk match the state in memory.
-    fn with_rows<T>(&self, work: impl FnOnce(&mut Live) -> Result<T, Fault>) -> Result<T, Error> {
+    /// Runs `work` with the disk state and the live state locked, so that no flush is in progress.
+    fn with_both_locks<T>(
+        &self,
+        work: impl FnOnce(&mut Live) -> Result<T, Fault>,
+    ) -> Result<T, Error> {
         let disk_state = self.disk_state();
         if disk_state.installing {
             return Err(Error::Installing);
@@ -349,7 +352,7 @@ impl Group {
         let room = |state: &State| state.resident_bytes() < self.event_cache_bytes / 10 * 9;
         if !soon.is_empty() && matches!(self.read_of(None, room), Ok(false)) {
             // Halted or installing: there is nothing to read ahead for.
-            drop(self.with_rows(|live| Ok(live.make_room())));
+            drop(self.with_both_locks(|live| Ok(live.make_room())));
         }
         for no in soon.into_iter().take(READ_AHEAD_MAX) {
             let cold = |state: &State| (room(state) && state.is_cold(no)).then_some(no);

@@ -68,11 +68,11 @@ pub enum Error {
     Shard(#[from] codec::Error),
     #[error("the shard has never begun")]
     Uninitialized,
-    #[error("members that can't begin a group: {0}")]
+    #[error("invalid members for a restored group: {0}")]
     Members(String),
     #[error("the snapshot is of {found}, not of {expected}")]
     Meta { expected: Box<SnapshotMeta>, found: Box<SnapshotMeta> },
-    #[error("a received snapshot can't be sent on")]
+    #[error("a received snapshot can't be forwarded")]
     NotBuilt,
     #[error("start a thread to load a snapshot")]
     Thread(#[source] io::Error),

@@ -118,11 +118,11 @@ impl Store<'_> {
 
     /// Reports what an opening has shown about the cuts before it. Returns false if something was missing.
     fn decide(&mut self, opened: Outcome) -> bool {
-        let told = format!("store {}, opening {}", self.disk.data().display(), self.runs);
+        let label = format!("store {}, opening {}", self.disk.data().display(), self.runs);
         let count = std::mem::take(&mut self.undecided);
         // A store that does not open is a finding even without a cut before it.
         let count = if opened == Outcome::Whole { count } else { count.max(1) };
-        self.report.cut(self.mode, &opened, count, &told);
+        self.report.cut(self.mode, &opened, count, &label);
         opened == Outcome::Whole
     }
 }

@@ -78,33 +78,33 @@ impl Acknowledged {
 
 impl DurabilityChecker {
     pub(super) fn new() -> Self {
-        let told = |shard| Acknowledged {
+        let acknowledged = |shard| Acknowledged {
             vote: 0,
             next: 0,
             terms: BTreeMap::new(),
             model: Model::new(ShardId(shard)),
         };
-        Self { shards: (0..story::SHARDS).map(told).collect() }
+        Self { shards: (0..story::SHARDS).map(acknowledged).collect() }
     }
 
     /// Returns the number of durable entries of each shard.
     pub(super) fn kept(&self) -> Vec<u64> {
-        self.shards.iter().map(|told| told.next).collect()
+        self.shards.iter().map(|acknowledged| acknowledged.next).collect()
     }
 
     /// Takes in a line. Returns what is wrong with it, if anything is.
-    pub(super) fn record(&mut self, said: &ReplicaReport) -> Option<String> {
-        let wrong = match said {
+    pub(super) fn record(&mut self, report: &ReplicaReport) -> Option<String> {
+        let wrong = match report {
             ReplicaReport::Ready | ReplicaReport::Refused { .. } => return None,
             ReplicaReport::Wrong { what } => return Some(what.clone()),
             ReplicaReport::Found { shard, .. }
             | ReplicaReport::State { shard, .. }
             | ReplicaReport::Voted { shard, .. }
             | ReplicaReport::Kept { shard, .. } => {
-                let Some(told) = self.shards.get_mut(*shard as usize) else {
+                let Some(acknowledged) = self.shards.get_mut(*shard as usize) else {
                     return Some(format!("there is no shard {shard}"));
                 };
-                told.record(said)
+                acknowledged.record(report)
             }
         };
         wrong.map(|(shard, what)| format!("shard {shard} {what}"))
@@ -112,8 +112,8 @@ impl DurabilityChecker {
 }
 
 impl Acknowledged {
-    fn record(&mut self, said: &ReplicaReport) -> Option<(u32, String)> {
-        match said {
+    fn record(&mut self, report: &ReplicaReport) -> Option<(u32, String)> {
+        match report {
             ReplicaReport::Found { shard, vote, first, next, terms } => {
                 let terms = terms.iter().copied().collect();
                 self.found(*vote, *first, *next, &terms).map(|what| (*shard, what))
@@ -162,19 +162,19 @@ mod tests {
     #[test]
     fn acknowledged_entries_must_survive() {
         let mut checker = DurabilityChecker::new();
-        for said in [ReplicaReport::Voted { shard: 1, term: 3 }, kept(0, 5, 3), kept(5, 6, 4)] {
-            assert_eq!(checker.record(&said), None);
+        for report in [ReplicaReport::Voted { shard: 1, term: 3 }, kept(0, 5, 3), kept(5, 6, 4)] {
+            assert_eq!(checker.record(&report), None);
         }
         assert_eq!(checker.kept(), [0, 6, 0]);
         // The store may have more than was acknowledged.
         assert_eq!(checker.record(&found(3, 7, &[(0, 3), (5, 4)])), None);
-        for (said, word) in [
+        for (report, word) in [
             (found(2, 6, &[(0, 3), (5, 4)]), "voted"),
             (found(3, 5, &[(0, 3)]), "kept"),
             (found(3, 6, &[(0, 3)]), "entry 5"),
             (ReplicaReport::State { shard: 1, next: 6, digest: String::new() }, "another state"),
         ] {
-            let wrong = checker.record(&said).unwrap();
+            let wrong = checker.record(&report).unwrap();
             assert!(wrong.contains(word), "{wrong}");
         }
     }

@@ -127,8 +127,8 @@ pub(super) fn run(
         fs::write(damaged.join(name), bytes).context("damage a log")?;
         let mut checker = checker.clone();
         let outcome = Run::start(bench, &checker, &look)?.opened(&mut checker);
-        let told = format!("bit {} of byte {} of {}", bit % 8, bit / 8, name.display());
-        report.flip(mode, &outcome, &told);
+        let label = format!("bit {} of byte {} of {}", bit % 8, bit / 8, name.display());
+        report.flip(mode, &outcome, &label);
         fs::remove_dir_all(&damaged).context("remove a copy")?;
         bar.inc(1);
     }

@@ -62,27 +62,27 @@ impl Report {
         Self { ok: true, seed, acknowledged: 0, modes: BTreeMap::new(), not_run: Vec::new(), data }
     }
 
-    fn add(&mut self, mode: Mode, outcome: &Outcome, told: &str, is_fine: bool) -> &mut Row {
+    fn add(&mut self, mode: Mode, outcome: &Outcome, label: &str, is_fine: bool) -> &mut Row {
         self.ok &= is_fine || mode != Mode::Shipped;
         let row = self.modes.entry(mode.as_str()).or_default();
         if let Some(what) =
             outcome.finding().filter(|_| !is_fine && row.findings.len() < REPORTED_MAX)
         {
-            row.findings.push(format!("{told}: {what}"));
+            row.findings.push(format!("{label}: {what}"));
         }
         row
     }
 
     /// Adds the cuts whose outcome one opening has shown. After a mere crash, the store must open.
-    pub(super) fn cut(&mut self, mode: Mode, outcome: &Outcome, count: u64, told: &str) {
+    pub(super) fn cut(&mut self, mode: Mode, outcome: &Outcome, count: u64, label: &str) {
         let is_fine = matches!(outcome, Outcome::Whole);
-        self.add(mode, outcome, told, is_fine).cuts.add(outcome, count);
+        self.add(mode, outcome, label, is_fine).cuts.add(outcome, count);
     }
 
     /// Adds a flipped bit. The store may refuse such damage.
-    pub(super) fn flip(&mut self, mode: Mode, outcome: &Outcome, told: &str) {
+    pub(super) fn flip(&mut self, mode: Mode, outcome: &Outcome, label: &str) {
         let is_fine = matches!(outcome, Outcome::Whole | Outcome::Refused(_));
-        self.add(mode, outcome, told, is_fine).flips.add(outcome, 1);
+        self.add(mode, outcome, label, is_fine).flips.add(outcome, 1);
     }
 
     /// For people.

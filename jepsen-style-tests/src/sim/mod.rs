@@ -133,12 +133,12 @@ pub fn in_virtual_time<T>(seed: u64, world: impl Future<Output = T>) -> (T, Vec<
     let built =
         tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     let runtime = built.expect("a runtime without I/O needs nothing of the machine");
-    let told = runtime.block_on(world);
+    let result = runtime.block_on(world);
     drop(runtime);
     runtime::seed(None);
     key::seed(None);
     SIMULATING.set(false);
-    (told, PANICS.take())
+    (result, PANICS.take())
 }
 
 /// A cluster of one shard without faults, and a client beside it: for tests that cause faults of their own.
@@ -170,8 +170,9 @@ async fn run(seed: u64, plan: &Plan) -> Outcome {
     };
     let mut violations: Vec<Violation> =
         world.findings().into_iter().map(|what| Violation::new("cluster", what)).collect();
-    let (gave_up, told): (Vec<_>, Vec<_>) = ran.told.into_iter().partition(|what| what.undecided);
-    violations.extend(told);
+    let (gave_up, part_violations): (Vec<_>, Vec<_>) =
+        ran.part_violations.into_iter().partition(|what| what.undecided);
+    violations.extend(part_violations);
     violations.extend(deadline::check(&ran.entries, Way::Cluster));
     let (mut counts, mut undecided) = ((0, 0, 0), gave_up.len());
     match history::operations(&ran.entries) {
@@ -226,7 +227,7 @@ struct Ran {
     shown: Vec<feed::Line>,
     charges: u32,
     /// Impossible answers to callers.
-    told: Vec<Violation>,
+    part_violations: Vec<Violation>,
 }
 
 /// Setup before anything is broken.
@@ -315,7 +316,7 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>, ready: Ready) -> Ran {
     }
     let (entries, rules) = (shared.recorder.entries(), parts.rules());
     let operations = history::operations(&entries).unwrap_or_default();
-    let told = parts.verify(world, &clients[0], &operations, plan.clocks).await;
+    let part_violations = parts.verify(world, &clients[0], &operations, plan.clocks).await;
     caught_up(world).await;
     observing.abort();
     let shown = {
@@ -328,7 +329,7 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>, ready: Ready) -> Ran {
     let clocks_wrong = plan.clocks == Clocks::Any;
     let log = FaultLog { recorded: true, unrest, clocks_wrong, ..FaultLog::default() };
     let charges = desk.map_or(0, |desk| desk.charges());
-    Ran { entries, faults, log, shown, charges, told }
+    Ran { entries, faults, log, shown, charges, part_violations }
 }
 
 /// The last reads of every event that workers asked for.

@@ -68,18 +68,18 @@ const SETTLED_MAX: Duration = Duration::from_secs(150);
 struct Shared {
     record: Arc<Record>,
     events: Events,
-    front: Arc<ApiTier>,
+    api_tier: Arc<ApiTier>,
 }
 
 /// Opens the first event, and lets the shoppers in.
-pub async fn start(env: &WorkloadEnv, front: &Arc<ApiTier>) -> Result<RunningWorkload, Failed> {
+pub async fn start(env: &WorkloadEnv, api_tier: &Arc<ApiTier>) -> Result<RunningWorkload, Failed> {
     let mut random = StdRng::seed_from_u64(env.seed ^ 0x6d6f_6e65_7900);
-    front.psp.fail_now_and_then(random.random(), MOODS);
+    api_tier.psp.fail_now_and_then(random.random(), MOODS);
     let record = env.record(NAME)?;
     let shared = Arc::new(Shared {
         record: Arc::clone(&record),
         events: Events::default(),
-        front: Arc::clone(front),
+        api_tier: Arc::clone(api_tier),
     });
     let client = env.clients.first().cloned();
     let client = client.ok_or_else(|| Failed::Other("there is no node".to_owned()))?;
@@ -93,8 +93,8 @@ pub async fn start(env: &WorkloadEnv, front: &Arc<ApiTier>) -> Result<RunningWor
         callers.spawn(Shopper { shared, client, random, home }.run());
     }
     let path = path_of(&env.history, CARTS);
-    let carts = Carts::start(env, &front.web, &path, &mut callers).await?;
-    let crowd = Crowd::start(env, &front.web, &mut callers).await?;
+    let carts = Carts::start(env, &api_tier.web, &path, &mut callers).await?;
+    let crowd = Crowd::start(env, &api_tier.web, &mut callers).await?;
     let last = last(move |client, _| async move { shared.settle(&client, carts, crowd).await });
     Ok(RunningWorkload { record: Some(record), callers, follower: None, last: Some(last) })
 }
@@ -114,19 +114,19 @@ impl Shared {
         let mut response = 0;
         let mut underway = JoinSet::new();
         while self.clock().elapsed() < until {
-            let news = self.front.psp.events_after(response);
+            let news = self.api_tier.psp.events_after(response);
             response += news.len();
             for event in news {
                 for _ in 0..random.random_range(0..=2) {
                     let (shared, event) = (Arc::clone(&self), event.to_string());
                     let delay = Duration::from_millis(random.random_range(WEBHOOK_DELAY_MS));
-                    let server = random.random_range(0..self.front.web.servers());
+                    let server = random.random_range(0..self.api_tier.web.servers());
                     underway.spawn(async move {
                         tokio::time::sleep(delay).await;
                         let now = SystemTime::now().duration_since(UNIX_EPOCH);
                         let now_s = now.unwrap_or_default().as_secs();
                         let signed = signature(WEBHOOK_SECRET, now_s, &event);
-                        shared.front.web.notify(server, &signed, &event).await
+                        shared.api_tier.web.notify(server, &signed, &event).await
                     });
                 }
             }
@@ -137,7 +137,7 @@ impl Shared {
 
     /// Waits until every payment is settled, and records the ledger.
     async fn settle(&self, client: &Client, carts: Carts, crowd: Crowd) -> Result<(), Failed> {
-        self.front.psp.fail_now_and_then(0, &[]);
+        self.api_tier.psp.fail_now_and_then(0, &[]);
         let deadline = Instant::now() + SETTLED_MAX;
         let start_ns = self.clock().now_ns();
         let others = carts.events().into_iter().chain(crowd.events());
@@ -164,7 +164,7 @@ impl Shared {
     }
 
     fn accounts(&self) -> BTreeMap<String, Account> {
-        let accounts = self.front.psp.accounts().into_iter();
+        let accounts = self.api_tier.psp.accounts().into_iter();
         let same = |(booking, it): (String, api_testing::stripe_double::Account)| {
             let (charges, charged, refunded) = (it.charges, it.charged, it.refunded);
             (booking, Account { charges, charged, refunded, set_aside: it.set_aside })
@@ -259,7 +259,7 @@ impl Shopper {
     ) -> End<Value> {
         let start_ns = self.shared.clock().now_ns();
         let web::Answer { end, at, .. } =
-            self.shared.front.web.ask(self.random.random_range(0..16), ask).await;
+            self.shared.api_tier.web.ask(self.random.random_range(0..16), ask).await;
         let shown = match &end {
             End::Done(value) => response(value).map_or(End::Unknown, End::Done),
             End::Refused(code) => End::Refused(code.clone()),

@@ -21,10 +21,10 @@ use crate::checker::feed;
 /// See the module.
 #[derive(Debug)]
 pub struct SideWorkloads {
-    parties: Vec<(Workload, RunningWorkload)>,
+    workloads_running: Vec<(Workload, RunningWorkload)>,
     followers: Followers,
     /// `None` if no workload uses HTTP.
-    front: Option<Arc<ApiTier>>,
+    api_tier: Option<Arc<ApiTier>>,
     deaths: JoinSet<()>,
 }
 
@@ -40,49 +40,51 @@ impl SideWorkloads {
         } else {
             Followers::who_stay(clients, seed, record)
         };
-        let (parties, deaths) = (Vec::new(), JoinSet::new());
-        let mut side_workloads = Self { parties, followers, front: None, deaths };
+        let (workloads_running, deaths) = (Vec::new(), JoinSet::new());
+        let mut side_workloads = Self { workloads_running, followers, api_tier: None, deaths };
         for &workload in chosen {
-            let party = match workload {
+            let running = match workload {
                 // Every run has these anyway: the carts, which write the history itself, and followers of the feed.
                 Workload::Cart | Workload::Watch => continue,
                 Workload::Crowd => crowd::start(env).await?,
                 Workload::Waitlist => {
-                    waitlist::start(env, &side_workloads.front(env).await?.web).await?
+                    waitlist::start(env, &side_workloads.api_tier(env).await?.web).await?
                 }
-                Workload::Queue => queue::start(env, &side_workloads.front(env).await?.web).await?,
-                Workload::Money => money::start(env, &side_workloads.front(env).await?).await?,
+                Workload::Queue => {
+                    queue::start(env, &side_workloads.api_tier(env).await?.web).await?
+                }
+                Workload::Money => money::start(env, &side_workloads.api_tier(env).await?).await?,
                 Workload::Conservation => {
-                    conservation::start(env, &side_workloads.front(env).await?.web).await?
+                    conservation::start(env, &side_workloads.api_tier(env).await?.web).await?
                 }
                 Workload::UserList => {
-                    user_list::start(env, &side_workloads.front(env).await?.web).await?
+                    user_list::start(env, &side_workloads.api_tier(env).await?.web).await?
                 }
                 Workload::SeatRegister => seat_register::start(env).await?,
                 Workload::Office => office::start(env).await?,
             };
-            side_workloads.parties.push((workload, party));
+            side_workloads.workloads_running.push((workload, running));
         }
         Ok(side_workloads)
     }
 
     /// Returns the API servers. The first call starts them.
-    async fn front(&mut self, env: &WorkloadEnv) -> Result<Arc<ApiTier>, Failed> {
-        if let Some(front) = &self.front {
-            return Ok(Arc::clone(front));
+    async fn api_tier(&mut self, env: &WorkloadEnv) -> Result<Arc<ApiTier>, Failed> {
+        if let Some(api_tier) = &self.api_tier {
+            return Ok(Arc::clone(api_tier));
         }
-        let front = ApiTier::start(env).await?;
+        let api_tier = ApiTier::start(env).await?;
         if env.kill_apis {
-            self.deaths.spawn(Arc::clone(&front).die(env.clone()));
+            self.deaths.spawn(Arc::clone(&api_tier).die(env.clone()));
         }
-        self.front = Some(Arc::clone(&front));
-        Ok(front)
+        self.api_tier = Some(Arc::clone(&api_tier));
+        Ok(api_tier)
     }
 
     /// Waits until all callers have gone, and no API server is killed any more.
     pub async fn leave(&mut self) -> Result<(), JoinError> {
-        for (_, party) in &mut self.parties {
-            party.leave().await?;
+        for (_, running) in &mut self.workloads_running {
+            running.leave().await?;
         }
         while let Some(ended) = self.deaths.join_next().await {
             ended?;
@@ -94,16 +96,16 @@ impl SideWorkloads {
     /// did wrong.
     pub async fn read_last(&mut self, client: &Client, limit: Duration) -> Vec<String> {
         let mut findings = Vec::new();
-        if let Some(front) = &self.front {
-            findings.extend(front.revive().await);
+        if let Some(api_tier) = &self.api_tier {
+            findings.extend(api_tier.revive().await);
         }
-        for (workload, party) in &mut self.parties {
-            if let Err(error) = party.read_last(client, Instant::now() + limit).await {
+        for (workload, running) in &mut self.workloads_running {
+            if let Err(error) = running.read_last(client, Instant::now() + limit).await {
                 findings.push(format!("last reads of {workload}: {error}"));
             }
         }
-        if let Some(front) = &self.front {
-            findings.extend(front.close().await);
+        if let Some(api_tier) = &self.api_tier {
+            findings.extend(api_tier.close().await);
         }
         // Both `revive` and `close` report the panics in a server's log.
         findings.sort_unstable();
@@ -119,8 +121,8 @@ impl SideWorkloads {
         limit: Duration,
     ) -> std::io::Result<Vec<String>> {
         let mut findings = Vec::new();
-        for (workload, party) in self.parties {
-            match party.close(ends, limit).await {
+        for (workload, running) in self.workloads_running {
+            match running.close(ends, limit).await {
                 Ok(()) => {}
                 Err(Failed::Io(error)) => return Err(error),
                 Err(error) => findings.push(format!("{workload}: {error}")),

@@ -276,7 +276,7 @@ mod tests {
             cluster.restart(node);
             assert_eq!(cluster.stamps().await[node], None);
             let known_us = cluster.clocks[(node + 1) % 3].known_us(Instant::now()).unwrap();
-            // As the restarted process reads it from its data directory.
+            // A real process would read this time from its data directory.
             cluster.clocks[node].restore(known_us);
         }
         cluster.set_ahead(Duration::ZERO);
@@ -296,7 +296,7 @@ mod tests {
         assert_eq!(cluster.stamps().await, [Some(2 * MONTHS); 3]);
     }
 
-    /// Otherwise holds of the first second would get a stamp from before the sleep, and end at once.
+    /// Otherwise holds made just after the wake-up would get a stamp from before the sleep, and expire at once.
     #[tokio::test]
     async fn p5_resumed_machine_gives_no_stamp_before_a_clock_check() {
         let cluster = Cluster::new();

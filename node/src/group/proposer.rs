@@ -2,7 +2,7 @@
 //!
 //! One entry is in flight at a time: while it is replicated and synced, the next batch forms. The cost of consensus is
 //! paid per entry, so load makes bigger batches instead of queues. With two entries in flight, each would get half of
-//! a crowd's commands, and they would share a sync: nothing is gained.
+//! the commands, and they would share a sync: nothing is gained.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -84,10 +84,10 @@ impl Proposer {
     /// Runs until `shutdown` and the queue is empty.
     pub(super) async fn run(self, mut queue: Receiver<Command>, shutdown: CancellationToken) {
         let panics = &self.metrics.panics;
-        while panics.catch("proposer", self.work(&mut queue, &shutdown)).await {}
+        while panics.catch("proposer", self.run_loop(&mut queue, &shutdown)).await {}
     }
 
-    async fn work(&self, queue: &mut Receiver<Command>, shutdown: &CancellationToken) {
+    async fn run_loop(&self, queue: &mut Receiver<Command>, shutdown: &CancellationToken) {
         let mut fresh = Vec::with_capacity(BATCH_COMMANDS_MAX);
         let mut waiting = Calls::new();
         let mut callers = 0;

@@ -188,7 +188,7 @@ mod tests {
     use crate::group::AnswerTo;
 
     const CAPACITY: usize = 12;
-    const CROWDED: Subject = Subject::Event(EventId(1));
+    const BUSY: Subject = Subject::Event(EventId(1));
 
     fn call(subject_of: Option<Subject>) -> Call<Option<Subject>> {
         let since = Instant::now();
@@ -217,7 +217,7 @@ mod tests {
     #[test]
     fn one_event_cannot_fill_the_queue() {
         let (sender, mut receiver) = queue(CAPACITY, |subject: &Option<Subject>| *subject);
-        assert_eq!(fill(&sender, Some(CROWDED)), 6, "half of the queue");
+        assert_eq!(fill(&sender, Some(BUSY)), 6, "half of the queue");
         assert_eq!(fill(&sender, Some(Subject::Event(EventId(2)))), 3, "half of what is left");
         sender
             .put(call(Some(Subject::Event(EventId(3)))))
@@ -225,11 +225,11 @@ mod tests {
         sender.put(call(None)).expect("a call without an event is admitted");
         assert_eq!(sender.len(), 11);
 
-        // First in, first out; the crowd gets in again as its calls are taken.
+        // First in, first out; the busy event is admitted again as its calls are taken.
         let mut taken = Vec::new();
         receiver.take_ready(&mut taken, 5);
-        assert!(taken.iter().all(|call| call.body == Some(CROWDED)));
-        assert_eq!(fill(&sender, Some(CROWDED)), 3);
+        assert!(taken.iter().all(|call| call.body == Some(BUSY)));
+        assert_eq!(fill(&sender, Some(BUSY)), 3);
         receiver.take_ready(&mut taken, CAPACITY);
         assert_eq!((taken.len(), sender.len()), (14, 0));
         assert!(sender.shares.lock().is_empty(), "empty shares are removed");

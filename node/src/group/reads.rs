@@ -50,10 +50,10 @@ impl Reader {
     /// Runs until `shutdown` and the queue is empty.
     pub(super) async fn run(self, mut queue: Receiver<Query>, shutdown: CancellationToken) {
         let panics = &self.metrics.panics;
-        while panics.catch("reader", self.work(&mut queue, &shutdown)).await {}
+        while panics.catch("reader", self.run_loop(&mut queue, &shutdown)).await {}
     }
 
-    async fn work(&self, queue: &mut Receiver<Query>, shutdown: &CancellationToken) {
+    async fn run_loop(&self, queue: &mut Receiver<Query>, shutdown: &CancellationToken) {
         let mut waiting = Vec::new();
         loop {
             let count = tokio::select! {

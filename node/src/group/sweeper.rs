@@ -59,14 +59,14 @@ impl Sweeper {
             let queues = state.queue_steps_due(now_ms, QUEUES_MAX);
             (state.next_deadline_ms(), state.next_tend_ms(), state.next_collect(), queues)
         };
-        let (deadline_ms, tend_ms, collect, queues) =
+        let (deadline_ms, lifecycle_ms, collect, queues) =
             group.state().read(inspect).unwrap_or_default();
         let is_due = |at_ms: Option<u64>| at_ms.is_some_and(|at_ms| at_ms <= now_ms);
         let mut kinds = Vec::new();
         if is_due(deadline_ms) {
             kinds.push(CommandKind::ExpireDue { max: EXPIRE_MAX });
         }
-        if is_due(tend_ms) {
+        if is_due(lifecycle_ms) {
             kinds.push(CommandKind::Life(LifeCommand::Tend { max: TEND_MAX }));
         }
         if let Some((_, event)) = collect.filter(|&(at_ms, _)| at_ms <= now_ms) {

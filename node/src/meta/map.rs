@@ -245,14 +245,15 @@ mod tests {
             None,
             &[reported(5, 9), reported(4, 8), ShardMembers { shard: 7, ..reported(9, 7) }],
         );
-        let places = |map: &Map| map.known_replicas(&map.shards[1]);
-        assert_eq!(places(&map), [Replica { id: ReplicaId(7), node: NodeId(9) }]);
+        let replicas_of_shard_1 = |map: &Map| map.known_replicas(&map.shards[1]);
+        assert_eq!(replicas_of_shard_1(&map), [Replica { id: ReplicaId(7), node: NodeId(9) }]);
         let record = ClusterRecord { epoch: 2, ..map.record.clone() };
         map.learn(Some(record.clone()), &[]);
         map.learn(Some(ClusterRecord { epoch: 1, ..ClusterRecord::default() }), &[]);
         assert_eq!(map.record, record);
         let fresh = Map::of_record(map.layout, record);
-        let nodes: Vec<u64> = places(&fresh).iter().map(|replica| replica.node.0).collect();
+        let nodes: Vec<u64> =
+            replicas_of_shard_1(&fresh).iter().map(|replica| replica.node.0).collect();
         assert_eq!(nodes, [2, 3, 1], "the desired placement, until a leader reports the members");
     }
 }

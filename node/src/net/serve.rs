@@ -201,7 +201,9 @@ impl Connection {
     }
 
     fn reply(&self, to: &v1::Frame, kind: Kind) -> Result<(), ConnectionError> {
-        self.out.try_send(answer(to, kind, Bytes::new())).map_err(|_| ConnectionError::Backlog)
+        self.out
+            .try_send(answer_frame(to, kind, Bytes::new()))
+            .map_err(|_| ConnectionError::Backlog)
     }
 }
 
@@ -216,7 +218,7 @@ enum ConnectionError {
     WrongIncarnation,
 }
 
-pub(super) fn answer(to: &v1::Frame, kind: Kind, body: Bytes) -> v1::Frame {
+pub(super) fn answer_frame(to: &v1::Frame, kind: Kind, body: Bytes) -> v1::Frame {
     v1::Frame {
         kind: kind.into(),
         exchange: to.exchange,
@@ -238,12 +240,13 @@ async fn serve_appends(
 ) {
     let mut results = pin!(group.raft().stream_append(ReceiverStream::new(requests)));
     while let Some(Ok(result)) = results.next().await {
-        if out.send(answer(&to, Kind::Append, wire::encode_appended(&result))).await.is_err() {
+        if out.send(answer_frame(&to, Kind::Append, wire::encode_appended(&result))).await.is_err()
+        {
             return;
         }
     }
     // The connection may be gone by now, and the exchange with it.
-    drop(out.send(answer(&to, Kind::End, Bytes::new())).await);
+    drop(out.send(answer_frame(&to, Kind::End, Bytes::new())).await);
 }
 
 /// Answers a vote, a pre-vote, a transfer of leadership, or a follower that asks for the commit index. A group that
@@ -256,7 +259,7 @@ async fn serve_request(
 ) {
     let body = std::mem::take(&mut frame.body);
     match handle_request(&group, kind, body).await {
-        Ok(Some(body)) => drop(out.send(answer(&frame, kind, body)).await),
+        Ok(Some(body)) => drop(out.send(answer_frame(&frame, kind, body)).await),
         Ok(None) => {}
         Err(error) => tracing::warn!(group = frame.group, %error, "no answer to a vote"),
     }

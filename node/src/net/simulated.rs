@@ -20,7 +20,7 @@ use rowlock_raft_store::types::{Incarnation, Snapshot, TypeConfig, Vote};
 
 use super::handshake::LocalNode;
 use super::network::RETRY_PAUSE;
-use super::serve::{Service, answer, handle_request};
+use super::serve::{Service, answer_frame, handle_request};
 use super::transport::{Requests, Results, Route, Transport, unreachable};
 use super::{snapshot, wire};
 use crate::simulated::{Reply, Request, SimulatedNetwork};
@@ -157,7 +157,7 @@ pub(crate) async fn serve_simulated(service: &Service, request: Request) -> Opti
                     |it| service.group(it, frame.group, frame.from_replica, frame.to_replica),
                 );
             let Some(group) = found else {
-                return Some(Reply::Frame(answer(&frame, Kind::Reject, Bytes::new())));
+                return Some(Reply::Frame(answer_frame(&frame, Kind::Reject, Bytes::new())));
             };
             let (kind, body) = (frame.kind(), frame.body.clone());
             let body = if kind == Kind::Append {
@@ -168,7 +168,7 @@ pub(crate) async fn serve_simulated(service: &Service, request: Request) -> Opti
             } else {
                 handle_request(&group, kind, body).await.ok()??
             };
-            Some(Reply::Frame(answer(&frame, kind, body)))
+            Some(Reply::Frame(answer_frame(&frame, kind, body)))
         }
         Request::Snapshot { head, chunks } => {
             let there = service.accept_handshake(head.hello.as_ref()).ok()?;

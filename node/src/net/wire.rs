@@ -16,11 +16,11 @@ use rowlock_raft_store::types::{LeaderId, LogId, TypeConfig, Vote};
 /// Reason why bytes from another node can't be decoded: it runs something that this version does not understand.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("a raft message can't be decoded")]
+    #[error("decode a raft message")]
     Message(#[from] prost::DecodeError),
     #[error("a raft message lacks {0}")]
     Missing(&'static str),
-    #[error("a log entry can't be decoded")]
+    #[error("decode a log entry")]
     Entry(#[from] raft_bytes::Error),
 }
 

@@ -94,7 +94,7 @@ impl SnapshotReceiver {
         while !body.is_empty() {
             let (key_len, rest) = split::<4>(body)?;
             let (value_len, rest) = split::<4>(rest)?;
-            let too_long = || Error::Chunk("has a row longer than itself");
+            let too_long = || Error::Chunk("ends within a row");
             let len = |len| usize::try_from(u32::from_be_bytes(len)).map_err(|_| too_long());
             let (key, rest) = rest.split_at_checked(len(key_len)?).ok_or_else(too_long)?;
             let (value, rest) = rest.split_at_checked(len(value_len)?).ok_or_else(too_long)?;
