@@ -1,156 +1,289 @@
-//! The number and the name of each command, by which a change names the command that made it.
+//! The table of commands: the code and the name by which a change names its command, and the layout in the log.
 //!
-//! Numbers are a format: none is ever reused for another command. Each new command needs a line here.
+//! A new command needs one line here, and nothing in the core's codec:
+//!
+//! ```text
+//! code "name" tag => Variant { fields in stored order },
+//! ```
+//!
+//! The log has the tag, then the fields. A command of a group has the group's tag first. Codes, names, tags and the
+//! order of fields are formats: an existing line never changes, and no number is used twice.
 
-use crate::accounts::AccountCommand as Account;
-use crate::command::CommandKind as Kind;
-use crate::consumers::ConsumerCommand as Consumer;
-use crate::doors::DoorCommand as Door;
-use crate::lifecycle::LifeCommand as Life;
-use crate::money::MoneyCommand as Money;
-use crate::organisations::OrganisationCommand as Organisation;
-use crate::risk::RiskCommand as Risk;
-use crate::terms::TermsCommand as Terms;
-use crate::user_lists::UserListCommand as UserList;
-use crate::waiting_room::QueueCommand as Queue;
-use crate::waitlist::WaitlistCommand as Waitlist;
+use bincode::de::Decoder;
+use bincode::enc::Encoder;
+use bincode::error::{DecodeError, EncodeError};
+use bincode::{Decode, Encode};
+
+use crate::doors::DoorCommand;
+use crate::risk::RiskCommand;
+use crate::{
+    AccountCommand, CommandKind, ConsumerCommand, LifeCommand, MoneyCommand, OrganisationCommand,
+    QueueCommand, TermsCommand, UserListCommand, WaitlistCommand,
+};
 
 /// Number of a command. 0: the change was kept before commands were named.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct CommandCode(pub u16);
 
-macro_rules! codes {
-    ($($number:literal: $pattern:pat => $name:literal,)*) => {
-        impl Kind {
-            pub const fn code(&self) -> CommandCode {
-                match self { $($pattern => CommandCode($number),)* }
-            }
-        }
-
+macro_rules! commands {
+    (
+        $($code:literal $name:literal $tag:literal => $variant:ident { $($field:ident $(as $form:ident)?),* },)*
+        $(group $group_tag:literal => $group:ident($enum:ident) {
+            $($g_code:literal $g_name:literal $g_tag:literal => $g_variant:ident {
+                $($g_field:ident $(as $g_form:ident)?),*
+            },)*
+        })*
+        legacy { $($l_code:literal $l_name:literal $l_tags:pat => $l_variant:pat,)* }
+    ) => {
         impl CommandCode {
             /// Every command that there is.
-            pub const ALL: &[Self] = &[$(Self($number),)*];
+            pub const ALL: &[Self] = &[$(Self($code),)* $($(Self($g_code),)*)* $(Self($l_code),)*];
 
             /// Empty for a number that is not known here.
             pub const fn name(self) -> &'static str {
-                match self.0 { $($number => $name,)* _ => "" }
+                match self.0 {
+                    $($code => $name,)*
+                    $($($g_code => $g_name,)*)*
+                    $($l_code => $l_name,)*
+                    _ => "",
+                }
+            }
+        }
+
+        impl CommandKind {
+            pub const fn code(&self) -> CommandCode {
+                CommandCode(match self {
+                    $(Self::$variant { .. } => $code,)*
+                    $($(Self::$group($enum::$g_variant { .. }) => $g_code,)*)*
+                    $($l_variant => $l_code,)*
+                })
+            }
+
+            /// Writes the command as the log has it. `legacy` writes those that the table lists as such.
+            pub fn encode_with<E: Encoder>(
+                &self,
+                encoder: &mut E,
+                legacy: impl FnOnce(&Self, &mut E) -> Result<(), EncodeError>,
+            ) -> Result<(), EncodeError> {
+                match self {
+                    $(Self::$variant { $($field),* } => {
+                        u32::encode(&$tag, encoder)?;
+                        $($($form)?($field).encode(encoder)?;)*
+                    })*
+                    $($(Self::$group($enum::$g_variant { $($g_field),* }) => {
+                        <[u32; 2]>::encode(&[$group_tag, $g_tag], encoder)?;
+                        $($($g_form)?($g_field).encode(encoder)?;)*
+                    })*)*
+                    $($l_variant)|* => legacy(self, encoder)?,
+                }
+                Ok(())
+            }
+
+            /// Reads a command. `legacy` reads the fields of those that the table lists as such, given their tags.
+            #[expect(unused_parens, reason = "they belong to the optional form")]
+            pub fn decode_with<D: Decoder>(
+                decoder: &mut D,
+                legacy: impl FnOnce((u32, u32), &mut D) -> Result<Self, DecodeError>,
+            ) -> Result<Self, DecodeError> {
+                let tag = u32::decode(decoder)?;
+                let in_group = [$($group_tag),*].contains(&tag);
+                let tags = (tag, if in_group { u32::decode(decoder)? } else { 0 });
+                // A tag that is used twice makes an arm unreachable, which the compiler reports.
+                match tags {
+                    $($l_tags)|* => legacy(tags, decoder),
+                    $(($tag, _) => {
+                        $(let $($form)?($field) = Decode::decode(decoder)?;)*
+                        Ok(Self::$variant { $($field),* })
+                    })*
+                    $($(($group_tag, $g_tag) => {
+                        $(let $($g_form)?($g_field) = Decode::decode(decoder)?;)*
+                        Ok(Self::$group($enum::$g_variant { $($g_field),* }))
+                    })*)*
+                    _ => Err(DecodeError::OtherString(format!("unknown command type {tags:?}"))),
+                }
             }
         }
     };
 }
 
-codes! {
-    1: Kind::HoldSeats { .. } => "hold-seats",
-    2: Kind::ReleaseHold { .. } => "release-hold",
-    3: Kind::BeginPayment { .. } => "begin-payment",
-    4: Kind::AttachIntent { .. } => "attach-intent",
-    5: Kind::ConfirmPayment { .. } => "confirm-payment",
-    6: Kind::FailPayment { .. } => "fail-payment",
-    7: Kind::ExpireDue { .. } => "expire-due",
-    8: Kind::PutSeatMapPart { .. } => "put-seat-map-part",
-    9: Kind::PutVenue { .. } => "put-venue",
-    10: Kind::CreateEvent { .. } => "create-event",
-    11: Kind::UpdateEvent { .. } => "update-event",
-    12: Kind::PublishEvent { .. } => "publish-event",
-    13: Kind::CancelEvent { .. } => "cancel-event",
-    14: Kind::RegisterUser { .. } => "register-user",
-    15: Kind::UpdateUser { .. } => "update-user",
-    16: Kind::Checksum { .. } => "checksum",
-    17: Kind::HoldCart { .. } => "hold-cart",
-    18: Kind::ExtendHold { .. } => "extend-hold",
-    19: Kind::ReleasePlaces { .. } => "release-places",
-    20: Kind::BlockSeats { .. } => "block-seats",
-    21: Kind::UnblockSeats { .. } => "unblock-seats",
-    22: Kind::RefundPlaces { .. } => "refund-places",
-    23: Kind::SettleRefund { .. } => "settle-refund",
-    24: Kind::TransferTicket { .. } => "transfer-ticket",
-    25: Kind::RedeemTicket { .. } => "redeem-ticket",
-    26: Kind::UnredeemTicket { .. } => "unredeem-ticket",
-    27: Kind::BlockPlaces { .. } => "block-places",
-    28: Kind::SetBuyer { .. } => "set-buyer",
-    100: Kind::Queue(Queue::Open { .. }) => "open-queue",
-    101: Kind::Queue(Queue::SetAdmission { .. }) => "set-admission",
-    102: Kind::Queue(Queue::Join { .. }) => "join-queue",
-    103: Kind::Queue(Queue::Leave { .. }) => "leave-queue",
-    104: Kind::Queue(Queue::FixPublicValue { .. }) => "fix-public-value",
-    105: Kind::Queue(Queue::Reveal { .. }) => "reveal-secret",
-    106: Kind::Queue(Queue::Step { .. }) => "step-queue",
-    107: Kind::Queue(Queue::Close { .. }) => "close-queue",
-    120: Kind::Life(Life::Pause { .. }) => "pause-sales",
-    121: Kind::Life(Life::Resume { .. }) => "resume-sales",
-    122: Kind::Life(Life::End { .. }) => "end-sales",
-    123: Kind::Life(Life::SetEnd { .. }) => "set-sale-end",
-    124: Kind::Life(Life::Tend { .. }) => "tend-events",
-    125: Kind::Life(Life::Collect { .. }) => "collect",
-    140: Kind::Door(Door::Void { .. }) => "void-ticket",
-    141: Kind::Door(Door::Merge { .. }) => "merge-scans",
-    145: Kind::Waitlist(Waitlist::Set { .. }) => "set-waitlist",
-    146: Kind::Waitlist(Waitlist::Join { .. }) => "join-waitlist",
-    147: Kind::Waitlist(Waitlist::Leave { .. }) => "leave-waitlist",
-    148: Kind::Waitlist(Waitlist::Accept { .. }) => "accept-offer",
-    150: Kind::Money(Money::ConfirmDirect { .. }) => "confirm-direct",
-    151: Kind::Money(Money::CommitAuthorized { .. }) => "commit-authorized",
-    152: Kind::Money(Money::MarkChargeback { .. }) => "mark-chargeback",
-    153: Kind::Money(Money::ReverseChargeback { .. }) => "reverse-chargeback",
-    154: Kind::Money(Money::Exchange { .. }) => "exchange-places",
-    155: Kind::Money(Money::ReturnPlaces { .. }) => "return-places",
-    156: Kind::Terms(Terms::SetRefundPolicy { .. }) => "set-refund-policy",
-    157: Kind::Account(Account::SetTexts { .. }) => "set-texts",
-    160: Kind::Consumer(Consumer::Register { .. }) => "register-consumer",
-    161: Kind::Consumer(Consumer::Lease { .. }) => "lease-consumer",
-    162: Kind::Consumer(Consumer::Acknowledge { .. }) => "acknowledge-changes",
-    163: Kind::Consumer(Consumer::Yield { .. }) => "yield-consumer",
-    164: Kind::Consumer(Consumer::Unregister { .. }) => "unregister-consumer",
-    170: Kind::Terms(Terms::SetLimits { .. }) => "set-limits",
-    171: Kind::Terms(Terms::SetFees { .. }) => "set-fees",
-    172: Kind::Terms(Terms::Reprice { .. }) => "reprice",
-    173: Kind::Terms(Terms::PutChannel { .. }) => "put-channel",
-    174: Kind::Terms(Terms::KeepSeats { .. }) => "keep-seats",
-    175: Kind::Terms(Terms::FreeSeats { .. }) => "free-seats",
-    176: Kind::Terms(Terms::ReleaseChannel { .. }) => "release-channel",
-    177: Kind::Terms(Terms::AddCodes { .. }) => "add-codes",
-    178: Kind::Terms(Terms::RevokeCodes { .. }) => "revoke-codes",
-    179: Kind::Terms(Terms::AddPromotion { .. }) => "add-promotion",
-    180: Kind::Terms(Terms::ClosePromotion { .. }) => "close-promotion",
-    181: Kind::Terms(Terms::ApplyPromotion { .. }) => "apply-promotion",
-    182: Kind::Terms(Terms::Hold { .. }) => "hold-with-code",
-    183: Kind::UserList(UserList::Apply { .. }) => "apply-user-list",
-    184: Kind::UserList(UserList::Forget { .. }) => "forget-user-list",
-    185: Kind::Account(Account::StartSession { .. }) => "start-session",
-    186: Kind::Account(Account::RotateSession { .. }) => "rotate-session",
-    187: Kind::Account(Account::EndSessions { .. }) => "end-sessions",
-    188: Kind::Account(Account::SetPassword { .. }) => "set-password",
-    189: Kind::Account(Account::IssueLink { .. }) => "issue-link",
-    190: Kind::Account(Account::VerifyEmail { .. }) => "verify-email",
-    191: Kind::Account(Account::DeleteUser { .. }) => "delete-user",
-    192: Kind::Account(Account::SetApiKey { .. }) => "set-api-key",
-    193: Kind::Organisation(Organisation::Create { .. }) => "create-organisation",
-    194: Kind::Organisation(Organisation::Rename { .. }) => "rename-organisation",
-    195: Kind::Organisation(Organisation::Invite { .. }) => "invite-member",
-    196: Kind::Organisation(Organisation::Withdraw { .. }) => "withdraw-invitation",
-    197: Kind::Organisation(Organisation::Accept { .. }) => "accept-invitation",
-    198: Kind::Organisation(Organisation::SetRole { .. }) => "set-member-role",
-    199: Kind::Organisation(Organisation::Remove { .. }) => "remove-member",
-    200: Kind::Organisation(Organisation::SetApiKey { .. }) => "set-organisation-key",
-    201: Kind::Organisation(Organisation::Note(_)) => "note-membership",
-    202: Kind::Organisation(Organisation::SetWebhook { .. }) => "set-webhook",
-    203: Kind::Organisation(Organisation::ReportWebhook { .. }) => "report-webhook",
-    204: Kind::Terms(Terms::HoldAtDesk { .. }) => "hold-at-desk",
-    205: Kind::Terms(Terms::SetTicketTypes { .. }) => "set-ticket-types",
-    206: Kind::Terms(Terms::SetTaxes { .. }) => "set-taxes",
-    207: Kind::Life(Life::SetTimes { .. }) => "set-times",
-    208: Kind::Terms(Terms::SetCapacities { .. }) => "set-capacities",
-    230: Kind::Money(Money::KeepPaper { .. }) => "keep-paper",
-    231: Kind::Organisation(Organisation::NumberPaper { .. }) => "number-paper",
-    232: Kind::Organisation(Organisation::SetLegal { .. }) => "set-legal-details",
-    233: Kind::Organisation(Organisation::OpenTill { .. }) => "open-till",
-    234: Kind::Organisation(Organisation::OpenShift { .. }) => "open-shift",
-    235: Kind::Organisation(Organisation::CloseShift { .. }) => "close-shift",
-    236: Kind::SetClusterRecord { .. } => "set-cluster-record",
-    237: Kind::Organisation(Organisation::SetLanguage { .. }) => "set-language",
-    260: Kind::Risk(Risk::SetLimits { .. }) => "set-risk-limits",
-    261: Kind::Risk(Risk::Note { .. }) => "note-risk",
-    262: Kind::Risk(Risk::Judge { .. }) => "judge-order",
+commands! {
+    1 "hold-seats" 0 => HoldSeats { event, seats },
+    2 "release-hold" 1 => ReleaseHold { booking },
+    3 "begin-payment" 2 => BeginPayment { booking, amount },
+    4 "attach-intent" 3 => AttachIntent { booking, attempt, intent },
+    5 "confirm-payment" 4 => ConfirmPayment { booking, attempt, intent },
+    6 "fail-payment" 5 => FailPayment { booking, attempt, reason },
+    7 "expire-due" 6 => ExpireDue { max },
+    8 "put-seat-map-part" 7 => PutSeatMapPart { map, part, parts, data },
+    12 "publish-event" 11 => PublishEvent { event },
+    13 "cancel-event" 12 => CancelEvent { event },
+    14 "register-user" 13 => RegisterUser { user, doc },
+    15 "update-user" 14 => UpdateUser { user, patch },
+    16 "checksum" 15 => Checksum { nonce },
+    18 "extend-hold" 17 => ExtendHold { booking },
+    19 "release-places" 18 => ReleasePlaces { booking, places },
+    20 "block-seats" 19 => BlockSeats { event, seats, reason },
+    21 "unblock-seats" 20 => UnblockSeats { event, seats },
+    23 "settle-refund" 22 => SettleRefund { booking, refund, reference },
+    24 "transfer-ticket" 23 => TransferTicket { booking, place, version, to },
+    25 "redeem-ticket" 24 => RedeemTicket { booking, place, version, door },
+    26 "unredeem-ticket" 25 => UnredeemTicket { booking, place },
+    27 "block-places" 38 => BlockPlaces { event, area, count, reason },
+    28 "set-buyer" 45 => SetBuyer { booking, buyer },
+    236 "set-cluster-record" 46 => SetClusterRecord { epoch, record },
+
+    group 26 => Queue(QueueCommand) {
+        100 "open-queue" 0 => Open { event, rules },
+        101 "set-admission" 1 => SetAdmission { event, admission },
+        102 "join-queue" 2 => Join { event },
+        103 "leave-queue" 3 => Leave { event },
+        104 "fix-public-value" 4 => FixPublicValue { event, value },
+        105 "reveal-secret" 5 => Reveal { event, secret },
+        106 "step-queue" 6 => Step { event },
+        107 "close-queue" 7 => Close { event },
+    }
+
+    group 27 => Life(LifeCommand) {
+        120 "pause-sales" 0 => Pause { event, reason },
+        121 "resume-sales" 1 => Resume { event },
+        122 "end-sales" 2 => End { event },
+        123 "set-sale-end" 3 => SetEnd { event, ends_ms },
+        124 "tend-events" 4 => Tend { max },
+        125 "collect" 5 => Collect { event, max },
+        207 "set-times" 6 => SetTimes { event, doors_before_ms, lasts_ms },
+    }
+
+    group 28 => Door(DoorCommand) {
+        140 "void-ticket" 0 => Void { booking, place, reason },
+        141 "merge-scans" 1 => Merge { event, scans },
+    }
+
+    group 29 => Money(MoneyCommand) {
+        150 "confirm-direct" 0 => ConfirmDirect { booking, sale },
+        151 "commit-authorized" 1 => CommitAuthorized { booking, attempt, intent },
+        152 "mark-chargeback" 2 => MarkChargeback { booking, order },
+        153 "reverse-chargeback" 3 => ReverseChargeback { booking, reference },
+        230 "keep-paper" 7 => KeepPaper { booking, paper },
+    }
+
+    group 30 => Consumer(ConsumerCommand) {
+        160 "register-consumer" 0 => Register { name, after },
+        161 "lease-consumer" 1 => Lease { name, holder, ttl_ms },
+        162 "acknowledge-changes" 2 => Acknowledge { name, holder, lease, revision },
+        163 "yield-consumer" 3 => Yield { name, holder, lease },
+        164 "unregister-consumer" 4 => Unregister { name },
+    }
+
+    group 31 => Waitlist(WaitlistCommand) {
+        145 "set-waitlist" 0 => Set { event, rules },
+        146 "join-waitlist" 1 => Join { event, wish },
+        147 "leave-waitlist" 2 => Leave { event, entry },
+        148 "accept-offer" 3 => Accept { event, entry },
+    }
+
+    group 32 => Terms(TermsCommand) {
+        170 "set-limits" 0 => SetLimits { event, limits },
+        171 "set-fees" 1 => SetFees { event, fees },
+        172 "reprice" 2 => Reprice { event, prices },
+        173 "put-channel" 3 => PutChannel { event, channel },
+        174 "keep-seats" 4 => KeepSeats { event, channel, seats },
+        175 "free-seats" 5 => FreeSeats { event, seats },
+        176 "release-channel" 6 => ReleaseChannel { event, channel },
+        177 "add-codes" 7 => AddCodes { event, channel, uses_max, codes },
+        178 "revoke-codes" 8 => RevokeCodes { event, codes },
+        179 "add-promotion" 9 => AddPromotion { event, promotion },
+        180 "close-promotion" 10 => ClosePromotion { event, code },
+        181 "apply-promotion" 11 => ApplyPromotion { booking, code },
+        156 "set-refund-policy" 13 => SetRefundPolicy { event, policy },
+        205 "set-ticket-types" 15 => SetTicketTypes { event, types },
+        206 "set-taxes" 16 => SetTaxes { event, taxes },
+        208 "set-capacities" 17 => SetCapacities { event, capacities },
+    }
+
+    group 33 => UserList(UserListCommand) {
+        184 "forget-user-list" 1 => Forget { user },
+    }
+
+    group 34 => Account(AccountCommand) {
+        185 "start-session" 0 => StartSession { user, session as Raw, secret, ttl_ms, passwords },
+        186 "rotate-session" 1 => RotateSession { user, session as Raw, from, to, ttl_ms, keyed },
+        187 "end-sessions" 2 => EndSessions { user, session as Raw },
+        188 "set-password" 3 => SetPassword { user, password_hash, proof },
+        189 "issue-link" 4 => IssueLink { user, purpose, secret, ttl_ms },
+        190 "verify-email" 5 => VerifyEmail { user, secret },
+        191 "delete-user" 6 => DeleteUser { user },
+        192 "set-api-key" 7 => SetApiKey { user, key as Raw, grant },
+        157 "set-texts" 8 => SetTexts { user, wanted },
+    }
+
+    group 35 => Organisation(OrganisationCommand) {
+        193 "create-organisation" 0 => Create { organisation, owner, name },
+        194 "rename-organisation" 1 => Rename { organisation, name },
+        195 "invite-member" 2 => Invite { organisation, invitation as Raw, invite },
+        196 "withdraw-invitation" 3 => Withdraw { organisation, invitation as Raw },
+        197 "accept-invitation" 4 => Accept { organisation, invitation as Raw, secret, user },
+        198 "set-member-role" 5 => SetRole { organisation, user, role },
+        199 "remove-member" 6 => Remove { organisation, user },
+        200 "set-organisation-key" 7 => SetApiKey { organisation, key as Raw, grant },
+        203 "report-webhook" 10 => ReportWebhook { organisation, webhook as Raw, report },
+        232 "set-legal-details" 11 => SetLegal { organisation, legal },
+        231 "number-paper" 12 => NumberPaper { organisation, booking, paper, year },
+        233 "open-till" 13 => OpenTill { organisation, clerk, currency },
+        234 "open-shift" 14 => OpenShift { organisation, opening },
+        235 "close-shift" 15 => CloseShift { organisation, shift, after, counted },
+        237 "set-language" 16 => SetLanguage { organisation, language },
+    }
+
+    group 47 => Risk(RiskCommand) {
+        260 "set-risk-limits" 0 => SetLimits { event, limits },
+        261 "note-risk" 1 => Note { booking, reasons, look },
+        262 "judge-order" 2 => Judge { booking, fine },
+    }
+
+    // The core's `codec/legacy` has the layouts of these. Each line reserves its tags: those of the command or its
+    // group, and those within the group.
+    legacy {
+        9 "put-venue" (8 | 36 | 41, _) => Self::PutVenue { .. },
+        10 "create-event" (9 | 37 | 42, _) => Self::CreateEvent { .. },
+        11 "update-event" (10 | 39 | 43, _) => Self::UpdateEvent { .. },
+        17 "hold-cart" (16 | 44, _) => Self::HoldCart { .. },
+        22 "refund-places" (21 | 40, _) => Self::RefundPlaces { .. },
+        154 "exchange-places" (29, 4 | 8) => Self::Money(MoneyCommand::Exchange { .. }),
+        155 "return-places" (29, 5 | 6) => Self::Money(MoneyCommand::ReturnPlaces { .. }),
+        182 "hold-with-code" (32, 12) => Self::Terms(TermsCommand::Hold { .. }),
+        183 "apply-user-list" (33, 0) => Self::UserList(UserListCommand::Apply { .. }),
+        201 "note-membership" (35, 8) => Self::Organisation(OrganisationCommand::Note { .. }),
+        202 "set-webhook" (35, 9) => Self::Organisation(OrganisationCommand::SetWebhook { .. }),
+        204 "hold-at-desk" (32, 14) => Self::Terms(TermsCommand::HoldAtDesk { .. }),
+    }
+}
+
+/// Stores a random 128-bit number as 16 bytes, like an id. bincode would write a variable-length integer.
+#[derive(Debug)]
+pub struct Raw<T>(pub T);
+
+impl Encode for Raw<&u128> {
+    fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
+        self.0.to_be_bytes().encode(encoder)
+    }
+}
+
+impl<Context> Decode<Context> for Raw<u128> {
+    fn decode<D: Decoder<Context = Context>>(decoder: &mut D) -> Result<Self, DecodeError> {
+        Decode::decode(decoder).map(u128::from_be_bytes).map(Self)
+    }
+}
+
+impl Encode for Raw<&Option<u128>> {
+    fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
+        self.0.as_ref().map(Raw).encode(encoder)
+    }
+}
+
+impl<Context> Decode<Context> for Raw<Option<u128>> {
+    fn decode<D: Decoder<Context = Context>>(decoder: &mut D) -> Result<Self, DecodeError> {
+        Ok(Self(Option::<Raw<u128>>::decode(decoder)?.map(|Raw(number)| number)))
+    }
 }
 
 #[cfg(test)]

@@ -20,7 +20,6 @@
 #![deny(clippy::float_arithmetic, clippy::indexing_slicing, clippy::wildcard_enum_match_arm)]
 
 mod cluster;
-#[expect(clippy::wildcard_enum_match_arm, reason = "old forms are chosen by pattern")]
 pub mod codec;
 pub mod directory;
 mod dirty;

@@ -1,63 +1,28 @@
-//! The bytes of commands, changes and state records: the only place that knows the format.
+//! The bytes of commands, changes and state records. `docs/FORMATS.md` describes them for operators.
 //!
-//! A version byte stands before every value. The types here are separate from those in memory, so that renaming a
-//! field needs no migration. A changed format is a new version in a new file; the old file stays for reading. Golden
-//! files pin the bytes.
+//! Owns: the framing of batches (`batch`), feed rows (`feed`) and state records (`records`, [`record_key`]), and the
+//! layouts that differ from their types (`legacy`). All other types derive their bytes, and commands take theirs from
+//! the table in `rowlock_types`.
+//! Must not: change a byte that a release has written. Golden files pin them.
+//!
+//! Invariants:
+//! - A version byte stands before every value.
+//! - Damaged bytes are an [`Error`], never a panic.
 
-mod accounts;
-mod buyers;
-mod cart;
-mod chain;
-mod change;
-mod cluster;
-mod command;
-mod consumers;
-mod door;
-mod extended;
-mod home;
-mod life;
-mod money;
-mod organisations;
-mod queue;
+mod batch;
+mod feed;
+mod legacy;
 pub mod record_key;
 mod records;
-mod requests;
-mod risk;
-mod row;
-mod shifts;
-mod terms;
-mod text;
-mod ticket_types;
-mod user_lists;
-mod waitlist;
-mod webhooks;
 
 use bincode::config::{Configuration, Limit, LittleEndian, Varint};
+use bincode::error::DecodeError;
 use bincode::{Decode, Encode};
 
-pub use self::accounts::AccountRecord;
-pub use self::buyers::BlockOfBuyers;
-pub use self::chain::ChainRecord;
-pub use self::change::{decode_changes, encode_changes};
-pub use self::cluster::ClusterRow;
-pub use self::command::{decode_batch, encode_batch};
-pub use self::consumers::ConsumersRecord;
-pub use self::door::BlockOfNotes;
-pub use self::life::{LifeRecord, RetentionRecord};
-pub use self::money::BlockOfMoney;
-pub use self::organisations::{MembershipsRecord, OrganisationRecord, PaperNumberRecord};
-pub use self::queue::{BlockOfEntries, BlockOfLeft, BlockOfPasses, QueueRecord};
-pub use self::records::{
-    BlockOfBookings, BlockOfExtras, BlockOfRefusals, BlockOfSeats, BlockedRecord, EventRecord,
-    MapPartRecord, ShardRecord, UserRecord, VenueRecord,
-};
-pub use self::requests::RequestsRecord;
-pub use self::risk::{BlockOfRisk, RiskLimitsRecord};
-pub use self::row::{decode_row, encode_row};
-pub use self::shifts::{ShiftRecord, TillRecord};
-pub use self::terms::{BlockOfTerms, TermsRecord};
-pub use self::user_lists::{UserListRecord, UserRowRecord};
-pub use self::waitlist::{BlockOfWaiters, WaitlistRecord};
+pub use self::batch::{decode_batch, encode_batch};
+pub use self::feed::{decode_changes, decode_row, encode_changes, encode_row};
+pub use self::legacy::records::*;
+pub use self::records::*;
 
 /// First byte of every value.
 pub const FORMAT_VERSION: u8 = 1;
@@ -75,7 +40,7 @@ pub enum Error {
     #[error("format version {0} is not known")]
     Version(u8),
     #[error("decode a value")]
-    Decode(#[source] bincode::error::DecodeError),
+    Decode(#[source] DecodeError),
     #[error("bytes are left over")]
     TrailingBytes,
     #[error("a number in the value has no meaning")]
@@ -107,7 +72,10 @@ fn body(bytes: &[u8]) -> Result<&[u8], Error> {
 }
 
 fn decode_front<T: Decode<()>>(bytes: &mut &[u8]) -> Result<T, Error> {
-    let (value, used) = bincode::decode_from_slice(bytes, CONFIG).map_err(Error::Decode)?;
+    let (value, used) = bincode::decode_from_slice(bytes, CONFIG).map_err(|error| {
+        // Only our own impls return `Other`: for a number that is no state or error code.
+        if matches!(error, DecodeError::Other(_)) { Error::Meaning } else { Error::Decode(error) }
+    })?;
     *bytes = bytes.get(used..).ok_or(Error::Meaning)?;
     Ok(value)
 }

@@ -3,15 +3,40 @@
 //! The first version had changes only, so their commands are appended:
 //!
 //! ```text
-//! length:u32  changes (change.rs)  version:u8 count (command number, request key)*
+//! row     = length:u32  changes  version:u8 count (command code, request key)*
+//! changes = version:u8 count (revision, index, time_ms, principal, kind)*
 //! ```
 
 use rowlock_proto::ids::RequestKey;
 use rowlock_types::{Change, CommandCode};
 
-use super::{
-    Error, FORMAT_VERSION, body, decode_changes, decode_front, encode_changes, encode_onto,
-};
+use super::{Error, FORMAT_VERSION, body, decode_front, encode_onto};
+
+/// Bytes of an average change.
+const CHANGE_BYTES: usize = 128;
+
+/// Encodes changes without their commands.
+pub fn encode_changes<'a>(changes: impl ExactSizeIterator<Item = &'a Change>) -> Vec<u8> {
+    let mut out = Vec::with_capacity(16 + changes.len() * CHANGE_BYTES);
+    out.push(FORMAT_VERSION);
+    encode_onto(&mut out, changes.len() as u64);
+    for Change { revision, index, time_ms, principal, command: _, key: _, kind } in changes {
+        encode_onto(&mut out, (revision, index, time_ms, principal, kind));
+    }
+    out
+}
+
+pub fn decode_changes(bytes: &[u8]) -> Result<Vec<Change>, Error> {
+    let mut rest = body(bytes)?;
+    let count: u64 = decode_front(&mut rest)?;
+    let mut changes = Vec::new();
+    while !rest.is_empty() {
+        let (revision, index, time_ms, principal, kind) = decode_front(&mut rest)?;
+        let (command, key) = (CommandCode::default(), RequestKey(0));
+        changes.push(Change { revision, index, time_ms, principal, command, key, kind });
+    }
+    if changes.len() as u64 == count { Ok(changes) } else { Err(Error::TrailingBytes) }
+}
 
 pub fn encode_row<'a>(
     changes: impl ExactSizeIterator<Item = &'a Change> + Clone,
@@ -24,7 +49,7 @@ pub fn encode_row<'a>(
     out.push(FORMAT_VERSION);
     encode_onto(out, changes.len() as u64);
     for change in changes {
-        encode_onto(out, (change.command.0, change.key.to_bytes()));
+        encode_onto(out, (change.command.0, change.key));
     }
 }
 
@@ -39,9 +64,7 @@ pub fn decode_row(bytes: &[u8]) -> Result<Vec<Change>, Error> {
         return Err(Error::Meaning);
     }
     for change in &mut changes {
-        let (number, key): (u16, [u8; 16]) = decode_front(&mut rest)?;
-        change.command = CommandCode(number);
-        change.key = RequestKey::from_bytes(key);
+        (change.command.0, change.key) = decode_front(&mut rest)?;
     }
     if rest.is_empty() { Ok(changes) } else { Err(Error::TrailingBytes) }
 }
@@ -50,9 +73,9 @@ pub fn decode_row(bytes: &[u8]) -> Result<Vec<Change>, Error> {
 #[expect(clippy::indexing_slicing, reason = "a panic fails the test")]
 mod tests {
     use rowlock_proto::ids::{UserId, VenueId};
+    use rowlock_types::ChangeKind;
 
     use super::*;
-    use rowlock_types::ChangeKind;
 
     fn changes() -> Vec<Change> {
         let change = |revision: u64, number| Change {
@@ -74,7 +97,7 @@ mod tests {
         0000011170fb2c0100000000000000000000000000011171";
 
     #[test]
-    fn a_row_is_what_it_was_when_it_was_released() {
+    fn row_of_version_2_keeps_its_bytes() {
         let mut row = Vec::new();
         encode_row(changes().iter(), &mut row);
         let hex: String = row.iter().map(|byte| format!("{byte:02x}")).collect();
