@@ -1,6 +1,6 @@
 //! The values that a caller gets for the golden wire bytes of every kind of change.
 
-#[path = "../../../../raft-store/core/tests/it/goldens_file.rs"]
+#[path = "../../../../raft-store/core/tests/it/goldens/file.rs"]
 mod goldens_file;
 
 use std::path::Path;

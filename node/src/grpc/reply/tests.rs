@@ -7,12 +7,12 @@ use self::goldens_file::{LINES, hex, unhex};
 use super::*;
 
 // The same samples pin the stored bytes of changes.
-#[path = "../../../../raft-store/core/tests/it/goldens_changes.rs"]
-mod goldens_changes;
-#[path = "../../../../raft-store/core/tests/it/goldens_file.rs"]
+#[path = "../../../../raft-store/core/tests/it/goldens/every_change.rs"]
+mod every_change;
+#[path = "../../../../raft-store/core/tests/it/goldens/file.rs"]
 pub(crate) mod goldens_file;
-#[path = "../../../../raft-store/core/tests/it/goldens_samples.rs"]
-mod goldens_samples;
+#[path = "../../../../raft-store/core/tests/it/goldens/samples.rs"]
+mod samples;
 
 fn bytes_of(kind: ChangeKind) -> String {
     let change = Change {
@@ -53,7 +53,7 @@ fn the_bytes_of_a_change_on_the_wire_are_what_they_were() {
 #[test]
 fn every_change_encodes_to_its_golden_wire_bytes() {
     let entry = |(name, change)| (name, hex(&change_bytes(&change)));
-    let entries: Vec<_> = goldens_changes::changes().into_iter().map(entry).collect();
+    let entries: Vec<_> = every_change::changes().into_iter().map(entry).collect();
     goldens_file::check(Path::new("tests/goldens/wire-changes.txt"), &LINES, &entries);
     // Readers of the feed decode a change and hash it encoded again.
     for (name, bytes) in entries {

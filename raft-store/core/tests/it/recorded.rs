@@ -10,7 +10,7 @@ use rowlock_core::codec;
 use rowlock_core::{Config, State};
 
 use super::fixture::BOUND_MS;
-use super::goldens_file::{self, Entry, Layout, hex, unhex};
+use super::goldens::file::{self, Entry, Layout, hex, unhex};
 use super::script::world_after;
 
 const FILE: &str = "tests/goldens/v1-logs.txt";
@@ -66,11 +66,11 @@ fn replay(script: &str, log: &str) -> String {
 #[test]
 fn recorded_logs_replay_to_their_recorded_digests() {
     let path = Path::new(FILE);
-    let mut recorded: BTreeMap<_, _> = goldens_file::read(path, &LOGS).into_iter().collect();
+    let mut recorded: BTreeMap<_, _> = file::read(path, &LOGS).into_iter().collect();
     let replayed = |&script: &&str| {
         let log = recorded.remove(script).unwrap_or_else(|| record(script));
         (script.to_owned(), replay(script, &log))
     };
     let logs: Vec<Entry> = SCRIPTS.iter().map(replayed).collect();
-    goldens_file::check(path, &LOGS, &logs);
+    file::check(path, &LOGS, &logs);
 }

@@ -1,0 +1,509 @@
+//! A sample of every command, in every form that the log has for it.
+
+use rowlock_proto::OrganisationId;
+use rowlock_types::Tender;
+use rowlock_types::accounts::{ApiKey, Proof, Purpose};
+use rowlock_types::doors::{DoorCommand, Scan};
+use rowlock_types::money::{ChargebackOrder, DirectSale, ExchangeOrder, Paper, ReturnOrder};
+use rowlock_types::organisations::{Invite, Legal, Membership};
+use rowlock_types::risk::{Reason, RiskCommand, RiskLimits};
+use rowlock_types::shifts::{Opening, Till};
+use rowlock_types::terms::{
+    Capacity, Channel, Day, Discount, Fee, Promotion, Tax, TicketType, TypePrice,
+};
+use rowlock_types::webhooks::{Delivery, Endpoint, Progress, Report};
+use rowlock_types::{
+    AccountCommand, Buyer, Cart, Command, CommandKind, ConsumerCommand, EventPatch, EventPlace,
+    EventSpec, LifeCommand, Listing, MoneyCommand, OrganisationCommand, QueueCommand, RefundOrder,
+    TermsCommand, Together, User, UserListCommand, UserPatch, Venue, WaitlistCommand, Wanted,
+};
+
+use super::samples::{
+    Fill, Named, admission, booking_states, fee_kinds, limits, named, queue_rules, refund_policies,
+    roles, tenders, variants, waitlist_rules, wishes,
+};
+
+/// Names begin with the command's code and name. That pins both: the feed stores one, and audit chains hash the other.
+pub(crate) fn commands() -> Named<Command> {
+    Fill::all(|f| {
+        let command = |(form, by, kind): (String, _, CommandKind)| {
+            let name = format!("{} {} {form}", kind.code().0, kind.code().name());
+            (name.trim().to_owned(), Command { principal: f.at(60), by, key: f.at(61), kind })
+        };
+        let by_user =
+            ("by-user".to_owned(), f.at(62), CommandKind::ReleaseHold { booking: f.at(1) });
+        let kinds = kinds(f).into_iter().map(|(form, kind)| (form, None, kind));
+        kinds.chain([by_user]).map(command).collect()
+    })
+}
+
+fn kinds(f: Fill) -> Named<CommandKind> {
+    let user = User {
+        email: f.at(10),
+        password_hash: f.at(11),
+        first_name: f.at(12),
+        last_name: f.at(13),
+        phone: f.at(14),
+        created_ms: f.at(15),
+    };
+    let patch = UserPatch {
+        first_name: f.at(10),
+        last_name: f.at(11),
+        phone: f.at(12),
+        password_hash: f.at(13),
+    };
+    let buyer = Buyer { name: f.at(10), email: f.at(11), phone: f.at(12), address: f.at(13) };
+    let refund = |seats| RefundOrder { places: f.at(10), seats, reason: f.at(11), block: f.at(12) };
+    variants! { CommandKind:
+        PutSeatMapPart { map: f.at(1), part: f.at(2), parts: f.at(3), data: f.at(4) },
+        PutVenue { venue: f.at(1), doc } for doc in venues(f),
+        CreateEvent { event: f.at(1), spec } for spec in event_specs(f),
+        UpdateEvent { event: f.at(1), patch } for patch in event_patches(f),
+        PublishEvent { event: f.at(1) },
+        CancelEvent { event: f.at(1) },
+        HoldSeats { event: f.at(1), seats: f.at(2) },
+        ReleaseHold { booking: f.at(1) },
+        BeginPayment { booking: f.at(1), amount: f.at(2) },
+        AttachIntent { booking: f.at(1), attempt: f.at(2), intent: f.at(3) },
+        ConfirmPayment { booking: f.at(1), attempt: f.at(2), intent: f.at(3) },
+        FailPayment { booking: f.at(1), attempt: f.at(2), reason: f.at(3) },
+        RegisterUser { user: f.at(1), doc: Box::new(user) },
+        UpdateUser { user: f.at(1), patch: Box::new(patch) },
+        ExpireDue { max: f.at(1) },
+        Checksum { nonce: f.at(1) },
+        HoldCart { event: f.at(1), cart: Box::new(cart) } for cart in carts(f),
+        ExtendHold { booking: f.at(1) },
+        ReleasePlaces { booking: f.at(1), places: f.at(2) },
+        BlockSeats { event: f.at(1), seats: f.at(2), reason: f.at(3) },
+        UnblockSeats { event: f.at(1), seats: f.at(2) },
+        BlockPlaces { event: f.at(1), area: f.at(2), count: f.at(3), reason: f.at(4) },
+        RefundPlaces { booking: f.at(1), refund: Box::new(refund(seats)) } for seats in seats(f),
+        SettleRefund { booking: f.at(1), refund: f.at(2), reference: f.at(3) },
+        TransferTicket { booking: f.at(1), place: f.at(2), version: f.at(3), to: f.at(4) },
+        RedeemTicket { booking: f.at(1), place: f.at(2), version: f.at(3), door: f.at(4) },
+        UnredeemTicket { booking: f.at(1), place: f.at(2) },
+        SetBuyer { booking: f.at(1), buyer: f.some(Box::new(buyer)) },
+        SetClusterRecord { epoch: f.at(1), record: f.at(2) },
+        Queue(command) for command in queue(f),
+        Life(command) for command in lifecycle(f),
+        Door(command) for command in door(f),
+        Money(command) for command in money(f),
+        Consumer(command) for command in consumer(f),
+        Waitlist(command) for command in waitlist(f),
+        Terms(command) for command in terms(f),
+        UserList(command) for command in user_list(f),
+        Account(command) for command in account(f),
+        Organisation(command) for command in organisation(f),
+        Risk(command) for command in risk(f),
+    }
+}
+
+/// A venue or an event has another form in the log with an organisation, and a third one with a time zone.
+fn with_owner_and_zone<T>(
+    f: Fill,
+    sample: impl Fn(Option<OrganisationId>, String) -> T,
+) -> Named<Box<T>> {
+    let sample = |organisation, time_zone| Box::new(sample(organisation, time_zone));
+    named([
+        ("plain", sample(None, String::new())),
+        ("organisation", sample(f.at(8), String::new())),
+        ("time-zone", sample(None, f.at(9))),
+        ("organisation time-zone", sample(f.at(8), f.at(9))),
+    ])
+}
+
+fn venues(f: Fill) -> Named<Box<Venue>> {
+    with_owner_and_zone(f, |organisation, time_zone| Venue {
+        name: f.at(10),
+        city: f.at(11),
+        country: f.at(12),
+        address: f.at(13),
+        position_e6: f.at(14),
+        map: f.at(15),
+        capacity: f.at(16),
+        time_zone,
+        organisation,
+    })
+}
+
+fn event_specs(f: Fill) -> Named<Box<EventSpec>> {
+    with_owner_and_zone(f, |organisation, time_zone| EventSpec {
+        name: f.at(10),
+        description: f.at(11),
+        category: f.at(12),
+        venue: f.at(13),
+        venue_name: f.at(14),
+        city: f.at(15),
+        country: f.at(16),
+        position_e6: f.at(17),
+        time_zone,
+        date_ms: f.at(18),
+        sale_start_ms: f.at(19),
+        currency: f.at(20),
+        prices: f.at(21),
+        image_url: f.at(22),
+        hold_ttl_ms: f.at(23),
+        max_seats_per_user: f.at(24),
+        map: f.at(25),
+        organisation,
+    })
+}
+
+fn event_patches(f: Fill) -> Named<Box<EventPatch>> {
+    let place = |time_zone| {
+        Some(EventPlace {
+            venue_name: f.at(20),
+            city: f.at(21),
+            country: f.at(22),
+            position_e6: f.at(23),
+            time_zone,
+        })
+    };
+    let patch = |place| {
+        Box::new(EventPatch {
+            name: f.at(10),
+            description: f.at(11),
+            category: f.at(12),
+            date_ms: f.at(13),
+            sale_start_ms: f.at(14),
+            prices: f.at(15),
+            image_url: f.at(16),
+            hold_ttl_ms: f.at(17),
+            max_seats_per_user: f.at(18),
+            place,
+        })
+    };
+    named([
+        ("plain", patch(None)),
+        ("place", patch(place(String::new()))),
+        ("place time-zone", patch(place(f.at(24)))),
+    ])
+}
+
+/// A cart has another form in the log with ticket types.
+fn carts(f: Fill) -> Named<Cart> {
+    let cart = |together, types| {
+        let best = Wanted {
+            quantity: f.at(30),
+            categories: f.at(31),
+            sections: f.at(32),
+            price_max: f.at(33),
+            together,
+            accessible: f.at(34),
+        };
+        Cart { seats: f.at(35), best: f.some(best), areas: f.at(36), types }
+    };
+    let togethers = variants! { Together:
+        "preferred" => Preferred, "same-row" => SameRow, "adjacent" => Adjacent,
+    };
+    let best = Wanted { quantity: f.at(30), ..Wanted::default() };
+    let mut carts = named([
+        ("typed", cart(Together::SameRow, f.at(37))),
+        ("any-price", Cart { best: Some(best), ..Cart::default() }),
+    ]);
+    carts.extend(togethers.into_iter().map(|(name, together)| (name, cart(together, Vec::new()))));
+    carts
+}
+
+/// A refund or a return has another form in the log if it names seats.
+fn seats(f: Fill) -> Named<Vec<u32>> {
+    named([("places", Vec::new()), ("seats", f.at(9))])
+}
+
+fn queue(f: Fill) -> Named<QueueCommand> {
+    variants! { QueueCommand:
+        Open { event: f.at(1), rules: queue_rules(f) },
+        SetAdmission { event: f.at(1), admission: admission(f) },
+        Join { event: f.at(1) },
+        Leave { event: f.at(1) },
+        FixPublicValue { event: f.at(1), value: f.at(2) },
+        Reveal { event: f.at(1), secret: f.at(2) },
+        Step { event: f.at(1) },
+        Close { event: f.at(1) },
+    }
+}
+
+fn lifecycle(f: Fill) -> Named<LifeCommand> {
+    variants! { LifeCommand:
+        Pause { event: f.at(1), reason: f.at(2) },
+        Resume { event: f.at(1) },
+        End { event: f.at(1) },
+        SetEnd { event: f.at(1), ends_ms: f.at(2) },
+        SetTimes { event: f.at(1), doors_before_ms: f.at(2), lasts_ms: f.at(3) },
+        Tend { max: f.at(1) },
+        Collect { event: f.at(1), max: f.at(2) },
+    }
+}
+
+fn door(f: Fill) -> Named<DoorCommand> {
+    let scan = |n| Scan {
+        key: f.at(n),
+        booking: f.at(n + 1),
+        place: f.at(n + 2),
+        version: f.at(n + 3),
+        door: f.at(n + 4),
+        seen_ms: f.at(n + 5),
+    };
+    variants! { DoorCommand:
+        Void { booking: f.at(1), place: f.at(2), reason: f.at(3) },
+        Merge { event: f.at(1), scans: f.list([scan(10), scan(20)]) },
+    }
+}
+
+fn money(f: Fill) -> Named<MoneyCommand> {
+    let sale = |tender| {
+        Box::new(DirectSale { tender, amount: f.at(10), reference: f.at(11), reason: f.at(12) })
+    };
+    let exchange = |take| ExchangeOrder {
+        give: f.at(2),
+        give_seats: f.at(3),
+        take,
+        paid: f.some(sale(Tender::Card)),
+    };
+    let back = |seats| ReturnOrder { places: f.at(10), seats, reason: f.at(11) };
+    let chargeback =
+        ChargebackOrder { reference: f.at(10), amount: f.at(11), reason: f.at(12), void: f.at(13) };
+    variants! { MoneyCommand:
+        ConfirmDirect { booking: f.at(1), sale: sale(tender) } for tender in tenders(),
+        CommitAuthorized { booking: f.at(1), attempt: f.at(2), intent: f.at(3) },
+        Exchange { booking: f.at(1), order: Box::new(exchange(cart)) } for cart in carts(f),
+        ReturnPlaces { booking: f.at(1), order: Box::new(back(seats)) } for seats in seats(f),
+        MarkChargeback { booking: f.at(1), order: Box::new(chargeback) },
+        ReverseChargeback { booking: f.at(1), reference: f.at(2) },
+        KeepPaper { booking: f.at(1), paper: Box::new(Paper { place: f.at(2), content: f.at(3) }) },
+    }
+}
+
+fn consumer(f: Fill) -> Named<ConsumerCommand> {
+    variants! { ConsumerCommand:
+        Register { name: f.at(1), after: f.at(2) },
+        Lease { name: f.at(1), holder: f.at(2), ttl_ms: f.at(3) },
+        Acknowledge { name: f.at(1), holder: f.at(2), lease: f.at(3), revision: f.at(4) },
+        Yield { name: f.at(1), holder: f.at(2), lease: f.at(3) },
+        Unregister { name: f.at(1) },
+    }
+}
+
+fn waitlist(f: Fill) -> Named<WaitlistCommand> {
+    variants! { WaitlistCommand:
+        Set { event: f.at(1), rules: waitlist_rules(f) },
+        Join { event: f.at(1), wish } for wish in wishes(f),
+        Leave { event: f.at(1), entry: f.at(2) },
+        Accept { event: f.at(1), entry: f.at(2) },
+    }
+}
+
+fn terms(f: Fill) -> Named<TermsCommand> {
+    let fee = |kind| Fee { name: f.at(10), kind, categories: f.at(11) };
+    let tax = Tax {
+        name: f.at::<String>(10).into(),
+        rate: f.at(11),
+        included: f.at(12),
+        categories: f.at(13),
+        fees: f.at(14),
+    };
+    let prices = variants! { TypePrice: "fixed" => Fixed(f.at(20)), "share" => Share(f.at(21)), };
+    let ticket_type = |price| TicketType {
+        name: f.at(10),
+        condition: f.at(11),
+        price,
+        per_booking_max: f.at(12),
+        companion: f.at(13),
+    };
+    let capacity =
+        |n, day| Capacity { name: f.at(n), places: f.at(n + 1), types: f.at(n + 2), day };
+    let day = Day { from_ms: f.at(30), until_ms: f.at(31) };
+    let capacities = f.list([capacity(10, Some(day)), capacity(20, None)]);
+    let channel = Channel {
+        name: f.at(10),
+        opens_ms: f.at(11),
+        closes_ms: f.at(12),
+        places_max: f.at(13),
+        quotas: f.at(14),
+        released: f.at(15),
+    };
+    variants! { TermsCommand:
+        SetLimits { event: f.at(1), limits: limits(f) },
+        SetFees { event: f.at(1), fees: f.list([fee(kind)]) } for kind in fee_kinds(f),
+        SetTaxes { event: f.at(1), taxes: f.list([tax]) },
+        SetTicketTypes { event: f.at(1), types: f.list([ticket_type(price)]) } for price in prices,
+        SetCapacities { event: f.at(1), capacities },
+        SetRefundPolicy { event: f.at(1), policy } for policy in refund_policies(f),
+        Reprice { event: f.at(1), prices: f.at(2) },
+        PutChannel { event: f.at(1), channel: Box::new(channel) },
+        KeepSeats { event: f.at(1), channel: f.at(2), seats: f.at(3) },
+        FreeSeats { event: f.at(1), seats: f.at(2) },
+        ReleaseChannel { event: f.at(1), channel: f.at(2) },
+        AddCodes { event: f.at(1), channel: f.at(2), uses_max: f.at(3), codes: f.at(4) },
+        RevokeCodes { event: f.at(1), codes: f.at(2) },
+        AddPromotion { event: f.at(1), promotion } for promotion in promotions(f),
+        ClosePromotion { event: f.at(1), code: f.at(2) },
+        ApplyPromotion { booking: f.at(1), code: f.at(2) },
+        // An empty code is invalid here: with ticket types, the log would read it as `HoldCart`.
+        Hold {
+            event: f.at(1), cart: Box::new(cart), code: Fill::Distinct.at(2)
+        } for cart in carts(f),
+        HoldAtDesk {
+            event: f.at(1), seller: f.at(2), cart: Box::new(cart), code: f.at(3)
+        } for cart in carts(f),
+    }
+}
+
+fn promotions(f: Fill) -> Named<Box<Promotion>> {
+    let discounts = variants! { Discount:
+        "share" => Share(f.at(20)),
+        "rounded-share" => RoundedShare(f.at(21)),
+        "per-place" => PerPlace(f.at(22)),
+        "per-booking" => PerBooking(f.at(23)),
+    };
+    let promotion = |discount| Promotion {
+        code: f.at(10),
+        discount,
+        categories: f.at(11),
+        uses_max: f.at(12),
+        uses_per_user_max: f.at(13),
+        places_min: f.at(14),
+        from_ms: f.at(15),
+        until_ms: f.at(16),
+        closed: f.at(17),
+    };
+    discounts.into_iter().map(|(name, discount)| (name, Box::new(promotion(discount)))).collect()
+}
+
+fn user_list(f: Fill) -> Named<UserListCommand> {
+    let listing = |state| Listing {
+        user: f.at(10),
+        booking: f.at(11),
+        event: f.at(12),
+        revision: f.at(13),
+        created_ms: f.at(14),
+        state,
+        buyer: f.at(15),
+        places: f.at(16),
+        total: f.at(17),
+        currency: f.at(18),
+        tickets: f.at(19),
+    };
+    variants! { UserListCommand:
+        Apply { source: f.at(1), listings: f.list([listing(state)]) } for state in booking_states(),
+        Forget { user: f.at(1) },
+    }
+}
+
+fn api_key(f: Fill) -> Option<Box<ApiKey>> {
+    f.some(Box::new(ApiKey {
+        secret: f.at(10),
+        name: f.at(11),
+        role: f.at(12),
+        scopes: f.at(13),
+        until_ms: f.at(14),
+    }))
+}
+
+fn account(f: Fill) -> Named<AccountCommand> {
+    let proofs = variants! { Proof: "passwords" => Passwords(f.at(10)), "link" => Link(f.at(11)), };
+    let purposes = variants! { Purpose: "verify" => Verify, "reset" => Reset, };
+    variants! { AccountCommand:
+        StartSession {
+            user: f.at(1), session: f.at(2), secret: f.at(3), ttl_ms: f.at(4), passwords: f.at(5)
+        },
+        RotateSession {
+            user: f.at(1), session: f.at(2), from: f.at(3), to: f.at(4), ttl_ms: f.at(5),
+            keyed: f.at(6)
+        },
+        EndSessions { user: f.at(1), session: f.at(2) },
+        SetPassword { user: f.at(1), password_hash: f.at(2), proof } for proof in proofs,
+        IssueLink {
+            user: f.at(1), purpose, secret: f.at(2), ttl_ms: f.at(3)
+        } for purpose in purposes,
+        VerifyEmail { user: f.at(1), secret: f.at(2) },
+        DeleteUser { user: f.at(1) },
+        SetApiKey { user: f.at(1), key: f.at(2), grant: api_key(f) },
+        SetTexts { user: f.at(1), wanted: f.at(2) },
+    }
+}
+
+fn organisation(f: Fill) -> Named<OrganisationCommand> {
+    let invite = |role| Invite { email: f.at(10), role, secret: f.at(11), ttl_ms: f.at(12) };
+    let endpoint = Endpoint {
+        edition: f.at(10),
+        url: f.at(11),
+        kinds: f.at(12),
+        enabled: f.at(13),
+        secrets: f.at(14),
+    };
+    let legal = Legal {
+        name: f.at(10),
+        address: f.at(11),
+        tax_id: f.at(12),
+        email: f.at(13),
+        terms_url: f.at(14),
+    };
+    let till = Till {
+        sales: f.at(20),
+        cash: f.at(21),
+        card: f.at(22),
+        invoice: f.at(23),
+        cash_refunds: f.at(24),
+        other_refunds: f.at(25),
+    };
+    let opening = Opening { clerk: f.at(10), currency: f.at(11), float: f.at(12), before: till };
+    variants! { OrganisationCommand:
+        Create { organisation: f.at(1), owner: f.at(2), name: f.at(3) },
+        Rename { organisation: f.at(1), name: f.at(2) },
+        Invite {
+            organisation: f.at(1), invitation: f.at(2), invite: Box::new(invite(role))
+        } for role in roles(),
+        Withdraw { organisation: f.at(1), invitation: f.at(2) },
+        Accept { organisation: f.at(1), invitation: f.at(2), secret: f.at(3), user: f.at(4) },
+        SetRole { organisation: f.at(1), user: f.at(2), role } for role in roles(),
+        Remove { organisation: f.at(1), user: f.at(2) },
+        SetApiKey { organisation: f.at(1), key: f.at(2), grant: api_key(f) },
+        SetWebhook {
+            organisation: f.at(1), webhook: f.at(2), endpoint: f.some(Box::new(endpoint))
+        },
+        ReportWebhook { organisation: f.at(1), webhook: f.at(2), report } for report in reports(f),
+        Note(Membership {
+            user: f.at(1), organisation: f.at(2), revision: f.at(3), member: f.at(4)
+        }),
+        SetLegal { organisation: f.at(1), legal: Box::new(legal) },
+        SetLanguage { organisation: f.at(1), language: f.at(2) },
+        NumberPaper { organisation: f.at(1), booking: f.at(2), paper: f.at(3), year: f.at(4) },
+        OpenTill { organisation: f.at(1), clerk: f.at(2), currency: f.at(3) },
+        OpenShift { organisation: f.at(1), opening: Box::new(opening) },
+        CloseShift {
+            organisation: f.at(1), shift: f.at(2), after: Box::new(till), counted: f.at(3)
+        },
+    }
+}
+
+fn reports(f: Fill) -> Named<Box<Report>> {
+    let progresses = variants! { Progress:
+        "taken" => Taken,
+        "missed" => Missed { after: f.at(11), until: f.at(12) },
+        "caught-up" => CaughtUp { to: f.at(13) },
+    };
+    let delivery = |n| Delivery {
+        shard: f.at(n),
+        revision: f.at(n + 1),
+        kind: f.at(n + 2),
+        at_ms: f.at(n + 3),
+        status: f.at(n + 4),
+    };
+    let report = |progress| Report {
+        shard: f.at(10),
+        progress,
+        deliveries: f.list([delivery(20), delivery(30)]),
+    };
+    progresses.into_iter().map(|(name, progress)| (name, Box::new(report(progress)))).collect()
+}
+
+fn risk(f: Fill) -> Named<RiskCommand> {
+    let reason = |n| Reason { rule: f.at(n), points: f.at(n + 1) };
+    let limits = RiskLimits { look_from: f.at(10), refuse_from: f.at(11) };
+    variants! { RiskCommand:
+        SetLimits { event: f.at(1), limits },
+        Note { booking: f.at(1), reasons: f.list([reason(10), reason(20)]), look: f.at(2) },
+        Judge { booking: f.at(1), fine: f.at(2) },
+    }
+}
