@@ -114,6 +114,7 @@ const ARROWS: &[(&str, &[&str])] = &[
 /// Third-party crates that only some of ours may depend on.
 const NAMED_BY: &[(&str, &[&str])] = &[
     ("rocksdb", &["rowlock-raft-store"]),
+    ("bincode", &["rowlock-proto", "rowlock-types", "rowlock-core"]),
     ("openraft", &["rowlock-raft-store", "rowlock-node"]),
     // The admin CLI speaks the Cluster service, which the client does not wrap.
     (
