@@ -92,3 +92,18 @@ fn name(commands: &mut [Command], named: Vec<(u64, UserId)>) -> Result<(), Error
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn command_with_unknown_tag_is_refused() {
+        // The second one is in the group of waiting rooms.
+        for tags in [&[200][..], &[26, 200]] {
+            let bytes = [&[FORMAT_VERSION, 0, 1], &[0; 32][..], tags].concat();
+            let Err(Error::Decode(error)) = decode_batch(&bytes) else { panic!("{tags:?}") };
+            assert!(error.to_string().contains("unknown command type"), "{error}");
+        }
+    }
+}

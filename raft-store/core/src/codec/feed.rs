@@ -72,8 +72,8 @@ pub fn decode_row(bytes: &[u8]) -> Result<Vec<Change>, Error> {
 #[cfg(test)]
 #[expect(clippy::indexing_slicing, reason = "a panic fails the test")]
 mod tests {
-    use rowlock_proto::ids::{UserId, VenueId};
-    use rowlock_types::ChangeKind;
+    use rowlock_proto::ids::{EventId, UserId, VenueId};
+    use rowlock_types::{ChangeKind, EventState};
 
     use super::*;
 
@@ -114,5 +114,15 @@ mod tests {
         }
         row.push(0);
         decode_row(&row).expect_err("longer");
+    }
+
+    #[test]
+    fn unknown_event_state_has_no_meaning() {
+        let kind = ChangeKind::EventChanged { event: EventId(1), state: EventState::Ended };
+        let mut bytes = encode_changes([Change { kind, ..changes().remove(0) }].iter());
+        for number in [0, 6] {
+            *bytes.last_mut().unwrap() = number;
+            assert!(matches!(decode_changes(&bytes), Err(Error::Meaning)));
+        }
     }
 }

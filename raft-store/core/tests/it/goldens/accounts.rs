@@ -62,7 +62,7 @@ pub(crate) fn changes() -> Vec<Change> {
     numbered_changes([ChangeKind::UserChanged { user: UserId(3) }])
 }
 
-/// A state with a user who has a session and letters, and one who left.
+/// A state with a user who has a session and emailed links, and one who left.
 pub(crate) fn world() -> World {
     let mut world = World::on_sale(EventId(0x600d), 6, |_| ());
     for number in [3, 4] {
@@ -78,7 +78,7 @@ pub(crate) fn world() -> World {
         world.done(CommandKind::RegisterUser { user, doc: Box::new(doc) });
         let last = if number == 3 { 8 } else { 10 };
         let mut commands = all(user);
-        // The key comes after the letter: setting a password with a letter revokes the earlier keys.
+        // The key comes after the link: setting a password with a link revokes the earlier keys.
         commands[..6].rotate_left(1);
         for command in &commands[..last] {
             let answer = world.answer(user, 0, CommandKind::Account(command.clone()));

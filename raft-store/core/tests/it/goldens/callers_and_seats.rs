@@ -1,5 +1,4 @@
-//! Batches in which a command names its caller, or sold places by their seats: each has a format of its own, behind or
-//! beside the first.
+//! Batches in which a command names its caller, or names sold places by their seats. Both have a newer layout.
 
 use rowlock_core::codec;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
@@ -27,7 +26,7 @@ fn batch() -> Batch {
 }
 
 #[test]
-fn who_asked_stands_behind_the_commands() {
+fn callers_are_appended_after_the_commands() {
     let batch = batch();
     let bytes = codec::encode_batch(batch.stamp_ms, batch.commands.iter());
     assert_eq!(hex(&bytes), BYTES);
@@ -35,7 +34,7 @@ fn who_asked_stands_behind_the_commands() {
 }
 
 #[test]
-fn a_batch_has_one_form() {
+fn batch_with_invalid_list_of_callers_is_refused() {
     let bytes = unhex(BYTES);
     let behind = bytes.len() - 18;
     for end in 1..bytes.len() {
@@ -67,7 +66,7 @@ const BY_SEAT: &str = concat!(
 );
 
 #[test]
-fn seats_by_name_have_commands_of_their_own() {
+fn refund_of_named_seats_has_its_own_tag() {
     let booking = BookingId(0xb0);
     let (places, seats) = (vec![1], vec![5, 300]);
     let refund = Box::new(RefundOrder { places, seats, reason: "ill".to_owned(), block: true });

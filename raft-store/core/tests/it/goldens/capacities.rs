@@ -64,7 +64,7 @@ fn world() -> World {
 }
 
 #[test]
-fn capacities_are_read_as_they_were_written() {
+fn capacities_match_their_golden_bytes() {
     let kinds = &[0, 1, 4, 5, 6, 9, 11, 14, 15];
     let golden = Golden { file: "v1-capacities.txt", commands, changes, world, kinds };
     check_written(&golden);

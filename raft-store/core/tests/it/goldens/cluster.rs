@@ -30,7 +30,7 @@ fn world() -> World {
 }
 
 #[test]
-fn a_clusters_record_is_read_as_it_was_written() {
+fn cluster_record_matches_its_golden_bytes() {
     let golden = Golden { file: "v1-cluster.txt", commands, changes, world, kinds: &[0, 34] };
     check_written(&golden);
     check_read(&golden);

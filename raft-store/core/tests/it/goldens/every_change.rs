@@ -73,7 +73,7 @@ fn kinds(f: Fill) -> Named<ChangeKind> {
         },
         "ticket-redeemed" => TicketRedeemed { booking: f.at(1), place: f.at(2), door: f.at(3) },
         "ticket-unredeemed" => TicketUnredeemed { booking: f.at(1), place: f.at(2) },
-        "queue" => Queue { event: f.at(9), change } for change in queue(f),
+        "queue" => Queue { event: f.at(9), change } for change in waiting_room(f),
         "door" => Door(change) for change in door(f),
         "money" => Money(change) for change in money(f),
         "consumer" => Consumer(change) for change in consumer(f),
@@ -90,7 +90,7 @@ fn event_states() -> Named<EventState> {
     }
 }
 
-fn queue(f: Fill) -> Named<QueueChange> {
+fn waiting_room(f: Fill) -> Named<QueueChange> {
     let ends = variants! { PassEnd: "over" => Over, "left" => Left, "bought" => Bought, };
     let secrets = named([("revealed", f.at(1)), ("not-revealed", None)]);
     variants! { QueueChange:

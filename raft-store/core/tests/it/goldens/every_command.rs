@@ -84,7 +84,7 @@ fn kinds(f: Fill) -> Named<CommandKind> {
         UnredeemTicket { booking: f.at(1), place: f.at(2) },
         SetBuyer { booking: f.at(1), buyer: f.some(Box::new(buyer)) },
         SetClusterRecord { epoch: f.at(1), record: f.at(2) },
-        Queue(command) for command in queue(f),
+        Queue(command) for command in waiting_room(f),
         Life(command) for command in lifecycle(f),
         Door(command) for command in door(f),
         Money(command) for command in money(f),
@@ -210,7 +210,7 @@ fn seats(f: Fill) -> Named<Vec<u32>> {
     named([("places", Vec::new()), ("seats", f.at(9))])
 }
 
-fn queue(f: Fill) -> Named<QueueCommand> {
+fn waiting_room(f: Fill) -> Named<QueueCommand> {
     variants! { QueueCommand:
         Open { event: f.at(1), rules: queue_rules(f) },
         SetAdmission { event: f.at(1), admission: admission(f) },

@@ -52,7 +52,7 @@ fn world() -> World {
 }
 
 #[test]
-fn languages_are_read_as_they_were_written() {
+fn languages_match_their_golden_bytes() {
     let golden = Golden { file: "v1-languages.txt", commands, changes, world, kinds: &[0, 26] };
     check_written(&golden);
     check_read(&golden);

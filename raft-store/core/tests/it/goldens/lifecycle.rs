@@ -1,4 +1,4 @@
-//! Commands, changes and records introduced with the life of events, one of each kind, for the golden file.
+//! Commands, changes and records introduced with the lifecycle of events, one of each kind, for the golden file.
 
 use rowlock_proto::ids::{EventId, UserId};
 use rowlock_types::{Change, ChangeKind, Command, CommandKind, EventState, LifeCommand};

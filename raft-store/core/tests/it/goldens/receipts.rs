@@ -52,7 +52,7 @@ fn world() -> World {
 }
 
 #[test]
-fn papers_are_read_as_they_were_written() {
+fn receipts_match_their_golden_bytes() {
     let kinds = &[0, 1, 4, 5, 6, 15, 31];
     let golden = Golden { file: "v1-papers.txt", commands, changes, world, kinds };
     check_written(&golden);

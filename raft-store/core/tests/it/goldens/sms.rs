@@ -1,4 +1,4 @@
-//! Commands, changes and records introduced with text messages, one of each kind, for the golden file.
+//! Commands, changes and records introduced with SMS messages, one of each kind, for the golden file.
 
 use rowlock_proto::ids::{EventId, UserId};
 use rowlock_types::AccountCommand;
@@ -16,7 +16,7 @@ pub(crate) fn changes() -> Vec<Change> {
     numbered_changes([ChangeKind::UserChanged { user: UserId(3) }])
 }
 
-/// A state with a user who wants text messages.
+/// A state with a user who wants SMS messages.
 pub(crate) fn world() -> World {
     let mut world = World::on_sale(EventId(0x600d), 4, |_| ());
     let user = UserId(3);

@@ -96,7 +96,7 @@ fn world() -> World {
 }
 
 #[test]
-fn what_has_types_and_taxes_is_read_as_it_was_written() {
+fn ticket_types_and_taxes_match_their_golden_bytes() {
     let kinds = &[0, 1, 4, 5, 6, 9, 10, 11, 13, 15];
     let golden = Golden { file: "v1-types.txt", commands, changes, world, kinds };
     check_written(&golden);

@@ -51,7 +51,7 @@ pub(crate) fn changes() -> Vec<Change> {
     numbered_changes([ChangeKind::Organisation(changed)])
 }
 
-/// A state with an organisation whose endpoint is behind.
+/// A state with an organisation whose endpoint is lagging.
 pub(crate) fn world() -> World {
     let mut world = World::new();
     world.now_ms = 1_000;
