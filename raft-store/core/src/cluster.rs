@@ -10,7 +10,7 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_types::{Answer, Refusal, Reply};
 
 use crate::State;
-use crate::codec::record_key::RecordKey;
+use crate::record_key::RecordKey;
 
 /// The record, and how often it was replaced. Epoch 0: there is none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, bincode::Encode, bincode::Decode)]

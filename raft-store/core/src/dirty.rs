@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::codec::record_key::{EventNo, RecordKey};
+use crate::record_key::{EventNo, RecordKey};
 
 /// Number of blocks of seats that are cached outside the sorted set.
 const BLOCKS: usize = 64;

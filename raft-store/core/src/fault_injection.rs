@@ -4,7 +4,7 @@
 //! compile to nothing. No shipped program has the feature.
 
 use crate::State;
-use crate::seats::deadlines::Deadline;
+use crate::events::deadlines::Deadline;
 
 /// A bug that a test can inject.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

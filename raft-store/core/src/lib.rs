@@ -26,12 +26,11 @@ mod dirty;
 pub mod events;
 pub mod fault_injection;
 pub mod feed;
-mod invariants;
 pub mod payments;
-mod query;
+pub mod record_key;
 pub mod sales;
 pub mod seats;
-mod stored;
+mod state;
 mod table;
 #[cfg(any(test, feature = "testing"))]
 #[expect(clippy::indexing_slicing, clippy::wildcard_enum_match_arm, reason = "a naive model")]
@@ -53,30 +52,31 @@ use rowlock_types::{
 };
 
 pub use self::cluster::ClusterRecord;
-use self::codec::record_key::EventNo;
-pub use self::codec::record_key::RecordKey;
 use self::directory::accounts::Account;
 use self::directory::organisations::Organisation;
 use self::directory::organisations::receipt_numbers::Series;
 use self::directory::organisations::shifts::{Shifts, TillKey};
 use self::directory::user_lists::UserList;
 use self::dirty::Dirty;
+use self::events::deadlines::Deadlines;
 use self::events::event::{Event, SEATS_PER_BLOCK};
-pub use self::events::lifecycle::{Life, RefundLine};
+pub use self::events::expiry::RETIRED_PER_ENTRY_MAX;
+use self::events::expiry::Spent;
+pub use self::events::lifecycle::Life;
 pub use self::events::retention::{ARCHIVE_AFTER_MS, KEPT_MS, Retention};
 use self::events::seat_maps::StoredMap;
+pub use self::events::terms::price::Price;
 use self::fault_injection::{RuleBug, injected};
 use self::feed::consumers::Consumers;
-pub use self::invariants::AUDIT_EVERY;
-pub use self::payments::Takings;
-pub use self::query::seat_state;
-pub use self::sales::terms::Price;
-pub use self::seats::blocked::Blocked;
+pub use self::payments::cancellation::RefundLine;
+use self::record_key::EventNo;
+pub use self::record_key::RecordKey;
+pub use self::sales::blocking::Blocked;
 pub use self::seats::booking::{Booking, Extras, Payment, Place, Places};
 use self::seats::bookings::BOOKINGS_PER_BLOCK;
-use self::seats::deadlines::Deadlines;
-pub use self::seats::expiry::RETIRED_PER_ENTRY_MAX;
-use self::seats::expiry::Spent;
+pub use self::seats::ledger::Takings;
+pub use self::state::invariants::AUDIT_EVERY;
+pub use self::state::query::seat_state;
 
 /// Settings that never change in the life of a shard, and must be the same on all its replicas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -148,7 +148,7 @@ pub struct State {
 /// State and output of the apply in progress: apart from the rest, so that an event can be changed while a change is
 /// noted.
 #[derive(Clone, Debug)]
-struct Outbox {
+pub(crate) struct Outbox {
     clock_ms: u64,
     revision: u64,
     /// Log index of the entry that is being applied.
@@ -229,7 +229,7 @@ impl Outbox {
     }
 }
 
-fn refuse(code: ErrorCode) -> Answer {
+pub(crate) fn refuse(code: ErrorCode) -> Answer {
     Err(Refusal::of(code))
 }
 
@@ -398,7 +398,7 @@ impl State {
 }
 
 /// Returns a hash of a request's content, to tell a repeat from another request with the same key.
-fn fingerprint(tag: u8, numbers: impl Iterator<Item = u64>) -> u64 {
+pub(crate) fn fingerprint(tag: u8, numbers: impl Iterator<Item = u64>) -> u64 {
     numbers.fold(hash64(&[tag]), |hash, number| {
         rowlock_proto::shard::mix64(hash ^ number.wrapping_mul(0x9e37_79b9_7f4a_7c15))
     })

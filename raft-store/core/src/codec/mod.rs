@@ -12,7 +12,6 @@
 mod batch;
 mod feed;
 mod legacy;
-pub mod record_key;
 mod records;
 
 use bincode::config::{Configuration, Limit, LittleEndian, Varint};
@@ -23,6 +22,7 @@ pub use self::batch::{decode_batch, encode_batch};
 pub use self::feed::{decode_changes, decode_row, encode_changes, encode_row};
 pub use self::legacy::records::*;
 pub use self::records::*;
+pub use crate::record_key;
 
 /// First byte of every value.
 pub const FORMAT_VERSION: u8 = 1;

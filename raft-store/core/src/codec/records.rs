@@ -15,9 +15,9 @@ use crate::directory::user_lists::Age;
 use crate::events::event::Remembered;
 use crate::events::requests::Requests;
 use crate::events::retention::Retention;
+use crate::events::waiting_room::{Pass, Queue};
+use crate::events::waitlist::{Waiter, Waitlist};
 use crate::feed::consumers::Consumers;
-use crate::sales::waiting_room::{Pass, Queue};
-use crate::sales::waitlist::{Waiter, Waitlist};
 
 /// Defines records that are one value: the type that is encoded, the type that is decoded, and the bytes to allocate.
 macro_rules! records {

@@ -4,7 +4,7 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{UserId, VenueId};
 use rowlock_types::{Answer, ChangeKind, Reply, User, UserPatch, Venue};
 
-use crate::codec::record_key::RecordKey;
+use crate::record_key::RecordKey;
 use crate::{State, refuse};
 
 impl State {

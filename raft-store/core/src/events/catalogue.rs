@@ -10,9 +10,9 @@ use rowlock_types::{
 };
 
 use super::event::Event;
-use crate::codec::record_key::RecordKey;
 use crate::fault_injection::{RuleBug, injected};
-use crate::seats::hold::event_no;
+use crate::record_key::RecordKey;
+use crate::sales::hold::event_no;
 use crate::{State, refuse};
 
 pub(crate) fn wrong_prices(expected: usize, given: usize) -> Answer {

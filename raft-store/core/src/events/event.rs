@@ -22,25 +22,26 @@ use rowlock_proto::shard::Slot;
 use rowlock_types::terms::KeptPlaces;
 use rowlock_types::{AreaCounts, BookingTerms, EventSpec, EventState, Refusal, SeatCounts};
 
+use super::door_log::Book;
 use super::eviction::Residency;
 use super::lifecycle::Life;
 use super::requests::Requests;
 use super::retention::Retention;
+use super::terms::Terms;
+use super::terms::usage::is_lapsed;
+use super::waiting_room::Queue;
+use super::waitlist::Waitlist;
 use crate::fault_injection::{RuleBug, injected};
-use crate::payments::Takings;
+use crate::sales::blocking::Blocked;
 use crate::sales::buyers::Buyers;
 use crate::sales::risk::Risk;
-use crate::sales::terms::{Terms, is_lapsed};
-use crate::sales::waiting_room::Queue;
-use crate::sales::waitlist::Waitlist;
-use crate::seats::blocked::Blocked;
 use crate::seats::booking::{Booking, Places};
 use crate::seats::bookings::Bookings;
 use crate::seats::free_index::Free;
 use crate::seats::layout::Layout;
+use crate::seats::ledger::Takings;
 use crate::seats::owners::Owners;
 use crate::table::Table;
-use crate::tickets::doors::Book;
 
 /// Seats of one state record.
 pub const SEATS_PER_BLOCK: u32 = 512;

@@ -29,14 +29,14 @@ pub use super::event::Left;
 use super::event::{Event, Remembered};
 use super::requests::Answered;
 use super::seat_maps::StoredMap;
+use super::waitlist::Waiter;
 use crate::State;
 use crate::codec::Error;
-use crate::codec::record_key::{EventNo, RecordKey};
 use crate::fault_injection::{RuleBug, injected};
-use crate::invariants::audit_event;
-use crate::sales::waitlist::Waiter;
+use crate::record_key::{EventNo, RecordKey};
+use crate::sales::hold::event_no;
 use crate::seats::booking::{Booking, Extras, Payment};
-use crate::seats::hold::event_no;
+use crate::state::invariants::audit_event;
 
 /// Events whose sale begins this soon stay in memory, and are read ahead.
 pub const SALE_AHEAD_MS: u64 = 10 * 60 * 1_000;

@@ -34,9 +34,9 @@ use rowlock_types::{
 
 use super::event::{Event, REFUSAL_MEMORY_MS};
 use super::retention::KEPT_MS;
-use crate::codec::record_key::RecordKey;
 use crate::fault_injection::{RuleBug, injected};
-use crate::seats::hold::event_no;
+use crate::record_key::RecordKey;
+use crate::sales::hold::event_no;
 use crate::{State, codec, refuse};
 
 /// Requests that one event remembers. A client retries for ten seconds by default: this allows a hundred requests a

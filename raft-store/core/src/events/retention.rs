@@ -31,11 +31,11 @@ use rowlock_proto::ids::{BookingId, EventId, RequestKey};
 use rowlock_types::{Answer, BookingTerms, COLLECT_MAX, EventState, Reply, SYSTEM};
 
 use super::event::{Event, KeyOwner, Taker};
-use crate::codec::record_key::RecordKey;
 use crate::fault_injection::{RuleBug, injected};
+use crate::record_key::RecordKey;
+use crate::sales::hold::event_no;
 use crate::sales::{buyers, risk};
 use crate::seats::booking::Booking;
-use crate::seats::hold::event_no;
 use crate::{State, refuse};
 
 /// Retention time of a booking that came to nothing, from the time that its customer was told; and the time from one

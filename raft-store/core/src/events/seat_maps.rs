@@ -12,7 +12,7 @@ use rowlock_proto::seat_map::SeatMap;
 use rowlock_types::{Answer, ChangeKind, MAP_PARTS_MAX, Refusal, Reply};
 use sha2::{Digest as _, Sha256};
 
-use crate::codec::record_key::RecordKey;
+use crate::record_key::RecordKey;
 use crate::seats::layout::Layout;
 use crate::{State, refuse};
 

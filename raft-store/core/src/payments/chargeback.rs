@@ -11,8 +11,9 @@ use rowlock_proto::ids::{BookingId, EventId, RequestKey, UserId};
 use rowlock_types::money::{Chargeback, ChargebackOrder};
 use rowlock_types::{Answer, ChangeKind, MoneyChange, Refusal};
 
-use super::{Back, NOTHING_TO_PAY};
 use crate::fault_injection::{RuleBug, injected};
+use crate::payments::Back;
+use crate::payments::NOTHING_TO_PAY;
 use crate::seats::booking::Booking;
 use crate::{State, refuse};
 

@@ -7,9 +7,9 @@ use rowlock_proto::ids::{BookingId, EventId, RequestKey, UserId};
 use rowlock_types::money::{DirectSale, Receipt};
 use rowlock_types::{Answer, ChangeKind, EventState, MoneyChange, Refusal, Tender};
 
+use crate::events::deadlines::Deadline;
 use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::Booking;
-use crate::seats::deadlines::Deadline;
 use crate::{State, refuse};
 
 impl State {

@@ -28,13 +28,14 @@ use rowlock_types::{
     invalid, repeated,
 };
 
-use super::{Back, Exchanged};
+use super::Back;
 use crate::events::event::{Event, Taker};
 use crate::fault_injection::{RuleBug, injected};
-use crate::sales::terms::Stays;
+use crate::sales::cart::{Buyer, Choice, When, cart_fingerprint};
+use crate::sales::hold::event_no;
+use crate::sales::terms::validate::Stays;
 use crate::seats::booking::{Booking, Place, Places};
-use crate::seats::cart::{Buyer, Choice, When, cart_fingerprint};
-use crate::seats::hold::event_no;
+use crate::seats::ledger::Exchanged;
 use crate::{State, fingerprint, refuse};
 
 /// Exchanges of one booking.
@@ -500,7 +501,7 @@ pub(super) fn is_sound(booking: &Booking) -> bool {
         && u64::from(booking.places().count()) <= SEATS_PER_HOLD_MAX as u64
 }
 
-fn about(code: ErrorCode, place: u32) -> Refusal {
+pub(crate) fn about(code: ErrorCode, place: u32) -> Refusal {
     Refusal { limit: place.into(), ..Refusal::of(code) }
 }
 

@@ -21,11 +21,11 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, EventId, RequestKey, UserId};
 use rowlock_types::{Answer, BookingView, ChangeKind, EventState, Refusal, Reply};
 
+use crate::events::deadlines::Deadline;
 use crate::events::event::Taker;
 use crate::fault_injection::{RuleBug, injected};
+use crate::sales::hold::event_no;
 use crate::seats::booking::{Booking, Payment, Places, Request};
-use crate::seats::deadlines::Deadline;
-use crate::seats::hold::event_no;
 use crate::{State, refuse};
 
 /// Time that a booking in payment keeps its seats after its hold, before someone must ask the provider.

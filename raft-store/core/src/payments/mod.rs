@@ -13,16 +13,15 @@
 //!   paid at the desk or there is no exchange.
 //! - More is to go back than the provider charged: the rest is paid where it was taken.
 
-mod capture;
-mod chargeback;
-mod direct;
-mod exchange;
+pub(crate) mod cancellation;
+pub(crate) mod capture;
+pub(crate) mod chargeback;
+pub(crate) mod direct;
+pub(crate) mod exchange;
 pub(crate) mod fence;
-mod ledger;
-mod receipts;
+pub(crate) mod receipts;
 pub(crate) mod refunds;
-mod returns;
-mod stored;
+pub(crate) mod returns;
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{EventId, RequestKey, UserId};
@@ -31,18 +30,13 @@ use rowlock_types::{
     Answer, ChangeKind, Command, MoneyChange, MoneyCommand, MoneyView, Refund, Refusal, SYSTEM,
 };
 
-pub use self::chargeback::CHARGEBACKS_MAX;
-pub(crate) use self::exchange::judge_given;
-pub use self::exchange::{EXCHANGES_MAX, PLACES_EVER_MAX};
-pub use self::ledger::{Exchanged, Money, Takings};
-pub use self::receipts::PAPERS_MAX;
-pub(crate) use self::stored::encode;
 use crate::State;
-use crate::codec::record_key::RecordKey;
 use crate::events::event::Event;
 use crate::fault_injection::{RuleBug, injected};
+use crate::record_key::RecordKey;
+use crate::sales::hold::event_no;
 use crate::seats::booking::Booking;
-use crate::seats::hold::event_no;
+use crate::seats::ledger::{Money, Takings};
 
 /// Reference of a refund that nobody has to pay.
 pub(crate) const NOTHING_TO_PAY: &str = "nothing to pay";

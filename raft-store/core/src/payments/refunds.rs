@@ -17,12 +17,13 @@ use rowlock_proto::shard::hash64;
 use rowlock_types::terms::TaxLine;
 use rowlock_types::{Answer, ChangeKind, Refund, RefundOrder, Refusal, Reply, Returned, Tender};
 
-use super::{Back, judge_given};
+use super::Back;
+use super::exchange::judge_given;
 use crate::events::event::{Event, Taker};
+use crate::events::terms::price::Price;
 use crate::fault_injection::{RuleBug, injected};
-use crate::sales::terms::Price;
+use crate::sales::hold::event_no;
 use crate::seats::booking::{Booking, Extras, Place, Places, RequestPrint};
-use crate::seats::hold::event_no;
 use crate::{State, fingerprint, refuse};
 
 /// Number of the refund that a payment without seats is settled under: its booking has no other.

@@ -14,10 +14,10 @@ use rowlock_types::money::ReturnOrder;
 use rowlock_types::terms::RefundPolicy;
 use rowlock_types::{Answer, ChangeKind, EventState, RefundOrder, Refusal};
 
-use super::Back;
-use super::exchange::judge_tickets;
 use crate::events::event::Event;
 use crate::fault_injection::{RuleBug, injected};
+use crate::payments::Back;
+use crate::payments::exchange::judge_tickets;
 use crate::seats::booking::{Booking, RequestPrint};
 use crate::{State, refuse};
 

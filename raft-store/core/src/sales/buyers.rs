@@ -12,10 +12,10 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, UserId};
 use rowlock_types::{Answer, Buyer, SYSTEM};
 
-use crate::codec::record_key::RecordKey;
+use super::hold::event_no;
 use crate::events::event::Event;
+use crate::record_key::RecordKey;
 use crate::seats::bookings::BOOKINGS_PER_BLOCK;
-use crate::seats::hold::event_no;
 use crate::{State, refuse};
 
 /// By the number of their booking.

@@ -21,10 +21,10 @@ use rowlock_proto::ids::{BookingId, EventId, UserId};
 use rowlock_types::risk::{Reason, RiskCommand, RiskLimits, RiskNote, RiskView};
 use rowlock_types::{Answer, Reply};
 
-use crate::codec::record_key::RecordKey;
+use super::hold::event_no;
 use crate::events::event::Event;
+use crate::record_key::RecordKey;
 use crate::seats::bookings::BOOKINGS_PER_BLOCK;
-use crate::seats::hold::event_no;
 use crate::{State, refuse};
 
 /// Notes of one page.

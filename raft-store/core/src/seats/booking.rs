@@ -25,8 +25,8 @@ use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_types::{AreaLine, BookingTerms, Refund, Ticket};
 
+use super::ledger::Money;
 use crate::fault_injection::{RuleBug, injected};
-use crate::payments::Money;
 
 /// A booking as it is kept.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@
 
 use rowlock_proto::ids::UserId;
 
-use super::booking::Booking;
+use crate::seats::booking::Booking;
 use crate::table::Table;
 
 /// Bookings of one state record.

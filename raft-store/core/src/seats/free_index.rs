@@ -9,8 +9,9 @@
 
 use std::ops::Range;
 
-use super::bitmap::Bits;
-use super::layout::{Layout, Stretch};
+use crate::seats::bitmap::Bits;
+use crate::seats::layout::Layout;
+use crate::seats::layout::Stretch;
 
 /// Largest number of neighbours that the trees know of: the bits of a node.
 pub(crate) const NEIGHBOURS_MAX: u32 = u32::BITS;

@@ -19,7 +19,7 @@ use rowlock_types::risk::RiskNote;
 use rowlock_types::terms::Day;
 use rowlock_types::{Answer, ChangeKind, EventState, Redeemed, Refusal, SYSTEM, Ticket};
 
-use super::doors::Undone;
+use crate::events::door_log::Undone;
 use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::Booking;
 use crate::{State, refuse};

@@ -18,12 +18,12 @@ use crate::directory::accounts::Account;
 use crate::directory::organisations::Organisation;
 use crate::directory::organisations::shifts::Shift;
 use crate::directory::user_lists::Row;
+use crate::events::door_log::{Note, Noted};
 use crate::events::lifecycle::Life;
-use crate::payments::Money;
-use crate::sales::terms::Terms;
-use crate::seats::blocked::Blocked;
+use crate::events::terms::Terms;
+use crate::sales::blocking::Blocked;
 use crate::seats::booking::{Booking, Extras};
-use crate::tickets::doors::{Note, Noted};
+use crate::seats::ledger::Money;
 
 /// Returns the items that there are, with their positions.
 fn positioned<T>(items: impl Iterator<Item = Option<T>>) -> Vec<(u16, T)> {

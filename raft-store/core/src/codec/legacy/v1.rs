@@ -13,9 +13,9 @@ use rowlock_types::{Cart, EventPatch, EventPlace, EventSpec, Listing, Raw, Refun
 use crate::directory::accounts::Account;
 use crate::directory::organisations::shifts::Shift;
 use crate::directory::user_lists::Row;
-use crate::payments::Money;
+use crate::events::door_log::Note;
 use crate::seats::booking::{Booking, Extras};
-use crate::tickets::doors::Note;
+use crate::seats::ledger::Money;
 
 /// Encodes a `&T`, or decodes a `T`, in its first layout. The caller stores the fields that the layout lacks.
 pub(super) struct V1<T>(pub(super) T);

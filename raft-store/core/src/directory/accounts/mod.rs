@@ -38,9 +38,9 @@ use rowlock_proto::ids::UserId;
 use rowlock_types::accounts::{ApiKey, Proof, Purpose, SecretHash, SessionView};
 use rowlock_types::{AccountCommand, AccountView, Answer, ChangeKind, Reply, SYSTEM};
 
-pub use self::keys::{API_KEYS_MAX, Keys, TAKEN_BACK_MAX};
-use crate::codec::record_key::RecordKey;
+use self::keys::Keys;
 use crate::fault_injection::{RuleBug, injected};
+use crate::record_key::RecordKey;
 use crate::{State, refuse};
 
 /// Sessions of one user; one more ends the one that was not used for longest.

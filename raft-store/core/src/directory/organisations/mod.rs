@@ -40,10 +40,11 @@ use rowlock_types::{
 };
 
 use self::webhooks::Webhooks;
-use super::accounts::{Keys, keys};
-use crate::codec::record_key::RecordKey;
+use super::accounts::keys;
+use super::accounts::keys::Keys;
 use crate::fault_injection::{RuleBug, injected};
-use crate::query::{PAGE_MAX, after};
+use crate::record_key::RecordKey;
+use crate::state::query::{PAGE_MAX, after};
 use crate::{State, refuse};
 
 pub const MEMBERS_MAX: usize = 256;

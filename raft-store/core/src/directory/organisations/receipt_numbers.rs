@@ -16,7 +16,7 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, OrganisationId, UserId};
 use rowlock_types::{Answer, Reply, SYSTEM};
 
-use crate::codec::record_key::RecordKey;
+use crate::record_key::RecordKey;
 use crate::{State, refuse};
 
 /// A paper that has a number, by its booking and its place there.

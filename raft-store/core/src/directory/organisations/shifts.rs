@@ -24,7 +24,7 @@ use rowlock_proto::ids::{EventId, OrganisationId, RequestKey, UserId};
 use rowlock_types::shifts::{Opening, Till};
 use rowlock_types::{Answer, Reply, Tender, invalid};
 
-use crate::codec::record_key::RecordKey;
+use crate::record_key::RecordKey;
 use crate::{State, refuse};
 
 /// Shifts of one answer.

@@ -22,7 +22,7 @@ use rowlock_types::webhooks::{Endpoint, Report, Webhook};
 use rowlock_types::{Answer, OrganisationChange, Refusal, Reply, SYSTEM};
 
 use super::full;
-use crate::codec::record_key::RecordKey;
+use crate::record_key::RecordKey;
 use crate::{State, refuse};
 
 /// Endpoints of one organisation.

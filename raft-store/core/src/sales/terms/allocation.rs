@@ -9,11 +9,11 @@ use std::collections::BTreeMap;
 use rowlock_types::AreaCounts;
 use rowlock_types::terms::KeptPlaces;
 
-use super::Terms;
 use super::capacity::{Tickets, counted_as};
-use super::usage::{step, unnamed};
 use crate::State;
 use crate::events::event::Event;
+use crate::events::terms::Terms;
+use crate::events::terms::usage::{step, unnamed};
 use crate::seats::booking::{Booking, Places};
 
 /// Also counts free places as kept if no tickets are left for them.

@@ -8,13 +8,14 @@ use rowlock_types::{
     invalid,
 };
 
-use super::{CHANNELS_MAX, CODES_MAX, FEES_MAX, PROMOTIONS_MAX, Terms};
-use crate::codec::record_key::RecordKey;
+use super::{CHANNELS_MAX, CODES_MAX, FEES_MAX, PROMOTIONS_MAX};
 use crate::events::catalogue::wrong_prices;
 use crate::events::event::Event;
+use crate::events::terms::Terms;
 use crate::fault_injection::{RuleBug, injected};
+use crate::record_key::RecordKey;
+use crate::sales::hold::event_no;
 use crate::seats::booking::Booking;
-use crate::seats::hold::event_no;
 use crate::{State, refuse};
 
 impl State {
@@ -106,7 +107,7 @@ impl State {
     }
 
     /// The event, if its terms may still be changed.
-    pub(super) fn open_terms(&mut self, id: EventId) -> Result<&mut Event, Refusal> {
+    pub(crate) fn open_terms(&mut self, id: EventId) -> Result<&mut Event, Refusal> {
         self.retire_for_terms(id);
         let clock_ms = self.log.clock_ms;
         let event = self.events.get_mut(&id).ok_or(Refusal::of(ErrorCode::EventNotFound))?;
@@ -119,7 +120,7 @@ impl State {
     }
 
     /// Records a change of the terms. Most changes let other buyers than before have places, or change the codes.
-    pub(super) fn terms_changed(&mut self, id: EventId, change: TermsChange) -> Answer {
+    pub(crate) fn terms_changed(&mut self, id: EventId, change: TermsChange) -> Answer {
         let shares_change = match change {
             TermsChange::LimitsSet { .. }
             | TermsChange::FeesSet { .. }
@@ -419,7 +420,7 @@ impl State {
 }
 
 impl Event {
-    pub(super) fn terms_mut(&mut self) -> &mut Terms {
+    pub(crate) fn terms_mut(&mut self) -> &mut Terms {
         self.terms.get_or_insert_default()
     }
 
@@ -477,7 +478,7 @@ impl Event {
 }
 
 /// Categories that the event's map has.
-pub(super) fn known_categories<'a>(
+pub(crate) fn known_categories<'a>(
     event: &Event,
     mut categories: impl Iterator<Item = &'a u8>,
 ) -> Result<(), Refusal> {

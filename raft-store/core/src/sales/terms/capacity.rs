@@ -24,18 +24,18 @@ use rowlock_proto::ids::EventId;
 use rowlock_types::terms::{Capacity, Day, TicketType, about};
 use rowlock_types::{Answer, AreaCounts, Refusal, Reply};
 
-use super::Terms;
 use crate::State;
-use crate::codec::record_key::RecordKey;
 use crate::events::event::Event;
+use crate::events::terms::Terms;
 use crate::fault_injection::{RuleBug, injected};
+use crate::record_key::RecordKey;
+use crate::sales::hold::event_no;
 use crate::seats::booking::{Place, Typed};
-use crate::seats::hold::event_no;
 
 /// Tickets held or sold, by standing area, if any, and by the number of their type.
-pub(super) type Tickets = BTreeMap<(Option<u16>, u8), u32>;
+pub(crate) type Tickets = BTreeMap<(Option<u16>, u8), u32>;
 
-pub(super) const fn counted_as((place, no): Typed) -> (Option<u16>, u8) {
+pub(crate) const fn counted_as((place, no): Typed) -> (Option<u16>, u8) {
     match place {
         Place::Seat(_) => (None, no),
         Place::Area(area) => (Some(area), no),
@@ -139,7 +139,7 @@ fn days_of_area(capacities: &[Capacity<u8>], types: usize, places: u32) -> Vec<C
 
 impl Terms {
     /// Returns the capacities for display, with the tickets that count towards each.
-    pub(super) fn capacities_by_name(&self) -> Vec<(Capacity<String>, u32)> {
+    pub(crate) fn capacities_by_name(&self) -> Vec<(Capacity<String>, u32)> {
         let name = |&no: &u8| self.ticket_type(no).map(|it| it.name.clone());
         let shown = |it: &Capacity<u8>| {
             let types = it.types.iter().filter_map(name).collect();
@@ -188,7 +188,7 @@ impl Event {
     }
 
     /// Refuses capacities that are too small for the tickets held or sold.
-    pub(super) fn judge_tickets(&self, capacities: &[Capacity<u8>]) -> Result<(), Refusal> {
+    pub(crate) fn judge_tickets(&self, capacities: &[Capacity<u8>]) -> Result<(), Refusal> {
         let Some(terms) = self.terms.as_deref() else { return Ok(()) };
         Room(capacities, &terms.used.tickets).judge_filled()?;
         let days = day_count(capacities);
@@ -207,13 +207,13 @@ impl Event {
     }
 
     /// Returns the most tickets that are left besides `tickets`.
-    pub(super) fn tickets_left(&self, tickets: &Tickets) -> u32 {
+    pub(crate) fn tickets_left(&self, tickets: &Tickets) -> u32 {
         let terms = self.terms.as_deref();
         terms.map_or(u32::MAX, |terms| Room(&terms.capacities, tickets).left(terms.on_sale()))
     }
 
     /// Returns the same for one area.
-    pub(super) fn tickets_left_in(&self, area: (u16, &AreaCounts), tickets: &Tickets) -> u32 {
+    pub(crate) fn tickets_left_in(&self, area: (u16, &AreaCounts), tickets: &Tickets) -> u32 {
         let Some(terms) = self.terms.as_deref() else { return u32::MAX };
         let (days, tickets) = self.area_by_day(terms, tickets, area);
         Room(&days, &tickets).left(terms.on_sale())
@@ -262,7 +262,7 @@ impl Event {
 
 impl State {
     /// Replaces the capacities of the event.
-    pub(super) fn set_capacities(&mut self, id: EventId, new: &[Capacity<String>]) -> Answer {
+    pub(crate) fn set_capacities(&mut self, id: EventId, new: &[Capacity<String>]) -> Answer {
         let event = self.open_terms(id)?;
         let types = event.terms.as_deref().map_or(&[][..], |terms| terms.types.as_slice());
         let number = |name: &String| {

@@ -2,8 +2,8 @@
 
 use rowlock_types::terms::Channel;
 
-use super::{Terms, usage};
 use crate::events::event::Event;
+use crate::events::terms::{Terms, usage};
 use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::{Place, Places};
 

@@ -13,12 +13,12 @@ use rowlock_proto::ids::EventId;
 use rowlock_types::terms::{Channel, about};
 use rowlock_types::{BookingTerms, ChangeKind, CommandKind, Refusal, Subject, TermsChange};
 
-use super::Terms;
 use crate::State;
-use crate::codec::record_key::RecordKey;
 use crate::events::event::Event;
+use crate::events::terms::Terms;
 use crate::fault_injection::{RuleBug, injected};
-use crate::seats::hold::event_no;
+use crate::record_key::RecordKey;
+use crate::sales::hold::event_no;
 
 impl Terms {
     /// Returns the numbers of the channels that keep places and will close.

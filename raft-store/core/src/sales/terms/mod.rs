@@ -1,52 +1,15 @@
-//! Terms of sale of an event: limits, fees, promotion codes, refund policies, and channels with the places kept for
-//! them.
-//!
-//! All terms are data of the event. The terms of an existing booking never change: fees, taxes, ticket types and
-//! promotions are only ever added, under numbers that bookings name. So are refund policies, which bookings find by
-//! the time at which they were made.
-//!
-//! Invariants (checked by [`audit`]):
-//! - A promotion, an access code, a channel or a capacity has no more live bookings or places than it allows.
-//! - Derived values (uses, places taken, free seats by category) follow from the bookings alone.
-//! - A place that is kept for a channel is sold through no other: seats by name, places by number.
-//!
-//! The code handles these failures:
-//! - Two buyers, one use left of a code: uses are counted where seats are given, so the second is refused.
-//! - A hold that is due still counts as a use: of an event with terms, due holds are retired first. Where
-//!   they are too many for one log entry, nobody is refused for what they use: the answer is to try again.
-//! - Prices or fees change under a cart: a booking keeps its prices and the fees it was made under.
-//! - A late success comes back when its promotion is used up: the money goes back instead.
-//! - A presale is over, and nobody thinks of what was kept for it: it goes back to all by itself (`closing.rs`).
+//! Commands that set the terms of sale, and the checks of a hold against them. The data is in `events/terms/`.
 
-mod allocation;
-mod apply;
-mod capacity;
-mod channel;
-mod closing;
-mod orphan_seats;
-mod price;
-mod refund_policy;
-mod search;
-mod tax;
-mod ticket_type;
-mod usage;
-mod validate;
-mod view;
-
-use std::collections::BTreeMap;
-
-use rowlock_types::terms::{
-    AccessCode, Capacity, Channel, Fee, Limits, Promotion, Tax, TicketType,
-};
-
-pub(crate) use self::capacity::day_count;
-pub use self::price::Price;
-pub use self::refund_policy::PolicySet;
-pub(crate) use self::search::search_within;
-pub(crate) use self::ticket_type::typed;
-pub use self::usage::Used;
-pub(crate) use self::usage::{audit, is_lapsed};
-pub(crate) use self::validate::{Asked, Stays};
+pub(crate) mod allocation;
+pub(crate) mod apply;
+pub(crate) mod capacity;
+pub(crate) mod channel;
+pub(crate) mod closing;
+pub(crate) mod orphan_seats;
+pub(crate) mod search;
+pub(crate) mod ticket_type;
+pub(crate) mod validate;
+pub(crate) mod view;
 
 /// Fees, refund policies and promotions that one event can ever have, old ones included.
 pub const FEES_MAX: usize = 1_000;
@@ -54,103 +17,3 @@ pub const POLICIES_MAX: usize = 1_000;
 pub const PROMOTIONS_MAX: usize = 10_000;
 pub const CHANNELS_MAX: usize = 100;
 pub const CODES_MAX: usize = 10_000;
-
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Terms {
-    pub limits: Limits,
-    /// All versions of the fees, the last one in force; bookings name theirs, counted from 1.
-    pub fees: Vec<Vec<Fee>>,
-    pub promotions: Vec<Promotion>,
-    pub channels: Vec<Channel>,
-    pub codes: Vec<AccessCode>,
-    /// Number of the channel that a seat is kept for.
-    pub kept: BTreeMap<u32, u8>,
-    /// In the order in which they were set; the last one is in force.
-    pub policies: Vec<PolicySet>,
-    /// All ticket types there ever were; bookings name theirs, counted from 1.
-    pub types: Vec<TicketType>,
-    /// Numbers of the types on sale, in order; places without a named type get the first.
-    pub types_on_sale: Vec<u8>,
-    pub capacities: Vec<Capacity<u8>>,
-    /// Each set of taxes, with the first version of the fees that it applies to.
-    pub taxes: Vec<(u16, Vec<Tax>)>,
-
-    /// Derived.
-    pub used: Used,
-    pub numbers: Numbers,
-}
-
-/// Numbers of codes, by the code.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Numbers {
-    promotions: BTreeMap<String, u16>,
-    codes: BTreeMap<String, u32>,
-}
-
-impl Terms {
-    pub fn has_quotas(&self) -> bool {
-        self.channels.iter().any(|channel| !channel.quotas.is_empty())
-    }
-
-    /// Returns the version of the fees for bookings that are made now.
-    pub fn fees_now(&self) -> u16 {
-        u16::try_from(self.fees.len()).unwrap_or(u16::MAX)
-    }
-
-    /// Number of the channel with this name, from 1.
-    pub fn channel_no(&self, name: &str) -> Option<u8> {
-        let place = self.channels.iter().position(|channel| channel.name == name)?;
-        u8::try_from(place + 1).ok()
-    }
-
-    pub fn channel(&self, no: u8) -> Option<&Channel> {
-        self.channels.get(usize::from(no).checked_sub(1)?)
-    }
-
-    pub fn promotion(&self, no: u16) -> Option<&Promotion> {
-        self.promotions.get(usize::from(no).checked_sub(1)?)
-    }
-
-    pub fn code(&self, no: u32) -> Option<&AccessCode> {
-        self.codes.get(usize::try_from(no.checked_sub(1)?).ok()?)
-    }
-
-    /// Number of the promotion with this code, from 1.
-    pub fn promotion_no(&self, code: &str) -> Option<u16> {
-        self.numbers.promotions.get(code).copied()
-    }
-
-    /// Number of the access code, from 1.
-    pub fn code_no(&self, code: &str) -> Option<u32> {
-        self.numbers.codes.get(code).copied()
-    }
-
-    /// Adds new access codes, which get the next numbers.
-    fn add_codes(&mut self, codes: Vec<AccessCode>) {
-        let next = u32::try_from(self.codes.len()).unwrap_or(u32::MAX).saturating_add(1);
-        self.numbers.codes.extend((next..).zip(&codes).map(|(no, it)| (it.code.clone(), no)));
-        self.codes.extend(codes);
-    }
-
-    fn add_promotion(&mut self, promotion: Promotion) {
-        let next = u16::try_from(self.promotions.len()).unwrap_or(u16::MAX).saturating_add(1);
-        self.numbers.promotions.insert(promotion.code.clone(), next);
-        self.promotions.push(promotion);
-    }
-
-    /// Revokes an access code. Returns false if there is none, or it was revoked before.
-    fn revoke(&mut self, code: &str) -> bool {
-        let place = self.code_no(code).and_then(|no| usize::try_from(no.checked_sub(1)?).ok());
-        let code = place.and_then(|place| self.codes.get_mut(place));
-        code.is_some_and(|code| !std::mem::replace(&mut code.revoked, true))
-    }
-
-    fn number_codes(&mut self) {
-        let promotions = (1..).zip(&self.promotions);
-        let codes = (1..).zip(&self.codes);
-        self.numbers = Numbers {
-            promotions: promotions.map(|(no, it)| (it.code.clone(), no)).collect(),
-            codes: codes.map(|(no, it)| (it.code.clone(), no)).collect(),
-        };
-    }
-}

@@ -9,9 +9,9 @@
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_types::{Refusal, Together, Wanted};
 
-use super::Terms;
 use crate::events::event::Event;
-use crate::seats::best_available::{search, search_kept};
+use crate::events::terms::Terms;
+use crate::sales::best_available::{search, search_kept};
 use crate::seats::booking::Places;
 
 /// Other places in the same cart: seats by name, and places in areas.

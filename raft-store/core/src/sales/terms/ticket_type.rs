@@ -15,13 +15,13 @@ use rowlock_proto::ids::EventId;
 use rowlock_types::terms::{TicketType, TypePrice, WHOLE, about, to_step};
 use rowlock_types::{Answer, AreaLine, Refusal, Reply};
 
-use super::Terms;
-use crate::codec::record_key::RecordKey;
 use crate::events::catalogue::wrong_prices;
 use crate::events::event::Event;
+use crate::events::terms::Terms;
 use crate::fault_injection::{RuleBug, injected};
+use crate::record_key::RecordKey;
+use crate::sales::hold::event_no;
 use crate::seats::booking::{Booking, Place, Typed};
-use crate::seats::hold::event_no;
 use crate::{State, refuse};
 
 /// Types that one event ever has: bookings name them in a byte.

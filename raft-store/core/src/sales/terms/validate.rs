@@ -5,9 +5,9 @@ use rowlock_proto::ids::UserId;
 use rowlock_types::terms::{Channel, Limits, about};
 use rowlock_types::{BookingTerms, Refusal};
 
-use super::Terms;
 use super::orphan_seats::left_over;
 use crate::events::event::Event;
+use crate::events::terms::Terms;
 use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::{Booking, Places};
 

@@ -11,12 +11,14 @@ use rowlock_types::{
 };
 use sha2::{Digest as _, Sha256};
 
-use super::{ENTRIES_PER_BLOCK, LEFT_PER_BLOCK, PASSES_PER_BLOCK, Pass, Queue, draw};
-use crate::codec::record_key::{EventNo, RecordKey};
 use crate::events::event::Event;
+use crate::events::waiting_room;
+use crate::events::waiting_room::{
+    ENTRIES_PER_BLOCK, LEFT_PER_BLOCK, PASSES_PER_BLOCK, Pass, Queue, draw,
+};
 use crate::fault_injection::{RuleBug, injected};
-use crate::sales::waiting_room;
-use crate::seats::hold::event_no;
+use crate::record_key::{EventNo, RecordKey};
+use crate::sales::hold::event_no;
 use crate::{Outbox, State, refuse};
 
 impl Outbox {

@@ -2,9 +2,9 @@
 
 use rowlock_types::waiting_room::Phase;
 
-use super::Queue;
 use crate::events::event::Event;
-use crate::sales::waiting_room;
+use crate::events::waiting_room;
+use crate::events::waiting_room::Queue;
 
 /// Limit of places that are checked one by one; of a longer line only samples are.
 const LOOKED_AT_MAX: u32 = 4_096;

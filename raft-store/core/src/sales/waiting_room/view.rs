@@ -3,9 +3,9 @@
 use rowlock_proto::ids::{EventId, UserId};
 use rowlock_types::waiting_room::{Phase, PlaceView, QueueView, Standing};
 
-use super::{MINUTE_MS, Queue};
 use crate::State;
-use crate::sales::waiting_room;
+use crate::events::waiting_room;
+use crate::events::waiting_room::{MINUTE_MS, Queue};
 
 impl Queue {
     /// Returns true if the entry is neither given up nor admitted.

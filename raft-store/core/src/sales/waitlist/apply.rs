@@ -8,11 +8,12 @@ use rowlock_types::{
     Answer, ChangeKind, EventState, Refusal, Reply, SYSTEM, WaitlistChange, WaitlistCommand,
 };
 
-use super::{Kept, WAITERS_PER_BLOCK, wish};
-use crate::codec::record_key::{EventNo, RecordKey};
+use super::wish;
 use crate::events::event::Event;
+use crate::events::waitlist::{Kept, WAITERS_PER_BLOCK};
 use crate::fault_injection::{RuleBug, injected};
-use crate::seats::hold::{event_no, judge_limit, judge_sale, judge_window};
+use crate::record_key::{EventNo, RecordKey};
+use crate::sales::hold::{event_no, judge_limit, judge_sale, judge_window};
 use crate::{Outbox, State, refuse};
 
 impl Outbox {

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use super::stored::is_open;
 use super::wish::fits_plainly;
-use super::{Kept, Waitlist};
 use crate::State;
+use crate::events::deadlines::Deadline;
 use crate::events::event::Event;
-use crate::seats::deadlines::Deadline;
-use crate::seats::hold::judge_sale;
+use crate::events::waitlist::{Kept, Waitlist};
+use crate::sales::hold::judge_sale;
+use crate::state::stored::waitlist::is_open;
 
 /// Longest list in which every entry's position is checked; in a longer one, every nth is.
 const LOOKED_AT_MAX: u32 = 1_024;

@@ -11,12 +11,13 @@ use rowlock_types::{
     Command, CommandKind, EXPIRE_MAX, EventState, Refusal, Reply, WaitlistChange, WaitlistCommand,
 };
 
-use super::Kept;
-use super::wish::{self, Fit};
-use crate::codec::record_key::RecordKey;
+use super::wish;
+use super::wish::Fit;
 use crate::events::event::{Event, KeyOwner};
+use crate::events::waitlist::Kept;
 use crate::fault_injection::{RuleBug, injected};
-use crate::seats::hold::{event_no, judge_limit, judge_sale};
+use crate::record_key::RecordKey;
+use crate::sales::hold::{event_no, judge_limit, judge_sale};
 use crate::{State, fingerprint};
 
 impl Event {
@@ -77,7 +78,7 @@ impl State {
     }
 
     /// Updates the time at which the event's waitlist is to be served.
-    pub(super) fn retime(&mut self, id: EventId) {
+    pub(crate) fn retime(&mut self, id: EventId) {
         let now_ms = self.log.clock_ms;
         let Some(event) = self.events.get_mut(&id) else { return };
         let at = event.serve_at(now_ms);

@@ -4,11 +4,11 @@ use rowlock_proto::BookingState;
 use rowlock_proto::ids::{EventId, UserId};
 use rowlock_types::waitlist::{WaitStanding, WaiterView, WaitlistRules, WaitlistView};
 
-use super::{Kept, Waiter};
 use crate::State;
 use crate::events::event::Event;
-use crate::query::PAGE_MAX;
-use crate::sales::waitlist;
+use crate::events::waitlist;
+use crate::events::waitlist::{Kept, Waiter};
+use crate::state::query::PAGE_MAX;
 
 /// Entries that one page looks through.
 const SCAN_MAX: usize = 10_000;

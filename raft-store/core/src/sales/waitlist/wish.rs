@@ -4,11 +4,12 @@ use rowlock_types::waitlist::Wish;
 use rowlock_types::{AreaLine, Together, Wanted};
 
 use crate::events::event::Event;
-use crate::sales::terms::{search_within, typed};
-use crate::seats::cart::judge_areas;
+use crate::sales::cart::judge_areas;
+use crate::sales::terms::search::search_within;
+use crate::sales::terms::ticket_type::typed;
 
 /// Free places that fit a wish.
-pub(super) struct Fit {
+pub(crate) struct Fit {
     pub(super) seats: Vec<u32>,
     pub(super) areas: Vec<AreaLine>,
     /// Numbers of their ticket types; none: the event has no types.

@@ -48,7 +48,7 @@ pub struct Money {
 
 impl Money {
     /// Returns true if nothing happened except that papers were issued.
-    pub(super) fn has_only_papers(&self) -> bool {
+    pub(crate) fn has_only_papers(&self) -> bool {
         *self == Self { papers: self.papers.clone(), ..Self::default() }
     }
 
@@ -82,7 +82,7 @@ impl Booking {
         self.direct_sale().is_some_and(|sale| sale.tender == Tender::Complimentary)
     }
 
-    pub(super) fn refunds(&self) -> &[Refund] {
+    pub(crate) fn refunds(&self) -> &[Refund] {
         self.extras.as_ref().map_or(&[][..], |extras| &extras.refunds)
     }
 
@@ -112,14 +112,14 @@ impl Booking {
     }
 
     /// Returns the charged amount that was neither paid back nor charged back.
-    pub(super) fn kept(&self, total: u64) -> u64 {
+    pub(crate) fn kept(&self, total: u64) -> u64 {
         let tally = Takings::of(self, total);
         let gone = tally.refunded.saturating_sub(tally.owed).saturating_add(tally.charged_back);
         u64::try_from(tally.charged().saturating_sub(gone)).unwrap_or(u64::MAX)
     }
 
     /// Returns the charged-back amount that is not yet set off against anything.
-    pub(super) fn absorbable(&self) -> u64 {
+    pub(crate) fn absorbable(&self) -> u64 {
         self.money.as_ref().map_or(0, |money| money.standing().saturating_sub(money.absorbed))
     }
 

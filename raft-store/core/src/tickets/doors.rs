@@ -16,8 +16,6 @@
 //! A voided ticket is dead for good, and its place stays sold until it is refunded. A ticket that was
 //! let in is not voided: the visitor is inside. On the next day of a pass that entry is over, and ends with the void.
 
-mod log;
-
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, EventId, RequestKey};
@@ -26,11 +24,11 @@ use rowlock_types::{
     Answer, ChangeKind, DoorChange, DoorCounts, EventState, Redeemed, Reply, ScanOutcome,
 };
 
-pub use self::log::{Book, Merged, Note, Noted, Undone};
-use crate::codec::record_key::RecordKey;
+use crate::events::door_log::{Book, Merged, Note, Undone};
 use crate::events::event::Event;
 use crate::fault_injection::{RuleBug, injected};
-use crate::seats::hold::event_no;
+use crate::record_key::RecordKey;
+use crate::sales::hold::event_no;
 use crate::{State, refuse};
 
 /// Doors that one answer lists.

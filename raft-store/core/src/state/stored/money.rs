@@ -1,11 +1,11 @@
 //! A booking's money as records, and back.
 
-use super::Money;
 use crate::State;
-use crate::codec::record_key::EventNo;
 use crate::codec::{BlockOfMoney, Error};
+use crate::record_key::EventNo;
 use crate::seats::booking::Booking;
 use crate::seats::bookings::BOOKINGS_PER_BLOCK;
+use crate::seats::ledger::Money;
 
 impl Money {
     /// The record that a booking's money is in.

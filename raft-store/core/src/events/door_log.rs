@@ -42,14 +42,14 @@ pub struct Undone {
 }
 
 impl Note {
-    pub(super) fn add_conflict(&mut self, key: RequestKey) {
+    pub(crate) fn add_conflict(&mut self, key: RequestKey) {
         if self.conflicts.len() >= CONFLICTS_MAX {
             self.conflicts.remove(0);
         }
         self.conflicts.push(key);
     }
 
-    pub(super) fn add_undone(&mut self, undone: Undone) {
+    pub(crate) fn add_undone(&mut self, undone: Undone) {
         if self.undone.len() >= UNDONE_MAX {
             self.undone.remove(0);
         }
@@ -93,7 +93,7 @@ impl Book {
         notes.filter_map(|(&(_, place), note)| Some((place, note.void.as_ref()?)))
     }
 
-    pub(super) fn note_mut(&mut self, seq: u32, place: u32) -> &mut Note {
+    pub(crate) fn note_mut(&mut self, seq: u32, place: u32) -> &mut Note {
         self.notes.entry((seq, place)).or_default()
     }
 
@@ -112,7 +112,7 @@ impl Book {
         self.notes.extend(notes);
     }
 
-    pub(super) fn count_in(&mut self, door: &str) {
+    pub(crate) fn count_in(&mut self, door: &str) {
         self.total = self.total.saturating_add(1);
         if let Some(count) = self.counts.get_mut(door) {
             *count = count.saturating_add(1);
@@ -121,7 +121,7 @@ impl Book {
         }
     }
 
-    pub(super) fn count_out(&mut self, door: &str) {
+    pub(crate) fn count_out(&mut self, door: &str) {
         let Some(count) = self.counts.get_mut(door) else { return };
         *count = count.saturating_sub(1);
         if *count == 0 {

@@ -106,7 +106,7 @@ pub(super) fn fee(fee: &Fee, places: &[Priced], promotion: Option<&Promotion>, s
 }
 
 impl Terms {
-    fn price(&self, under: BookingTerms, places: &[Priced], currency: [u8; 3]) -> Price {
+    pub(crate) fn price(&self, under: BookingTerms, places: &[Priced], currency: [u8; 3]) -> Price {
         let (promotion, steps) = (self.promotion(under.promotion), steps(&currency));
         let off = promotion.map_or(0, |promotion| {
             discount(promotion.discount, &those_in(places, &promotion.categories), steps.charged)

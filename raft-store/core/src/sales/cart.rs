@@ -18,12 +18,14 @@ use rowlock_types::{
     Together, check_cart,
 };
 
-use super::booking::{Booking, Request, RequestPrint};
-use super::deadlines::Deadline;
 use super::hold::{judge_limit, judge_sale, judge_seats, judge_state, judge_times};
+use super::terms::search::search_within;
+use super::terms::ticket_type::typed;
+use super::terms::validate::{Asked, Stays};
+use crate::events::deadlines::Deadline;
 use crate::events::event::{Event, seat_count};
 use crate::fault_injection::{RuleBug, injected};
-use crate::sales::terms::{Asked, Stays, search_within, typed};
+use crate::seats::booking::{Booking, Request, RequestPrint};
 use crate::{State, fingerprint, refuse};
 
 impl State {

@@ -14,10 +14,11 @@ use rowlock_proto::ids::EventId;
 use rowlock_types::terms::{Discount, Fee, Promotion, Tax, TaxLine};
 use rowlock_types::{Answer, Reply, TermsChange};
 
-use super::apply::known_categories;
-use super::price::{Priced, discount_on, fee, sum};
-use super::{FEES_MAX, Price, Terms};
+use super::Terms;
+use super::price::{Price, Priced, discount_on, fee, sum};
 use crate::fault_injection::{RuleBug, injected};
+use crate::sales::terms::FEES_MAX;
+use crate::sales::terms::apply::known_categories;
 use crate::{State, refuse};
 
 /// Returns the index of the first tax that fits; taxes at the same rate count as one.
@@ -114,7 +115,7 @@ impl Terms {
 }
 
 impl State {
-    pub(super) fn set_taxes(&mut self, id: EventId, taxes: &[Tax]) -> Answer {
+    pub(crate) fn set_taxes(&mut self, id: EventId, taxes: &[Tax]) -> Answer {
         let event = self.open_terms(id)?;
         known_categories(event, taxes.iter().flat_map(|tax| &tax.categories))?;
         let terms = event.terms_mut();

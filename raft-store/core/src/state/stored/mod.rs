@@ -3,6 +3,10 @@
 //! Encoding reads the state only, so records can be written at any time between two commands; a set of
 //! them that was taken at one index is the state at that index.
 
+pub(crate) mod money;
+pub(crate) mod waiting_room;
+pub(crate) mod waitlist;
+
 use std::collections::BTreeSet;
 
 use rowlock_proto::BookingState;
@@ -10,7 +14,8 @@ use rowlock_types::BookingTerms;
 use rowlock_types::risk::RiskLimits;
 use sha2::{Digest as _, Sha256};
 
-use crate::codec::record_key::{EventNo, RecordKey};
+use self::waitlist::waitlist_keys;
+use crate::State;
 use crate::codec::{
     AccountRecord, BlockOfBookings, BlockOfBuyers, BlockOfExtras, BlockOfNotes, BlockOfRefusals,
     BlockOfRisk, BlockOfSeats, BlockOfTerms, BlockedRecord, ClusterRow, ConsumersRecord, Error,
@@ -20,18 +25,17 @@ use crate::codec::{
 };
 use crate::directory::accounts::Account;
 use crate::directory::user_lists::UserList;
+use crate::events::deadlines::Deadline;
+use crate::events::door_log::Book;
 use crate::events::event::{Event, REFUSALS_PER_BLOCK, SEATS_PER_BLOCK};
 use crate::feed::consumers::Consumers;
+use crate::record_key::{EventNo, RecordKey};
+use crate::sales::blocking::Blocked;
+use crate::sales::hold::event_no;
 use crate::sales::risk::LIMITS_BLOCK;
-use crate::sales::waiting_room::queue_keys;
-use crate::sales::waitlist::waitlist_keys;
+use crate::sales::waiting_room::apply::queue_keys;
 use crate::sales::{buyers, risk};
-use crate::seats::blocked::Blocked;
 use crate::seats::bookings::BOOKINGS_PER_BLOCK;
-use crate::seats::deadlines::Deadline;
-use crate::seats::hold::event_no;
-use crate::tickets::doors::Book;
-use crate::{State, payments};
 
 impl State {
     pub(crate) fn event_at(&self, no: EventNo) -> Option<&Event> {
@@ -178,7 +182,7 @@ impl State {
             }
             RecordKey::Money(no, block) => {
                 let bookings = self.whole_at(no)?.bookings.block(block);
-                payments::encode(bookings)?
+                money::encode(bookings)?
             }
             RecordKey::Queue(_)
             | RecordKey::QueueEntries(..)

@@ -17,11 +17,11 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::EventId;
 use rowlock_types::{Answer, AreaCounts, ChangeKind, Refusal, Reply};
 
-use super::booking::Places;
 use super::hold::{event_no, judge_seats};
-use crate::codec::record_key::RecordKey;
+use super::terms::capacity::day_count;
 use crate::events::event::Event;
-use crate::sales::terms::day_count;
+use crate::record_key::RecordKey;
+use crate::seats::booking::Places;
 use crate::{State, refuse};
 
 /// Limit of reasons for blocked places in one event, counted for each area. Past it each area gets only one more, the

@@ -6,9 +6,10 @@ use rowlock_proto::BookingState;
 use rowlock_proto::ids::UserId;
 use rowlock_types::BookingTerms;
 
-use super::capacity::{Tickets, counted_as};
 use crate::events::event::Event;
 use crate::fault_injection::{RuleBug, injected};
+use crate::sales::terms::capacity::Tickets;
+use crate::sales::terms::capacity::counted_as;
 use crate::seats::booking::{Booking, Place, Places};
 use crate::seats::layout::Layout;
 
@@ -32,7 +33,7 @@ pub struct Used {
     pub named: BTreeMap<(u8, u8), u32>,
 }
 
-pub(super) fn step<K: Ord + Copy>(counts: &mut BTreeMap<K, u32>, key: K, more: u32, take: bool) {
+pub(crate) fn step<K: Ord + Copy>(counts: &mut BTreeMap<K, u32>, key: K, more: u32, take: bool) {
     if more == 0 {
         return;
     }
@@ -108,7 +109,7 @@ impl Event {
     }
 
     /// Returns the free seats of a category that are not kept by name: quotas are met from these.
-    pub(super) fn pool(&self, category: u8) -> u32 {
+    pub(crate) fn pool(&self, category: u8) -> u32 {
         let count = |counts: &[u32]| counts.get(usize::from(category)).copied().unwrap_or(0);
         let named = self.terms.iter().flat_map(|terms| &terms.used.named);
         let named = named.filter(|((_, of), _)| *of == category).map(|(_, count)| *count);
@@ -117,7 +118,7 @@ impl Event {
     }
 
     /// Keeps a seat for a channel by name, or for none. Returns false if nothing changed.
-    pub(super) fn keep(&mut self, seat: u32, channel: Option<u8>) -> bool {
+    pub(crate) fn keep(&mut self, seat: u32, channel: Option<u8>) -> bool {
         let Some(category) = self.category(Place::Seat(seat)) else { return false };
         let owner = self.owner(seat).unwrap_or(0);
         let through = self.booking(owner).map_or(0, |booking| booking.terms.channel);
@@ -194,7 +195,7 @@ impl Event {
 }
 
 /// Places by category, without the seats that are kept by name.
-pub(super) fn unnamed(
+pub(crate) fn unnamed(
     layout: &Layout,
     kept: &BTreeMap<u32, u8>,
     places: &Places,

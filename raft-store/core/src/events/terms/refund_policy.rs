@@ -8,8 +8,9 @@ use rowlock_proto::ids::EventId;
 use rowlock_types::terms::RefundPolicy;
 use rowlock_types::{Answer, Reply, TermsChange};
 
-use super::{POLICIES_MAX, Terms};
+use super::Terms;
 use crate::events::event::Event;
+use crate::sales::terms::POLICIES_MAX;
 use crate::seats::booking::Booking;
 use crate::{State, refuse};
 
@@ -38,7 +39,7 @@ impl Event {
 }
 
 impl State {
-    pub(super) fn set_refund_policy(
+    pub(crate) fn set_refund_policy(
         &mut self,
         id: EventId,
         policy: Option<RefundPolicy>,

@@ -20,8 +20,6 @@
 //! - A payment that was running at the cancellation succeeds after the list has passed it: it is
 //!   listed on its own.
 
-mod refunds;
-
 use std::collections::BTreeSet;
 
 use rowlock_proto::BookingState;
@@ -29,11 +27,10 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::EventId;
 use rowlock_types::{Answer, EventState, EventView, LifeCommand, LifeView, Reply, TEND_MAX};
 
-pub use self::refunds::RefundLine;
 use super::event::Event;
-use crate::codec::record_key::RecordKey;
 use crate::fault_injection::{RuleBug, injected};
-use crate::seats::hold::event_no;
+use crate::record_key::RecordKey;
+use crate::sales::hold::event_no;
 use crate::{State, refuse};
 
 /// Life cycle data of an event besides its state.

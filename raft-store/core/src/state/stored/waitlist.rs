@@ -2,13 +2,13 @@
 
 use rowlock_proto::BookingState;
 
-use super::{Kept, WAITERS_PER_BLOCK};
 use crate::State;
-use crate::codec::record_key::{EventNo, RecordKey};
 use crate::codec::{BlockOfWaiters, Error, WaitlistRecord};
 use crate::events::event::Event;
+use crate::events::waitlist::{Kept, WAITERS_PER_BLOCK};
+use crate::record_key::{EventNo, RecordKey};
+use crate::sales::hold::event_no;
 use crate::seats::booking::Booking;
-use crate::seats::hold::event_no;
 
 /// Keys of all records of an event's waitlist.
 pub(crate) fn waitlist_keys(event: &Event) -> impl Iterator<Item = RecordKey> {
@@ -88,7 +88,7 @@ impl Event {
 }
 
 /// Returns true if an offer may still be paid, or let go.
-pub(super) const fn is_open(booking: &Booking) -> bool {
+pub(crate) const fn is_open(booking: &Booking) -> bool {
     match booking.state {
         BookingState::Held | BookingState::Paying | BookingState::Capturing => true,
         BookingState::Confirmed

@@ -29,9 +29,9 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, EventId, UserId};
 use rowlock_types::{Answer, ChangeKind, Listing, Reply, SYSTEM, UserListCommand, UserListView};
 
-use crate::codec::record_key::RecordKey;
 use crate::fault_injection::{RuleBug, injected};
-use crate::query::PAGE_MAX;
+use crate::record_key::RecordKey;
+use crate::state::query::PAGE_MAX;
 use crate::{State, refuse};
 
 /// Bookings of one user that ended unpaid and are still listed.

@@ -31,7 +31,7 @@ const ROUNDS: u8 = 20;
 
 /// The order of `count` entries under a seed.
 #[derive(Clone, Debug)]
-pub(super) struct Draw {
+pub(crate) struct Draw {
     seed: [u8; 32],
     count: u32,
     columns: u32,
@@ -121,12 +121,12 @@ impl Draw {
 }
 
 /// The seed of a draw whose secret was revealed.
-pub(super) fn seed(secret: &[u8; 32], public_value: &[u8]) -> [u8; 32] {
+pub(crate) fn seed(secret: &[u8; 32], public_value: &[u8]) -> [u8; 32] {
     Sha256::new().chain_update(secret).chain_update(public_value).finalize().into()
 }
 
 /// The seed of a draw whose secret was not revealed in time.
-pub(super) fn fallback_seed(commitment: &[u8; 32], public_value: &[u8]) -> [u8; 32] {
+pub(crate) fn fallback_seed(commitment: &[u8; 32], public_value: &[u8]) -> [u8; 32] {
     let hash = Sha256::new().chain_update(b"secret not revealed").chain_update(commitment);
     hash.chain_update(public_value).finalize().into()
 }

@@ -19,15 +19,15 @@ use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, EventId, UserId};
 use rowlock_types::{About, AreaCounts, SeatCounts};
 
+use crate::events::deadlines::Deadline;
 use crate::events::event::{Event, KeyOwner, UserCounts, seat_count};
 use crate::events::requests;
-use crate::sales::terms::is_lapsed;
-use crate::sales::waiting_room::audit_queue;
-use crate::sales::waitlist::audit_waitlist;
-use crate::sales::{buyers, risk, terms};
-use crate::seats::best_available;
+use crate::events::terms::usage;
+use crate::events::terms::usage::is_lapsed;
+use crate::sales::waiting_room::audit::audit_queue;
+use crate::sales::waitlist::audit::audit_waitlist;
+use crate::sales::{best_available, buyers, risk};
 use crate::seats::booking::Places;
-use crate::seats::deadlines::Deadline;
 use crate::tickets::doors;
 use crate::{State, payments};
 
@@ -156,7 +156,7 @@ pub(crate) fn audit_event(event: &Event) -> Vec<String> {
     buyers::audit(event, &mut found);
     risk::audit(event, &mut found);
     audit_waitlist(event, &mut found);
-    terms::audit(event, &mut found);
+    usage::audit(event, &mut found);
     found
 }
 

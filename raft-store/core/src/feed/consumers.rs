@@ -32,8 +32,8 @@ use rowlock_types::{
     Answer, ChangeKind, ConsumerChange, ConsumerCommand, ConsumerView, Refusal, Reply,
 };
 
-use crate::codec::record_key::RecordKey;
 use crate::fault_injection::{RuleBug, injected};
+use crate::record_key::RecordKey;
 use crate::{State, refuse};
 
 /// Consumers of one shard: each may keep the feed from being cut.

@@ -12,7 +12,7 @@ use crate::fault_injection::{RuleBug, injected};
 impl Event {
     /// Returns true if `user` may not have so many places more now, but might if they held none. Users who may not
     /// have them for another reason get their turn, and are told.
-    pub(super) fn is_barred(&self, user: UserId, places: u32) -> bool {
+    pub(crate) fn is_barred(&self, user: UserId, places: u32) -> bool {
         let counts = self.per_user.get(user).unwrap_or_default();
         let over = |max: u32, owned: u32| max != 0 && owned.saturating_add(places) > max;
         let seats_max = self.spec.max_seats_per_user;
@@ -33,7 +33,7 @@ impl Event {
         self.waitlist.as_deref_mut().is_some_and(|list| list.bar(entry, holds, barred))
     }
 
-    pub(super) fn holds_unpaid(&self, user: UserId) -> bool {
+    pub(crate) fn holds_unpaid(&self, user: UserId) -> bool {
         self.per_user.get(user).is_some_and(|counts| counts.held > 0)
     }
 
@@ -47,7 +47,7 @@ impl Event {
     }
 
     /// Computes who is barred, after the waitlist was loaded.
-    pub(super) fn rebar_all(&mut self) {
+    pub(crate) fn rebar_all(&mut self) {
         let Some(list) = self.waitlist.as_deref() else { return };
         let waiting = list.entries.iter().filter(|waiter| waiter.kept == Kept::Waiting);
         let holders = waiting.map(|waiter| waiter.user).filter(|&user| self.holds_unpaid(user));

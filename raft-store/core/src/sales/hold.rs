@@ -19,15 +19,18 @@ use rowlock_types::{
     SYSTEM, check_seats,
 };
 
-use super::booking::{Booking, Extras, Places};
-use super::deadlines::Deadline;
-use crate::codec::record_key::RecordKey;
+use super::terms::ticket_type::typed;
+use super::terms::validate::Asked;
+use crate::events::deadlines::Deadline;
 use crate::events::event::{
     Event, KeyOwner, REFUSAL_MEMORY_MS, REFUSALS_PER_BLOCK, Remembered, Taker, seat_count,
 };
+use crate::events::terms::usage::is_lapsed;
 use crate::fault_injection::{RuleBug, injected};
-use crate::sales::terms::{Asked, is_lapsed, typed};
-use crate::{Outbox, State, fingerprint, query, refuse};
+use crate::record_key::RecordKey;
+use crate::seats::booking::{Booking, Extras, Places};
+use crate::state::query;
+use crate::{Outbox, State, fingerprint, refuse};
 
 impl State {
     pub(crate) fn hold(&mut self, command: &Command, id: EventId, seats: &[u32]) -> (Answer, u64) {
@@ -305,7 +308,7 @@ fn over_limit(event: &Event, user: UserId, more: u32) -> bool {
 pub(crate) type Granted<'a> = (&'a [u32], &'a [AreaLine], &'a [u8]);
 
 /// P2: all that was asked for, or nothing.
-fn wanted<'a>(event: &Event, seats: &'a [u32]) -> Cow<'a, [u32]> {
+pub(crate) fn wanted<'a>(event: &Event, seats: &'a [u32]) -> Cow<'a, [u32]> {
     if injected(RuleBug::GrantedInPart) && seats.iter().any(|&seat| event.is_free(seat)) {
         return seats.iter().copied().filter(|&seat| event.is_free(seat)).collect();
     }

@@ -2,11 +2,11 @@
 
 use rowlock_types::waiting_room::Phase;
 
-use super::{ENTRIES_PER_BLOCK, LEFT_PER_BLOCK, PASSES_PER_BLOCK, Queue};
 use crate::State;
-use crate::codec::record_key::{EventNo, RecordKey};
 use crate::codec::{BlockOfEntries, BlockOfLeft, BlockOfPasses, Error, QueueRecord};
 use crate::events::event::Event;
+use crate::events::waiting_room::{ENTRIES_PER_BLOCK, LEFT_PER_BLOCK, PASSES_PER_BLOCK, Queue};
+use crate::record_key::{EventNo, RecordKey};
 
 const WORDS_PER_BLOCK: usize = (LEFT_PER_BLOCK / u64::BITS) as usize;
 

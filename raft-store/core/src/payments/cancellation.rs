@@ -6,15 +6,15 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, EventId, RequestKey, UserId};
 use rowlock_types::ChangeKind;
 
+use super::Back;
+use super::refunds::LATE_REASON;
 use crate::State;
-use crate::codec::record_key::RecordKey;
 use crate::events::event::Event;
 use crate::fault_injection::{RuleBug, injected};
-use crate::payments::Back;
-use crate::payments::refunds::LATE_REASON;
-use crate::query::PAGE_MAX;
+use crate::record_key::RecordKey;
+use crate::sales::hold::event_no;
 use crate::seats::booking::Booking;
-use crate::seats::hold::event_no;
+use crate::state::query::PAGE_MAX;
 
 /// Request key of the refunds of a cancellation: there is one refund for each booking.
 const CANCELLED_KEY: RequestKey = RequestKey(0);
@@ -41,7 +41,7 @@ pub struct RefundLine {
 impl State {
     /// Looks at bookings of a cancelled event, at most `max`, and records refunds for those that were paid. Returns
     /// how many it looked at, and at least one.
-    pub(super) fn refund_some(&mut self, id: EventId, max: u32) -> u32 {
+    pub(crate) fn refund_some(&mut self, id: EventId, max: u32) -> u32 {
         let mut seen = 0;
         while seen < max {
             let Some(event) = self.events.get_mut(&id) else { break };

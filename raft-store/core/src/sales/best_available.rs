@@ -17,11 +17,16 @@ use std::ops::Range;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_types::{Refusal, Together, Wanted};
 
-use super::free_index::{Fit, Free, NEIGHBOURS_MAX};
-use super::layout::{Layout, SeatKind, Stretch, Zone};
-use super::owners::Owners;
 use crate::events::event::Event;
 use crate::fault_injection::{RuleBug, injected};
+use crate::seats::free_index::Fit;
+use crate::seats::free_index::Free;
+use crate::seats::free_index::NEIGHBOURS_MAX;
+use crate::seats::layout::Layout;
+use crate::seats::layout::SeatKind;
+use crate::seats::layout::Stretch;
+use crate::seats::layout::Zone;
+use crate::seats::owners::Owners;
 
 /// Returns the seats for `wanted`, in order, or the reason why there are none. Does not change owners.
 ///
@@ -245,7 +250,7 @@ impl Search<'_> {
 
     /// Wheelchair places are few: each stretch that has some is looked at, and no more of them are given away than
     /// must be.
-    fn accessible(&self, count: u32) -> Option<Range<u32>> {
+    pub(super) fn accessible(&self, count: u32) -> Option<Range<u32>> {
         let stretches = self.zones.iter().flat_map(|&zone| {
             let places = self.layout.zones.get(zone).map_or(0, |zone| zone.stretches.len());
             (0..places).filter_map(move |place| self.stretch(zone, place))
@@ -258,7 +263,7 @@ impl Search<'_> {
     }
 
     /// Wheelchair places among the seats.
-    fn wheelchairs(&self, seats: &Range<u32>) -> usize {
+    pub(crate) fn wheelchairs(&self, seats: &Range<u32>) -> usize {
         let all = &self.layout.wheelchairs;
         let before = |end: u32| all.partition_point(|&seat| seat < end);
         before(seats.end) - before(seats.start)

@@ -1,0 +1,274 @@
+//! The waitlist of an event: who gets places that come back, before anybody can buy them.
+//!
+//! ```text
+//! join ──> waiting ──its wish fits what is free──> offered ──paid──> bought
+//!             │                                       │──declined──> over, the next is served
+//!             '──left, over a limit──> over           '──ran out───> over, the next is served
+//! ```
+//!
+//! An offer *is* a hold: a booking of the waiting user, with a deadline of its own. So places have an owner from the
+//! moment at which they come back, and all guarantees of a hold (P1, P2, P5, P6, limits) apply to an offer. The
+//! outcome of an offer is that of its booking, and is stored only there.
+//!
+//! Order of service: of the entries whose wish fits what is free, the one with the least number is first. Entries are
+//! numbered from 0 in the order of the log. A user who could have the places but for what they hold and have not paid
+//! for is *barred*: others are served before them, and they keep their turn until they have paid, or let go.
+//!
+//! Nobody can overtake the waitlist: every command first offers it the places that came back by timeout, and at its
+//! end those that the command itself gave back, `OFFERS_MAX` offers at most. If more could be offered, the event is
+//! *pending*: its free places read as held, new holds serve the waitlist first and are refused if that does not finish
+//! it, and the sweeper proposes commands until it is finished.
+//!
+//! The code handles these failures:
+//! - A message arrives twice: a join is known by its key and its entry, the rest names the entry.
+//! - A user leaves and comes back: a new entry, at the end. An entry never gains places.
+//! - A hundred thousand wait and a seat comes back every millisecond: entries are kept by wish, so that
+//!   finding the next costs the number of different wishes, which is bounded, and not that of entries.
+//! - Ten thousand holds are due at once: each command retires and offers a bounded number.
+//! - The first in line may have no more places, whatever they pay for or let go: their entry is over, and does
+//!   not stop the others.
+//!
+//! Invariants (`audit`):
+//! - A user has at most one entry that waits or has an open offer: the latest.
+//! - While the event is on sale and not pending, the free places fit no wish of a user who is not barred.
+//! - `lines`, `heads`, `holders`, `gone` and `open` follow from the entries, their bookings and the limits.
+
+pub(crate) mod blocked_users;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use rowlock_proto::ids::{RequestKey, UserId};
+use rowlock_types::waitlist::{WaitlistRules, Wish};
+
+use super::waiting_room::holes::Holes;
+
+/// Entries of one record.
+pub const WAITERS_PER_BLOCK: u32 = 128;
+
+/// Stored status of an entry.
+// The order of the variants and of their fields is the stored format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
+pub enum Kept {
+    Waiting,
+    /// Places were offered: number of the booking, which has the details.
+    Offered(u32),
+    /// Gave up while waiting.
+    Left,
+    /// The entry's turn came, but its user could not have the places.
+    PassedOver,
+}
+
+/// One user's turn.
+#[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
+pub struct Waiter {
+    pub user: UserId,
+    /// Key of the request that made the entry, to recognise repeats (P4).
+    pub key: RequestKey,
+    pub wish: Arc<Wish>,
+    pub joined_ms: u64,
+    pub kept: Kept,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Waitlist {
+    pub rules: WaitlistRules,
+    /// True if free places may fit a waiting user.
+    pub pending: bool,
+    /// By entry number. Entries stay when they are over: at most `ENTRIES_MAX`.
+    pub entries: Vec<Waiter>,
+
+    // Derived; rebuilt after a load.
+    pub(crate) by_user: BTreeSet<(UserId, u32)>,
+    /// Waiting entries, by wish. No line is empty; at most `WISHES_MAX`.
+    pub(crate) lines: BTreeMap<Arc<Wish>, Line>,
+    /// First entry in each line that may be served.
+    pub(crate) heads: BTreeMap<u32, Arc<Wish>>,
+    /// Waiting entries of users who hold places that they have not paid for: nobody else can be barred.
+    pub(crate) holders: BTreeSet<u32>,
+    /// Entries that no longer wait, for computing positions.
+    gone: Holes,
+    pub(crate) waiting: u32,
+    /// Entries by the number of the booking that they were offered.
+    offers: BTreeMap<u32, u32>,
+    /// Numbers of the bookings that are open offers: neither paid nor over.
+    pub(crate) open: BTreeSet<u32>,
+    /// Time of the event in `State::offers_due`.
+    pub(crate) due_at: Option<u64>,
+}
+
+/// Waiting entries with the same wish.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Line {
+    pub(crate) ready: BTreeSet<u32>,
+    pub(crate) barred: BTreeSet<u32>,
+}
+
+/// The count fits, since every entry is numbered by a u32.
+pub(crate) fn count(len: usize) -> u32 {
+    u32::try_from(len).unwrap_or(u32::MAX)
+}
+
+impl Waitlist {
+    pub fn empty(rules: WaitlistRules, pending: bool) -> Self {
+        Self { rules, pending, ..Self::default() }
+    }
+
+    pub fn total(&self) -> u32 {
+        count(self.entries.len())
+    }
+
+    pub const fn waits(&self) -> bool {
+        self.waiting > 0
+    }
+
+    /// Returns true if it is due to be served at some time.
+    pub const fn has_a_time(&self) -> bool {
+        self.due_at.is_some()
+    }
+
+    pub(crate) fn entry(&self, entry: u32) -> Option<&Waiter> {
+        self.entries.get(entry as usize)
+    }
+
+    /// A user's entries, the latest first.
+    pub(crate) fn entries_of(&self, user: UserId) -> impl Iterator<Item = (u32, &Waiter)> {
+        let own = self.by_user.range((user, 0)..=(user, u32::MAX)).rev();
+        own.filter_map(|&(_, entry)| Some((entry, self.entry(entry)?)))
+    }
+
+    /// Counts the entries that wait before this one.
+    pub(crate) fn ahead(&self, entry: u32) -> u32 {
+        entry - self.gone.before(entry)
+    }
+
+    /// Returns the entry to which a booking was offered.
+    pub fn offer(&self, seq: u32) -> Option<u32> {
+        self.offers.get(&seq).copied()
+    }
+
+    /// Notes that an offer's booking is paid or over.
+    pub fn offer_closed(&mut self, seq: u32) {
+        self.open.remove(&seq);
+    }
+
+    /// Adds a waiting entry.
+    pub(crate) fn enter(&mut self, user: UserId, key: RequestKey, wish: Wish, now_ms: u64) -> u32 {
+        let entry = self.total();
+        let known = self.lines.get_key_value(&wish).map(|(wish, _)| Arc::clone(wish));
+        let wish = known.unwrap_or_else(|| Arc::new(wish));
+        let waiter = Waiter { user, key, wish, joined_ms: now_ms, kept: Kept::Waiting };
+        self.entries.push(waiter);
+        self.by_user.insert((user, entry));
+        self.wait(entry);
+        entry
+    }
+
+    /// Puts an entry into the line of its wish.
+    fn wait(&mut self, entry: u32) {
+        self.in_line(entry, |line| {
+            line.ready.insert(entry);
+        });
+        self.waiting += 1;
+    }
+
+    /// Records whether an entry's user holds unpaid places, and is barred. Returns true if the user was barred and no
+    /// longer is.
+    fn bar(&mut self, entry: u32, holds: bool, barred: bool) -> bool {
+        if holds {
+            self.holders.insert(entry);
+        } else {
+            self.holders.remove(&entry);
+        }
+        let mut moved = false;
+        self.in_line(entry, |line| {
+            let (from, to) = if barred {
+                (&mut line.ready, &mut line.barred)
+            } else {
+                (&mut line.barred, &mut line.ready)
+            };
+            moved = from.remove(&entry);
+            if moved {
+                to.insert(entry);
+            }
+        });
+        moved && !barred
+    }
+
+    /// Changes the line of an entry, and updates the line's first entry.
+    fn in_line(&mut self, entry: u32, change: impl FnOnce(&mut Line)) {
+        let Some(wish) = self.entry(entry).map(|waiter| Arc::clone(&waiter.wish)) else { return };
+        let line = self.lines.entry(Arc::clone(&wish)).or_default();
+        let before = line.ready.first().copied();
+        change(line);
+        let first = line.ready.first().copied();
+        if line.ready.is_empty() && line.barred.is_empty() {
+            self.lines.remove(&wish);
+        }
+        if before != first {
+            before.map(|before| self.heads.remove(&before));
+            self.heads.extend(first.map(|first| (first, wish)));
+        }
+    }
+
+    /// Returns the user's waiting entry, if there is one.
+    fn waiting_of(&self, user: UserId) -> Option<(u32, &Waiter)> {
+        self.entries_of(user).next().filter(|(_, waiter)| waiter.kept == Kept::Waiting)
+    }
+
+    /// Ends the waiting of an entry.
+    pub(crate) fn end(&mut self, entry: u32, kept: Kept) {
+        let Some(waiter) = self.entries.get_mut(entry as usize) else { return };
+        waiter.kept = kept;
+        if let Kept::Offered(seq) = kept {
+            self.offers.insert(seq, entry);
+            self.open.insert(seq);
+        }
+        self.gone.insert(entry);
+        self.holders.remove(&entry);
+        self.waiting -= 1;
+        self.in_line(entry, |line| {
+            line.ready.remove(&entry);
+            line.barred.remove(&entry);
+        });
+    }
+
+    /// Rebuilds the derived fields after the records were loaded; `is_open` says whether a booking number is still an
+    /// open offer.
+    pub(crate) fn rebuild(&mut self, is_open: impl Fn(u32) -> bool) {
+        self.by_user = (0..).zip(&self.entries).map(|(entry, it)| (it.user, entry)).collect();
+        self.lines.clear();
+        self.heads.clear();
+        self.holders.clear();
+        self.offers.clear();
+        self.open.clear();
+        self.gone = Holes::default();
+        self.waiting = 0;
+        for entry in 0..self.total() {
+            match self.entry(entry).map(|waiter| waiter.kept) {
+                Some(Kept::Waiting) => {
+                    self.wait(entry);
+                    continue;
+                }
+                Some(Kept::Offered(seq)) => {
+                    self.offers.insert(seq, entry);
+                    if is_open(seq) {
+                        self.open.insert(seq);
+                    }
+                }
+                Some(Kept::Left | Kept::PassedOver) | None => {}
+            }
+            self.gone.insert(entry);
+        }
+        self.share_wishes();
+    }
+
+    /// Makes equal wishes of waiting entries share one copy.
+    fn share_wishes(&mut self) {
+        for waiter in &mut self.entries {
+            if let Some((wish, _)) = self.lines.get_key_value(&waiter.wish) {
+                waiter.wish = Arc::clone(wish);
+            }
+        }
+    }
+}
