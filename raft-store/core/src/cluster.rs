@@ -9,7 +9,7 @@
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_types::{Answer, Refusal, Reply};
 
-use crate::State;
+use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
 
 /// The record, and how often it was replaced. Epoch 0: there is none.
@@ -19,19 +19,15 @@ pub struct ClusterRecord {
     pub bytes: Vec<u8>,
 }
 
-impl State {
+impl ClusterRecord {
     /// Replaces the record if it is still of `epoch`. Adds no change to the feed, since it is about no event.
-    pub(crate) fn set_cluster_record(&mut self, epoch: u64, bytes: &[u8]) -> Answer {
-        if self.cluster.epoch != epoch {
-            let detail = format!("the record is of epoch {}, not {epoch}", self.cluster.epoch);
+    pub(crate) fn replace(&mut self, outbox: &mut Outbox, epoch: u64, bytes: &[u8]) -> Answer {
+        if self.epoch != epoch {
+            let detail = format!("the record is of epoch {}, not {epoch}", self.epoch);
             return Err(Refusal { detail, ..Refusal::of(ErrorCode::Invalid) });
         }
-        self.cluster = ClusterRecord { epoch: epoch + 1, bytes: bytes.to_vec() };
-        self.log.touch(RecordKey::Cluster);
+        *self = Self { epoch: epoch + 1, bytes: bytes.to_vec() };
+        outbox.touch(RecordKey::Cluster);
         Ok(Reply::Done)
-    }
-
-    pub const fn cluster_record(&self) -> &ClusterRecord {
-        &self.cluster
     }
 }

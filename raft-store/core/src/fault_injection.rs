@@ -3,9 +3,6 @@
 //! With the feature `fault-injection`, a test selects a bug for its thread with [`inject`]; without it, the checks
 //! compile to nothing. No shipped program has the feature.
 
-use crate::State;
-use crate::events::deadlines::Deadline;
-
 /// A bug that a test can inject.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Bug {
@@ -264,30 +261,6 @@ pub enum RuleBug {
 #[inline]
 pub(crate) fn injected(bug: RuleBug) -> bool {
     is_injected(Bug::Rule(bug))
-}
-
-/// Faults that hit a whole state: only tests ask for them.
-impl State {
-    /// Restarts the full time of every hold.
-    pub fn renew_holds(&mut self) {
-        let (clock_ms, held) = (self.log.clock_ms, self.deadlines.iter().collect::<Vec<_>>());
-        for deadline in held {
-            let Deadline { event, seq, .. } = deadline;
-            let of = self.events.get(&event).and_then(|of| of.booking(seq));
-            let Some(whole_ms) = of.map(|it| it.expires_ms.saturating_sub(it.created_ms)) else {
-                continue;
-            };
-            let expires_ms = clock_ms.saturating_add(whole_ms);
-            self.deadlines.remove(&deadline);
-            self.deadlines.insert(Deadline { at_ms: self.due_at(expires_ms), event, seq });
-            self.change_booking(event, seq, |booking| booking.expires_ms = expires_ms);
-        }
-    }
-
-    /// Clears the index of request keys, so that no granted request is found.
-    pub fn forget_keys(&mut self) {
-        self.events.values_mut().for_each(|event| event.by_key.clear());
-    }
 }
 
 #[cfg(test)]

@@ -43,6 +43,11 @@
 
 use rowlock_proto::ids::{BookingId, OrganisationId, RequestKey, SeatMapHash, UserId, VenueId};
 
+/// Seats of one state record.
+pub(crate) const SEATS_PER_BLOCK: u32 = 512;
+/// Bookings of one state record.
+pub(crate) const BOOKINGS_PER_BLOCK: u32 = 64;
+
 /// An event's place: slot and number in the slot.
 pub type EventNo = (u16, u32);
 

@@ -29,10 +29,11 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, EventId, UserId};
 use rowlock_types::{Answer, ChangeKind, Listing, Reply, SYSTEM, UserListCommand, UserListView};
 
+use super::Directory;
 use crate::fault_injection::{RuleBug, injected};
+use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
-use crate::state::query::PAGE_MAX;
-use crate::{State, refuse};
+use crate::request::{PAGE_MAX, refuse};
 
 /// Bookings of one user that ended unpaid and are still listed.
 pub const ENDED_MAX: usize = 20;
@@ -175,9 +176,10 @@ impl UserList {
     }
 }
 
-impl State {
+impl Directory {
     pub(crate) fn user_list_command(
         &mut self,
+        outbox: &mut Outbox,
         principal: UserId,
         command: &UserListCommand,
     ) -> Answer {
@@ -186,16 +188,16 @@ impl State {
         }
         match command {
             UserListCommand::Apply { source, listings } => {
-                listings.iter().for_each(|listing| self.list(*source, listing));
+                listings.iter().for_each(|listing| self.list(outbox, *source, listing));
             }
-            UserListCommand::Forget { user } => self.forget_list(*user),
+            UserListCommand::Forget { user } => self.forget_list(outbox, *user),
         }
         Ok(Reply::Done)
     }
 
     /// Adds a listing, without a change in the feed: otherwise a consumer that brings listings would be fed by its own
     /// work.
-    fn list(&mut self, source: u32, listing: &Listing) {
+    fn list(&mut self, outbox: &mut Outbox, source: u32, listing: &Listing) {
         let (user, booking) = (listing.user, listing.booking);
         let list = self.user_lists.entry(user).or_default();
         if !list.is_news(source, listing) {
@@ -203,15 +205,15 @@ impl State {
         }
         list.put(booking, Row::of(source, listing));
         if !injected(RuleBug::ListingNotWritten) {
-            self.log.touch(RecordKey::UserList(user, Some(booking)));
+            outbox.touch(RecordKey::UserList(user, Some(booking)));
         }
         if let Some(dropped) = list.drop_ended() {
-            self.log.touch(RecordKey::UserList(user, Some(dropped)));
-            self.log.touch(RecordKey::UserList(user, None));
+            outbox.touch(RecordKey::UserList(user, Some(dropped)));
+            outbox.touch(RecordKey::UserList(user, None));
         }
     }
 
-    fn forget_list(&mut self, user: UserId) {
+    fn forget_list(&mut self, outbox: &mut Outbox, user: UserId) {
         let list = self.user_lists.entry(user).or_default();
         if list.forgotten {
             return;
@@ -219,14 +221,14 @@ impl State {
         let rows = std::mem::take(list).rows;
         list.forgotten = true;
         for booking in rows.into_keys() {
-            self.log.touch(RecordKey::UserList(user, Some(booking)));
+            outbox.touch(RecordKey::UserList(user, Some(booking)));
         }
-        self.log.touch(RecordKey::UserList(user, None));
-        self.log.note(ChangeKind::UserChanged { user });
+        outbox.touch(RecordKey::UserList(user, None));
+        outbox.note(ChangeKind::UserChanged { user });
     }
 
     /// Returns a page of a user's list, newest first: rows older than `after`, without the first `skip`.
-    pub fn user_list(
+    pub(crate) fn user_list(
         &self,
         user: UserId,
         after: Option<Age>,
@@ -248,7 +250,7 @@ impl State {
 
     /// Returns a page of the user's paid bookings and tickets, without those in `known`: these are shown as read from
     /// the shards where they were made.
-    pub fn paid_list(
+    pub(crate) fn paid_list(
         &self,
         user: UserId,
         after: Option<Age>,
@@ -283,7 +285,7 @@ impl State {
 
     /// Returns rows about bookings of the shard `source` that were last read before `revision`, in the order of user
     /// and booking, after `after`. Also returns the key to continue from, if there may be more.
-    pub fn old_listings(
+    pub(crate) fn old_listings(
         &self,
         source: u32,
         revision: u64,

@@ -109,6 +109,11 @@ impl Deadlines {
         own.map(move |&(at_ms, seq)| Deadline { at_ms, event, seq })
     }
 
+    /// Returns the deadlines of one event that are due at `now_ms`, in order.
+    pub(crate) fn due_of(&self, event: EventId, now_ms: u64) -> impl Iterator<Item = Deadline> {
+        self.of(event).take_while(move |deadline| deadline.at_ms <= now_ms)
+    }
+
     /// Returns all deadlines in order. An event's own set is read only once the reader gets to it.
     pub(crate) fn iter(&self) -> Iter<'_> {
         Iter { all: self, events: self.first.iter(), begun: BTreeMap::new() }

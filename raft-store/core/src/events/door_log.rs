@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use rowlock_proto::ids::RequestKey;
 use rowlock_types::doors::Void;
 
-use crate::seats::bookings::{BOOKINGS_PER_BLOCK, Bookings};
+use crate::record_key::BOOKINGS_PER_BLOCK;
+use crate::seats::bookings::Bookings;
 
 /// Conflicts that are remembered of one ticket; the oldest go.
 const CONFLICTS_MAX: usize = 8;
@@ -58,7 +59,7 @@ impl Note {
 }
 
 /// A note, and the ticket that it is on: number of the booking, and place in it.
-pub type Noted = ((u32, u32), Note);
+pub(crate) type Noted = ((u32, u32), Note);
 
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Book {

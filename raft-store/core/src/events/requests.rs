@@ -24,20 +24,15 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{EventId, RequestKey, UserId};
-use rowlock_proto::shard::hash64;
-use rowlock_types::risk::RiskCommand;
-use rowlock_types::{
-    Answer, Command, CommandKind, LifeCommand, QueueCommand, Refusal, Reply, SEATS_PER_HOLD_MAX,
-    TermsCommand, WaitlistCommand,
-};
+use rowlock_proto::ids::{RequestKey, UserId};
+use rowlock_types::{Answer, Refusal, Reply, SEATS_PER_HOLD_MAX};
 
+use super::context::Context;
 use super::event::{Event, REFUSAL_MEMORY_MS};
 use super::retention::KEPT_MS;
 use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
-use crate::sales::hold::event_no;
-use crate::{State, codec, refuse};
+use crate::request::refuse;
 
 /// Requests that one event remembers. A client retries for ten seconds by default: this allows a hundred requests a
 /// second, and one command can block ten thousand seats.
@@ -75,127 +70,28 @@ impl Answered {
     }
 }
 
-/// Returns the event if this is an organiser's request that is remembered. All of these are answered by
-/// [`Reply::Done`].
-const fn ordered_of(kind: &CommandKind) -> Option<EventId> {
-    match kind {
-        CommandKind::UpdateEvent { event, .. }
-        | CommandKind::BlockSeats { event, .. }
-        | CommandKind::UnblockSeats { event, .. }
-        | CommandKind::BlockPlaces { event, .. }
-        | CommandKind::Life(
-            LifeCommand::Pause { event, .. }
-            | LifeCommand::Resume { event }
-            | LifeCommand::End { event }
-            | LifeCommand::SetEnd { event, .. }
-            | LifeCommand::SetTimes { event, .. },
-        )
-        | CommandKind::Queue(
-            QueueCommand::Open { event, .. }
-            | QueueCommand::SetAdmission { event, .. }
-            | QueueCommand::Close { event },
-        )
-        | CommandKind::Waitlist(WaitlistCommand::Set { event, .. })
-        | CommandKind::Terms(
-            TermsCommand::SetLimits { event, .. }
-            | TermsCommand::SetFees { event, .. }
-            | TermsCommand::SetTaxes { event, .. }
-            | TermsCommand::SetTicketTypes { event, .. }
-            | TermsCommand::SetCapacities { event, .. }
-            | TermsCommand::SetRefundPolicy { event, .. }
-            | TermsCommand::Reprice { event, .. }
-            | TermsCommand::PutChannel { event, .. }
-            | TermsCommand::KeepSeats { event, .. }
-            | TermsCommand::FreeSeats { event, .. }
-            | TermsCommand::ReleaseChannel { event, .. }
-            | TermsCommand::AddCodes { event, .. }
-            | TermsCommand::RevokeCodes { event, .. }
-            | TermsCommand::AddPromotion { event, .. }
-            | TermsCommand::ClosePromotion { event, .. },
-        )
-        | CommandKind::Risk(RiskCommand::SetLimits { event, .. }) => Some(*event),
-        CommandKind::Life(LifeCommand::Tend { .. } | LifeCommand::Collect { .. })
-        | CommandKind::Queue(
-            QueueCommand::Join { .. }
-            | QueueCommand::Leave { .. }
-            | QueueCommand::FixPublicValue { .. }
-            | QueueCommand::Reveal { .. }
-            | QueueCommand::Step { .. },
-        )
-        | CommandKind::Waitlist(
-            WaitlistCommand::Join { .. }
-            | WaitlistCommand::Leave { .. }
-            | WaitlistCommand::Accept { .. },
-        )
-        | CommandKind::Terms(
-            TermsCommand::Hold { .. }
-            | TermsCommand::HoldAtDesk { .. }
-            | TermsCommand::ApplyPromotion { .. },
-        )
-        | CommandKind::PutSeatMapPart { .. }
-        | CommandKind::PutVenue { .. }
-        | CommandKind::CreateEvent { .. }
-        | CommandKind::PublishEvent { .. }
-        | CommandKind::CancelEvent { .. }
-        | CommandKind::HoldSeats { .. }
-        | CommandKind::ReleaseHold { .. }
-        | CommandKind::BeginPayment { .. }
-        | CommandKind::AttachIntent { .. }
-        | CommandKind::ConfirmPayment { .. }
-        | CommandKind::FailPayment { .. }
-        | CommandKind::RegisterUser { .. }
-        | CommandKind::UpdateUser { .. }
-        | CommandKind::ExpireDue { .. }
-        | CommandKind::Checksum { .. }
-        | CommandKind::SetClusterRecord { .. }
-        | CommandKind::HoldCart { .. }
-        | CommandKind::ExtendHold { .. }
-        | CommandKind::ReleasePlaces { .. }
-        | CommandKind::RefundPlaces { .. }
-        | CommandKind::SettleRefund { .. }
-        | CommandKind::TransferTicket { .. }
-        | CommandKind::RedeemTicket { .. }
-        | CommandKind::UnredeemTicket { .. }
-        | CommandKind::SetBuyer { .. }
-        | CommandKind::Door(_)
-        | CommandKind::Money(_)
-        | CommandKind::Consumer(_)
-        | CommandKind::UserList(_)
-        | CommandKind::Account(_)
-        | CommandKind::Organisation(_)
-        | CommandKind::Risk(RiskCommand::Note { .. } | RiskCommand::Judge { .. }) => None,
-    }
-}
-
-impl State {
-    /// Performs a command. A repeat only gets the first answer again, with the log index of that answer.
-    pub(crate) fn decide(&mut self, command: &Command) -> (Answer, u64) {
-        let asked = (self.log.principal, command.key);
-        let ordered_of = ordered_of(&command.kind).filter(|_| command.key != RequestKey(0));
-        let Some(id) = ordered_of else { return self.perform(command) };
-        // A command has exactly one encoding, which never changes.
-        let fingerprint = hash64(&codec::encode_batch(0, std::iter::once(command)));
-        if let Some(known) = self.events.get(&id).and_then(|it| it.known(asked, self.log.clock_ms))
-        {
-            if known.fingerprint != fingerprint {
-                return (refuse(ErrorCode::IdempotencyKeyReused), 0);
-            }
-            return (known.answer(), known.index);
-        }
-        let (answer, _) = self.perform(command);
-        self.remember(id, asked, fingerprint, &answer);
-        (answer, 0)
-    }
-
-    fn remember(
+impl Context<'_> {
+    /// Runs `rule`, unless the request with this key and fingerprint was answered before: a repeat gets that answer.
+    pub(crate) fn run_once(
         &mut self,
-        id: EventId,
-        asked: (UserId, RequestKey),
         fingerprint: u64,
-        answer: &Answer,
-    ) {
-        let (index, now_ms) = (self.log.index, self.log.clock_ms);
-        let Some(event) = self.events.get_mut(&id) else { return };
+        rule: impl FnOnce(&mut Self) -> Answer,
+    ) -> Answer {
+        let asked = (self.outbox.principal, self.outbox.key);
+        if let Some(known) = self.event.known(asked, self.outbox.clock.now_ms) {
+            if known.fingerprint != fingerprint {
+                return refuse(ErrorCode::IdempotencyKeyReused);
+            }
+            self.outbox.first_index = known.index;
+            return known.answer();
+        }
+        let answer = rule(self);
+        self.remember(asked, fingerprint, &answer);
+        answer
+    }
+
+    fn remember(&mut self, asked: (UserId, RequestKey), fingerprint: u64, answer: &Answer) {
+        let (index, now_ms) = (self.outbox.index, self.outbox.clock.now_ms);
         let refusal = match answer {
             Err(refusal) if refusal.code == ErrorCode::Overloaded => return,
             Err(refusal) => {
@@ -205,23 +101,22 @@ impl State {
             }
             Ok(_) => None,
         };
-        event.requests.retain(|it| it.is_known(now_ms) && !it.is_of(asked));
-        if event.requests.len() >= REQUESTS_MAX {
-            event.requests.pop_front();
+        self.event.requests.retain(|it| it.is_known(now_ms) && !it.is_of(asked));
+        if self.event.requests.len() >= REQUESTS_MAX {
+            self.event.requests.pop_front();
         }
         let ((user, key), at_ms) = (asked, now_ms);
-        event.requests.push_back(Answered { user, key, fingerprint, index, at_ms, refusal });
-        self.log.touch(RecordKey::Requests(event_no(event)));
+        self.event.requests.push_back(Answered { user, key, fingerprint, index, at_ms, refusal });
+        self.outbox.touch(RecordKey::Requests(self.event.no()));
     }
 
     /// Forgets requests that are too old to be repeated.
-    pub(crate) fn forget_requests(&mut self, id: EventId) {
-        let now_ms = self.log.clock_ms;
-        let Some(event) = self.events.get_mut(&id) else { return };
-        let before = event.requests.len();
-        event.requests.retain(|it| it.is_known(now_ms));
-        if event.requests.len() != before {
-            self.log.touch(RecordKey::Requests(event_no(event)));
+    pub(crate) fn forget_requests(&mut self) {
+        let now_ms = self.outbox.clock.now_ms;
+        let before = self.event.requests.len();
+        self.event.requests.retain(|it| it.is_known(now_ms));
+        if self.event.requests.len() != before {
+            self.outbox.touch(RecordKey::Requests(self.event.no()));
         }
     }
 }

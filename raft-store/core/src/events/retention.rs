@@ -25,18 +25,17 @@
 //! - A refund is decided after that: the event leaves the archive, in which nobody looks for money that is
 //!   owed, until it is paid (`rebook`).
 
-use rowlock_proto::BookingState;
-use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{BookingId, EventId, RequestKey};
-use rowlock_types::{Answer, BookingTerms, COLLECT_MAX, EventState, Reply, SYSTEM};
+use std::ops::Range;
 
-use super::event::{Event, KeyOwner, Taker};
+use rowlock_proto::BookingState;
+use rowlock_types::{Answer, COLLECT_MAX, EventState, Reply};
+
+use super::context::Context;
+use super::event::{Event, KeyOwner, REFUSALS_PER_BLOCK};
+use super::{buyers, risk};
 use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
-use crate::sales::hold::event_no;
-use crate::sales::{buyers, risk};
 use crate::seats::booking::Booking;
-use crate::{State, refuse};
 
 /// Retention time of a booking that came to nothing, from the time that its customer was told; and the time from one
 /// collection of an event to the next.
@@ -70,14 +69,9 @@ impl Retention {
 }
 
 impl Booking {
-    /// Returns true if only the booking's number is left.
-    pub fn is_collected(&self) -> bool {
-        self.seats.is_empty() && self.extras.is_none()
-    }
-
     /// Returns true if the booking ended unpaid, and no provider was ever asked for a payment.
     fn is_litter(&self) -> bool {
-        let over = match self.state {
+        let over = match self.state() {
             BookingState::Released | BookingState::Expired => true,
             BookingState::Held
             | BookingState::Paying
@@ -89,22 +83,13 @@ impl Booking {
         let unpaid = self.payment.is_none() || injected(RuleBug::PaymentCollected);
         over && unpaid && self.money.is_none() && !self.is_collected()
     }
-
-    fn collect(&mut self) {
-        (self.id, self.user, self.key) = (BookingId(0), SYSTEM, RequestKey(0));
-        (self.seats, self.prices) = (Box::default(), Box::default());
-        (self.extras, self.payment, self.money) = (None, None, None);
-        self.terms = BookingTerms::default();
-        self.state = BookingState::Expired;
-        (self.fingerprint, self.index, self.created_ms, self.expires_ms) = (0, 0, 0, 0);
-    }
 }
 
 impl Event {
     /// Returns true if booking `seq` will be collected in time.
     fn is_litter(&self, seq: u32) -> bool {
         let offered = self.waitlist.as_ref().is_some_and(|list| list.offer(seq).is_some());
-        !offered && self.booking_ever(seq).is_some_and(Booking::is_litter)
+        !offered && self.seats().booking_ever(seq).is_some_and(Booking::is_litter)
     }
 
     /// Counts the bookings and the refusals to be collected later.
@@ -121,7 +106,7 @@ impl Event {
     }
 
     /// Returns when there is something to collect next.
-    fn collect_at(&self) -> Option<u64> {
+    pub(crate) fn collect_at(&self) -> Option<u64> {
         let of = &self.retention;
         if of.is_archived() {
             return None;
@@ -144,175 +129,145 @@ impl Event {
 
     /// Returns true if nothing can happen to it any more by itself, and nobody is owed anything.
     fn is_settled(&self) -> bool {
-        let held = self.counts.held > 0 || self.areas.iter().any(|area| area.held > 0);
+        let held = self.counts().held > 0 || self.areas().iter().any(|area| area.held > 0);
         if held || self.refunds_left() || self.retention.lapsed > 0 {
             return false;
         }
         // This looks at every booking, so it is checked last: for most events only once in their life.
-        let owed = self.takings.owed > 0 || self.bookings.iter().any(Booking::owes_late);
+        let owed = self.takings.owed > 0 || self.bookings().iter().any(Booking::owes_late);
         !owed || injected(RuleBug::ArchivedOwing)
     }
 }
 
-impl State {
-    /// Returns the event that is due for collection first, and when.
-    pub fn next_collect(&self) -> Option<(u64, EventId)> {
-        self.collecting.first().copied()
+impl Context<'_> {
+    /// Counts a booking that ended unpaid, so that it is collected.
+    pub(crate) fn littered(&mut self, seq: u32) {
+        if self.event.is_litter(seq) {
+            self.event.retention.lapsed += 1;
+            if self.event.retention.lapsed == 1 {
+                self.recollect();
+            }
+        }
     }
 
-    /// Counts a booking that ended unpaid, so that it is collected.
-    pub(crate) fn littered(&mut self, id: EventId, seq: u32) {
-        let Some(event) = self.events.get_mut(&id) else { return };
-        if event.is_litter(seq) {
-            event.retention.lapsed += 1;
-            if event.retention.lapsed == 1 {
-                self.recollect(id);
-            }
+    /// Marks the records of forgotten refusals, and of one that was kept, as dirty.
+    pub(crate) fn touch_refusals(&mut self, gone: Range<u64>, kept: Option<u64>) {
+        let no = self.event.no();
+        if !gone.is_empty() {
+            // The event's record has the number of the first remembered refusal.
+            self.outbox.touch(RecordKey::Event(no));
+        }
+        let last = gone.end.saturating_sub(1);
+        let dropped = gone.start / REFUSALS_PER_BLOCK..=last / REFUSALS_PER_BLOCK;
+        let dropped = dropped.filter(|_| !gone.is_empty());
+        for block in dropped.chain(kept.map(|number| number / REFUSALS_PER_BLOCK)) {
+            self.outbox.touch(RecordKey::Refusals(no, block));
         }
     }
 
     /// Updates the count of remembered refusals after it changed.
-    pub(crate) fn refusals_changed(&mut self, id: EventId) {
-        let Some(event) = self.events.get_mut(&id) else { return };
-        let before = event.retention.refused;
-        event.retention.refused = u32::try_from(event.refusals.len()).unwrap_or(u32::MAX);
-        if (before == 0) != (event.retention.refused == 0) {
-            self.recollect(id);
+    pub(crate) fn refusals_changed(&mut self) {
+        let before = self.event.retention.refused;
+        self.event.retention.refused = u32::try_from(self.event.refusals.len()).unwrap_or(u32::MAX);
+        if (before == 0) != (self.event.retention.refused == 0) {
+            self.recollect();
         }
     }
 
     /// Updates the event's time in `collecting`.
-    pub(crate) fn recollect(&mut self, id: EventId) {
-        let Some(event) = self.events.get_mut(&id) else { return };
-        let at = event.collect_at();
-        let before = std::mem::replace(&mut event.retention.due_ms, at);
+    pub(crate) fn recollect(&mut self) {
+        let at = self.event.collect_at();
+        let before = std::mem::replace(&mut self.event.retention.due_ms, at);
         if before != at {
-            before.map(|before| self.collecting.remove(&(before, id)));
-            self.collecting.extend(at.map(|at| (at, id)));
+            before.map(|before| self.indexes.collecting.remove(&(before, self.event.id)));
+            self.indexes.collecting.extend(at.map(|at| (at, self.event.id)));
         }
     }
 
     /// Rebuilds the derived values, once the event's bookings are loaded.
-    pub(crate) fn finish_retention(&mut self, id: EventId) {
-        let Some(event) = self.events.get_mut(&id) else { return };
-        (event.retention.lapsed, event.retention.refused) = event.count_litter();
-        event.retention.closes_ms = event.channel_closes_at();
-        if event.retention.is_archived() {
-            self.archived_here.insert(id);
+    pub(crate) fn finish_retention(&mut self) {
+        (self.event.retention.lapsed, self.event.retention.refused) = self.event.count_litter();
+        self.event.retention.closes_ms = self.event.channel_closes_at();
+        if self.event.retention.is_archived() {
+            self.indexes.archived_here.insert(self.event.id);
         }
-        self.recollect(id);
+        self.recollect();
     }
 
-    pub(crate) fn collect(&mut self, id: EventId, max: u32) -> Answer {
-        let clock_ms = self.log.clock_ms;
-        self.retire_some_due(id);
-        let Some(event) = self.events.get_mut(&id) else {
-            return refuse(ErrorCode::EventNotFound);
-        };
-        if event.collect_at().is_none_or(|at_ms| at_ms > clock_ms) {
+    pub(crate) fn collect(&mut self, max: u32) -> Answer {
+        let clock_ms = self.outbox.clock.now_ms;
+        self.retire_some_due();
+        if self.event.collect_at().is_none_or(|at_ms| at_ms > clock_ms) {
             return Ok(Reply::Tended { steps: 0, more: false });
         }
-        event.assert_whole();
-        if event.retention.swept == 0 {
-            event.retention.swept_ms = clock_ms;
-            let gone = event.forget_refusals(clock_ms);
-            self.touch_refusals(id, gone, None);
-            self.refusals_changed(id);
-            self.forget_requests(id);
+        self.event.assert_whole();
+        if self.event.retention.swept == 0 {
+            self.event.retention.swept_ms = clock_ms;
+            let gone = self.event.forget_refusals(clock_ms);
+            self.touch_refusals(gone, None);
+            self.refusals_changed();
+            self.forget_requests();
         }
-        let Some(event) = self.events.get_mut(&id) else {
-            return refuse(ErrorCode::EventNotFound);
-        };
-        let (from, end) = (event.retention.swept, event.booking_count());
+        let (from, end) = (self.event.retention.swept, self.event.booking_count());
         let to = from.saturating_add(max.min(COLLECT_MAX)).min(end);
         let old_ms = if injected(RuleBug::CollectedEarly) { 0 } else { KEPT_MS };
         for seq in from + 1..=to {
-            let is_old = event
+            let is_old = self
+                .event
+                .seats()
                 .booking_ever(seq)
                 .is_some_and(|booking| booking.expires_ms.saturating_add(old_ms) <= clock_ms);
-            if is_old && event.is_litter(seq) {
-                event.collect_booking(seq);
-                let no = event_no(event);
-                if event.buyers.remove(&seq).is_some() {
-                    self.log.touch(RecordKey::Buyers(no, buyers::block(seq)));
+            if is_old && self.event.is_litter(seq) {
+                self.event.collect_booking(seq);
+                let no = self.event.no();
+                if self.event.buyers.remove(&seq).is_some() {
+                    self.outbox.touch(RecordKey::Buyers(no, buyers::block(seq)));
                 }
-                if event.risk.notes.remove(&seq).is_some() {
-                    self.log.touch(RecordKey::Risk(no, risk::block(seq)));
+                if self.event.risk.notes.remove(&seq).is_some() {
+                    self.outbox.touch(RecordKey::Risk(no, risk::block(seq)));
                 }
-                self.log.touch_booking(no, seq);
-                self.log.touch_extras(no, seq);
-                self.log.touch_terms(no, seq);
+                self.outbox.touch_booking(no, seq);
+                self.outbox.touch_extras(no, seq);
+                self.outbox.touch_terms(no, seq);
             }
         }
         let more = to < end;
-        event.retention.swept = if more { to } else { 0 };
-        let over = !more && event.over_at() <= clock_ms && event.state != EventState::Draft;
-        if over && event.is_settled() {
-            self.archive(id);
+        self.event.retention.swept = if more { to } else { 0 };
+        let over =
+            !more && self.event.over_at() <= clock_ms && self.event.state != EventState::Draft;
+        if over && self.event.is_settled() {
+            self.archive();
         }
-        if let Some(event) = self.events.get(&id) {
-            self.log.touch(RecordKey::Retention(event_no(event)));
-        }
-        self.recollect(id);
+        self.outbox.touch(RecordKey::Retention(self.event.no()));
+        self.recollect();
         Ok(Reply::Tended { steps: to - from, more })
     }
 
-    fn archive(&mut self, id: EventId) {
-        let clock_ms = self.log.clock_ms;
-        let Some(event) = self.events.get_mut(&id) else { return };
-        event.retention.archived_ms = clock_ms;
-        let state = match event.state {
+    fn archive(&mut self) {
+        let clock_ms = self.outbox.clock.now_ms;
+        self.event.retention.archived_ms = clock_ms;
+        let state = match self.event.state {
             EventState::Published | EventState::Paused | EventState::Ended => EventState::Ended,
-            EventState::Draft | EventState::Cancelled => event.state,
+            EventState::Draft | EventState::Cancelled => self.event.state,
         };
-        self.archived_here.insert(id);
-        let before = self.log.revision;
-        self.enter(id, state, |life| life.pause_reason.clear());
-        if self.log.revision == before {
-            self.event_changed(id);
+        self.indexes.archived_here.insert(self.event.id);
+        let before = self.outbox.revision;
+        self.enter(state, |life| life.pause_reason.clear());
+        if self.outbox.revision == before {
+            self.event_changed();
         }
-        if self.events.get(&id).is_some_and(|event| event.queue.is_some()) {
-            let closed = self.close_queue(id);
+        if self.event.queue.is_some() {
+            let closed = self.close_queue();
             assert_eq!(closed, Ok(Reply::Done), "its queue can be closed");
         }
     }
 
     /// Takes the event out of the archive, since something is to happen to it after all.
-    pub(crate) fn leave_archive(&mut self, id: EventId) {
-        let Some(event) = self.events.get_mut(&id) else { return };
-        if event.retention.is_archived() {
-            event.retention.archived_ms = 0;
-            self.archived_here.remove(&id);
-            self.log.touch(RecordKey::Retention(event_no(event)));
-        }
-    }
-
-    /// Reports errors in derived values.
-    pub(crate) fn audit_retention(&self, found: &mut Vec<String>) {
-        for (id, event) in &self.events {
-            let of = &event.retention;
-            let is_counted =
-                event.residency.is_cold() || event.count_litter() == (of.lapsed, of.refused);
-            if !is_counted {
-                found.push(format!("{id}: what is to be collected is counted wrong"));
-            }
-            if !event.residency.is_cold() && of.closes_ms != event.channel_closes_at() {
-                found.push(format!("{id}: when a channel closes is not noted"));
-            }
-            let at = event.collect_at();
-            if of.due_ms != at || !at.is_none_or(|at| self.collecting.contains(&(at, *id))) {
-                found.push(format!("{id}: when it is to be collected is not noted"));
-            }
-            if of.is_archived() && !self.archived_here.contains(id) {
-                found.push(format!("{id}: is in the archive, and not noted to be here"));
-            }
-            if of.is_archived() && event.takings.owed > 0 {
-                found.push(format!("{id}: is in the archive, and owes money"));
-            }
-        }
-        let known = self.events.values().filter(|event| event.retention.due_ms.is_some()).count();
-        if known != self.collecting.len() {
-            found.push("something is to be collected of an event that has nothing".to_owned());
+    pub(crate) fn leave_archive(&mut self) {
+        if self.event.retention.is_archived() {
+            self.event.retention.archived_ms = 0;
+            self.indexes.archived_here.remove(&self.event.id);
+            self.outbox.touch(RecordKey::Retention(self.event.no()));
         }
     }
 }
@@ -320,17 +275,15 @@ impl State {
 impl Event {
     /// Collects booking `seq`: from now on it reads as if it had never existed.
     fn collect_booking(&mut self, seq: u32) {
-        let Some(booking) = self.booking_ever(seq) else { return };
-        let (by, user, key) = (Taker::of(booking, false), booking.user, booking.key);
+        let Some(booking) = self.booking(seq) else { return };
+        let (user, key, terms) = (booking.user, booking.key, booking.terms);
         if self.by_key.get((user, key)) == Some(KeyOwner::Booking(seq))
             && !injected(RuleBug::CollectedKeyKept)
         {
             self.by_key.remove((user, key));
         }
-        self.count_lapsed(by, false);
+        self.count_lapsed(user, terms, false);
         self.retention.lapsed -= 1;
-        if let Some(booking) = self.booking_ever_mut(seq) {
-            booking.collect();
-        }
+        self.seats.collect(seq);
     }
 }

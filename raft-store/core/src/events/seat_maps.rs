@@ -12,9 +12,11 @@ use rowlock_proto::seat_map::SeatMap;
 use rowlock_types::{Answer, ChangeKind, MAP_PARTS_MAX, Refusal, Reply};
 use sha2::{Digest as _, Sha256};
 
+use super::venues::Venues;
+use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
+use crate::request::refuse;
 use crate::seats::layout::Layout;
-use crate::{State, refuse};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StoredMap {
@@ -46,9 +48,10 @@ impl StoredMap {
     }
 }
 
-impl State {
+impl Venues {
     pub(crate) fn put_map_part(
         &mut self,
+        outbox: &mut Outbox,
         hash: SeatMapHash,
         part: u32,
         parts: u32,
@@ -64,12 +67,12 @@ impl State {
         if map.parts != parts {
             // The same bytes, split differently: start again.
             for part in std::mem::take(&mut map.data).into_keys() {
-                self.log.touch(RecordKey::MapPart(hash, part));
+                outbox.touch(RecordKey::MapPart(hash, part));
             }
             map.parts = parts;
         }
         map.data.insert(part, data.to_vec());
-        self.log.touch(RecordKey::MapPart(hash, part));
+        outbox.touch(RecordKey::MapPart(hash, part));
         if !map.complete() {
             return Ok(Reply::Done);
         }
@@ -77,13 +80,13 @@ impl State {
             Ok(()) => {
                 let seats = map.sealed.as_ref().map_or(0, |sealed| sealed.layout.categories.len());
                 let seats = u32::try_from(seats).unwrap_or(u32::MAX);
-                self.log.note(ChangeKind::SeatMapSealed { map: hash, seats });
+                outbox.note(ChangeKind::SeatMapSealed { map: hash, seats });
                 Ok(Reply::Done)
             }
             Err(detail) => {
                 if let Some(map) = self.maps.remove(&hash) {
                     for part in map.data.into_keys() {
-                        self.log.touch(RecordKey::MapPart(hash, part));
+                        outbox.touch(RecordKey::MapPart(hash, part));
                     }
                 }
                 Err(Refusal { detail, ..Refusal::of(ErrorCode::SeatMapInvalid) })

@@ -32,9 +32,11 @@ use rowlock_types::{
     Answer, ChangeKind, ConsumerChange, ConsumerCommand, ConsumerView, Refusal, Reply,
 };
 
+use crate::clock::Clock;
 use crate::fault_injection::{RuleBug, injected};
+use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
-use crate::{State, refuse};
+use crate::request::refuse;
 
 /// Consumers of one shard: each may keep the feed from being cut.
 pub const CONSUMERS_MAX: usize = 64;
@@ -56,75 +58,75 @@ pub struct Consumer {
     pub lease: Option<Lease>,
 }
 
-impl State {
-    pub(crate) fn consumer_command(&mut self, command: &ConsumerCommand) -> Answer {
+impl Consumers {
+    pub(crate) fn apply(&mut self, outbox: &mut Outbox, command: &ConsumerCommand) -> Answer {
         match command {
-            ConsumerCommand::Register { name, after } => self.register_consumer(name, *after),
+            ConsumerCommand::Register { name, after } => self.register(outbox, name, *after),
             ConsumerCommand::Lease { name, holder, ttl_ms } => {
-                self.lease_consumer(name, holder, *ttl_ms)
+                self.lease(outbox, name, holder, *ttl_ms)
             }
             ConsumerCommand::Acknowledge { name, holder, lease, revision } => {
-                self.acknowledge(name, holder, *lease, *revision)
+                self.acknowledge(outbox, name, holder, *lease, *revision)
             }
             ConsumerCommand::Yield { name, holder, lease } => {
                 if let Ok(consumer) = self.leased_by(name, holder, *lease) {
                     consumer.lease = None;
-                    self.log.touch(RecordKey::Consumers);
+                    outbox.touch(RecordKey::Consumers);
                 }
                 Ok(Reply::Done)
             }
             ConsumerCommand::Unregister { name } => {
-                if self.consumers.by_name.remove(name).is_some() {
-                    self.log.touch(RecordKey::Consumers);
+                if self.by_name.remove(name).is_some() {
+                    outbox.touch(RecordKey::Consumers);
                     let change = ConsumerChange::Unregistered { name: name.clone() };
-                    self.log.note(ChangeKind::Consumer(change));
+                    outbox.note(ChangeKind::Consumer(change));
                 }
                 Ok(Reply::Done)
             }
         }
     }
 
-    fn register_consumer(&mut self, name: &str, after: Option<u64>) -> Answer {
-        if self.consumers.by_name.contains_key(name) {
-            return self.consumer_answer(name);
+    fn register(&mut self, outbox: &mut Outbox, name: &str, after: Option<u64>) -> Answer {
+        if self.by_name.contains_key(name) {
+            return self.answer(name);
         }
-        let revision = self.log.revision;
+        let revision = outbox.revision;
         let position = after.unwrap_or(revision);
         if position > revision {
             return Err(ahead(revision));
         }
-        if self.consumers.by_name.len() >= CONSUMERS_MAX {
+        if self.by_name.len() >= CONSUMERS_MAX {
             let refusal = Refusal::of(ErrorCode::ConsumerLimitReached);
             return Err(Refusal { limit: CONSUMERS_MAX as u64, ..refusal });
         }
         // A consumer that begins with the next change begins after the one that registers it.
         let position = if after.is_none() { position.saturating_add(1) } else { position };
-        let consumer = Consumer { position, moved_ms: self.log.clock_ms, lease: None };
-        self.consumers.by_name.insert(name.to_owned(), consumer);
-        self.log.touch(RecordKey::Consumers);
+        let consumer = Consumer { position, moved_ms: outbox.clock.now_ms, lease: None };
+        self.by_name.insert(name.to_owned(), consumer);
+        outbox.touch(RecordKey::Consumers);
         let change = ConsumerChange::Registered { name: name.to_owned(), position };
-        self.log.note(ChangeKind::Consumer(change));
-        self.consumer_answer(name)
+        outbox.note(ChangeKind::Consumer(change));
+        self.answer(name)
     }
 
-    fn lease_consumer(&mut self, name: &str, holder: &str, ttl_ms: u64) -> Answer {
-        let now_ms = self.log.clock_ms;
-        let Some(consumer) = self.consumers.by_name.get(name) else {
+    fn lease(&mut self, outbox: &mut Outbox, name: &str, holder: &str, ttl_ms: u64) -> Answer {
+        let now_ms = outbox.clock.now_ms;
+        let Some(consumer) = self.by_name.get(name) else {
             return refuse(ErrorCode::ConsumerNotFound);
         };
         let until_ms = now_ms.saturating_add(ttl_ms);
         let number = match &consumer.lease {
-            Some(lease) if self.lease_ends_ms(lease) > now_ms => {
+            Some(lease) if lease_ends_ms(outbox.clock, lease) > now_ms => {
                 if lease.holder != holder {
-                    let limit = self.lease_ends_ms(lease);
+                    let limit = lease_ends_ms(outbox.clock, lease);
                     return Err(Refusal { limit, ..Refusal::of(ErrorCode::ConsumerLeased) });
                 }
                 lease.number
             }
-            Some(_) | None => self.consumers.leases.saturating_add(1),
+            Some(_) | None => self.leases.saturating_add(1),
         };
-        self.consumers.leases = self.consumers.leases.max(number);
-        if let Some(consumer) = self.consumers.by_name.get_mut(name) {
+        self.leases = self.leases.max(number);
+        if let Some(consumer) = self.by_name.get_mut(name) {
             // A delayed renewal does not shorten a lease that was renewed later.
             let before_ms = match &consumer.lease {
                 Some(lease) if lease.number == number => lease.until_ms,
@@ -133,12 +135,19 @@ impl State {
             let until_ms = until_ms.max(before_ms);
             consumer.lease = Some(Lease { holder: holder.to_owned(), number, until_ms });
         }
-        self.log.touch(RecordKey::Consumers);
-        self.consumer_answer(name)
+        outbox.touch(RecordKey::Consumers);
+        self.answer(name)
     }
 
-    fn acknowledge(&mut self, name: &str, holder: &str, lease: u64, revision: u64) -> Answer {
-        let (newest, now_ms) = (self.log.revision, self.log.clock_ms);
+    fn acknowledge(
+        &mut self,
+        outbox: &mut Outbox,
+        name: &str,
+        holder: &str,
+        lease: u64,
+        revision: u64,
+    ) -> Answer {
+        let (newest, now_ms) = (outbox.revision, outbox.clock.now_ms);
         let consumer = self.leased_by(name, holder, lease)?;
         if revision > newest {
             return Err(ahead(newest));
@@ -148,9 +157,9 @@ impl State {
         {
             consumer.position = revision;
             consumer.moved_ms = now_ms;
-            self.log.touch(RecordKey::Consumers);
+            outbox.touch(RecordKey::Consumers);
         }
-        self.consumer_answer(name)
+        self.answer(name)
     }
 
     /// Returns the consumer if this is its latest lease. The lease may have expired, since no other holder has worked
@@ -161,7 +170,7 @@ impl State {
         holder: &str,
         number: u64,
     ) -> Result<&mut Consumer, Refusal> {
-        let consumer = self.consumers.by_name.get_mut(name);
+        let consumer = self.by_name.get_mut(name);
         let consumer = consumer.ok_or_else(|| Refusal::of(ErrorCode::ConsumerNotFound))?;
         let is_its = |lease: &Lease| {
             lease.number == number && lease.holder == holder || injected(RuleBug::FencedObeyed)
@@ -173,41 +182,33 @@ impl State {
         }
     }
 
-    /// Returns the time from which another holder may have the lease.
-    fn lease_ends_ms(&self, lease: &Lease) -> u64 {
-        if injected(RuleBug::LeaseTakenEarly) {
-            return lease.until_ms;
-        }
-        self.due_at(lease.until_ms)
-    }
-
-    fn consumer_answer(&self, name: &str) -> Answer {
-        let view = self.consumers.by_name.get(name).map(|consumer| view(name, consumer));
+    fn answer(&self, name: &str) -> Answer {
+        let view = self.by_name.get(name).map(|consumer| view(name, consumer));
         let view = view.ok_or_else(|| Refusal::of(ErrorCode::ConsumerNotFound))?;
         Ok(Reply::Consumer(Box::new(view)))
     }
 
     /// Every consumer, by name.
-    pub fn consumers(&self) -> Vec<ConsumerView> {
-        let all = self.consumers.by_name.iter();
+    pub(crate) fn views(&self) -> Vec<ConsumerView> {
+        let all = self.by_name.iter();
         all.map(|(name, consumer)| view(name, consumer)).collect()
     }
 
     /// Returns each consumer's position.
-    pub fn consumer_positions(&self) -> Vec<u64> {
-        self.consumers.by_name.values().map(|consumer| consumer.position).collect()
+    pub(crate) fn positions(&self) -> Vec<u64> {
+        self.by_name.values().map(|consumer| consumer.position).collect()
     }
 
-    pub(crate) fn audit_consumers(&self, found: &mut Vec<String>) {
-        for (name, consumer) in &self.consumers.by_name {
-            if consumer.position > self.log.revision {
+    pub(crate) fn audit(&self, revision: u64, found: &mut Vec<String>) {
+        for (name, consumer) in &self.by_name {
+            if consumer.position > revision {
                 found.push(format!("consumer {name}: is ahead of the revision"));
             }
-            if consumer.lease.as_ref().is_some_and(|it| it.number > self.consumers.leases) {
+            if consumer.lease.as_ref().is_some_and(|it| it.number > self.leases) {
                 found.push(format!("consumer {name}: has a lease that was not given"));
             }
         }
-        let leases = self.consumers.by_name.values().filter_map(|it| it.lease.as_ref());
+        let leases = self.by_name.values().filter_map(|it| it.lease.as_ref());
         let mut numbers: Vec<u64> = leases.map(|lease| lease.number).collect();
         numbers.sort_unstable();
         if numbers.windows(2).any(|pair| pair.first() == pair.last()) {
@@ -223,4 +224,12 @@ fn ahead(revision: u64) -> Refusal {
 fn view(name: &str, consumer: &Consumer) -> ConsumerView {
     let Consumer { position, moved_ms, lease } = consumer.clone();
     ConsumerView { name: name.to_owned(), position, moved_ms, lease }
+}
+
+/// Returns the time from which another holder may have the lease.
+fn lease_ends_ms(clock: Clock, lease: &Lease) -> u64 {
+    if injected(RuleBug::LeaseTakenEarly) {
+        return lease.until_ms;
+    }
+    clock.due_at(lease.until_ms)
 }

@@ -17,26 +17,25 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, UserId};
 use rowlock_types::{Answer, ChangeKind, EventState, MoneyChange};
 
-use crate::{State, refuse};
+use crate::events::context::Context;
+use crate::request::refuse;
 
-impl State {
-    pub(super) fn commit_authorized(
+impl Context<'_> {
+    pub(crate) fn commit_authorized(
         &mut self,
         principal: UserId,
         id: BookingId,
         attempt: u32,
         intent: &str,
     ) -> Answer {
-        let Some((event, booking)) = self.owned_booking(principal, id) else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
+        let booking = self.event.owned_booking(principal, id)?;
         let known = booking.payment.as_ref().is_some_and(|payment| {
             payment.attempt == attempt && !intent.is_empty() && payment.intent == intent
         });
         if !known {
             return refuse(ErrorCode::PaymentFenced);
         }
-        match booking.state {
+        match booking.state() {
             BookingState::Paying => {}
             // A repeated request, perhaps after later steps.
             BookingState::Capturing | BookingState::Confirmed | BookingState::Refunded => {
@@ -48,14 +47,14 @@ impl State {
             | BookingState::Expired
             | BookingState::RefundDue => return refuse(ErrorCode::PaymentFenced),
         }
-        if event.state == EventState::Cancelled {
+        if self.event.state == EventState::Cancelled {
             return refuse(ErrorCode::SaleClosed);
         }
-        let (event, seq) = (event.id, booking.id.locator().seq());
-        self.change_booking(event, seq, |booking| booking.state = BookingState::Capturing);
+        let seq = booking.seq();
+        self.transition(seq, BookingState::Capturing);
         let intent = intent.to_owned();
         let change = MoneyChange::PaymentCommitted { booking: id, attempt, intent };
-        self.log.note(ChangeKind::Money(change));
+        self.outbox.note(ChangeKind::Money(change));
         self.booking_answer(id)
     }
 }

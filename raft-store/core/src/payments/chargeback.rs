@@ -7,32 +7,30 @@
 //! - The provider tells twice: its own name for the chargeback says that it is the same.
 
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{BookingId, EventId, RequestKey, UserId};
+use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_types::money::{Chargeback, ChargebackOrder};
 use rowlock_types::{Answer, ChangeKind, MoneyChange, Refusal};
 
+use super::{Back, NOTHING_TO_PAY};
+use crate::events::context::Context;
 use crate::fault_injection::{RuleBug, injected};
-use crate::payments::Back;
-use crate::payments::NOTHING_TO_PAY;
+use crate::request::{judge_seller, refuse};
 use crate::seats::booking::Booking;
-use crate::{State, refuse};
 
 /// Chargebacks of one booking.
-pub const CHARGEBACKS_MAX: usize = 8;
+pub(crate) const CHARGEBACKS_MAX: usize = 8;
 /// Reason of a refund that a chargeback had held back.
 const WON_REASON: &str = "chargeback won";
 
-impl State {
-    pub(super) fn mark_chargeback(
+impl Context<'_> {
+    pub(crate) fn mark_chargeback(
         &mut self,
         principal: UserId,
         id: BookingId,
         order: &ChargebackOrder,
     ) -> Answer {
-        let Some((event, booking)) = self.owned_booking(principal, id) else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
-        Self::judge_seller(principal)?;
+        let booking = self.event.owned_booking(principal, id)?;
+        judge_seller(principal)?;
         let known = booking.money.as_ref().map_or(&[][..], |money| &money.chargebacks);
         if let Some(known) = known.iter().find(|known| known.reference == order.reference) {
             if !is_same(known, order) {
@@ -45,32 +43,32 @@ impl State {
             let limit = CHARGEBACKS_MAX as u64;
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::ChargebackLimitReached) });
         }
-        let limit = booking.kept(event.total_of(booking));
+        let limit = booking.kept(self.event.total_of(booking));
         if order.amount > limit {
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::ChargebackTooMuch) });
         }
-        let (event, seq) = (event.id, booking.id.locator().seq());
+        let seq = booking.seq();
         let ChargebackOrder { reference, amount, reason, void } = order.clone();
         let chargeback = Chargeback {
             reference: reference.clone(),
             amount,
             reason: reason.clone(),
             void,
-            at_ms: self.log.clock_ms,
+            at_ms: self.outbox.clock.now_ms,
             reversed_ms: None,
         };
-        let before = self.tally(event, seq);
-        self.change_money(event, seq, |money| money.chargebacks.push(chargeback));
+        let before = self.tally(seq);
+        self.change_money(seq, |money| money.chargebacks.push(chargeback));
         let change = MoneyChange::ChargedBack { booking: id, reference, amount, reason, void };
-        self.log.note(ChangeKind::Money(change));
-        self.cut_refunds(event, seq);
-        self.rebook(event, seq, &before);
+        self.outbox.note(ChangeKind::Money(change));
+        self.cut_refunds(seq);
+        self.rebook(seq, &before);
         self.booking_answer(id)
     }
 
     /// Subtracts the amount that was charged back from refunds that are not paid yet.
-    fn cut_refunds(&mut self, id: EventId, seq: u32) {
-        let Some(booking) = self.events.get(&id).and_then(|event| event.booking(seq)) else {
+    fn cut_refunds(&mut self, seq: u32) {
+        let Some(booking) = self.event.booking(seq) else {
             return;
         };
         let (of, mut left) = (booking.id, booking.absorbable());
@@ -88,7 +86,7 @@ impl State {
         if cuts.is_empty() {
             return;
         }
-        self.change_extras(id, seq, |extras| {
+        self.change_extras(seq, |extras| {
             for &(number, _, amount) in &cuts {
                 let at = usize::try_from(number).unwrap_or(usize::MAX);
                 let Some(refund) = extras.refunds.get_mut(at) else { continue };
@@ -99,35 +97,33 @@ impl State {
             }
         });
         let sum = cuts.iter().fold(0, |sum: u64, (_, cut, _)| sum.saturating_add(*cut));
-        self.change_money(id, seq, |money| money.absorbed = money.absorbed.saturating_add(sum));
+        self.change_money(seq, |money| money.absorbed = money.absorbed.saturating_add(sum));
         for (refund, _, amount) in cuts {
             let change = MoneyChange::RefundCut { booking: of, refund, amount };
-            self.log.note(ChangeKind::Money(change));
+            self.outbox.note(ChangeKind::Money(change));
         }
     }
 
     /// Reverses a chargeback, whose money was returned to the seller.
-    pub(super) fn reverse_chargeback(
+    pub(crate) fn reverse_chargeback(
         &mut self,
         principal: UserId,
         key: RequestKey,
         id: BookingId,
         reference: &str,
     ) -> Answer {
-        let Some((event, booking)) = self.owned_booking(principal, id) else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
-        Self::judge_seller(principal)?;
+        let booking = self.event.owned_booking(principal, id)?;
+        judge_seller(principal)?;
         let known = booking.money.iter().flat_map(|money| &money.chargebacks);
         match known.into_iter().find(|known| known.reference == reference) {
             None => return refuse(ErrorCode::ChargebackNotFound),
             Some(known) if known.reversed_ms.is_some() => return self.booking_answer(id),
             Some(_) => {}
         }
-        let (event, seq) = (event.id, booking.id.locator().seq());
-        let (before, now) = (self.tally(event, seq), self.log.clock_ms);
+        let seq = booking.seq();
+        let (before, now) = (self.tally(seq), self.outbox.clock.now_ms);
         let mut price = 0;
-        self.change_money(event, seq, |money| {
+        self.change_money(seq, |money| {
             let mut all = money.chargebacks.iter_mut();
             if let Some(known) = all.find(|known| known.reference == reference) {
                 known.reversed_ms = Some(now);
@@ -138,19 +134,18 @@ impl State {
         });
         let reference = reference.to_owned();
         let change = MoneyChange::ChargebackReversed { booking: id, reference };
-        self.log.note(ChangeKind::Money(change));
+        self.outbox.note(ChangeKind::Money(change));
         if price > 0 {
-            let found = self.events.get(&event).and_then(|of| Some((of, of.booking(seq)?)));
-            let left =
-                found.map_or(0, |(of, booking)| booking.left_at_provider(of.total_of(booking)));
+            let booking = self.event.find_booking(id)?;
+            let left = booking.left_at_provider(self.event.total_of(booking));
             // The taxes were already refunded with the places.
             let (reason, taxes) = (WON_REASON.to_owned(), Vec::new());
             let back = Back { key, reason, price, taxes, final_if_nothing: false };
-            let (refund, amount) = self.owe_money(event, seq, left, back);
+            let (refund, amount) = self.owe_money(seq, left, back);
             let places = Vec::new();
-            self.log.note(ChangeKind::PlacesRefunded { booking: id, refund, places, amount });
+            self.outbox.note(ChangeKind::PlacesRefunded { booking: id, refund, places, amount });
         }
-        self.rebook(event, seq, &before);
+        self.rebook(seq, &before);
         self.booking_answer(id)
     }
 }
@@ -162,7 +157,7 @@ fn is_same(known: &Chargeback, order: &ChargebackOrder) -> bool {
 
 /// Refuses unless there is money that a bank could take back.
 fn judge_paid(booking: &Booking) -> Result<(), Refusal> {
-    if booking.state.was_sold() {
+    if booking.state().was_sold() {
         return Ok(());
     }
     Err(Refusal::of(ErrorCode::BookingStateConflict))

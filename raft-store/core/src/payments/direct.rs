@@ -3,27 +3,25 @@
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{BookingId, EventId, RequestKey, UserId};
+use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_types::money::{DirectSale, Receipt};
 use rowlock_types::{Answer, ChangeKind, EventState, MoneyChange, Refusal, Tender};
 
-use crate::events::deadlines::Deadline;
+use crate::events::context::Context;
 use crate::fault_injection::{RuleBug, injected};
+use crate::request::{judge_seller, refuse};
 use crate::seats::booking::Booking;
-use crate::{State, refuse};
 
-impl State {
+impl Context<'_> {
     /// Sells a live hold. The holder may take what is free of charge; the seller decides all else.
-    pub(super) fn confirm_direct(
+    pub(crate) fn confirm_direct(
         &mut self,
         principal: UserId,
         key: RequestKey,
         id: BookingId,
         sale: &DirectSale,
     ) -> Answer {
-        let Some((event, booking)) = self.owned_booking(principal, id) else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
+        let booking = self.event.owned_booking(principal, id)?;
         if let Some(before) = booking.direct_sale().filter(|before| before.key == key) {
             return if *before == receipt(sale, key, before.at_ms) {
                 self.booking_answer(id)
@@ -32,33 +30,31 @@ impl State {
             };
         }
         if sale.tender != Tender::Free {
-            Self::judge_seller(principal)?;
+            judge_seller(principal)?;
         }
         self.judge_unsold(booking)?;
-        match event.state_at(self.log.clock_ms) {
+        match self.event.state_at(self.outbox.clock.now_ms) {
             EventState::Draft | EventState::Published | EventState::Paused => {}
             EventState::Cancelled | EventState::Ended => return refuse(ErrorCode::SaleClosed),
         }
         let given_away = sale.tender == Tender::Complimentary;
-        let limit = if given_away { 0 } else { event.total_of(booking) };
+        let limit = if given_away { 0 } else { self.event.total_of(booking) };
         if sale.amount != limit {
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::AmountMismatch) });
         }
-        let (event, seq) = (event.id, booking.id.locator().seq());
-        let at_ms = self.due_at(booking.expires_ms);
-        self.deadlines.remove(&Deadline { at_ms, event, seq });
-        self.take_directly(event, seq, receipt(sale, key, self.log.clock_ms));
-        self.ring_up(event, sale.tender, sale.amount);
+        let seq = booking.seq();
+        self.take_directly(seq, receipt(sale, key, self.outbox.clock.now_ms));
+        self.ring_up(sale.tender, sale.amount);
         let DirectSale { tender, amount, reference, reason } = sale.clone();
         let change = MoneyChange::SoldDirect { booking: id, tender, amount, reference, reason };
-        self.log.note(ChangeKind::Money(change));
+        self.outbox.note(ChangeKind::Money(change));
         self.booking_answer(id)
     }
 
     /// Refuses all but live holds that nobody is paying for.
     fn judge_unsold(&self, booking: &Booking) -> Result<(), Refusal> {
-        let code = match booking.state {
-            BookingState::Held if !self.is_due(booking) => return Ok(()),
+        let code = match booking.state() {
+            BookingState::Held if !booking.is_due(self.outbox.clock) => return Ok(()),
             BookingState::Held | BookingState::Expired => ErrorCode::BookingExpired,
             BookingState::Paying | BookingState::Capturing => ErrorCode::PaymentInProgress,
             BookingState::Confirmed
@@ -69,18 +65,18 @@ impl State {
         Err(Refusal::of(code))
     }
 
-    fn take_directly(&mut self, event: EventId, seq: u32, receipt: Receipt) {
-        self.change_money(event, seq, |money| {
+    fn take_directly(&mut self, seq: u32, receipt: Receipt) {
+        self.change_money(seq, |money| {
             money.direct = true;
             money.receipts.push(receipt);
         });
-        self.change_booking(event, seq, |booking| {
+        self.change_booking(seq, |booking| {
             // It is paid: an earlier attempt that succeeds after all must not pay it again.
             if !injected(RuleBug::LateChargeKept) {
                 booking.fence_off();
             }
         });
-        self.sell(event, seq, "");
+        self.sell(seq, "");
     }
 }
 

@@ -19,41 +19,40 @@ use std::collections::BTreeMap;
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{BookingId, EventId, RequestKey, UserId};
+use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_proto::shard::hash64;
 use rowlock_types::money::{DirectSale, ExchangeOrder, Receipt};
 use rowlock_types::terms::TaxLine;
 use rowlock_types::{
-    Answer, AreaLine, ChangeKind, MoneyChange, Refusal, SEATS_PER_HOLD_MAX, SYSTEM, Tender, Ticket,
-    invalid, repeated,
+    Answer, AreaLine, BookingTerms, ChangeKind, MoneyChange, Refusal, SEATS_PER_HOLD_MAX, SYSTEM,
+    Tender, Ticket, invalid, repeated,
 };
 
 use super::Back;
-use crate::events::event::{Event, Taker};
+use crate::events::context::Context;
+use crate::events::event::Event;
 use crate::fault_injection::{RuleBug, injected};
+use crate::request::{fingerprint, judge_seller, refuse};
 use crate::sales::cart::{Buyer, Choice, When, cart_fingerprint};
-use crate::sales::hold::event_no;
 use crate::sales::terms::validate::Stays;
 use crate::seats::booking::{Booking, Place, Places};
 use crate::seats::ledger::Exchanged;
-use crate::{State, fingerprint, refuse};
 
 /// Exchanges of one booking.
-pub const EXCHANGES_MAX: usize = 32;
+pub(crate) const EXCHANGES_MAX: usize = 32;
 /// Places that one booking ever has: a ticket's id says the number of its place in eight bits.
-pub const PLACES_EVER_MAX: u32 = 256;
+pub(crate) const PLACES_EVER_MAX: u32 = 256;
 const EXCHANGED_REASON: &str = "exchanged";
 
 /// An exchange before its new places are known.
 struct Swap {
-    event: EventId,
     seq: u32,
-    by: Taker,
+    user: UserId,
+    terms: BookingTerms,
     stays: Stays,
     when: When,
-    /// Places that are given up: their numbers, and the places themselves.
+    /// Numbers of the places that are given up.
     given: Vec<u32>,
-    going: Places,
     /// For each place that is given up, the user to whom its ticket was passed on.
     holders: Vec<Option<UserId>>,
     /// Number of the first new place.
@@ -93,7 +92,6 @@ impl Swap {
 
 /// Places gained in an exchange, and the difference in price.
 struct Found {
-    places: Places,
     added: Vec<(Place, u64)>,
     /// Numbers of their ticket types.
     types: Vec<u8>,
@@ -106,17 +104,15 @@ struct Found {
     paid: Option<Receipt>,
 }
 
-impl State {
-    pub(super) fn exchange(
+impl Context<'_> {
+    pub(crate) fn exchange(
         &mut self,
         principal: UserId,
         key: RequestKey,
         id: BookingId,
         order: &ExchangeOrder,
     ) -> Answer {
-        let Some((event, booking)) = self.owned_booking(principal, id) else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
+        let booking = self.event.owned_booking(principal, id)?;
         let print = order_fingerprint(order);
         let mut done = booking.money.iter().flat_map(|money| &money.exchanges);
         if let Some(done) = done.find(|done| done.key == key)
@@ -129,26 +125,21 @@ impl State {
             };
         }
         order.check()?;
-        let swap = self.judge_swap(principal, event, booking, order)?;
-        self.serve_before(swap.event)?;
-        let (of, seq) = (swap.event, swap.seq);
-        if let Some(event) = self.events.get_mut(&of) {
-            event.give_back(&swap.going, seq, swap.by);
-        }
+        let swap = self.judge_swap(principal, booking, order)?;
+        self.serve_before()?;
+        let going = self.event.begin_exchange(swap.seq, &swap.given);
         let found = self
             .find_others(&swap, order)
             .and_then(|choice| self.judge_price(&swap, key, order, choice));
         match found {
             Ok(found) => {
                 let done = Exchanged { key, fingerprint: print, refund: None };
-                let refund = self.carry_out(id, swap, found, done);
+                let refund = self.carry_out(id, swap, going, found, done);
                 self.exchange_answer(id, refund)
             }
             Err(refusal) => {
-                if let Some(event) = self.events.get_mut(&of)
-                    && !injected(RuleBug::RefusedGivesUp)
-                {
-                    event.take(&swap.going, seq, swap.by);
+                if !injected(RuleBug::RefusedGivesUp) {
+                    self.event.cancel_exchange(swap.seq, &swap.given);
                 }
                 Err(refusal)
             }
@@ -166,7 +157,6 @@ impl State {
     fn judge_swap(
         &self,
         principal: UserId,
-        event: &Event,
         booking: &Booking,
         order: &ExchangeOrder,
     ) -> Result<Swap, Refusal> {
@@ -180,17 +170,15 @@ impl State {
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::ExchangeLimitReached) });
         }
         if order.paid.is_some() || booking.is_complimentary() {
-            Self::judge_seller(principal)?;
+            judge_seller(principal)?;
         }
         let here = booking.all_places().filter(|(number, ..)| !booking.is_gone(*number));
         let here: Vec<(u32, Place)> = here.map(|(number, place, _)| (number, place)).collect();
         let going = judge_given(&here, &order.give, &order.give_seats)?;
         let given: Vec<u32> = going.iter().map(|(number, _)| *number).collect();
-        let seq = booking.id.locator().seq();
+        let seq = booking.seq();
         let comes = order.take.count();
-        let holders = judge_tickets(event, booking, &given, comes)?;
-        let going = going.into_iter().map(|(number, place)| (place, booking.type_of(number)));
-        let going = Places::of(going);
+        let holders = judge_tickets(self.event, booking, &given, comes)?;
         let next = booking.place_count();
         if next.saturating_add(comes) > PLACES_EVER_MAX {
             let limit = PLACES_EVER_MAX.into();
@@ -205,19 +193,18 @@ impl State {
         if count(given.len()) < comes && principal != SYSTEM {
             // A hold made at the desk grows only there: no limit of a user binds it.
             if booking.terms.desk {
-                Self::judge_seller(principal)?;
+                judge_seller(principal)?;
             }
-            self.judge_pass(event, booking.user)?;
+            self.judge_pass(booking.user)?;
         }
         let organiser = sold && principal == SYSTEM;
         Ok(Swap {
-            event: event.id,
             seq,
-            by: Taker::of(booking, sold),
+            user: booking.user,
+            terms: booking.terms,
             stays: Stays { places: stays, given: count(given.len()), sold },
             when: if organiser { When::UnlessCancelled } else { When::OnSale },
             given,
-            going,
             holders,
             next,
         })
@@ -225,8 +212,8 @@ impl State {
 
     /// Refuses all but live holds and paid bookings. Returns true if it is paid.
     fn judge_exchangeable(&self, booking: &Booking) -> Result<bool, Refusal> {
-        let code = match booking.state {
-            BookingState::Held if !self.is_due(booking) => return Ok(false),
+        let code = match booking.state() {
+            BookingState::Held if !booking.is_due(self.outbox.clock) => return Ok(false),
             BookingState::Confirmed => return Ok(true),
             BookingState::Held | BookingState::Expired => ErrorCode::BookingExpired,
             BookingState::Paying | BookingState::Capturing => ErrorCode::PaymentInProgress,
@@ -239,9 +226,9 @@ impl State {
 
     /// Finds the new places, after the old ones were returned.
     fn find_others(&mut self, swap: &Swap, order: &ExchangeOrder) -> Result<Choice, Refusal> {
-        let (user, under) = (swap.by.user, swap.by.terms);
+        let (user, under) = (swap.user, swap.terms);
         let buyer = Buyer::Owner { user, under, stays: swap.stays, when: swap.when };
-        self.find(swap.event, buyer, &order.take)
+        self.find(buyer, &order.take)
     }
 
     /// Returns the cost of the exchange. Refuses if that is not paid.
@@ -252,25 +239,21 @@ impl State {
         order: &ExchangeOrder,
         Choice { seats, areas, types, .. }: Choice,
     ) -> Result<Found, Refusal> {
-        let found = self.events.get(&swap.event).and_then(|it| Some((it, it.booking(swap.seq)?)));
-        let Some((event, booking)) = found else {
+        let Some(booking) = self.event.booking(swap.seq) else {
             return Err(Refusal::of(ErrorCode::BookingNotFound));
         };
-        let (prices, lines) = event.price_types(&seats, &areas, &types);
+        let (prices, lines) = self.event.price_types(&seats, &areas, &types);
         let priced = seats.iter().zip(prices).map(|(&seat, price)| (Place::Seat(seat), price));
         let open = lines.iter().flat_map(|line| {
             let count = usize::try_from(line.count).unwrap_or(usize::MAX);
             std::iter::repeat_n((Place::Area(line.area), line.price), count)
         });
         let added: Vec<(Place, u64)> = priced.chain(open).collect();
-        let mut after = booking.clone();
-        after.extras_mut().lose(&swap.given);
-        after.extras_mut().add_types(swap.next, &types);
-        after.money_mut().added.extend_from_slice(&added);
+        let after = booking.after_exchange(&swap.given, &added, &types);
         if matches!(swap.when, When::OnSale) {
-            event.judge_types(&booking.typed_without(&[]), &after.typed_without(&[]))?;
+            self.event.judge_types(&booking.typed_without(&[]), &after.typed_without(&[]))?;
         }
-        let (was, is) = (event.price_of(booking), event.price_of(&after));
+        let (was, is) = (self.event.price_of(booking), self.event.price_of(&after));
         let taxes = was.taxes_without(&is);
         let (was, is) = (was.total(), is.total());
         let missing = if swap.stays.sold { is.saturating_sub(was) } else { 0 };
@@ -288,15 +271,13 @@ impl State {
             }
             Some(sale) => {
                 let DirectSale { tender, amount, reference, reason } = sale.as_ref().clone();
-                let at_ms = self.log.clock_ms;
+                let at_ms = self.outbox.clock.now_ms;
                 Some(Receipt { key, tender, amount, reference, reason, at_ms })
             }
         };
         if swap.stays.sold && matches!(swap.when, When::OnSale) {
-            event.judge_promoted(booking, &after)?;
+            self.event.judge_promoted(booking, &after)?;
         }
-        let numbers = types.iter().copied().chain(std::iter::repeat(0));
-        let places = Places::of(added.iter().map(|(place, _)| *place).zip(numbers));
         if matches!(swap.when, When::OnSale)
             && let Some(place) = swap.worse_for_holder(booking, &added)
         {
@@ -304,16 +285,16 @@ impl State {
         }
         let kept = match swap.when {
             When::OnSale if left_over > 0 && !injected(RuleBug::ReturnedByExchange) => {
-                let back = swap.given_up(booking, &places.seats, &areas);
+                let back = swap.given_up(booking, &seats, &areas);
                 if let Some(&(place, _)) = back.iter().find(|(_, holder)| holder.is_some()) {
                     return Err(about(ErrorCode::TicketPassedOn, place));
                 }
-                let policy = self.judge_returnable(event, booking)?;
-                policy.fee_of(left_over, back.len().max(1), event.spec.currency)
+                let policy = self.judge_returnable(booking)?;
+                policy.fee_of(left_over, back.len().max(1), self.event.spec.currency)
             }
             When::OnSale | When::UnlessCancelled => 0,
         };
-        Ok(Found { places, added, types, left_over: left_over - kept, taxes, kept, paid })
+        Ok(Found { added, types, left_over: left_over - kept, taxes, kept, paid })
     }
 
     /// Gives the new places to the booking, and records a refund of the left-over amount. Returns the number of the
@@ -322,28 +303,26 @@ impl State {
         &mut self,
         id: BookingId,
         swap: Swap,
+        going: Places,
         found: Found,
         done: Exchanged,
     ) -> Option<u32> {
-        let Swap { event: of, seq, by, given, going, holders, next, .. } = swap;
-        let Found { places, added, types, left_over, taxes, kept, paid } = found;
-        let before = self.tally(of, seq);
-        let event = self.events.get_mut(&of)?;
-        let booking = event.booking(seq)?;
-        let was = event.total_of(booking);
+        let Swap { seq, user, stays: Stays { sold, .. }, given, holders, next, .. } = swap;
+        let Found { added, types, left_over, taxes, kept, paid } = found;
+        let before = self.tally(seq);
+        let booking = self.event.booking(seq)?;
+        let was = self.event.total_of(booking);
         let left_at_provider = booking.left_at_provider(was);
         let by_provider = booking.by_provider(was);
         let (tried, expires_ms) = (booking.payment.is_some(), booking.expires_ms);
-        event.take(&places, seq, by);
-        let no = event_no(event);
-        self.log.touch_seats(no, &going.seats);
-        self.log.touch_seats(no, &places.seats);
+        let places = self.event.finish_exchange(seq, &given, &added, &types);
+        let no = self.event.no();
+        self.outbox.touch_seats(no, &going.seats);
+        self.outbox.touch_seats(no, &places.seats);
         let came: Vec<u32> = (next..).take(added.len()).collect();
         let passed_on: Vec<(u32, UserId)> =
             came.iter().zip(holders).filter_map(|(&place, to)| Some((place, to?))).collect();
-        self.change_extras(of, seq, |extras| {
-            extras.lose(&given);
-            extras.add_types(next, &types);
+        self.change_extras(seq, |extras| {
             for &(place, to) in &passed_on {
                 let ticket = Ticket { holder: Some(to), version: 1, redeemed: None };
                 extras.tickets.insert(place, ticket);
@@ -351,74 +330,83 @@ impl State {
         });
         let amount = paid.as_ref().map_or(0, |receipt| receipt.amount);
         if let Some(Receipt { tender, amount, .. }) = &paid {
-            self.ring_up(of, *tender, *amount);
+            self.ring_up(*tender, *amount);
         }
-        self.change_money(of, seq, |money| {
+        self.change_money(seq, |money| {
             // From now on the charged amount can't be derived from the price of the places.
-            if by.sold && !money.direct {
+            if sold && !money.direct {
                 money.charged = Some(by_provider);
             }
-            money.added.extend(added);
             money.receipts.extend(paid);
             money.exchanges.push(done);
             money.return_fees = money.return_fees.saturating_add(kept);
         });
-        if tried && !by.sold && !injected(RuleBug::ExchangeUnfenced) {
-            self.change_booking(of, seq, Booking::fence_off);
+        if tried && !sold && !injected(RuleBug::ExchangeUnfenced) {
+            self.change_booking(seq, Booking::fence_off);
         }
-        let gone = if by.sold { BookingState::Refunded } else { BookingState::Released };
-        self.note_back(of, id, going, gone);
-        self.note_taken(of, id, places, by, (amount, expires_ms));
+        let gone = if sold { BookingState::Refunded } else { BookingState::Released };
+        self.note_back(id, going, gone);
+        self.note_taken(id, places, (user, sold), (amount, expires_ms));
         for (place, to) in passed_on {
-            self.log.note(ChangeKind::TicketTransferred { booking: id, place, to, version: 1 });
+            self.outbox.note(ChangeKind::TicketTransferred { booking: id, place, to, version: 1 });
         }
         let change = MoneyChange::PlacesExchanged { booking: id, gone: given, came, amount };
-        self.log.note(ChangeKind::Money(change));
+        self.outbox.note(ChangeKind::Money(change));
         let refund = (left_over > 0 && !injected(RuleBug::LeftOverKept)).then(|| {
             let (key, reason) = (done.key, EXCHANGED_REASON.to_owned());
             let back = Back { key, reason, price: left_over, taxes, final_if_nothing: false };
-            let (refund, amount) = self.owe_money(of, seq, left_at_provider, back);
+            let (refund, amount) = self.owe_money(seq, left_at_provider, back);
             let places = Vec::new();
-            self.log.note(ChangeKind::PlacesRefunded { booking: id, refund, places, amount });
+            self.outbox.note(ChangeKind::PlacesRefunded { booking: id, refund, places, amount });
             refund
         });
         if refund.is_some() {
-            self.change_money(of, seq, |money| {
+            self.change_money(seq, |money| {
                 if let Some(done) = money.exchanges.last_mut() {
                     done.refund = refund;
                 }
             });
         }
-        self.rebook(of, seq, &before);
-        if !by.sold {
-            self.drop_unfit_promotion(of, id);
+        self.rebook(seq, &before);
+        if !sold {
+            self.drop_unfit_promotion(id);
         }
-        self.stir(of);
+        self.stir();
         refund
     }
 
     /// Records that a booking has new places.
     fn note_taken(
         &mut self,
-        event: EventId,
         booking: BookingId,
         Places { seats, areas, .. }: Places,
-        by: Taker,
+        (user, sold): (UserId, bool),
         (amount, expires_ms): (u64, u64),
     ) {
-        let user = by.user;
         if !areas.is_empty() {
-            let state = if by.sold { BookingState::Confirmed } else { BookingState::Held };
-            self.log.note(ChangeKind::PlacesChanged { event, booking, areas, state });
+            let state = if sold { BookingState::Confirmed } else { BookingState::Held };
+            self.outbox.note(ChangeKind::PlacesChanged {
+                event: self.event.id,
+                booking,
+                areas,
+                state,
+            });
         }
         if seats.is_empty() {
             return;
         }
-        self.log.note(if by.sold {
+        self.outbox.note(if sold {
             // Only the amount paid on top: the change of the first sale has the rest.
-            ChangeKind::SeatsSold { event, booking, user, seats, amount, intent: String::new() }
+            ChangeKind::SeatsSold {
+                event: self.event.id,
+                booking,
+                user,
+                seats,
+                amount,
+                intent: String::new(),
+            }
         } else {
-            ChangeKind::SeatsHeld { event, booking, user, seats, expires_ms }
+            ChangeKind::SeatsHeld { event: self.event.id, booking, user, seats, expires_ms }
         });
     }
 }

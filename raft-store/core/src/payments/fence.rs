@@ -18,15 +18,15 @@
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{BookingId, EventId, RequestKey, UserId};
-use rowlock_types::{Answer, BookingView, ChangeKind, EventState, Refusal, Reply};
+use rowlock_proto::ids::{BookingId, RequestKey, UserId};
+use rowlock_types::{Answer, ChangeKind, EventState, Refusal, Reply};
 
-use crate::events::deadlines::Deadline;
-use crate::events::event::Taker;
+use crate::events::context::Context;
+use crate::events::event::Event;
+use crate::events::revenue::Takings;
 use crate::fault_injection::{RuleBug, injected};
-use crate::sales::hold::event_no;
+use crate::request::refuse;
 use crate::seats::booking::{Booking, Payment, Places, Request};
-use crate::{State, refuse};
 
 /// Time that a booking in payment keeps its seats after its hold, before someone must ask the provider.
 pub(crate) const PAYMENT_GRACE_MS: u64 = 5 * 60 * 1_000;
@@ -45,97 +45,85 @@ fn standing(booking: &Booking, attempt: u32) -> Standing {
     let overtaken = booking.attempt() != attempt && !injected(RuleBug::AttemptUnchecked);
     if attempt == 0 || overtaken {
         Standing::Fenced
-    } else if matches!(booking.state, BookingState::Paying | BookingState::Capturing) {
+    } else if matches!(booking.state(), BookingState::Paying | BookingState::Capturing) {
         Standing::Running
     } else {
         Standing::Over
     }
 }
 
-impl State {
+impl Context<'_> {
     pub(crate) fn begin_payment(
         &mut self,
         principal: UserId,
         key: RequestKey,
         id: BookingId,
         amount: u64,
-    ) -> (Answer, u64) {
-        let Some((event, booking)) = self.owned_booking(principal, id) else {
-            return (refuse(ErrorCode::BookingNotFound), 0);
-        };
+    ) -> Answer {
+        let booking = self.event.owned_booking(principal, id)?;
         let begun = booking.payment.as_deref().filter(|payment| payment.begun_key == key);
-        match (booking.state, begun) {
-            (BookingState::Confirmed, _) => {
-                return (Ok(Reply::Booking(Box::new(self.view(event, booking)))), 0);
-            }
-            (BookingState::Held, _) if self.is_due(booking) => {
-                return (refuse(ErrorCode::BookingExpired), 0);
+        match (booking.state(), begun) {
+            (BookingState::Confirmed, _) => return self.booking_answer(id),
+            (BookingState::Held, _) if booking.is_due(self.outbox.clock) => {
+                return refuse(ErrorCode::BookingExpired);
             }
             // P4: also if that attempt is over, so that a delayed copy of the request begins no other.
             (
                 BookingState::Paying | BookingState::Capturing | BookingState::Held,
                 Some(payment),
             ) => {
-                let (attempt, index) = (payment.attempt, payment.begun_index);
-                let booking = Box::new(self.view(event, booking));
-                return (Ok(Reply::PaymentBegun { booking, attempt }), index);
+                let attempt = payment.attempt;
+                self.outbox.first_index = payment.begun_index;
+                let booking = self.view_of(id)?;
+                return Ok(Reply::PaymentBegun { booking, attempt });
             }
             (BookingState::Paying | BookingState::Capturing, None) => {
-                return (refuse(ErrorCode::PaymentInProgress), 0);
+                return refuse(ErrorCode::PaymentInProgress);
             }
             (BookingState::Held, None) => {
                 // A delayed copy of the request for an earlier attempt begins no other either.
                 if let Some(attempt) = booking.earlier_attempt(key) {
-                    let booking = Box::new(self.view(event, booking));
-                    return (Ok(Reply::PaymentBegun { booking, attempt }), 0);
+                    let booking = self.view_of(id)?;
+                    return Ok(Reply::PaymentBegun { booking, attempt });
                 }
             }
-            (BookingState::Expired, _) => return (refuse(ErrorCode::BookingExpired), 0),
+            (BookingState::Expired, _) => return refuse(ErrorCode::BookingExpired),
             (BookingState::Released | BookingState::RefundDue | BookingState::Refunded, _) => {
-                return (refuse(ErrorCode::BookingStateConflict), 0);
+                return refuse(ErrorCode::BookingStateConflict);
             }
         }
-        match event.state_at(self.log.clock_ms) {
+        match self.event.state_at(self.outbox.clock.now_ms) {
             EventState::Draft | EventState::Published | EventState::Paused => {}
             EventState::Cancelled | EventState::Ended => {
-                return (refuse(ErrorCode::SaleClosed), 0);
+                return refuse(ErrorCode::SaleClosed);
             }
         }
-        let total = event.total_of(booking);
+        let total = self.event.total_of(booking);
         if amount != total {
             let refusal = Refusal { limit: total, ..Refusal::of(ErrorCode::AmountMismatch) };
-            return (Err(refusal), 0);
+            return Err(refusal);
         }
         let attempt = booking.attempt().saturating_add(1);
         let last = booking.payment.as_deref();
         let last = last.map(|last| Request { attempt: last.attempt, key: last.begun_key });
         let deadline_ms = booking.expires_ms.saturating_add(PAYMENT_GRACE_MS);
-        let (event, seq) = (event.id, booking.id.locator().seq());
-        let at_ms = self.due_at(booking.expires_ms);
+        let seq = booking.seq();
         let payment = Payment {
             attempt,
             begun_key: key,
-            begun_index: self.log.index,
+            begun_index: self.outbox.index,
             deadline_ms,
             intent: String::new(),
             confirmed_ms: 0,
             decline_reason: String::new(),
         };
-        if !injected(RuleBug::FenceIgnored) {
-            self.deadlines.remove(&Deadline { at_ms, event, seq });
-        }
-        self.change_booking(event, seq, |booking| {
-            booking.state = BookingState::Paying;
-            booking.payment = Some(Box::new(payment));
-        });
+        self.transition(seq, BookingState::Paying);
+        self.change_booking(seq, |booking| booking.payment = Some(Box::new(payment)));
         if let Some(last) = last {
-            self.change_extras(event, seq, |extras| extras.add_attempt(last));
+            self.change_extras(seq, |extras| extras.add_attempt(last));
         }
-        self.log.note(ChangeKind::PaymentStarted { booking: id, attempt, amount });
-        match self.view_of(id) {
-            Some(booking) => (Ok(Reply::PaymentBegun { booking, attempt }), 0),
-            None => (refuse(ErrorCode::BookingNotFound), 0),
-        }
+        self.outbox.note(ChangeKind::PaymentStarted { booking: id, attempt, amount });
+        Ok(Reply::PaymentBegun { booking: self.view_of(id)?, attempt })
     }
 
     pub(crate) fn attach_intent(
@@ -145,10 +133,8 @@ impl State {
         attempt: u32,
         intent: &str,
     ) -> Answer {
-        let Some((event, booking)) = self.owned_booking(principal, id) else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
-        let (event, seq) = (event.id, booking.id.locator().seq());
+        let booking = self.event.owned_booking(principal, id)?;
+        let seq = booking.seq();
         match standing(booking, attempt) {
             Standing::Running => {}
             Standing::Over | Standing::Fenced => return refuse(ErrorCode::PaymentFenced),
@@ -160,13 +146,13 @@ impl State {
         if !attached.is_empty() {
             return refuse(ErrorCode::PaymentFenced);
         }
-        self.change_booking(event, seq, |booking| {
+        self.change_booking(seq, |booking| {
             if let Some(payment) = &mut booking.payment {
                 intent.clone_into(&mut payment.intent);
             }
         });
         let intent = intent.to_owned();
-        self.log.note(ChangeKind::IntentAttached { booking: id, attempt, intent });
+        self.outbox.note(ChangeKind::IntentAttached { booking: id, attempt, intent });
         Ok(Reply::Done)
     }
 
@@ -177,10 +163,8 @@ impl State {
         attempt: u32,
         intent: &str,
     ) -> Answer {
-        let Some((event, booking)) = self.owned_booking(principal, id) else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
-        let (event, seq) = (event.id, booking.id.locator().seq());
+        let booking = self.event.owned_booking(principal, id)?;
+        let seq = booking.seq();
         // P6: an intent that is not in the log was never charged, and an empty one is no intent.
         let known = booking
             .payment
@@ -192,36 +176,25 @@ impl State {
                 return refuse(ErrorCode::PaymentFenced);
             }
         }
-        match booking.state {
+        match booking.state() {
             BookingState::Confirmed | BookingState::Refunded => {}
-            BookingState::Paying | BookingState::Capturing => self.sell(event, seq, intent),
+            BookingState::Paying | BookingState::Capturing => self.sell(seq, intent),
             BookingState::Held => {
-                let at_ms = self.due_at(booking.expires_ms);
-                let deadline = Deadline { at_ms, event, seq };
-                if self.retire_if_due(deadline) {
+                if self.retire_if_due(self.deadline_of(booking)) {
                     // As if the sweeper had retired the hold: others may have more of a right to the places.
                     return self.confirm_payment(principal, id, attempt, intent);
                 }
                 // The provider reports a success after all, and the seats are still here.
-                self.deadlines.remove(&deadline);
-                self.sell(event, seq, intent);
+                self.sell(seq, intent);
             }
             BookingState::Released | BookingState::Expired => {
-                if !self.retake(event, seq, intent) {
-                    return self.owe_refund(id, event, seq, intent);
+                if !self.retake(seq, intent) {
+                    return self.owe_refund(id, seq, intent);
                 }
             }
-            BookingState::RefundDue => {
-                return match self.view_of(id) {
-                    Some(view) => Ok(Reply::RefundDue(view)),
-                    None => refuse(ErrorCode::BookingNotFound),
-                };
-            }
+            BookingState::RefundDue => return Ok(Reply::RefundDue(self.view_of(id)?)),
         }
-        match self.view_of(id) {
-            Some(view) => Ok(Reply::Booking(view)),
-            None => refuse(ErrorCode::BookingNotFound),
-        }
+        self.booking_answer(id)
     }
 
     pub(crate) fn fail_payment(
@@ -231,167 +204,104 @@ impl State {
         attempt: u32,
         reason: &str,
     ) -> Answer {
-        let Some((event, booking)) = self.owned_booking(principal, id) else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
-        let cancelled = event.state == EventState::Cancelled;
-        let (event, seq) = (event.id, booking.id.locator().seq());
+        let booking = self.event.owned_booking(principal, id)?;
+        let cancelled = self.event.state == EventState::Cancelled;
+        let seq = booking.seq();
         match standing(booking, attempt) {
             Standing::Running => {
-                let at_ms = self.due_at(booking.expires_ms);
-                self.change_booking(event, seq, |booking| {
-                    // A declined card leaves the hold to its remaining time, no more and no less.
-                    booking.state = BookingState::Held;
+                let at_ms = self.outbox.clock.due_at(booking.expires_ms);
+                // A declined card leaves the hold to its remaining time, no more and no less.
+                self.transition(seq, BookingState::Held);
+                self.change_booking(seq, |booking| {
                     if let Some(payment) = &mut booking.payment {
                         reason.clone_into(&mut payment.decline_reason);
                     }
                 });
-                self.deadlines.insert(Deadline { at_ms, event, seq });
                 let reason = reason.to_owned();
-                self.log.note(ChangeKind::PaymentFailed { booking: id, attempt, reason });
-                let end = if at_ms <= self.log.clock_ms {
+                self.outbox.note(ChangeKind::PaymentFailed { booking: id, attempt, reason });
+                let end = if at_ms <= self.outbox.clock.now_ms {
                     Some(BookingState::Expired)
                 } else {
                     // A cancelled event has no holds.
                     cancelled.then_some(BookingState::Released)
                 };
                 if let Some(into) = end {
-                    self.end_hold_alone(event, seq, into);
+                    self.end_hold_alone(seq, into);
                 }
             }
-            Standing::Over if !booking.state.was_sold() => {}
+            Standing::Over if !booking.state().was_sold() => {}
             Standing::Over | Standing::Fenced => return refuse(ErrorCode::PaymentFenced),
         }
-        match self.view_of(id) {
-            Some(view) => Ok(Reply::Booking(view)),
-            None => refuse(ErrorCode::BookingNotFound),
-        }
+        self.booking_answer(id)
     }
 
     /// Sells a booking: its held seats become its own.
-    pub(crate) fn sell(&mut self, id: EventId, seq: u32, intent: &str) {
-        let now = self.log.clock_ms;
-        let before = self.tally(id, seq);
-        let Some(event) = self.events.get_mut(&id) else { return };
-        let Some(booking) = event.booking_mut(seq) else { return };
-        booking.state = BookingState::Confirmed;
-        if let Some(payment) = &mut booking.payment {
-            payment.confirmed_ms = now;
+    pub(crate) fn sell(&mut self, seq: u32, intent: &str) {
+        let before = self.tally(seq);
+        let (places, unblocked) = self.transition(seq, BookingState::Confirmed);
+        if unblocked {
+            self.stir();
         }
-        let (places, by) = (booking.places(), Taker::of(booking, false));
-        if event.sell(&places, by) {
-            self.stir(id);
-        }
-        self.rebook(id, seq, &before);
-        self.note_sold(id, seq, intent);
-        self.sold_late(id, seq);
+        self.finish_sale(seq, &before, places, intent);
+        self.sold_late(seq);
     }
 
     /// A success that came late takes the seats again, if every one of them is free.
-    fn retake(&mut self, id: EventId, seq: u32, intent: &str) -> bool {
-        let places = match self.events.get(&id).and_then(|event| event.booking(seq)) {
-            Some(booking) => booking.places(),
-            None => return false,
-        };
-        if self.serve_before(id).is_err() {
+    fn retake(&mut self, seq: u32, intent: &str) -> bool {
+        let Some(places) = self.event.booking(seq).map(Booking::places) else { return false };
+        if self.serve_before().is_err() {
             return false;
         }
-        self.retire_due_owners(id, &places.seats);
-        self.retire_for_terms(id);
-        let fits = |state: &Self| {
-            let found = state.events.get(&id).and_then(|event| Some((event, event.booking(seq)?)));
-            found.is_some_and(|(event, booking)| {
-                let mut areas = places.areas.iter();
-                areas.all(|&(area, count)| event.has_room(area, count))
-                    && event.may_retake(booking, &places)
-            })
+        self.retire_due_owners(&places.seats);
+        self.retire_for_terms();
+        let fits = |event: &Event| {
+            places.areas.iter().all(|&(area, count)| event.seats().has_room(area, count))
+                && event.booking(seq).is_some_and(|booking| event.may_retake(booking, &places))
         };
-        while !fits(self) && self.retire_some_for_payment(id) {}
-        let fits = fits(self);
-        let now = self.log.clock_ms;
-        let before = self.tally(id, seq);
-        let Some(event) = self.events.get_mut(&id) else { return false };
-        let free = places.seats.iter().all(|&seat| event.is_free(seat));
-        if event.state == EventState::Cancelled || !free || !fits {
+        while !fits(self.event) && self.retire_some_for_payment() {}
+        let free = places.seats.iter().all(|&seat| self.event.is_free(seat));
+        if self.event.state == EventState::Cancelled || !free || !fits(self.event) {
             return false;
         }
-        let Some(booking) = event.booking_mut(seq) else { return false };
-        booking.state = BookingState::Confirmed;
-        if let Some(payment) = &mut booking.payment {
-            payment.confirmed_ms = now;
-        }
-        let by = Taker::of(booking, true);
-        event.count_lapsed(by, false);
-        event.take(&places, seq, by);
-        event.count_booking(by.terms, by.user, true);
-        self.rebook(id, seq, &before);
-        self.note_sold(id, seq, intent);
+        let before = self.tally(seq);
+        let (places, _) = self.transition(seq, BookingState::Confirmed);
+        self.finish_sale(seq, &before, places, intent);
         true
     }
 
-    fn owe_refund(&mut self, id: BookingId, event: EventId, seq: u32, intent: &str) -> Answer {
-        let before = self.tally(event, seq);
-        if let Some(of) = self.events.get_mut(&event)
-            && let Some(by) = of.booking(seq).map(|booking| Taker::of(booking, false))
-        {
-            of.count_lapsed(by, false);
-        }
-        self.change_booking(event, seq, |booking| booking.state = BookingState::RefundDue);
-        self.rebook(event, seq, &before);
-        match self.view_of(id) {
-            Some(view) => {
-                let (intent, amount) = (intent.to_owned(), view.total);
-                self.log.note(ChangeKind::RefundOwed { booking: id, intent, amount });
-                Ok(Reply::RefundDue(view))
+    /// Records that a payment came when its seats were gone, and must go back.
+    fn owe_refund(&mut self, id: BookingId, seq: u32, intent: &str) -> Answer {
+        let before = self.tally(seq);
+        self.transition(seq, BookingState::RefundDue);
+        self.rebook(seq, &before);
+        let view = self.view_of(id)?;
+        let (intent, amount) = (intent.to_owned(), view.total);
+        self.outbox.note(ChangeKind::RefundOwed { booking: id, intent, amount });
+        Ok(Reply::RefundDue(view))
+    }
+
+    /// Records the sale of a booking that was just confirmed. `before` is its old part in the event's revenue.
+    fn finish_sale(&mut self, seq: u32, before: &Takings, places: Places, intent: &str) {
+        let now_ms = self.outbox.clock.now_ms;
+        self.change_booking(seq, |booking| {
+            if let Some(payment) = &mut booking.payment {
+                payment.confirmed_ms = now_ms;
             }
-            None => refuse(ErrorCode::BookingNotFound),
-        }
-    }
-
-    fn note_sold(&mut self, id: EventId, seq: u32, intent: &str) {
-        let found = self.events.get(&id).and_then(|event| Some((event, event.booking(seq)?)));
-        let Some((event, booking)) = found else { return };
-        let no = event_no(event);
-        let Places { seats, areas, .. } = booking.places();
-        let (of, state) = (booking.id, BookingState::Confirmed);
-        self.log.touch_seats(no, &seats);
-        self.log.touch_booking(no, seq);
+        });
+        self.rebook(seq, before);
+        let Some(booking) = self.event.booking(seq) else { return };
+        let (amount, intent) = (self.event.total_of(booking), intent.to_owned());
+        let (event, user, desk) = (self.event.id, booking.user, booking.terms.desk);
+        let (booking, Places { seats, areas, .. }) = (booking.id, places);
         if !areas.is_empty() {
-            self.log.note(ChangeKind::PlacesChanged { event: id, booking: of, areas, state });
+            let state = BookingState::Confirmed;
+            self.outbox.note(ChangeKind::PlacesChanged { event, booking, areas, state });
         }
-        let change = ChangeKind::SeatsSold {
-            event: id,
-            booking: booking.id,
-            user: booking.user,
-            seats,
-            amount: event.total_of(booking),
-            intent: intent.to_owned(),
-        };
+        self.outbox.note(ChangeKind::SeatsSold { event, booking, user, seats, amount, intent });
         // The user of a desk booking is its seller, who does not shop there.
-        let user = Some(booking.user).filter(|_| !booking.terms.desk);
-        self.log.note(change);
-        if let Some(user) = user {
-            self.shopping_done(id, user);
+        if !desk {
+            self.shopping_done(user);
         }
-        self.offer_closed(id, seq);
-    }
-
-    pub(crate) fn change_booking(
-        &mut self,
-        id: EventId,
-        seq: u32,
-        change: impl FnOnce(&mut Booking),
-    ) {
-        let Some(event) = self.events.get_mut(&id) else { return };
-        let no = event_no(event);
-        if let Some(booking) = event.booking_mut(seq) {
-            change(booking);
-            self.log.touch_booking(no, seq);
-        }
-    }
-
-    pub(crate) fn view_of(&self, id: BookingId) -> Option<Box<BookingView>> {
-        let (event, booking) = self.find_booking(id)?;
-        Some(Box::new(self.view(event, booking)))
+        self.offer_closed(seq);
     }
 }

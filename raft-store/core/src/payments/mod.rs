@@ -23,20 +23,18 @@ pub(crate) mod receipts;
 pub(crate) mod refunds;
 pub(crate) mod returns;
 
-use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{EventId, RequestKey, UserId};
+use rowlock_proto::ids::{OrganisationId, RequestKey};
+use rowlock_types::shifts::Till;
 use rowlock_types::terms::TaxLine;
-use rowlock_types::{
-    Answer, ChangeKind, Command, MoneyChange, MoneyCommand, MoneyView, Refund, Refusal, SYSTEM,
-};
+use rowlock_types::{ChangeKind, MoneyChange, Refund, Tender};
 
-use crate::State;
+use crate::directory::organisations::shifts::change_till;
+use crate::events::context::Context;
 use crate::events::event::Event;
+use crate::events::revenue::Takings;
 use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
-use crate::sales::hold::event_no;
-use crate::seats::booking::Booking;
-use crate::seats::ledger::{Money, Takings};
+use crate::seats::ledger::Money;
 
 /// Reference of a refund that nobody has to pay.
 pub(crate) const NOTHING_TO_PAY: &str = "nothing to pay";
@@ -54,72 +52,31 @@ pub(crate) struct Back {
     pub final_if_nothing: bool,
 }
 
-impl State {
-    pub(crate) fn money(&mut self, command: &Command, money: &MoneyCommand) -> Answer {
-        let (principal, key) = (command.principal, command.key);
-        match money {
-            MoneyCommand::ConfirmDirect { booking, sale } => {
-                self.confirm_direct(principal, key, *booking, sale)
-            }
-            MoneyCommand::Exchange { booking, order } => {
-                self.exchange(principal, key, *booking, order)
-            }
-            MoneyCommand::ReturnPlaces { booking, order } => {
-                self.return_places(principal, key, *booking, order)
-            }
-            MoneyCommand::CommitAuthorized { booking, attempt, intent } => {
-                self.commit_authorized(principal, *booking, *attempt, intent)
-            }
-            MoneyCommand::MarkChargeback { booking, order } => {
-                self.mark_chargeback(principal, *booking, order)
-            }
-            MoneyCommand::ReverseChargeback { booking, reference } => {
-                self.reverse_chargeback(principal, key, *booking, reference)
-            }
-            MoneyCommand::KeepPaper { booking, paper } => {
-                self.keep_paper(principal, *booking, paper)
-            }
-        }
-    }
-
-    /// Refuses everybody but the cluster itself, which acts for organisers: only the servers know who they are.
-    pub(crate) fn judge_seller(principal: UserId) -> Result<(), Refusal> {
-        if principal == SYSTEM || injected(RuleBug::SellerUnchecked) {
-            return Ok(());
-        }
-        Err(Refusal::of(ErrorCode::NotAllowed))
-    }
-
+impl Context<'_> {
     /// Returns the booking's part of the sums of its event.
-    pub(crate) fn tally(&self, id: EventId, seq: u32) -> Takings {
-        let found = self.events.get(&id).and_then(|event| Some((event, event.booking(seq)?)));
-        let takings = |(event, booking): (&Event, _)| Takings::of(booking, event.total_of(booking));
-        found.map(takings).unwrap_or_default()
+    pub(crate) fn tally(&self, seq: u32) -> Takings {
+        let booking = self.event.booking(seq);
+        booking
+            .map(|booking| Takings::of(booking, self.event.total_of(booking)))
+            .unwrap_or_default()
     }
 
     /// Updates the event's sums after a change of the booking. `before` is the booking's old part in them.
-    pub(crate) fn rebook(&mut self, id: EventId, seq: u32, before: &Takings) {
-        let after = self.tally(id, seq);
-        let Some(event) = self.events.get_mut(&id) else { return };
-        event.takings.remove(before);
-        event.takings.add(&after);
+    pub(crate) fn rebook(&mut self, seq: u32, before: &Takings) {
+        let after = self.tally(seq);
+        self.event.takings.remove(before);
+        self.event.takings.add(&after);
         // To be paid, owed money must be found in the lists of events.
-        if event.takings.owed > 0 && event.retention.is_archived() {
-            self.leave_archive(id);
-            self.event_changed(id);
+        if self.event.takings.owed > 0 && self.event.retention.is_archived() {
+            self.leave_archive();
+            self.event_changed();
         }
     }
 
     /// Records a refund, less the amount that was charged back. `left_at_provider` is the value from before the places
     /// were given up. Returns the number of the first refund, and the amount.
-    pub(crate) fn owe_money(
-        &mut self,
-        id: EventId,
-        seq: u32,
-        left_at_provider: u64,
-        back: Back,
-    ) -> (u32, u64) {
-        let Some(booking) = self.events.get(&id).and_then(|event| event.booking(seq)) else {
+    pub(crate) fn owe_money(&mut self, seq: u32, left_at_provider: u64, back: Back) -> (u32, u64) {
+        let Some(booking) = self.event.booking(seq) else {
             return (0, 0);
         };
         let of = booking.id;
@@ -132,7 +89,7 @@ impl State {
         let by_desk = amount - by_provider;
         let first = booking.extras.as_ref().map_or(0, |extras| extras.refunds.len());
         let first = u32::try_from(first).unwrap_or(u32::MAX);
-        let decided_ms = self.log.clock_ms;
+        let decided_ms = self.outbox.clock.now_ms;
         let Back { key, reason, mut taxes, final_if_nothing, .. } = back;
         let mut refund = |amount: u64| {
             let settled = amount == 0 && (final_if_nothing || direct);
@@ -153,55 +110,53 @@ impl State {
             .filter(|(_, (_, desk))| *desk)
             .map(|(number, (amount, _))| (number, *amount))
             .collect();
-        self.change_extras(id, seq, |extras| {
+        self.change_extras(seq, |extras| {
             extras.refunds.extend(parts.iter().map(|&(amount, _)| refund(amount)));
         });
         if absorbed > 0 || !at_desk.is_empty() {
-            self.change_money(id, seq, |money| {
+            self.change_money(seq, |money| {
                 money.absorbed = money.absorbed.saturating_add(absorbed);
                 money.desk_refunds.extend(at_desk.iter().map(|&(number, _)| number));
             });
         }
         for (refund, amount) in at_desk.into_iter().filter(|&(_, amount)| amount > 0) {
             let owed = MoneyChange::DeskRefundOwed { booking: of, refund, amount };
-            self.log.note(ChangeKind::Money(owed));
+            self.outbox.note(ChangeKind::Money(owed));
         }
         (first, amount)
     }
 
-    fn change_money(&mut self, id: EventId, seq: u32, change: impl FnOnce(&mut Money)) {
-        let Some(event) = self.events.get_mut(&id) else { return };
-        let no = event_no(event);
-        if let Some(booking) = event.booking_mut(seq) {
+    /// Adds money that was paid at the desk to the till of the clerk who took it, if that till is open.
+    fn ring_up(&mut self, tender: Tender, amount: u64) {
+        self.change_own_till(|till| till.take(tender, amount));
+    }
+
+    /// Does the same for money that was paid back at the desk.
+    fn ring_back(&mut self, tender: Tender, amount: u64) {
+        self.change_own_till(|till| till.pay_back(tender, amount));
+    }
+
+    fn change_own_till(&mut self, change: impl FnOnce(&mut Till)) {
+        let spec = &self.event.spec;
+        let seller = spec.organisation.unwrap_or(OrganisationId(0));
+        change_till(self.tills, self.outbox, (seller, spec.currency), change);
+    }
+
+    fn change_money(&mut self, seq: u32, change: impl FnOnce(&mut Money)) {
+        let no = self.event.no();
+        if let Some(booking) = self.event.booking_mut(seq) {
             change(booking.money_mut());
             if !injected(RuleBug::MoneyNotWritten) {
-                self.log.touch(RecordKey::Money(no, Money::block(seq)));
+                self.outbox.touch(RecordKey::Money(no, Money::block(seq)));
             }
         }
     }
-
-    /// The sums of an event.
-    pub fn takings(&self, id: EventId) -> Option<Takings> {
-        self.events.get(&id).map(|event| event.takings)
-    }
-}
-
-/// Returns a booking's money as readers see it; `None`: nothing but its payment.
-pub(crate) fn view(booking: &Booking) -> Option<Box<MoneyView>> {
-    let money = booking.money.as_deref().filter(|money| !money.has_only_papers())?;
-    Some(Box::new(MoneyView {
-        direct: money.direct,
-        receipts: money.receipts.clone(),
-        desk_refunds: money.desk_refunds.clone(),
-        chargebacks: money.chargebacks.clone(),
-        return_fees: money.return_fees,
-    }))
 }
 
 /// Checks that every booking balances, and that the event's sums are those of its bookings.
 pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
     let mut sums = Takings::default();
-    for booking in event.bookings.iter() {
+    for booking in event.bookings().iter() {
         let total = event.total_of(booking);
         sums.add(&Takings::of(booking, total));
         if !booking.is_balanced(total) {

@@ -13,18 +13,17 @@ use rowlock_proto::ids::{BookingId, UserId};
 use rowlock_types::money::Paper;
 use rowlock_types::{Answer, Reply, invalid};
 
-use crate::{State, refuse};
+use crate::events::context::Context;
+use crate::request::{judge_seller, refuse};
 
 /// Papers of one booking: there are fewer payments and refunds.
-pub const PAPERS_MAX: usize = 512;
+pub(crate) const PAPERS_MAX: usize = 512;
 
-impl State {
-    pub(super) fn keep_paper(&mut self, principal: UserId, id: BookingId, paper: &Paper) -> Answer {
-        let Some((event, booking)) = self.owned_booking(principal, id) else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
-        Self::judge_seller(principal)?;
-        if !booking.state.was_sold() {
+impl Context<'_> {
+    pub(crate) fn keep_paper(&mut self, principal: UserId, id: BookingId, paper: &Paper) -> Answer {
+        let booking = self.event.owned_booking(principal, id)?;
+        judge_seller(principal)?;
+        if !booking.state().was_sold() {
             return refuse(ErrorCode::BookingStateConflict);
         }
         let known = booking.money.as_ref().map_or(&[][..], |money| &money.papers);
@@ -34,14 +33,8 @@ impl State {
         if known.len() >= PAPERS_MAX {
             return Err(invalid(format!("a booking has no more than {PAPERS_MAX} papers")));
         }
-        let (event, seq) = (event.id, booking.id.locator().seq());
-        self.change_money(event, seq, |money| money.papers.push(paper.clone()));
+        let seq = booking.seq();
+        self.change_money(seq, |money| money.papers.push(paper.clone()));
         Ok(Reply::Done)
-    }
-
-    /// Returns the papers of a booking, in the order in which they were issued.
-    pub fn papers(&self, id: BookingId) -> Option<Vec<Paper>> {
-        let (_, booking) = self.find_booking(id)?;
-        Some(booking.money.as_ref().map(|money| money.papers.clone()).unwrap_or_default())
     }
 }

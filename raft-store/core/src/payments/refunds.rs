@@ -12,19 +12,19 @@
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{BookingId, EventId, RequestKey, UserId};
+use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_proto::shard::hash64;
 use rowlock_types::terms::TaxLine;
-use rowlock_types::{Answer, ChangeKind, Refund, RefundOrder, Refusal, Reply, Returned, Tender};
+use rowlock_types::{Answer, ChangeKind, Refund, RefundOrder, Refusal, Reply, Tender};
 
 use super::Back;
 use super::exchange::judge_given;
-use crate::events::event::{Event, Taker};
+use crate::events::context::Context;
+use crate::events::event::Event;
 use crate::events::terms::price::Price;
 use crate::fault_injection::{RuleBug, injected};
-use crate::sales::hold::event_no;
-use crate::seats::booking::{Booking, Extras, Place, Places, RequestPrint};
-use crate::{State, fingerprint, refuse};
+use crate::request::{fingerprint, refuse};
+use crate::seats::booking::{Booking, Place, Places, RequestPrint};
 
 /// Number of the refund that a payment without seats is settled under: its booking has no other.
 const LATE_REFUND: u32 = 0;
@@ -73,13 +73,6 @@ impl Booking {
         let refund = place.and_then(|place| u32::try_from(place).ok());
         Ok(refund.filter(|_| !injected(RuleBug::RefundRepeated)))
     }
-
-    /// Returns true if its payment came when its seats were gone, and was not refunded yet: a refund, once made, is on
-    /// record as its only one.
-    pub(crate) fn owes_late(&self) -> bool {
-        let refunded = self.extras.as_ref().is_some_and(|extras| !extras.refunds.is_empty());
-        self.state == BookingState::RefundDue && !refunded
-    }
 }
 
 /// Returns the refund of a payment that came too late. No request asked for it, so its key is 0.
@@ -124,7 +117,7 @@ impl RequestPrint {
     }
 }
 
-impl State {
+impl Context<'_> {
     pub(crate) fn refund_places(
         &mut self,
         principal: UserId,
@@ -132,18 +125,16 @@ impl State {
         id: BookingId,
         order: &RefundOrder,
     ) -> Answer {
-        let Some((event, booking)) = self.owned_booking(principal, id) else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
+        let booking = self.event.owned_booking(principal, id)?;
         let print = RequestPrint::of_refund(key, order);
         if let Some(refund) = booking.refund_by(print)? {
             return self.refund_answer(id, refund);
         }
-        if booking.state != BookingState::Confirmed {
+        if booking.state() != BookingState::Confirmed {
             return refuse(ErrorCode::BookingStateConflict);
         }
         let Going { numbers: wanted, is_all, price, taxes } =
-            event.going_of(booking, &order.places, &order.seats)?;
+            self.event.going_of(booking, &order.places, &order.seats)?;
         let tickets = booking.extras.as_ref().map(|extras| &extras.tickets);
         let used = |place: &&u32| {
             let ticket = tickets.and_then(|tickets| tickets.get(place));
@@ -153,17 +144,22 @@ impl State {
             let limit = place.into();
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::TicketRedeemed) });
         }
-        let (event, seq) = (event.id, booking.id.locator().seq());
+        let seq = booking.seq();
         let reason = order.reason.clone();
         let back = Back { key, reason, price, taxes, final_if_nothing: false };
-        let (returned, refund, amount) = self.owe(event, seq, &wanted, is_all, back);
-        self.keep_print(event, seq, print);
+        let (returned, refund, amount) = self.owe(seq, &wanted, is_all, back);
+        self.keep_print(seq, print);
         let blocked = order.block.then(|| returned.clone());
-        self.note_back(event, id, returned, BookingState::Refunded);
+        self.note_back(id, returned, BookingState::Refunded);
         if let Some(places) = blocked {
-            self.block_returned(event, &places, &order.reason);
+            self.block_returned(&places, &order.reason);
         }
-        self.log.note(ChangeKind::PlacesRefunded { booking: id, refund, places: wanted, amount });
+        self.outbox.note(ChangeKind::PlacesRefunded {
+            booking: id,
+            refund,
+            places: wanted,
+            amount,
+        });
         self.refund_answer(id, refund)
     }
 
@@ -171,90 +167,36 @@ impl State {
     /// the refund, and its amount.
     pub(crate) fn owe(
         &mut self,
-        id: EventId,
         seq: u32,
         numbers: &[u32],
         whole: bool,
         back: Back,
     ) -> (Places, u32, u64) {
-        let before = self.tally(id, seq);
-        let found = self.events.get(&id).and_then(|event| Some((event, event.booking(seq)?)));
-        let charged = found.map_or(0, |(event, booking)| event.total_of(booking));
-        let left_at_provider = found.map_or(0, |(_, booking)| booking.left_at_provider(charged));
-        if whole {
-            self.no_longer_late(id, seq);
-        }
-        let returned =
-            if whole { self.return_whole(id, seq) } else { self.take_back(id, seq, numbers, true) };
-        self.change_extras(id, seq, |extras| {
+        let before = self.tally(seq);
+        let booking = self.event.booking(seq);
+        let charged = booking.map_or(0, |booking| self.event.total_of(booking));
+        let left_at_provider = booking.map_or(0, |booking| booking.left_at_provider(charged));
+        let returned = if whole {
+            self.no_longer_late(seq);
+            // The booking stays on record with the places that it had.
+            let (places, _) = self.transition(seq, BookingState::Refunded);
+            self.stir();
+            places
+        } else {
+            self.take_back(seq, numbers)
+        };
+        self.change_extras(seq, |extras| {
             if extras.refunds.is_empty() {
                 extras.charged = charged;
             }
         });
-        let (refund, amount) = self.owe_money(id, seq, left_at_provider, back);
-        self.rebook(id, seq, &before);
+        let (refund, amount) = self.owe_money(seq, left_at_provider, back);
+        self.rebook(seq, &before);
         (returned, refund, amount)
     }
 
-    /// Takes back everything that is left of a sold booking, which stays on record as it was.
-    fn return_whole(&mut self, id: EventId, seq: u32) -> Places {
-        let Some(event) = self.events.get_mut(&id) else { return Places::default() };
-        let Some(booking) = event.booking_mut(seq) else { return Places::default() };
-        booking.state = BookingState::Refunded;
-        let (by, places) = (Taker::of(booking, true), booking.places());
-        event.give_back(&places, seq, by);
-        event.count_booking(by.terms, by.user, false);
-        let no = event_no(event);
-        self.log.touch_seats(no, &places.seats);
-        self.log.touch_booking(no, seq);
-        self.stir(id);
-        places
-    }
-
-    /// Takes back some places of a booking while others stay.
-    pub(crate) fn take_back(
-        &mut self,
-        id: EventId,
-        seq: u32,
-        numbers: &[u32],
-        sold: bool,
-    ) -> Places {
-        let Some(event) = self.events.get_mut(&id) else { return Places::default() };
-        let Some(booking) = event.booking_mut(seq) else { return Places::default() };
-        let going = booking.all_places().filter(|(number, ..)| numbers.contains(number));
-        let places = Places::of(going.map(|(number, place, _)| (place, booking.type_of(number))));
-        booking.extras_mut().lose(numbers);
-        let by = Taker::of(booking, sold);
-        event.give_back(&places, seq, by);
-        let no = event_no(event);
-        self.log.touch_seats(no, &places.seats);
-        self.log.touch_extras(no, seq);
-        self.stir(id);
-        places
-    }
-
-    /// Records the change that places of a booking went back.
-    pub(crate) fn note_back(
-        &mut self,
-        event: EventId,
-        booking: BookingId,
-        Places { seats, areas, .. }: Places,
-        state: BookingState,
-    ) {
-        if !areas.is_empty() {
-            self.log.note(ChangeKind::PlacesChanged { event, booking, areas, state });
-        }
-        if !seats.is_empty() {
-            let returned = Returned { event, booking, seats, state };
-            self.log.note(ChangeKind::SeatsReturned(returned));
-        }
-    }
-
     pub(crate) fn refund_answer(&self, id: BookingId, refund: u32) -> Answer {
-        match self.view_of(id) {
-            Some(booking) => Ok(Reply::Refund { booking, refund }),
-            None => refuse(ErrorCode::BookingNotFound),
-        }
+        Ok(Reply::Refund { booking: self.view_of(id)?, refund })
     }
 
     pub(crate) fn settle_refund(
@@ -264,12 +206,10 @@ impl State {
         refund: u32,
         reference: &str,
     ) -> Answer {
-        let Some((event, booking)) = self.owned_booking(principal, id) else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
+        let booking = self.event.owned_booking(principal, id)?;
         let late = booking.owes_late() && refund == LATE_REFUND;
-        let late = late.then(|| event.total_of(booking));
-        let (event, seq) = (event.id, booking.id.locator().seq());
+        let late = late.then(|| self.event.total_of(booking));
+        let seq = booking.seq();
         let place = usize::try_from(refund).unwrap_or(usize::MAX);
         let known = booking.extras.as_ref().and_then(|extras| extras.refunds.get(place));
         match known {
@@ -283,11 +223,11 @@ impl State {
             Some(_) => return self.booking_answer(id),
         }
         let at_desk = ways_back(booking, refund);
-        let (before, decided_ms) = (self.tally(event, seq), self.log.clock_ms);
+        let (before, decided_ms) = (self.tally(seq), self.outbox.clock.now_ms);
         for (tender, amount) in at_desk {
-            self.ring_back(event, tender, amount);
+            self.ring_back(tender, amount);
         }
-        self.change_extras(event, seq, |extras| {
+        self.change_extras(seq, |extras| {
             if let Some(amount) = late {
                 extras.charged = amount;
                 extras.refunds.push(late_refund(amount, decided_ms));
@@ -296,30 +236,9 @@ impl State {
                 reference.clone_into(&mut refund.reference);
             }
         });
-        self.rebook(event, seq, &before);
+        self.rebook(seq, &before);
         let reference = reference.to_owned();
-        self.log.note(ChangeKind::RefundSettled { booking: id, refund, reference });
+        self.outbox.note(ChangeKind::RefundSettled { booking: id, refund, reference });
         self.booking_answer(id)
-    }
-
-    /// Keeps the fingerprint of a request, to recognise its repeats; key 0: nobody asked.
-    pub(crate) fn keep_print(&mut self, id: EventId, seq: u32, request: RequestPrint) {
-        if request.key != RequestKey(0) {
-            self.change_extras(id, seq, |extras| extras.prints.push(request));
-        }
-    }
-
-    pub(crate) fn change_extras(
-        &mut self,
-        id: EventId,
-        seq: u32,
-        change: impl FnOnce(&mut Extras),
-    ) {
-        let Some(event) = self.events.get_mut(&id) else { return };
-        let no = event_no(event);
-        if let Some(booking) = event.booking_mut(seq) {
-            change(booking.extras_mut());
-            self.log.touch_extras(no, seq);
-        }
     }
 }

@@ -14,80 +14,72 @@ use rowlock_types::money::ReturnOrder;
 use rowlock_types::terms::RefundPolicy;
 use rowlock_types::{Answer, ChangeKind, EventState, RefundOrder, Refusal};
 
-use crate::events::event::Event;
+use super::Back;
+use super::exchange::judge_tickets;
+use crate::events::context::Context;
 use crate::fault_injection::{RuleBug, injected};
-use crate::payments::Back;
-use crate::payments::exchange::judge_tickets;
 use crate::seats::booking::{Booking, RequestPrint};
-use crate::{State, refuse};
 
 /// Reason of a refund if the customer gives none.
 const RETURNED_REASON: &str = "given back by the customer";
 
-impl State {
-    pub(super) fn return_places(
+impl Context<'_> {
+    pub(crate) fn return_places(
         &mut self,
         principal: UserId,
         key: RequestKey,
         id: BookingId,
         order: &ReturnOrder,
     ) -> Answer {
-        let Some((event, booking)) = self.owned_booking(principal, id) else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
+        let booking = self.event.owned_booking(principal, id)?;
         let ReturnOrder { places, seats, reason } = order.clone();
         let refund = RefundOrder { places, seats, reason, block: false };
         let print = RequestPrint::of_refund(key, &refund);
         if let Some(refund) = booking.refund_by(print)? {
             return self.refund_answer(id, refund);
         }
-        let policy = self.judge_returnable(event, booking)?;
-        let going = event.going_of(booking, &order.places, &order.seats)?;
-        judge_tickets(event, booking, &going.numbers, 0)?;
+        let policy = self.judge_returnable(booking)?;
+        let going = self.event.going_of(booking, &order.places, &order.seats)?;
+        judge_tickets(self.event, booking, &going.numbers, 0)?;
         if !going.is_all {
-            let mut after = booking.clone();
-            after.extras_mut().lose(&going.numbers);
-            event.judge_promoted(booking, &after)?;
-            event.judge_types(&booking.typed_without(&[]), &after.typed_without(&[]))?;
+            let after = booking.without(&going.numbers);
+            self.event.judge_promoted(booking, &after)?;
+            self.event.judge_types(&booking.typed_without(&[]), &after.typed_without(&[]))?;
         }
-        let fee = policy.fee_of(going.price, going.numbers.len(), event.spec.currency);
-        let (event, seq) = (event.id, booking.id.locator().seq());
+        let fee = policy.fee_of(going.price, going.numbers.len(), self.event.spec.currency);
+        let seq = booking.seq();
         let reason = if order.reason.is_empty() { RETURNED_REASON } else { &order.reason };
         let (reason, price, taxes) = (reason.to_owned(), going.price - fee, going.taxes);
         let back = Back { key, reason, price, taxes, final_if_nothing: false };
-        let (returned, refund, amount) = self.owe(event, seq, &going.numbers, going.is_all, back);
-        self.keep_print(event, seq, print);
+        let (returned, refund, amount) = self.owe(seq, &going.numbers, going.is_all, back);
+        self.keep_print(seq, print);
         if fee > 0 && !injected(RuleBug::ReturnFeeForgotten) {
-            self.change_money(event, seq, |money| {
+            self.change_money(seq, |money| {
                 money.return_fees = money.return_fees.saturating_add(fee);
             });
         }
-        self.note_back(event, id, returned, BookingState::Refunded);
+        self.note_back(id, returned, BookingState::Refunded);
         let places = going.numbers;
-        self.log.note(ChangeKind::PlacesRefunded { booking: id, refund, places, amount });
+        self.outbox.note(ChangeKind::PlacesRefunded { booking: id, refund, places, amount });
         self.refund_answer(id, refund)
     }
 
     /// Returns the policy by which the booking's places may be given back now.
-    pub(super) fn judge_returnable(
-        &self,
-        event: &Event,
-        booking: &Booking,
-    ) -> Result<RefundPolicy, Refusal> {
-        if booking.state != BookingState::Confirmed {
+    pub(super) fn judge_returnable(&self, booking: &Booking) -> Result<RefundPolicy, Refusal> {
+        if booking.state() != BookingState::Confirmed {
             return Err(Refusal::of(ErrorCode::BookingStateConflict));
         }
-        if event.state == EventState::Cancelled {
+        if self.event.state == EventState::Cancelled {
             return Err(Refusal::of(ErrorCode::EventStateConflict));
         }
         if booking.money.as_ref().is_some_and(|money| money.standing() > 0) {
             return Err(Refusal::of(ErrorCode::BookingDisputed));
         }
-        let Some(policy) = event.refund_policy_of(booking) else {
+        let Some(policy) = self.event.refund_policy_of(booking) else {
             return Err(Refusal::of(ErrorCode::NotReturnable));
         };
-        let limit = event.spec.date_ms.saturating_sub(policy.notice_ms);
-        if self.log.clock_ms >= limit && !injected(RuleBug::ReturnedLate) {
+        let limit = self.event.spec.date_ms.saturating_sub(policy.notice_ms);
+        if self.outbox.clock.now_ms >= limit && !injected(RuleBug::ReturnedLate) {
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::ReturnTooLate) });
         }
         Ok(policy)

@@ -41,14 +41,14 @@ pub(crate) fn search(
     // While no seats are kept for a channel, all channels share one cache.
     let keeps = event.terms.as_ref().is_some_and(|terms| !terms.kept.is_empty());
     let shared = if keeps { channel } else { 0 };
-    let kept = event.free.entry(shared).or_insert_with(|| Free::unknown(&layout));
+    let kept = event.free_indexes_mut().entry(shared).or_insert_with(|| Free::unknown(&layout));
     let mut free = std::mem::take(kept);
     let touch = |free: &mut Free| besides.iter().for_each(|&seat| free.touch(&layout, seat));
     touch(&mut free);
     let zones = allowed(event, &layout, wanted, channel);
     let found = look(&layout, &mut free, zones, wanted, Open::of(event, besides, channel));
     touch(&mut free);
-    if let Some(kept) = event.free.get_mut(&shared) {
+    if let Some(kept) = event.free_indexes_mut().get_mut(&shared) {
         *kept = free;
     }
     found
@@ -84,11 +84,11 @@ fn look(
 
 /// Checks that what searches remember of each seat is right, or marked as stale.
 pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
-    for (&channel, free) in &event.free {
+    for (&channel, free) in event.seats().free_indexes() {
         let is_wrong = |&seat: &u32| {
             free.last_seen(seat).is_some_and(|was| was != event.is_free_for(seat, channel))
         };
-        if let Some(seat) = (0..event.seat_total()).find(is_wrong) {
+        if let Some(seat) = (0..event.counts().total).find(is_wrong) {
             found.push(format!("seat {seat} of {}: searches take it for another", event.id));
         }
     }
@@ -123,9 +123,9 @@ struct Open<'a> {
 
 impl<'a> Open<'a> {
     fn of(event: &'a Event, besides: &'a [u32], channel: u8) -> Self {
-        let all_open = event.blocked.seats.is_empty() && event.terms.is_none();
+        let all_open = event.blocked().seats.is_empty() && event.terms.is_none();
         let closed = (!all_open).then_some((event, channel));
-        Self { owners: event.kept_owners(), closed, besides, full: &[] }
+        Self { owners: event.seats().stored_owners(), closed, besides, full: &[] }
     }
 
     /// Returns true if a seat of the map is open. A seat whose owner was never written has none.

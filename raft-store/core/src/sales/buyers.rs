@@ -6,34 +6,17 @@
 //!
 //! Invariant: every buyer is that of a booking that is not collected.
 
-use std::collections::BTreeMap;
-
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, UserId};
 use rowlock_types::{Answer, Buyer, SYSTEM};
 
-use super::hold::event_no;
+use crate::events::buyers;
+use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::record_key::RecordKey;
-use crate::seats::bookings::BOOKINGS_PER_BLOCK;
-use crate::{State, refuse};
+use crate::request::refuse;
 
-/// By the number of their booking.
-pub(crate) type Buyers = BTreeMap<u32, Buyer>;
-
-/// The record that has the buyer of a booking.
-pub(crate) const fn block(seq: u32) -> u32 {
-    seq.saturating_sub(1) / BOOKINGS_PER_BLOCK
-}
-
-/// Buyers of one record.
-pub(crate) fn of_block(buyers: &Buyers, block: u32) -> impl Iterator<Item = (u32, &Buyer)> {
-    let first = block.saturating_mul(BOOKINGS_PER_BLOCK).saturating_add(1);
-    let its = buyers.range(first..first.saturating_add(BOOKINGS_PER_BLOCK));
-    its.map(|(&seq, buyer)| (seq, buyer))
-}
-
-impl State {
+impl Context<'_> {
     /// Sets the buyer of a booking; `None` deletes it. Buyers get letters with a link to the tickets. So sellers may
     /// only set the buyer of a desk sale, or correct an existing one: an account's tickets are its own.
     pub(crate) fn set_buyer(
@@ -42,22 +25,18 @@ impl State {
         id: BookingId,
         buyer: Option<&Buyer>,
     ) -> Answer {
-        let Some((event, booking)) = self.owned_booking(principal, id) else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
-        let (event, seq, desk) = (event.id, booking.id.locator().seq(), booking.terms.desk);
-        let known = self.events.get(&event).is_some_and(|event| event.buyers.contains_key(&seq));
+        let booking = self.event.owned_booking(principal, id)?;
+        let (seq, desk) = (booking.seq(), booking.terms.desk);
+        let known = self.event.buyers.contains_key(&seq);
         if principal == SYSTEM && !desk && !known {
             return refuse(ErrorCode::NotAllowed);
         }
-        if let Some(event) = self.events.get_mut(&event)
-            && event.buyers.get(&seq) != buyer
-        {
+        if self.event.buyers.get(&seq) != buyer {
             match buyer {
-                Some(buyer) => drop(event.buyers.insert(seq, buyer.clone())),
-                None => drop(event.buyers.remove(&seq)),
+                Some(buyer) => drop(self.event.buyers.insert(seq, buyer.clone())),
+                None => drop(self.event.buyers.remove(&seq)),
             }
-            self.log.touch(RecordKey::Buyers(event_no(event), block(seq)));
+            self.outbox.touch(RecordKey::Buyers(self.event.no(), buyers::block(seq)));
         }
         self.booking_answer(id)
     }

@@ -11,151 +11,110 @@
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{BookingId, EventId, RequestKey, UserId};
+use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_proto::shard::hash64;
 use rowlock_types::{
-    Answer, AreaLine, BookingTerms, Cart, ChangeKind, Command, EventState, Refusal, Reply,
-    Together, check_cart,
+    Answer, AreaLine, BookingTerms, Cart, ChangeKind, Command, EventState, Refusal, Together,
+    check_cart,
 };
 
-use super::hold::{judge_limit, judge_sale, judge_seats, judge_state, judge_times};
+use super::hold::{judge_limit, judge_seats};
 use super::terms::search::search_within;
 use super::terms::ticket_type::typed;
 use super::terms::validate::{Asked, Stays};
+use crate::events::context::Context;
 use crate::events::deadlines::Deadline;
-use crate::events::event::{Event, seat_count};
+use crate::events::event::Event;
+use crate::events::terms::window::{judge_sale, judge_state, judge_times};
 use crate::fault_injection::{RuleBug, injected};
-use crate::seats::booking::{Booking, Request, RequestPrint};
-use crate::{State, fingerprint, refuse};
+use crate::request::{fingerprint, refuse};
+use crate::seats::booking::{Booking, Request, RequestPrint, seat_count};
 
-impl State {
-    pub(crate) fn hold_cart(
-        &mut self,
-        command: &Command,
-        id: EventId,
-        cart: &Cart,
-    ) -> (Answer, u64) {
-        self.hold_with_code(command, id, cart, "")
-    }
-
+impl Context<'_> {
     /// Makes a hold for a user with or without an access code.
-    pub(crate) fn hold_with_code(
-        &mut self,
-        command: &Command,
-        id: EventId,
-        cart: &Cart,
-        code: &str,
-    ) -> (Answer, u64) {
+    pub(crate) fn hold_with_code(&mut self, command: &Command, cart: &Cart, code: &str) -> Answer {
         let buyer = Buyer::New { user: command.principal, code };
-        self.hold_for(buyer, command, id, cart, cart_fingerprint(cart, code))
+        self.hold_for(buyer, command, cart, cart_fingerprint(cart, code))
     }
 
-    /// Makes a hold for a clerk at the desk, who owns it until it is sold.
+    /// Makes a hold for a clerk at the desk, who owns it until it is sold. The caller has checked that a seller asks.
     pub(crate) fn hold_at_desk(
         &mut self,
         command: &Command,
-        id: EventId,
         seller: UserId,
         cart: &Cart,
         code: &str,
-    ) -> (Answer, u64) {
-        if let Err(refusal) = Self::judge_seller(command.principal) {
-            return (Err(refusal), 0);
-        }
+    ) -> Answer {
         let own = Command { principal: seller, ..command.clone() };
         let print = fingerprint(5, std::iter::once(cart_fingerprint(cart, code)));
-        self.hold_for(Buyer::AtDesk { seller, code }, &own, id, cart, print)
+        self.hold_for(Buyer::AtDesk { seller, code }, &own, cart, print)
     }
 
-    fn hold_for(
-        &mut self,
-        buyer: Buyer<'_>,
-        command: &Command,
-        id: EventId,
-        cart: &Cart,
-        print: u64,
-    ) -> (Answer, u64) {
-        let Some(event) = self.events.get(&id) else {
-            return (refuse(ErrorCode::EventNotFound), 0);
-        };
-        if let Some(repeated) = self.repeated(event, command, print) {
-            return repeated;
+    fn hold_for(&mut self, buyer: Buyer<'_>, command: &Command, cart: &Cart, print: u64) -> Answer {
+        if let Some(answer) = self.repeated(command, print) {
+            return answer;
         }
-        if let Err(refusal) = check_cart(cart) {
-            return (Err(refusal), 0);
-        }
+        check_cart(cart)?;
         // Customers at the desk queue there, and in no waiting room.
-        if matches!(buyer, Buyer::New { .. })
-            && let Err(refusal) = self.judge_pass(event, buyer.user())
-        {
-            return (Err(refusal), 0);
+        if matches!(buyer, Buyer::New { .. }) {
+            self.judge_pass(buyer.user())?;
         }
-        if let Err(refusal) = self.serve_before(id) {
-            return (Err(refusal), 0);
-        }
-        match self.find(id, buyer, cart) {
+        self.serve_before()?;
+        match self.find(buyer, cart) {
             Ok(Choice { seats, areas, types, under }) => {
-                (self.give(command, id, print, (&seats, &areas, &types), under), 0)
+                self.give(command, print, (&seats, &areas, &types), under)
             }
-            Err(refusal) => (self.refuse_hold(command, id, print, refusal), 0),
+            Err(refusal) => self.refuse_hold(command, print, refusal),
         }
     }
 
     /// Returns the places for a cart, or the reason why it can't be had. Retires due holds on the way.
-    pub(crate) fn find(
-        &mut self,
-        id: EventId,
-        buyer: Buyer<'_>,
-        cart: &Cart,
-    ) -> Result<Choice, Refusal> {
-        self.retire_due_owners(id, &cart.seats);
-        self.retire_due_over_limit(id, buyer.user(), cart.count())?;
-        self.retire_for_buyer(id, buyer.user(), &cart.seats)?;
+    pub(crate) fn find(&mut self, buyer: Buyer<'_>, cart: &Cart) -> Result<Choice, Refusal> {
+        self.retire_due_owners(&cart.seats);
+        self.retire_due_over_limit(buyer.user(), cart.count())?;
+        self.retire_for_buyer(buyer.user(), &cart.seats)?;
         if cart.best.is_some() {
-            self.retire_some_due(id);
+            self.retire_some_due();
         }
         loop {
-            match self.find_now(id, buyer, cart) {
+            match self.find_now(buyer, cart) {
                 Ok(found) => return Ok(found),
                 // Due holds hide free places, so retiring some can change the answer if places are lacking.
                 Err(refusal) => {
-                    if !for_want_of_places(refusal.code) || !self.retire_some_due(id) {
-                        return Err(self.unless_more_is_due(id, refusal));
+                    if !for_want_of_places(refusal.code) || !self.retire_some_due() {
+                        return Err(self.unless_more_is_due(refusal));
                     }
                 }
             }
         }
     }
 
-    fn find_now(&mut self, id: EventId, buyer: Buyer<'_>, cart: &Cart) -> Result<Choice, Refusal> {
-        let clock_ms = self.log.clock_ms;
-        let Some(event) = self.events.get_mut(&id) else {
-            return Err(Refusal::of(ErrorCode::EventNotFound));
-        };
-        let (user, under) = (buyer.user(), buyer.judge_sale(event, clock_ms)?);
-        judge_seats(event, &cart.seats)?;
-        let areas = judge_areas(event, &cart.areas)?;
+    fn find_now(&mut self, buyer: Buyer<'_>, cart: &Cart) -> Result<Choice, Refusal> {
+        let clock_ms = self.outbox.clock.now_ms;
+        let (user, under) = (buyer.user(), buyer.judge_sale(self.event, clock_ms)?);
+        judge_seats(self.event, &cart.seats)?;
+        let areas = judge_areas(self.event, &cart.areas)?;
         let areas_too = !injected(RuleBug::AreasUncounted);
         let named = seat_count(&cart.seats);
         // An exchange for no more places than are given up stays within every limit that held before.
         let grows = buyer.stays().is_none_or(|stays| cart.count() > stays.given);
         if grows && !under.desk {
-            judge_limit(event, user, if areas_too { cart.count() } else { named })?;
+            judge_limit(self.event, user, if areas_too { cart.count() } else { named })?;
         }
         let (seats, count) = (&cart.seats[..], cart.count());
         let stays = buyer.stays();
-        event.judge_terms(&Asked { user, under, seats, areas: &cart.areas, count, stays })?;
+        self.event.judge_terms(&Asked { user, under, seats, areas: &cart.areas, count, stays })?;
         let mut seats = cart.seats.clone();
         if let Some(wanted) = &cart.best {
             let besides = (&cart.seats[..], &cart.areas[..]);
-            seats.extend(search_within(event, wanted, besides, under.channel)?);
+            seats.extend(search_within(self.event, wanted, besides, under.channel)?);
         }
         let types = match stays {
-            None => event.judge_new_types(&cart.types, &seats, &areas)?,
+            None => self.event.judge_new_types(&cart.types, &seats, &areas)?,
             // Ticket types are judged later, together with those of the places that stay.
             Some(_) => {
-                let types = event.types_named(&cart.types, count)?;
-                event.judge_capacities(&typed(&seats, &areas, &types))?;
+                let types = self.event.types_named(&cart.types, count)?;
+                self.event.judge_capacities(&typed(&seats, &areas, &types))?;
                 types
             }
         };
@@ -164,8 +123,8 @@ impl State {
 
     /// Refuses all but live holds.
     pub(crate) fn judge_live(&self, booking: &Booking) -> Result<(), Refusal> {
-        match booking.state {
-            BookingState::Held if !self.is_due(booking) => Ok(()),
+        match booking.state() {
+            BookingState::Held if !booking.is_due(self.outbox.clock) => Ok(()),
             BookingState::Held | BookingState::Expired => {
                 Err(Refusal::of(ErrorCode::BookingExpired))
             }
@@ -185,37 +144,38 @@ impl State {
         key: RequestKey,
         id: BookingId,
     ) -> Answer {
-        let Some((event, booking)) = self.owned_booking(principal, id) else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
+        let booking = self.event.owned_booking(principal, id)?;
         let request = Request::extension(key);
         if booking.requests().contains(&request) {
             return self.booking_answer(id);
         }
-        let ttl_ms = event.spec.hold_ttl_ms;
+        let ttl_ms = self.event.spec.hold_ttl_ms;
         self.judge_live(booking)?;
-        if matches!(event.state_at(self.log.clock_ms), EventState::Ended | EventState::Cancelled) {
+        if matches!(
+            self.event.state_at(self.outbox.clock.now_ms),
+            EventState::Ended | EventState::Cancelled
+        ) {
             return refuse(ErrorCode::SaleClosed);
         }
-        let (event, seq) = (event.id, booking.id.locator().seq());
+        let seq = booking.seq();
         if booking.extras.as_ref().is_some_and(|extras| extras.extended_from_ms != 0) {
             return refuse(ErrorCode::HoldAlreadyExtended);
         }
         let was_ms = booking.expires_ms;
         // Never shorter: an organiser may have shortened the holds of the event meanwhile.
-        let expires_ms = self.log.clock_ms.saturating_add(ttl_ms).max(was_ms);
-        let (from, to) = (self.due_at(was_ms), self.due_at(expires_ms));
+        let expires_ms = self.outbox.clock.now_ms.saturating_add(ttl_ms).max(was_ms);
+        let (from, to) = (self.outbox.clock.due_at(was_ms), self.outbox.clock.due_at(expires_ms));
         if injected(RuleBug::DeadlineKept) {
             return self.booking_answer(id);
         }
-        self.deadlines.remove(&Deadline { at_ms: from, event, seq });
-        self.deadlines.insert(Deadline { at_ms: to, event, seq });
-        self.change_booking(event, seq, |booking| booking.expires_ms = expires_ms);
-        self.change_extras(event, seq, |extras| {
+        self.indexes.deadlines.remove(&Deadline { at_ms: from, event: self.event.id, seq });
+        self.indexes.deadlines.insert(Deadline { at_ms: to, event: self.event.id, seq });
+        self.change_booking(seq, |booking| booking.expires_ms = expires_ms);
+        self.change_extras(seq, |extras| {
             extras.extended_from_ms = was_ms;
             extras.requests.extend((key != RequestKey(0)).then_some(request));
         });
-        self.log.note(ChangeKind::HoldExtended { booking: id, expires_ms });
+        self.outbox.note(ChangeKind::HoldExtended { booking: id, expires_ms });
         self.booking_answer(id)
     }
 
@@ -226,9 +186,7 @@ impl State {
         id: BookingId,
         places: &[u32],
     ) -> Answer {
-        let Some((event, booking)) = self.owned_booking(principal, id) else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
+        let booking = self.event.owned_booking(principal, id)?;
         let named = places.iter().map(|&place| u64::from(place));
         let print = RequestPrint { key, fingerprint: fingerprint(6, named) };
         match booking.knows(print) {
@@ -237,7 +195,7 @@ impl State {
             Some(false) => return refuse(ErrorCode::IdempotencyKeyReused),
             None => {}
         }
-        let (of, event, seq) = (event, event.id, booking.id.locator().seq());
+        let seq = booking.seq();
         self.judge_live(booking)?;
         if let Some(place) = places.iter().find(|&&place| place >= booking.place_count()) {
             let limit = (*place).into();
@@ -250,25 +208,17 @@ impl State {
             return refuse(ErrorCode::BookingStateConflict);
         }
         if !fresh.is_empty() {
-            of.judge_types(&booking.typed_without(&[]), &booking.typed_without(&fresh))?;
-            self.judge_rest(event, seq, &fresh)?;
-            let places = self.take_back(event, seq, &fresh, false);
-            self.keep_print(event, seq, print);
+            self.event.judge_types(&booking.typed_without(&[]), &booking.typed_without(&fresh))?;
+            self.judge_rest(seq, &fresh)?;
+            let places = self.take_back(seq, &fresh);
+            self.keep_print(seq, print);
             if tried {
-                self.change_booking(event, seq, Booking::fence_off);
+                self.change_booking(seq, Booking::fence_off);
             }
-            self.note_back(event, id, places, BookingState::Released);
-            self.drop_unfit_promotion(event, id);
+            self.note_back(id, places, BookingState::Released);
+            self.drop_unfit_promotion(id);
         }
         self.booking_answer(id)
-    }
-
-    /// The booking as it is now.
-    pub(crate) fn booking_answer(&self, id: BookingId) -> Answer {
-        match self.view_of(id) {
-            Some(view) => Ok(Reply::Booking(view)),
-            None => refuse(ErrorCode::BookingNotFound),
-        }
     }
 }
 
@@ -347,7 +297,7 @@ fn for_want_of_places(code: ErrorCode) -> bool {
 pub(crate) fn judge_areas(event: &Event, wanted: &[(u16, u32)]) -> Result<Vec<AreaLine>, Refusal> {
     let line = |&(area, count): &(u16, u32)| {
         let known =
-            event.layout.areas.get(usize::from(area)).zip(event.areas.get(usize::from(area)));
+            event.layout.areas.get(usize::from(area)).zip(event.areas().get(usize::from(area)));
         let Some((&(category, _), counts)) = known else {
             let limit = area.into();
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::AreaUnknown) });

@@ -8,69 +8,44 @@
 //!   granted.
 
 use std::borrow::Cow;
-use std::ops::Range;
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{BookingId, BookingLocator, EventId, UserId};
+use rowlock_proto::ids::{BookingId, BookingLocator, UserId};
 use rowlock_proto::shard::{hash64, mix64};
 use rowlock_types::{
-    Answer, AreaLine, BookingTerms, ChangeKind, Command, EventState, Refusal, Reply, Returned,
-    SYSTEM, check_seats,
+    Answer, AreaLine, BookingTerms, ChangeKind, Command, Refusal, Reply, check_seats,
 };
 
-use super::terms::ticket_type::typed;
 use super::terms::validate::Asked;
-use crate::events::deadlines::Deadline;
-use crate::events::event::{
-    Event, KeyOwner, REFUSAL_MEMORY_MS, REFUSALS_PER_BLOCK, Remembered, Taker, seat_count,
-};
-use crate::events::terms::usage::is_lapsed;
+use crate::events::context::Context;
+use crate::events::event::{Event, KeyOwner, REFUSAL_MEMORY_MS, Remembered};
+use crate::events::terms::window::judge_sale;
+use crate::events::view::granted;
 use crate::fault_injection::{RuleBug, injected};
-use crate::record_key::RecordKey;
-use crate::seats::booking::{Booking, Extras, Places};
-use crate::state::query;
-use crate::{Outbox, State, fingerprint, refuse};
+use crate::request::{fingerprint, refuse};
+use crate::seats::booking::{Booking, Extras, Grant, Places, seat_count};
 
-impl State {
-    pub(crate) fn hold(&mut self, command: &Command, id: EventId, seats: &[u32]) -> (Answer, u64) {
+impl Context<'_> {
+    /// Holds seats that are asked for by name.
+    pub(crate) fn hold(&mut self, command: &Command, seats: &[u32]) -> Answer {
         let fingerprint = fingerprint(1, seats.iter().map(|&seat| u64::from(seat)));
-        let clock_ms = self.log.clock_ms;
-        let Some(event) = self.events.get(&id) else {
-            return (refuse(ErrorCode::EventNotFound), 0);
-        };
-        if let Some(repeated) = self.repeated(event, command, fingerprint) {
-            return repeated;
+        if let Some(answer) = self.repeated(command, fingerprint) {
+            return answer;
         }
-        if let Err(refusal) = check_seats(seats) {
-            return (Err(refusal), 0);
-        }
-        // Not remembered: the same request is good once there is a pass.
-        if let Err(refusal) = self.judge_pass(event, command.principal) {
-            return (Err(refusal), 0);
-        }
-        if let Err(refusal) = self.serve_before(id) {
-            return (Err(refusal), 0);
-        }
-        self.retire_due_owners(id, seats);
         let user = command.principal;
-        let retired = self
-            .retire_due_over_limit(id, user, seat_count(seats))
-            .and_then(|()| self.retire_for_buyer(id, user, seats));
-        if let Err(refusal) = retired {
-            return (Err(refusal), 0);
-        }
-        let Some(event) = self.events.get(&id) else {
-            return (refuse(ErrorCode::EventNotFound), 0);
-        };
-        let seats = wanted(event, seats);
-        match judge(event, clock_ms, user, &seats) {
-            Ok((under, types)) => {
-                (self.give(command, id, fingerprint, (&seats, &[], &types), under), 0)
-            }
+        check_seats(seats)?;
+        // Not remembered: the same request is good once there is a pass.
+        self.judge_pass(user)?;
+        self.serve_before()?;
+        self.retire_due_owners(seats);
+        self.retire_due_over_limit(user, seat_count(seats))?;
+        self.retire_for_buyer(user, seats)?;
+        let seats = wanted(self.event, seats);
+        match judge_hold(self.event, self.outbox.clock.now_ms, user, &seats) {
+            Ok((under, types)) => self.give(command, fingerprint, (&seats, &[], &types), under),
             Err(refusal) => {
-                let refusal = self.unless_more_is_due(id, refusal);
-                (self.refuse_hold(command, id, fingerprint, refusal), 0)
+                self.refuse_hold(command, fingerprint, self.unless_more_is_due(refusal))
             }
         }
     }
@@ -79,34 +54,56 @@ impl State {
     pub(crate) fn give(
         &mut self,
         command: &Command,
-        id: EventId,
         fingerprint: u64,
-        places: Granted<'_>,
-        under: BookingTerms,
+        (seats, areas, types): Granted<'_>,
+        terms: BookingTerms,
     ) -> Answer {
-        let Some(event) = self.events.get_mut(&id) else {
-            return refuse(ErrorCode::EventNotFound);
-        };
-        match grant(event, &mut self.log, command, places, fingerprint, under) {
-            Some((seq, expires_ms)) => {
-                let at_ms = self.config.due_at(expires_ms);
-                self.deadlines.insert(Deadline { at_ms, event: id, seq });
-                if seq == 1 {
-                    self.booked.insert(id);
-                }
-                let view = event.booking(seq).map(|booking| query::granted(event, booking));
-                let view = view.expect("the booking was added just now");
-                Ok(Reply::Booking(Box::new(view)))
-            }
-            None => refuse(ErrorCode::BookingLimitReached),
+        let id = booking_id(self.event, command)
+            .ok_or_else(|| Refusal::of(ErrorCode::BookingLimitReached))?;
+        let (user, key, seq) = (command.principal, command.key, id.locator().seq());
+        let (index, created_ms) = (self.outbox.index, self.outbox.clock.now_ms);
+        let expires_ms = self.event.holds_until(&command.kind, created_ms);
+        let counts: Vec<(u16, u32)> = areas.iter().map(|line| (line.area, line.count)).collect();
+        let (prices, areas) = self.event.price_types(seats, areas, types);
+        let (seats, prices) = (seats.into(), prices.into_boxed_slice());
+        let grant =
+            Grant { id, user, seats, prices, key, fingerprint, index, created_ms, expires_ms };
+        let mut booking = Booking::new(grant);
+        let (event, no) = (self.event.id, self.event.no());
+        if terms != BookingTerms::default() {
+            booking.terms = terms;
+            self.outbox.touch_terms(no, seq);
         }
+        if !areas.is_empty() || !types.is_empty() {
+            booking.extras =
+                Some(Box::new(Extras { areas, types: types.to_vec(), ..Extras::default() }));
+            self.outbox.touch_extras(no, seq);
+        }
+        let (view, deadline) = (granted(self.event, &booking), self.deadline_of(&booking));
+        let Places { seats, .. } = self.event.add_hold(booking);
+        self.indexes.deadlines.insert(deadline);
+        if seq == 1 {
+            self.indexes.booked.insert(event);
+        }
+        self.outbox.touch_seats(no, &seats);
+        self.outbox.touch_booking(no, seq);
+        if !counts.is_empty() {
+            let state = BookingState::Held;
+            self.outbox.note(ChangeKind::PlacesChanged {
+                event,
+                booking: id,
+                areas: counts,
+                state,
+            });
+        }
+        self.outbox.note(ChangeKind::SeatsHeld { event, booking: id, user, seats, expires_ms });
+        Ok(Reply::Booking(Box::new(view)))
     }
 
     /// Refuses a hold and remembers it for the repeats of its request (P4).
     pub(crate) fn refuse_hold(
         &mut self,
         command: &Command,
-        id: EventId,
         fingerprint: u64,
         refusal: Refusal,
     ) -> Answer {
@@ -114,77 +111,53 @@ impl State {
         if refusal.code == ErrorCode::Overloaded {
             return Err(refusal);
         }
-        let at_ms = self.log.clock_ms;
-        let Some(event) = self.events.get_mut(&id) else {
-            return refuse(ErrorCode::EventNotFound);
-        };
-        let (gone, kept) = event.remember_refusal(Remembered {
+        let at_ms = self.outbox.clock.now_ms;
+        let (gone, kept) = self.event.remember_refusal(Remembered {
             user: command.principal,
             key: command.key,
             fingerprint,
-            index: self.log.index,
+            index: self.outbox.index,
             at_ms,
             refusal: refusal.clone(),
         });
-        self.touch_refusals(id, gone, kept);
-        self.refusals_changed(id);
+        self.touch_refusals(gone, kept);
+        self.refusals_changed();
         Err(refusal)
     }
 
-    /// Marks the records of forgotten refusals, and of one that was kept, as dirty.
-    pub(crate) fn touch_refusals(&mut self, id: EventId, gone: Range<u64>, kept: Option<u64>) {
-        let Some(no) = self.events.get(&id).map(event_no) else { return };
-        if !gone.is_empty() {
-            // The event's record has the number of the first remembered refusal.
-            self.log.touch(RecordKey::Event(no));
-        }
-        let last = gone.end.saturating_sub(1);
-        let dropped = gone.start / REFUSALS_PER_BLOCK..=last / REFUSALS_PER_BLOCK;
-        let dropped = dropped.filter(|_| !gone.is_empty());
-        for block in dropped.chain(kept.map(|number| number / REFUSALS_PER_BLOCK)) {
-            self.log.touch(RecordKey::Refusals(no, block));
-        }
-    }
-
     /// The first answer to this key, if it was used and is remembered (P4).
-    pub(crate) fn repeated(
-        &self,
-        event: &Event,
-        command: &Command,
-        print: u64,
-    ) -> Option<(Answer, u64)> {
-        let owner = event.by_key.get((command.principal, command.key))?;
-        let reused = || Some((refuse(ErrorCode::IdempotencyKeyReused), 0));
+    pub(crate) fn repeated(&mut self, command: &Command, print: u64) -> Option<Answer> {
+        let owner = self.event.by_key.get((command.principal, command.key))?;
+        let reused = || Some(refuse(ErrorCode::IdempotencyKeyReused));
         match owner {
             KeyOwner::Booking(_) if injected(RuleBug::KeyForgotten) => None,
             KeyOwner::Booking(seq) => {
-                let booking = event.booking(seq)?;
+                let booking = self.event.booking(seq)?;
                 if booking.fingerprint != print {
                     return reused();
                 }
-                let view = query::granted(event, booking);
-                Some((Ok(Reply::Booking(Box::new(view))), booking.index))
+                self.outbox.first_index = booking.index;
+                Some(Ok(Reply::Booking(Box::new(granted(self.event, booking)))))
             }
             KeyOwner::Refusal(number) => {
-                let place = usize::try_from(number.checked_sub(event.refusals_from)?).ok()?;
-                let remembered = event.refusals.get(place)?;
-                if remembered.at_ms.saturating_add(REFUSAL_MEMORY_MS) < self.log.clock_ms {
+                let place = usize::try_from(number.checked_sub(self.event.refusals_from)?).ok()?;
+                let remembered = self.event.refusals.get(place)?;
+                if remembered.at_ms.saturating_add(REFUSAL_MEMORY_MS) < self.outbox.clock.now_ms {
                     return None;
                 }
                 if remembered.fingerprint != print {
                     return reused();
                 }
-                Some((Err(remembered.refusal.clone()), remembered.index))
+                self.outbox.first_index = remembered.index;
+                Some(Err(remembered.refusal.clone()))
             }
         }
     }
 
     pub(crate) fn release(&mut self, principal: UserId, id: BookingId) -> Answer {
-        let Some((event, booking)) = self.owned_booking(principal, id) else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
-        let (event, seq) = (event.id, booking.id.locator().seq());
-        match booking.state {
+        let booking = self.event.owned_booking(principal, id)?;
+        let seq = booking.seq();
+        match booking.state() {
             BookingState::Released => Ok(Reply::Done),
             BookingState::Expired => refuse(ErrorCode::BookingExpired),
             BookingState::Paying
@@ -192,107 +165,24 @@ impl State {
             | BookingState::Confirmed
             | BookingState::RefundDue
             | BookingState::Refunded => refuse(ErrorCode::BookingStateConflict),
-            BookingState::Held if self.is_due(booking) => {
-                self.end_hold_alone(event, seq, BookingState::Expired);
+            BookingState::Held if booking.is_due(self.outbox.clock) => {
+                self.end_hold_alone(seq, BookingState::Expired);
                 refuse(ErrorCode::BookingExpired)
             }
             BookingState::Held => {
-                self.end_hold_alone(event, seq, BookingState::Released);
+                self.end_hold_alone(seq, BookingState::Released);
                 Ok(Reply::Done)
             }
         }
     }
 
-    /// Returns the booking if `principal` may act on it. Another user's booking is answered as if there were none.
-    pub(crate) fn owned_booking(
-        &self,
-        principal: UserId,
-        id: BookingId,
-    ) -> Option<(&Event, &Booking)> {
-        self.find_booking(id).filter(|(_, booking)| {
-            principal == booking.user || principal == SYSTEM || injected(RuleBug::OwnerUnchecked)
-        })
-    }
-
-    /// Ends a `Held` booking and gives its seats back.
-    pub(crate) fn end_hold(
-        &mut self,
-        id: EventId,
-        seq: u32,
-        into: BookingState,
-    ) -> Option<Returned> {
-        let event = self.events.get_mut(&id)?;
-        let booking = event.booking_mut(seq)?;
-        if booking.state != BookingState::Held {
-            return None;
-        }
-        booking.state = into;
-        let (by, places) = (Taker::of(booking, false), booking.places());
-        let (booking, at_ms) = (booking.id, self.config.due_at(booking.expires_ms));
-        self.deadlines.remove(&Deadline { at_ms, event: id, seq });
-        if is_lapsed(into) {
-            event.count_lapsed(by, true);
-        }
-        event.give_back(&places, seq, by);
-        event.count_booking(by.terms, by.user, false);
-        let no = event_no(event);
-        self.log.touch_seats(no, &places.seats);
-        self.log.touch_booking(no, seq);
-        if !places.areas.is_empty() {
-            let areas = places.areas;
-            self.log.note(ChangeKind::PlacesChanged { event: id, booking, areas, state: into });
-        }
-        self.offer_closed(id, seq);
-        self.littered(id, seq);
-        self.stir(id);
-        Some(Returned { event: id, booking, seats: places.seats, state: into })
-    }
-
-    /// Ends a hold, and adds a change for it alone. If the hold expired, the change names no request.
-    pub(crate) fn end_hold_alone(&mut self, id: EventId, seq: u32, into: BookingState) {
-        let end = |state: &mut Self| {
-            if let Some(returned) = state.end_hold(id, seq, into) {
-                state.log.note(ChangeKind::SeatsReturned(returned));
-            }
-        };
-        if into == BookingState::Expired { self.by_itself(end) } else { end(self) }
-    }
-
-    /// Retires the due holds that own any of `seats`.
-    pub(crate) fn retire_due_owners(&mut self, id: EventId, seats: &[u32]) {
-        if !self.is_any_due() {
-            return;
-        }
-        let Some(event) = self.events.get(&id) else { return };
-        let mut due: Vec<u32> = seats
-            .iter()
-            .filter_map(|&seat| event.owner(seat).filter(|&owner| owner != 0))
-            .filter(|&owner| event.booking(owner).is_some_and(|booking| self.is_due(booking)))
-            .collect();
-        due.sort_unstable();
-        due.dedup();
-        for seq in due {
-            self.end_hold_alone(id, seq, BookingState::Expired);
-        }
-    }
-
     /// Retires the due holds of one user in one event, if they are what puts it over its limit.
-    pub(crate) fn retire_due_over_limit(
-        &mut self,
-        id: EventId,
-        user: UserId,
-        more: u32,
-    ) -> Result<(), Refusal> {
-        let is_over = |event: &Event| over_limit(event, user, more);
-        if self.is_any_due() && self.events.get(&id).is_some_and(is_over) {
-            self.retire_due_of_user(id, user)?;
+    pub(crate) fn retire_due_over_limit(&mut self, user: UserId, more: u32) -> Result<(), Refusal> {
+        if self.is_any_due() && over_limit(self.event, user, more) {
+            self.retire_due_of_user(user)?;
         }
         Ok(())
     }
-}
-
-pub(crate) const fn event_no(event: &Event) -> (u16, u32) {
-    (event.slot.number(), event.event_no)
 }
 
 fn over_limit(event: &Event, user: UserId, more: u32) -> bool {
@@ -316,7 +206,7 @@ pub(crate) fn wanted<'a>(event: &Event, seats: &'a [u32]) -> Cow<'a, [u32]> {
 }
 
 /// Refuses unless `user` may have all of `seats` now. Returns the terms, and the ticket types.
-fn judge(
+fn judge_hold(
     event: &Event,
     clock_ms: u64,
     user: UserId,
@@ -328,57 +218,6 @@ fn judge(
     judge_limit(event, user, count)?;
     event.judge_terms(&Asked { user, under, seats, areas: &[], count, stays: None })?;
     Ok((under, event.judge_new_types(&[], seats, &[])?))
-}
-
-/// Refuses unless something is on sale now with this access code, or with none. Returns the terms.
-pub(crate) fn judge_sale(
-    event: &Event,
-    clock_ms: u64,
-    code: &str,
-) -> Result<BookingTerms, Refusal> {
-    judge_state(event, clock_ms, false)?;
-    judge_window(event, clock_ms, code)
-}
-
-/// Refuses unless the event is in a state in which anything is sold. A pause is for those who buy on their own: the
-/// desk goes on.
-pub(crate) fn judge_state(event: &Event, clock_ms: u64, desk: bool) -> Result<(), Refusal> {
-    match event.state_at(clock_ms) {
-        EventState::Published => Ok(()),
-        EventState::Paused if desk || injected(RuleBug::PauseIgnored) => Ok(()),
-        EventState::Paused => {
-            let detail = event.life.pause_reason.clone();
-            Err(Refusal { detail, ..Refusal::of(ErrorCode::SalePaused) })
-        }
-        EventState::Draft => Err(Refusal::of(ErrorCode::EventStateConflict)),
-        EventState::Cancelled | EventState::Ended => Err(Refusal::of(ErrorCode::SaleClosed)),
-    }
-}
-
-/// Refuses outside the sale period for this access code, whatever state the event is in.
-pub(crate) fn judge_window(
-    event: &Event,
-    clock_ms: u64,
-    code: &str,
-) -> Result<BookingTerms, Refusal> {
-    judge_times(event, clock_ms, event.terms_for(code)?)
-}
-
-/// Refuses outside the sale period for these terms. The desk may begin before all others.
-pub(crate) fn judge_times(
-    event: &Event,
-    clock_ms: u64,
-    under: BookingTerms,
-) -> Result<BookingTerms, Refusal> {
-    event.judge_channel_open(under.channel, clock_ms)?;
-    let (opens_ms, closes_ms) = event.window_for(under);
-    if clock_ms < opens_ms && !under.desk {
-        return Err(Refusal { limit: opens_ms, ..Refusal::of(ErrorCode::SaleNotOpen) });
-    }
-    if clock_ms >= closes_ms {
-        return Err(Refusal { limit: closes_ms, ..Refusal::of(ErrorCode::SaleClosed) });
-    }
-    Ok(under)
 }
 
 /// Refuses unless all of `seats` exist and are free.
@@ -408,68 +247,12 @@ pub(crate) fn judge_limit(event: &Event, user: UserId, more: u32) -> Result<(), 
     Ok(())
 }
 
-/// Adds the booking. Returns `None` if the event has no booking numbers left.
-fn grant(
-    event: &mut Event,
-    log: &mut Outbox,
-    command: &Command,
-    (seats, areas, types): Granted<'_>,
-    fingerprint: u64,
-    terms: BookingTerms,
-) -> Option<(u32, u64)> {
-    let seq = u32::try_from(event.bookings.len()).ok()?.checked_add(1)?;
+/// Returns the ID of the event's next booking; `None` if it has no booking numbers left.
+fn booking_id(event: &Event, command: &Command) -> Option<BookingId> {
+    let seq = u32::try_from(event.bookings().len()).ok()?.checked_add(1)?;
     let locator = BookingLocator::new(event.slot, event.event_no, seq)?;
-    let user = command.principal;
-    let expires_ms = event.holds_until(&command.kind, log.clock_ms);
     // The key is the caller's own random number: without it the tag can't be guessed.
-    let low = hash64(&command.key.to_bytes()) ^ mix64(hash64(&user.to_bytes()));
+    let low = hash64(&command.key.to_bytes()) ^ mix64(hash64(&command.principal.to_bytes()));
     let tag = u128::from(mix64(low)) | (u128::from(mix64(low ^ u64::from(seq))) << 64);
-    let id = BookingId::new(locator, tag);
-    let counts: Vec<(u16, u32)> = areas.iter().map(|line| (line.area, line.count)).collect();
-    let typed = if types.is_empty() { Vec::new() } else { typed(seats, areas, types) };
-    let (prices, areas) = event.price_types(seats, areas, types);
-    let has_extras = !areas.is_empty() || !types.is_empty();
-    let extras = has_extras.then(|| Extras { areas, types: types.to_vec(), ..Extras::default() });
-    let places = Places { seats: seats.to_vec(), areas: counts, typed };
-    event.take(&places, seq, Taker { user, terms, sold: false });
-    event.count_booking(terms, user, true);
-    let Places { seats: taken, areas: counts, .. } = places;
-    event.by_key.insert((user, command.key), KeyOwner::Booking(seq));
-    event.bookings.push(Booking {
-        id,
-        user,
-        state: BookingState::Held,
-        seats: taken.into_boxed_slice(),
-        prices: prices.into_boxed_slice(),
-        key: command.key,
-        fingerprint,
-        index: log.index,
-        created_ms: log.clock_ms,
-        expires_ms,
-        payment: None,
-        terms,
-        extras: extras.map(Box::new),
-        money: None,
-    });
-    let no = event_no(event);
-    log.touch_seats(no, seats);
-    log.touch_booking(no, seq);
-    if terms != BookingTerms::default() {
-        log.touch_terms(no, seq);
-    }
-    if has_extras {
-        log.touch_extras(no, seq);
-    }
-    if !counts.is_empty() {
-        let (event, state) = (event.id, BookingState::Held);
-        log.note(ChangeKind::PlacesChanged { event, booking: id, areas: counts, state });
-    }
-    log.note(ChangeKind::SeatsHeld {
-        event: event.id,
-        booking: id,
-        user,
-        seats: seats.to_vec(),
-        expires_ms,
-    });
-    Some((seq, expires_ms))
+    Some(BookingId::new(locator, tag))
 }

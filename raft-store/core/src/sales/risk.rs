@@ -13,97 +13,53 @@
 //!
 //! Invariant: every note belongs to a booking that is not collected.
 
-use std::collections::BTreeMap;
-
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{BookingId, EventId, UserId};
-use rowlock_types::risk::{Reason, RiskCommand, RiskLimits, RiskNote, RiskView};
+use rowlock_proto::ids::BookingId;
+use rowlock_types::risk::{Reason, RiskLimits, RiskNote};
 use rowlock_types::{Answer, Reply};
 
-use super::hold::event_no;
+use crate::events::context::Context;
 use crate::events::event::Event;
+use crate::events::risk;
+use crate::events::risk::LIMITS_BLOCK;
 use crate::record_key::RecordKey;
-use crate::seats::bookings::BOOKINGS_PER_BLOCK;
-use crate::{State, refuse};
+use crate::request::refuse;
 
-/// Notes of one page.
-pub const PAGE_MAX: usize = 1_000;
-/// Record with the limits of an event. The records after it have notes.
-pub const LIMITS_BLOCK: u32 = 0;
-
-/// Risk assessment of an event's orders.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Risk {
-    pub limits: RiskLimits,
-    /// By the number of their booking.
-    pub notes: BTreeMap<u32, RiskNote>,
-}
-
-/// The record that has the note on a booking.
-pub(crate) const fn block(seq: u32) -> u32 {
-    seq.saturating_sub(1) / BOOKINGS_PER_BLOCK + 1
-}
-
-impl Risk {
-    /// Notes of one record.
-    pub(crate) fn of_block(&self, block: u32) -> impl Iterator<Item = (u32, &RiskNote)> {
-        let first = block.saturating_sub(1).saturating_mul(BOOKINGS_PER_BLOCK).saturating_add(1);
-        let its = self.notes.range(first..first.saturating_add(BOOKINGS_PER_BLOCK));
-        its.map(|(&seq, note)| (seq, note))
-    }
-}
-
-impl State {
-    pub(crate) fn risk_command(&mut self, principal: UserId, command: &RiskCommand) -> Answer {
-        // Users can't judge their own orders.
-        Self::judge_seller(principal)?;
-        match command {
-            RiskCommand::SetLimits { event, limits } => self.set_risk_limits(*event, *limits),
-            RiskCommand::Note { booking, reasons, look } => {
-                self.note_risk(*booking, reasons, *look)
-            }
-            RiskCommand::Judge { booking, fine } => self.judge_order(*booking, *fine),
-        }
-    }
-
-    fn set_risk_limits(&mut self, id: EventId, limits: RiskLimits) -> Answer {
-        let Some(event) = self.events.get_mut(&id) else {
-            return refuse(ErrorCode::EventNotFound);
-        };
-        event.risk.limits = limits;
-        self.log.touch(RecordKey::Risk(event_no(event), LIMITS_BLOCK));
+impl Context<'_> {
+    pub(crate) fn set_risk_limits(&mut self, limits: RiskLimits) -> Answer {
+        self.event.risk.limits = limits;
+        self.outbox.touch(RecordKey::Risk(self.event.no(), LIMITS_BLOCK));
         Ok(Reply::Done)
     }
 
-    fn note_risk(&mut self, id: BookingId, reasons: &[Reason], look: bool) -> Answer {
-        let Some((event, booking)) = self.find_booking(id) else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
-        let known = event.risk.notes.get(&id.locator().seq());
-        let is_open = matches!(booking.state, BookingState::Held | BookingState::Confirmed);
+    pub(crate) fn note_risk(&mut self, id: BookingId, reasons: &[Reason], look: bool) -> Answer {
+        let booking = self.event.find_booking(id)?;
+        let known = self.event.risk.notes.get(&id.locator().seq());
+        let is_open = matches!(booking.state(), BookingState::Held | BookingState::Confirmed);
         // A new note can't replace a verdict.
-        if !is_open || self.is_due(booking) || known.is_some_and(|known| known.judged.is_some()) {
+        if !is_open
+            || booking.is_due(self.outbox.clock)
+            || known.is_some_and(|known| known.judged.is_some())
+        {
             return refuse(ErrorCode::BookingStateConflict);
         }
         let note = RiskNote { reasons: reasons.to_vec(), look, judged: None };
         if reasons.is_empty() && !look && known.is_none() {
             return self.booking_answer(id);
         }
-        self.change_note(event.id, id, |known| *known = note);
+        self.change_note(id, |known| *known = note);
         self.booking_answer(id)
     }
 
-    fn judge_order(&mut self, id: BookingId, fine: bool) -> Answer {
-        let Some((event, booking)) = self.find_booking(id) else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
-        let known = event.risk.notes.get(&id.locator().seq());
-        if known.is_none() || !booking.state.was_sold() {
+    pub(crate) fn review_order(&mut self, id: BookingId, fine: bool) -> Answer {
+        let booking = self.event.find_booking(id)?;
+        let known = self.event.risk.notes.get(&id.locator().seq());
+        if known.is_none() || !booking.state().was_sold() {
             return refuse(ErrorCode::BookingStateConflict);
         }
-        let at_ms = self.log.clock_ms;
-        self.change_note(event.id, id, |known| {
+        let at_ms = self.outbox.clock.now_ms;
+        self.change_note(id, |known| {
             if known.judged.is_none_or(|(said, _)| said != fine) {
                 known.judged = Some((fine, at_ms));
             }
@@ -111,25 +67,10 @@ impl State {
         self.booking_answer(id)
     }
 
-    fn change_note(&mut self, event: EventId, id: BookingId, change: impl FnOnce(&mut RiskNote)) {
-        let Some(event) = self.events.get_mut(&event) else { return };
+    fn change_note(&mut self, id: BookingId, change: impl FnOnce(&mut RiskNote)) {
         let seq = id.locator().seq();
-        change(event.risk.notes.entry(seq).or_default());
-        self.log.touch(RecordKey::Risk(event_no(event), block(seq)));
-    }
-
-    /// Notes on the bookings of an event after `after_seq`.
-    pub fn risk_of(&self, id: EventId, after_seq: u32, limit: usize) -> Option<RiskView> {
-        let event = self.events.get(&id)?;
-        let mut rest = event.risk.notes.range(after_seq.saturating_add(1)..);
-        let mut view = RiskView { limits: event.risk.limits, ..RiskView::default() };
-        let mut last = 0;
-        for (&seq, note) in rest.by_ref().take(limit.clamp(1, PAGE_MAX)) {
-            last = seq;
-            view.notes.extend(event.booking(seq).map(|booking| (booking.id, note.clone())));
-        }
-        view.next_seq = if rest.next().is_some() { last } else { 0 };
-        Some(view)
+        change(self.event.risk.notes.entry(seq).or_default());
+        self.outbox.touch(RecordKey::Risk(self.event.no(), risk::block(seq)));
     }
 }
 

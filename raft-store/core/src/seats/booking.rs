@@ -1,16 +1,4 @@
-//! A booking: a hold and what becomes of it.
-//!
-//! ```text
-//! Held --begin payment--> Paying --confirm--> Confirmed
-//!  |  <--declined, time left--'  |    (or by Capturing: `money/capture.rs`)
-//!  |--due--> Expired             '--declined or cancelled, no time left--> Expired
-//!  '--release--> Released
-//!
-//! Expired, Released --a success that comes late--> Confirmed, if all its seats are free,
-//!                                                 else RefundDue
-//!
-//! Confirmed --all of it refunded--> Refunded
-//! ```
+//! A booking: a hold and what becomes of it. Its states are drawn in `mod.rs`.
 //!
 //! Only `Held`, `Paying`, `Capturing` and `Confirmed` bookings own seats. A `RefundDue` booking keeps that state after
 //! its money went back, which is then on record as its refund.
@@ -23,9 +11,10 @@ use std::collections::BTreeMap;
 
 use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
-use rowlock_types::{AreaLine, BookingTerms, Refund, Ticket};
+use rowlock_types::{AreaLine, BookingTerms, Refund, SYSTEM, Ticket};
 
 use super::ledger::Money;
+use crate::clock::Clock;
 use crate::fault_injection::{RuleBug, injected};
 
 /// A booking as it is kept.
@@ -33,9 +22,10 @@ use crate::fault_injection::{RuleBug, injected};
 pub struct Booking {
     pub id: BookingId,
     pub user: UserId,
-    pub state: BookingState,
+    /// Only `Seats::transition` changes it.
+    pub(super) state: BookingState,
     /// Never changes after the hold: what was granted stays on record.
-    pub seats: Box<[u32]>,
+    pub(super) seats: Box<[u32]>,
     /// Price of each seat, as it was when held.
     pub prices: Box<[u64]>,
     /// The request that made it, for its repeats (P4).
@@ -54,6 +44,20 @@ pub struct Booking {
     pub extras: Option<Box<Extras>>,
     /// Payments without a provider, chargebacks and exchanges.
     pub money: Option<Box<Money>>,
+}
+
+/// The fields that a booking gets when its hold is granted.
+#[derive(Debug)]
+pub(crate) struct Grant {
+    pub id: BookingId,
+    pub user: UserId,
+    pub seats: Box<[u32]>,
+    pub prices: Box<[u64]>,
+    pub key: RequestKey,
+    pub fingerprint: u64,
+    pub index: u64,
+    pub created_ms: u64,
+    pub expires_ms: u64,
 }
 
 /// Data that only some bookings have.
@@ -115,7 +119,7 @@ impl Extras {
     }
 
     /// Adds the ticket types of new places, of which the first has the number `first`.
-    pub fn add_types(&mut self, first: u32, types: &[u8]) {
+    fn add_types(&mut self, first: u32, types: &[u8]) {
         if !types.is_empty() {
             self.types.resize(usize::try_from(first).unwrap_or(usize::MAX), 0);
             self.types.extend_from_slice(types);
@@ -123,7 +127,7 @@ impl Extras {
     }
 
     /// Marks these places as gone, while the others stay.
-    pub fn lose(&mut self, numbers: &[u32]) {
+    pub(super) fn lose(&mut self, numbers: &[u32]) {
         self.gone.extend_from_slice(numbers);
         self.gone.sort_unstable();
     }
@@ -199,6 +203,114 @@ pub struct Payment {
 }
 
 impl Booking {
+    /// Returns a new hold. It owns nothing until `Seats::hold` adds it.
+    pub(crate) fn new(grant: Grant) -> Self {
+        Self::load(grant, BookingState::Held, None)
+    }
+
+    /// Returns a booking as its record has it. Its terms, extras and money are in records of their own.
+    pub(crate) fn load(grant: Grant, state: BookingState, payment: Option<Box<Payment>>) -> Self {
+        let Grant { id, user, seats, prices, key, fingerprint, index, created_ms, expires_ms } =
+            grant;
+        let (terms, extras, money) = (BookingTerms::default(), None, None);
+        Self {
+            id,
+            user,
+            state,
+            seats,
+            prices,
+            key,
+            fingerprint,
+            index,
+            created_ms,
+            expires_ms,
+            payment,
+            terms,
+            extras,
+            money,
+        }
+    }
+
+    pub const fn state(&self) -> BookingState {
+        self.state
+    }
+
+    /// Returns the seats that were granted, whatever became of them.
+    pub fn granted_seats(&self) -> &[u32] {
+        &self.seats
+    }
+
+    /// Returns its number in its event, from 1.
+    pub(crate) fn seq(&self) -> u32 {
+        self.id.locator().seq()
+    }
+
+    /// Returns true if it is a hold whose time is over, but which is not retired yet (P5).
+    pub(crate) fn is_due(&self, clock: Clock) -> bool {
+        self.state == BookingState::Held && clock.due_at(self.expires_ms) <= clock.now_ms
+    }
+
+    /// Returns true if only the booking's number is left.
+    pub fn is_collected(&self) -> bool {
+        self.seats.is_empty() && self.extras.is_none()
+    }
+
+    /// Erases everything but its state. Only its position among the bookings is left.
+    pub(super) fn erase(&mut self) {
+        (self.id, self.user, self.key) = (BookingId(0), SYSTEM, RequestKey(0));
+        (self.seats, self.prices) = (Box::default(), Box::default());
+        (self.extras, self.payment, self.money) = (None, None, None);
+        self.terms = BookingTerms::default();
+        (self.fingerprint, self.index, self.created_ms, self.expires_ms) = (0, 0, 0, 0);
+    }
+
+    /// Records that it has the places `added`, of these ticket types, in place of those numbered `given`.
+    pub(super) fn exchange(&mut self, given: &[u32], added: &[(Place, u64)], types: &[u8]) {
+        let next = self.place_count();
+        self.extras_mut().lose(given);
+        self.extras_mut().add_types(next, types);
+        self.money_mut().added.extend_from_slice(added);
+    }
+
+    /// Returns a copy as it would be after an exchange, for pricing.
+    pub(crate) fn after_exchange(
+        &self,
+        given: &[u32],
+        added: &[(Place, u64)],
+        types: &[u8],
+    ) -> Self {
+        let mut after = self.clone();
+        after.exchange(given, added, types);
+        after
+    }
+
+    /// Returns a copy as it would be without these places, for pricing.
+    pub(crate) fn without(&self, numbers: &[u32]) -> Self {
+        let mut after = self.clone();
+        after.extras_mut().lose(numbers);
+        after
+    }
+
+    /// Returns the places with these numbers, in the order given.
+    pub(super) fn places_numbered(&self, numbers: impl Iterator<Item = u32>) -> Places {
+        let all: Vec<Place> = self.all_places().map(|(_, place, _)| place).collect();
+        let typed = |number: u32| Some((*all.get(number as usize)?, self.type_of(number)));
+        Places::of(numbers.filter_map(typed))
+    }
+
+    /// Number of a place's ticket type; 0: it has none.
+    pub fn type_of(&self, number: u32) -> u8 {
+        let types = self.extras.as_ref().map_or(&[][..], |extras| &extras.types);
+        usize::try_from(number).ok().and_then(|at| types.get(at)).copied().unwrap_or(0)
+    }
+
+    /// Returns the places of the booking, without those in `numbers`.
+    pub(crate) fn typed_without(&self, numbers: &[u32]) -> Vec<Typed> {
+        let here = self.all_places();
+        let here = here.filter(|(it, ..)| !self.is_gone(*it) && !numbers.contains(it));
+        here.map(|(number, place, _)| (place, self.type_of(number))).collect()
+    }
+
     /// Forgets the intent of the last payment, since the booking has a new price or is sold in another way. If that
     /// attempt was over and succeeds after all, it is refused, and its money goes back.
     pub fn fence_off(&mut self) {
@@ -289,4 +401,22 @@ impl Booking {
     pub fn attempt(&self) -> u32 {
         self.payment.as_ref().map_or(0, |payment| payment.attempt)
     }
+}
+
+/// Returns true if a booking in this state counts as one that was let go unpaid.
+pub(crate) const fn is_lapsed(state: BookingState) -> bool {
+    match state {
+        BookingState::Released | BookingState::Expired => true,
+        BookingState::Held
+        | BookingState::Paying
+        | BookingState::Capturing
+        | BookingState::Confirmed
+        | BookingState::RefundDue
+        | BookingState::Refunded => false,
+    }
+}
+
+/// A booking has at most `SEATS_PER_HOLD_MAX` seats, so the count fits.
+pub fn seat_count(seats: &[u32]) -> u32 {
+    u32::try_from(seats.len()).unwrap_or(u32::MAX)
 }

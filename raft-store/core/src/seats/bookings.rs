@@ -6,11 +6,10 @@
 
 use rowlock_proto::ids::UserId;
 
-use crate::seats::booking::Booking;
+use super::booking::Booking;
+use crate::record_key::BOOKINGS_PER_BLOCK;
 use crate::table::Table;
 
-/// Bookings of one state record.
-pub(crate) const BOOKINGS_PER_BLOCK: u32 = 64;
 const PER_BLOCK: usize = BOOKINGS_PER_BLOCK as usize;
 
 #[derive(Clone, Debug, Default)]

@@ -28,14 +28,14 @@ struct Room {
 
 /// Kind of room that is wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fit {
+pub(crate) enum Fit {
     /// No single seat may be left over.
     Clean,
     Any,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Free {
+pub(crate) struct Free {
     zones: Vec<Tree>,
     /// Seats that were free when they were looked at.
     open: Bits,
@@ -97,7 +97,7 @@ pub(crate) fn runs<F: Fn(u32) -> bool>(
 
 impl Free {
     /// Returns an empty cache, for an event that was not searched yet.
-    pub fn unknown(layout: &Layout) -> Self {
+    pub(crate) fn unknown(layout: &Layout) -> Self {
         let seats = layout.categories.len();
         Self {
             zones: vec![Tree::default(); layout.zones.len()],
@@ -107,7 +107,7 @@ impl Free {
     }
 
     /// A seat changed.
-    pub fn touch(&mut self, layout: &Layout, seat: u32) {
+    pub(crate) fn touch(&mut self, layout: &Layout, seat: u32) {
         if self.stale.has(seat) {
             return;
         }
@@ -121,7 +121,12 @@ impl Free {
     }
 
     /// Checks the changed seats of `zones` again, and all seats of zones that were not searched yet.
-    pub fn refresh(&mut self, layout: &Layout, zones: &[usize], is_free: &impl Fn(u32) -> bool) {
+    pub(crate) fn refresh(
+        &mut self,
+        layout: &Layout,
+        zones: &[usize],
+        is_free: &impl Fn(u32) -> bool,
+    ) {
         for &zone in zones {
             let known = self.zones.get_mut(zone).zip(layout.zones.get(zone));
             let Some((tree, of)) = known else { continue };
@@ -148,17 +153,17 @@ impl Free {
     }
 
     /// The free neighbours of a stretch in a zone that was looked at.
-    pub fn runs(&self, stretch: &Stretch) -> impl Iterator<Item = Range<u32>> {
+    pub(crate) fn runs(&self, stretch: &Stretch) -> impl Iterator<Item = Range<u32>> {
         self.open.runs(stretch.seats())
     }
 
     /// Returns true if the seat was free when it was looked at; `None`: it must be looked at again.
-    pub fn last_seen(&self, seat: u32) -> Option<bool> {
+    pub(crate) fn last_seen(&self, seat: u32) -> Option<bool> {
         (!self.stale.has(seat)).then(|| self.open.has(seat))
     }
 
     /// The place of the zone's best stretch that has the room.
-    pub fn first(&self, zone: usize, neighbours: u32, fit: Fit) -> Option<usize> {
+    pub(crate) fn first(&self, zone: usize, neighbours: u32, fit: Fit) -> Option<usize> {
         let tree = &self.zones.get(zone)?.rooms;
         tree.get(1).filter(|root| root.has(neighbours, fit))?;
         let leaves = tree.len() / 2;
@@ -173,18 +178,18 @@ impl Free {
     }
 
     /// Free seats of a zone.
-    pub fn count(&self, zone: usize) -> u32 {
+    pub(crate) fn count(&self, zone: usize) -> u32 {
         self.root(zone).free
     }
 
     /// Free seats of the stretch at a place of a zone.
-    pub fn count_at(&self, zone: usize, place: usize) -> u32 {
+    pub(crate) fn count_at(&self, zone: usize, place: usize) -> u32 {
         let tree = self.zones.get(zone).map(|zone| &zone.rooms);
         tree.and_then(|tree| tree.get(tree.len() / 2 + place)).map_or(0, |room| room.free)
     }
 
     /// Returns the largest number of neighbours that a zone has room for, up to `NEIGHBOURS_MAX`.
-    pub fn most(&self, zone: usize) -> u32 {
+    pub(crate) fn most(&self, zone: usize) -> u32 {
         NEIGHBOURS_MAX - self.root(zone).any.leading_zeros()
     }
 

@@ -14,6 +14,8 @@ use std::ops::Range;
 use rowlock_proto::seat_map::{Row, Seat, SeatMap, Section, Shape, flag};
 use rowlock_types::AreaCounts;
 
+use super::booking::Place;
+
 /// A gap is an aisle from this many quarters of the row's usual seat distance.
 const AISLE_FOURTHS: u64 = 7;
 
@@ -121,6 +123,14 @@ impl Layout {
     pub fn no_places_taken(&self) -> Vec<AreaCounts> {
         let empty = |&(_, capacity): &(u8, u32)| AreaCounts { capacity, ..AreaCounts::default() };
         self.areas.iter().map(empty).collect()
+    }
+
+    /// Returns the category of a place.
+    pub fn category(&self, place: Place) -> Option<u8> {
+        match place {
+            Place::Seat(seat) => self.categories.get(usize::try_from(seat).ok()?).copied(),
+            Place::Area(area) => self.areas.get(usize::from(area)).map(|&(it, _)| it),
+        }
     }
 
     /// The stretch that a seat lies in. Every seat of the map has one.

@@ -10,8 +10,9 @@ use rowlock_proto::ids::RequestKey;
 use rowlock_types::money::{Chargeback, Paper, Receipt};
 use rowlock_types::{Refund, Tender};
 
+use super::booking::{Booking, Place};
 use crate::fault_injection::{RuleBug, injected};
-use crate::seats::booking::{Booking, Place};
+use crate::record_key::BOOKINGS_PER_BLOCK;
 
 /// An exchange that was done, for the repeats of its request (P4).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
@@ -47,6 +48,11 @@ pub struct Money {
 }
 
 impl Money {
+    /// The record that a booking's money is in.
+    pub const fn block(seq: u32) -> u32 {
+        seq.saturating_sub(1) / BOOKINGS_PER_BLOCK
+    }
+
     /// Returns true if nothing happened except that papers were issued.
     pub(crate) fn has_only_papers(&self) -> bool {
         *self == Self { papers: self.papers.clone(), ..Self::default() }
@@ -69,6 +75,13 @@ fn sum(amounts: impl Iterator<Item = u64>) -> u64 {
 }
 
 impl Booking {
+    /// Returns true if its payment came when its seats were gone, and was not refunded yet: a refund, once made, is on
+    /// record as its only one.
+    pub(crate) fn owes_late(&self) -> bool {
+        let refunded = self.extras.as_ref().is_some_and(|extras| !extras.refunds.is_empty());
+        self.state == BookingState::RefundDue && !refunded
+    }
+
     pub fn money_mut(&mut self) -> &mut Money {
         self.money.get_or_insert_default()
     }
@@ -111,13 +124,6 @@ impl Booking {
         self.by_provider(total).saturating_sub(gone).saturating_sub(charged_back)
     }
 
-    /// Returns the charged amount that was neither paid back nor charged back.
-    pub(crate) fn kept(&self, total: u64) -> u64 {
-        let tally = Takings::of(self, total);
-        let gone = tally.refunded.saturating_sub(tally.owed).saturating_add(tally.charged_back);
-        u64::try_from(tally.charged().saturating_sub(gone)).unwrap_or(u64::MAX)
-    }
-
     /// Returns the charged-back amount that is not yet set off against anything.
     pub(crate) fn absorbable(&self) -> u64 {
         self.money.as_ref().map_or(0, |money| money.standing().saturating_sub(money.absorbed))
@@ -131,7 +137,7 @@ impl Booking {
     }
 
     /// Returns true if it was paid for, whatever became of the money since.
-    const fn was_charged(&self) -> bool {
+    pub(crate) const fn was_charged(&self) -> bool {
         match self.state {
             BookingState::Confirmed | BookingState::Refunded | BookingState::RefundDue => true,
             BookingState::Held
@@ -143,7 +149,7 @@ impl Booking {
     }
 
     /// Returns the price of the places that the booking owns for good.
-    const fn worth(&self, total: u64) -> u64 {
+    pub(crate) const fn worth(&self, total: u64) -> u64 {
         match self.state {
             BookingState::Confirmed => total,
             BookingState::Held
@@ -154,106 +160,5 @@ impl Booking {
             | BookingState::RefundDue
             | BookingState::Refunded => 0,
         }
-    }
-
-    /// Returns true if the money that came in equals the money that went out plus the price of what is owned.
-    pub fn is_balanced(&self, total: u64) -> bool {
-        let tally = Takings::of(self, total);
-        let money = self.money.as_deref();
-        let absorbed = money.map_or(0, |money| money.absorbed);
-        let fees = money.map_or(0, |money| money.return_fees);
-        let gone = tally.refunded + u128::from(absorbed) + u128::from(fees);
-        tally.charged() == gone + u128::from(self.worth(total))
-            && u128::from(absorbed) <= tally.charged_back
-            && tally.charged_back <= tally.charged()
-    }
-}
-
-/// Sums of money, of one booking or of all those of an event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub struct Takings {
-    /// Amount that payment providers charged.
-    pub provider: u128,
-    pub cash: u128,
-    pub card: u128,
-    pub invoice: u128,
-    /// Refunds that were decided, paid or not.
-    pub refunded: u128,
-    /// Refunds that are not paid yet.
-    pub owed: u128,
-    /// Sum and number of the chargebacks that stand.
-    pub charged_back: u128,
-    pub chargebacks: u64,
-    /// Number of bookings that were sold, whatever became of them since, and of those that were given away.
-    pub sold: u64,
-    pub complimentary: u64,
-}
-
-impl Takings {
-    /// Returns the sums for one booking, whose remaining places cost `total`.
-    pub fn of(booking: &Booking, total: u64) -> Self {
-        let mut takings = Self::default();
-        if !booking.was_charged() {
-            return takings;
-        }
-        takings.provider = booking.by_provider(total).into();
-        if booking.state == BookingState::RefundDue {
-            // The payment came too late, and all of it goes back.
-            takings.refunded = takings.provider;
-            takings.owed = if booking.owes_late() { takings.provider } else { 0 };
-            return takings;
-        }
-        takings.sold = 1;
-        for refund in booking.refunds() {
-            takings.refunded += u128::from(refund.amount);
-            if refund.reference.is_empty() {
-                takings.owed += u128::from(refund.amount);
-            }
-        }
-        let Some(money) = &booking.money else { return takings };
-        for receipt in &money.receipts {
-            let amount = u128::from(receipt.amount);
-            match receipt.tender {
-                Tender::Cash => takings.cash += amount,
-                Tender::Card => takings.card += amount,
-                Tender::Invoice => takings.invoice += amount,
-                Tender::Free | Tender::Complimentary => {}
-            }
-        }
-        takings.charged_back = money.standing().into();
-        let standing = money.chargebacks.iter().filter(|it| it.reversed_ms.is_none());
-        takings.chargebacks = standing.count() as u64;
-        takings.complimentary = u64::from(booking.is_complimentary());
-        takings
-    }
-
-    pub const fn charged(&self) -> u128 {
-        self.provider + self.cash + self.card + self.invoice
-    }
-
-    fn each(&self, other: &Self, with: fn(u128, u128) -> u128) -> Self {
-        let count = |a: u64, b: u64| u64::try_from(with(a.into(), b.into())).unwrap_or(u64::MAX);
-        Self {
-            provider: with(self.provider, other.provider),
-            cash: with(self.cash, other.cash),
-            card: with(self.card, other.card),
-            invoice: with(self.invoice, other.invoice),
-            refunded: with(self.refunded, other.refunded),
-            owed: with(self.owed, other.owed),
-            charged_back: with(self.charged_back, other.charged_back),
-            chargebacks: count(self.chargebacks, other.chargebacks),
-            sold: count(self.sold, other.sold),
-            complimentary: count(self.complimentary, other.complimentary),
-        }
-    }
-
-    /// One booking more.
-    pub fn add(&mut self, booking: &Self) {
-        *self = self.each(booking, u128::saturating_add);
-    }
-
-    /// Subtracts a booking that was added before.
-    pub fn remove(&mut self, booking: &Self) {
-        *self = self.each(booking, u128::saturating_sub);
     }
 }

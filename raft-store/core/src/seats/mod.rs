@@ -1,9 +1,41 @@
-//! Seats, holds and bookings (P1, P2, P5).
+//! Who owns which seat of one event, and the state of each booking. This folder alone proves P1 and P2.
+//!
+//! Must not: know of events, terms of sale, payments or the shard. Higher layers decide whether a hold is allowed; no
+//! mistake of theirs can give a seat to two bookings.
+//!
+//! ```text
+//!                   .----------declined-----------.
+//!                   v                             |
+//!       hold ---> Held ---begin payment---> Paying ---> Capturing
+//!                 |  '---sold directly---.    | confirm     | confirm, or declined: Held
+//!   release, due  v                      v    v             |
+//!       Released, Expired --late success--> Confirmed <-----'
+//!                 |                           |
+//!                 v late success, no seats    v all of it refunded
+//!             RefundDue                    Refunded
+//! ```
+//!
+//! To check the proof, read `ownership.rs`:
+//!
+//! **P1, no seat has two owners.** `Seats::owners` has one number for each seat, and is private. Only `Seats::take`
+//! writes a booking's number into it, after it has asserted that the seat is free. Only `Seats::give_back` clears it,
+//! after it has asserted that this booking is the owner. Places in areas are counted, and `take` asserts that there is
+//! room. All replicas apply the same commands in the order of one log, so they have the same owners.
+//!
+//! **P2, a group is granted whole.** `Seats::hold` adds a booking and takes all its places in one call, which has no
+//! way to return in between. A booking's state is private to this folder, and only `Seats::transition` changes it: it
+//! checks the step against `TRANSITIONS`, and takes, sells or gives back *all* places of the booking. Single places move
+//! only in `give_up` and in an exchange, which record them in the booking as gone or added. `Seats::load` refuses records
+//! in which owners and bookings disagree.
+//!
+//! A failed assertion halts the group before anything is written. Callers check first, and refuse the command instead.
 
 pub(crate) mod bitmap;
+pub(crate) mod blocked;
 pub mod booking;
 pub(crate) mod bookings;
 pub(crate) mod free_index;
 pub(crate) mod layout;
 pub(crate) mod ledger;
 pub(crate) mod owners;
+pub(crate) mod ownership;

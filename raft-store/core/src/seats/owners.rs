@@ -8,7 +8,7 @@ const SMALL_MAX: u32 = (1 << 24) - 1;
 
 /// See the module. Empty until a seat has its first owner.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Owners {
+pub(crate) struct Owners {
     low: Vec<u16>,
     high: Vec<u8>,
     /// Highest byte of each number. Empty until a number needs it.
@@ -16,35 +16,35 @@ pub struct Owners {
 }
 
 impl Owners {
-    pub const fn len(&self) -> usize {
+    pub(crate) const fn len(&self) -> usize {
         self.low.len()
     }
 
-    pub const fn is_empty(&self) -> bool {
+    pub(crate) const fn is_empty(&self) -> bool {
         self.low.is_empty()
     }
 
     /// Returns its size in memory.
-    pub const fn bytes(&self) -> usize {
+    pub(crate) const fn bytes(&self) -> usize {
         self.low.len() * size_of::<u16>() + self.high.len() + self.top.len()
     }
 
     /// Makes room for so many seats without owners, unless there is room already.
-    pub fn allocate(&mut self, seats: usize) {
+    pub(crate) fn allocate(&mut self, seats: usize) {
         if self.is_empty() {
             (self.low, self.high) = (vec![0; seats], vec![0; seats]);
         }
     }
 
     /// Returns the owner of a seat; `None` if there is no room for such a seat.
-    pub fn get(&self, seat: usize) -> Option<u32> {
+    pub(crate) fn get(&self, seat: usize) -> Option<u32> {
         let (low, high) = (*self.low.get(seat)?, *self.high.get(seat)?);
         let top = self.top.get(seat).copied().unwrap_or(0);
         Some(u32::from(low) | u32::from(high) << 16 | u32::from(top) << 24)
     }
 
     /// Sets the owner of a seat. Returns false if there is no room for such a seat.
-    pub fn set(&mut self, seat: usize, owner: u32) -> bool {
+    pub(crate) fn set(&mut self, seat: usize, owner: u32) -> bool {
         if owner > SMALL_MAX && self.top.is_empty() {
             self.top = vec![0; self.len()];
         }
@@ -59,8 +59,14 @@ impl Owners {
         true
     }
 
+    /// Sets the owners from seat `first` on, in a map of `seats` seats. Returns false if there are no such seats.
+    pub(crate) fn load(&mut self, seats: usize, first: usize, owners: &[u32]) -> bool {
+        self.allocate(seats);
+        (first..).zip(owners).all(|(seat, &owner)| self.set(seat, owner))
+    }
+
     /// Returns the owners of a range of seats, as far as there is room for them.
-    pub fn range(&self, seats: Range<usize>) -> impl Iterator<Item = u32> {
+    pub(crate) fn range(&self, seats: Range<usize>) -> impl Iterator<Item = u32> {
         let end = seats.end.min(self.len());
         (seats.start.min(end)..end).filter_map(|seat| self.get(seat))
     }

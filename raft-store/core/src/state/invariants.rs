@@ -19,17 +19,19 @@ use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, EventId, UserId};
 use rowlock_types::{About, AreaCounts, SeatCounts};
 
+use super::State;
 use crate::events::deadlines::Deadline;
-use crate::events::event::{Event, KeyOwner, UserCounts, seat_count};
+use crate::events::event::{Event, KeyOwner, UserCounts};
 use crate::events::requests;
-use crate::events::terms::usage;
-use crate::events::terms::usage::is_lapsed;
+use crate::events::terms::window::judge_sale;
+use crate::payments;
+use crate::sales::terms::audit::audit_terms;
 use crate::sales::waiting_room::audit::audit_queue;
 use crate::sales::waitlist::audit::audit_waitlist;
+use crate::sales::waitlist::wish::fits_plainly;
 use crate::sales::{best_available, buyers, risk};
-use crate::seats::booking::Places;
+use crate::seats::booking::{Places, is_lapsed, seat_count};
 use crate::tickets::doors;
-use crate::{State, payments};
 
 /// Limit of reported violations of one shard; one is already too many.
 const TOLD_MAX: usize = 100;
@@ -41,22 +43,17 @@ impl State {
     /// are taken.
     pub fn audit_changed(&self) -> Vec<String> {
         let mut events: BTreeSet<EventId> = BTreeSet::new();
-        for change in &self.log.changes {
+        for change in &self.outbox.changes {
             match change.kind.about() {
                 About::Nothing => {}
                 About::Event(event) => events.extend([event]),
-                About::Booking(booking) => events.extend(self.event_of(booking)),
+                About::Booking(booking) => events.extend(self.event_of(booking.locator())),
                 About::Holds(holds) => events.extend(holds.iter().map(|hold| hold.event)),
             }
         }
         let events = events.iter().filter_map(|id| self.events.get(id));
         let whole = events.filter(|event| !event.residency.is_cold());
         whole.flat_map(audit_event).take(TOLD_MAX).collect()
-    }
-
-    fn event_of(&self, booking: BookingId) -> Option<EventId> {
-        let locator = booking.locator();
-        self.by_no.get(&(locator.slot().number(), locator.event_no())).copied()
     }
 
     /// Checks every invariant of the events that are whole. Returns an empty list if all hold.
@@ -79,17 +76,17 @@ impl State {
     /// Checks one event as far as it is in memory.
     pub fn audit_one(&self, event: EventId) -> Vec<String> {
         let Some(event) = self.events.get(&event) else { return Vec::new() };
-        let kept: BTreeSet<Deadline> = self.deadlines.of(event.id).collect();
+        let kept: BTreeSet<Deadline> = self.indexes.deadlines.of(event.id).collect();
         if event.residency.is_cold() {
             let has_holds = format!("{}: cold, and has holds", event.id);
             return if kept.is_empty() { Vec::new() } else { vec![has_holds] };
         }
         let mut found = audit_event(event);
-        let held = (1..).zip(event.bookings.iter());
-        let held = held.filter(|(_, booking)| booking.state == BookingState::Held);
+        let held = (1..).zip(event.bookings().iter());
+        let held = held.filter(|(_, booking)| booking.state() == BookingState::Held);
         let held: BTreeSet<Deadline> = held
             .map(|(seq, booking)| Deadline {
-                at_ms: self.due_at(booking.expires_ms),
+                at_ms: self.outbox.clock.due_at(booking.expires_ms),
                 event: event.id,
                 seq,
             })
@@ -108,17 +105,16 @@ impl State {
         let mut found = Vec::new();
         self.audit_lives(&mut found);
         self.audit_retention(&mut found);
-        self.audit_consumers(&mut found);
+        self.consumers.audit(self.outbox.revision, &mut found);
         self.audit_waiting(&mut found);
-        self.audit_user_lists(&mut found);
-        self.audit_accounts(&mut found);
-        self.audit_organisations(&mut found);
+        self.directory.audit(&mut found);
         let whole = self.events.values().filter(|event| !event.residency.is_cold());
-        let booked = whole.filter(|event| !event.bookings.is_empty()).map(|event| event.id);
-        if self.booked != booked.collect() {
+        let booked = whole.filter(|event| !event.bookings().is_empty()).map(|event| event.id);
+        if self.indexes.booked != booked.collect() {
             found.push("events with bookings in memory are noted wrong".to_owned());
         }
-        let lost = self.deadlines.iter().filter(|due| !self.events.contains_key(&due.event));
+        let lost =
+            self.indexes.deadlines.iter().filter(|due| !self.events.contains_key(&due.event));
         found
             .extend(lost.map(|due| format!("a deadline of {}: there is no such event", due.event)));
         for (no, id) in self.by_no.iter().filter(|(no, id)| self.archived.get(id) != Some(*no)) {
@@ -131,7 +127,7 @@ impl State {
         if self.by_no.len() != self.events.len() + self.archived.len() {
             found.push("events and event numbers differ in count".to_owned());
         }
-        let revisions = self.log.changes.windows(2);
+        let revisions = self.outbox.changes.windows(2);
         if revisions.into_iter().any(|pair| match pair {
             [a, b] => a.revision + 1 != b.revision,
             _ => false,
@@ -140,6 +136,80 @@ impl State {
         }
         found.truncate(TOLD_MAX);
         found
+    }
+
+    /// Checks the derived life cycle data.
+    fn audit_lives(&self, found: &mut Vec<String>) {
+        for (id, event) in &self.events {
+            if event.life.late != event.late_sales() {
+                found.push(format!("{id}: late sales are not those of its bookings"));
+            }
+            let at = event.tend_at();
+            let named = at.is_none_or(|at| self.indexes.tending.contains(&(at, *id)));
+            if event.life.tended_at != at || !named {
+                found.push(format!("{id}: what is to be done for it is not noted"));
+            }
+        }
+        let known = self.events.values().filter(|event| event.life.tended_at.is_some()).count();
+        if known != self.indexes.tending.len() {
+            found.push("something is to be done for an event that has nothing".to_owned());
+        }
+    }
+
+    /// Reports errors in derived values.
+    fn audit_retention(&self, found: &mut Vec<String>) {
+        for (id, event) in &self.events {
+            let of = &event.retention;
+            let is_counted =
+                event.residency.is_cold() || event.count_litter() == (of.lapsed, of.refused);
+            if !is_counted {
+                found.push(format!("{id}: what is to be collected is counted wrong"));
+            }
+            if !event.residency.is_cold() && of.closes_ms != event.channel_closes_at() {
+                found.push(format!("{id}: when a channel closes is not noted"));
+            }
+            let at = event.collect_at();
+            if of.due_ms != at || !at.is_none_or(|at| self.indexes.collecting.contains(&(at, *id)))
+            {
+                found.push(format!("{id}: when it is to be collected is not noted"));
+            }
+            if of.is_archived() && !self.indexes.archived_here.contains(id) {
+                found.push(format!("{id}: is in the archive, and not noted to be here"));
+            }
+            if of.is_archived() && event.takings.owed > 0 {
+                found.push(format!("{id}: is in the archive, and owes money"));
+            }
+        }
+        let known = self.events.values().filter(|event| event.retention.due_ms.is_some()).count();
+        if known != self.indexes.collecting.len() {
+            found.push("something is to be collected of an event that has nothing".to_owned());
+        }
+    }
+
+    /// Checks that no waiting user could have a free place, and that all events to be served are scheduled.
+    fn audit_waiting(&self, found: &mut Vec<String>) {
+        let now_ms = self.outbox.clock.now_ms;
+        let mut noted = 0;
+        for (id, event) in &self.events {
+            let Some(list) = event.waitlist.as_deref() else { continue };
+            noted += usize::from(list.due_at.is_some());
+            if list.due_at.is_some_and(|at| !self.indexes.offers_due.contains(&(at, *id)))
+                || list.waits() != self.indexes.deadlines.is_watched(*id)
+            {
+                found.push(format!("waitlist of {id}: when to look after it is not noted"));
+            }
+            let due = |deadline: &Deadline| deadline.at_ms <= now_ms;
+            let settled = !list.pending && !self.indexes.deadlines.of(*id).any(|it| due(&it));
+            if !settled || judge_sale(event, now_ms, "").is_err() {
+                continue;
+            }
+            for wish in list.heads.values().filter(|wish| fits_plainly(wish, event)) {
+                found.push(format!("waitlist of {id}: {wish:?} waits for what is free"));
+            }
+        }
+        if noted != self.indexes.offers_due.len() {
+            found.push("a waitlist is looked after that is not there".to_owned());
+        }
     }
 }
 
@@ -156,16 +226,16 @@ pub(crate) fn audit_event(event: &Event) -> Vec<String> {
     buyers::audit(event, &mut found);
     risk::audit(event, &mut found);
     audit_waitlist(event, &mut found);
-    usage::audit(event, &mut found);
+    audit_terms(event, &mut found);
     found
 }
 
 /// P1 and P2: each seat and each live booking point at one another; the counts are the sums.
 fn audit_seats(event: &Event, found: &mut Vec<String>) {
-    let mut counts = SeatCounts { total: event.seat_total(), ..SeatCounts::default() };
+    let mut counts = SeatCounts { total: event.counts().total, ..SeatCounts::default() };
     let mut owned: BTreeMap<u32, u32> = BTreeMap::new();
-    for (seat, owner) in (0_u32..).zip(event.owners()) {
-        let blocked = event.blocked.seats.contains_key(&seat);
+    for (seat, owner) in (0_u32..).zip(event.seats().owners()) {
+        let blocked = event.blocked().seats.contains_key(&seat);
         if owner == 0 {
             let place = if blocked { &mut counts.blocked } else { &mut counts.available };
             *place += 1;
@@ -177,9 +247,9 @@ fn audit_seats(event: &Event, found: &mut Vec<String>) {
         *owned.entry(owner).or_default() += 1;
         match event.booking(owner) {
             Some(booking)
-                if booking.state.owns_seats() && booking.seats_here().any(|its| its == seat) =>
+                if booking.state().owns_seats() && booking.seats_here().any(|its| its == seat) =>
             {
-                if booking.state == BookingState::Confirmed {
+                if booking.state() == BookingState::Confirmed {
                     counts.sold += 1;
                 } else {
                     counts.held += 1;
@@ -191,46 +261,48 @@ fn audit_seats(event: &Event, found: &mut Vec<String>) {
             None => found.push(format!("seat {seat} of {}: there is no booking {owner}", event.id)),
         }
     }
-    if counts != event.counts {
-        found.push(format!("{}: counts {:?}, seats say {counts:?}", event.id, event.counts));
+    if counts != event.counts() {
+        found.push(format!("{}: counts {:?}, seats say {counts:?}", event.id, event.counts()));
     }
-    let taken = event.count_taken();
-    if (0..taken.len().max(event.taken.len()))
-        .any(|at| taken.get(at).unwrap_or(&0) != event.taken.get(at).unwrap_or(&0))
+    let taken = event.seats().count_taken();
+    if (0..taken.len().max(event.seats().taken().len()))
+        .any(|at| taken.get(at).unwrap_or(&0) != event.seats().taken().get(at).unwrap_or(&0))
     {
-        found.push(format!("{}: taken {:?}, seats say {taken:?}", event.id, event.taken));
+        found.push(format!("{}: taken {:?}, seats say {taken:?}", event.id, event.seats().taken()));
     }
     let mut per_user: BTreeMap<_, UserCounts> = BTreeMap::new();
-    let mut areas = event.areas_without_owners();
-    let numbered = (1..).zip(event.bookings.iter()).filter(|(_, booking)| !booking.is_collected());
+    let mut areas = event.seats().areas_without_owners(event.days());
+    let numbered =
+        (1..).zip(event.bookings().iter()).filter(|(_, booking)| !booking.is_collected());
     for (seq, booking) in numbered {
         let has = owned.get(&seq).copied().unwrap_or(0);
-        let places = if booking.state.owns_seats() { booking.places() } else { Places::default() };
+        let places =
+            if booking.state().owns_seats() { booking.places() } else { Places::default() };
         let due = seat_count(&places.seats);
         if has != due {
             found.push(format!("booking {}: owns {has} seats instead of {due}", booking.id));
         }
         if !booking.terms.desk {
             let counts = per_user.entry(booking.user).or_default();
-            let sold = booking.state == BookingState::Confirmed;
+            let sold = booking.state() == BookingState::Confirmed;
             counts.seats += places.count();
             counts.held += if sold { 0 } else { places.count() };
-            counts.lapsed += u32::from(is_lapsed(booking.state));
+            counts.lapsed += u32::from(is_lapsed(booking.state()));
         }
         for &(area, count) in &places.areas {
             if let Some(area) = areas.get_mut(usize::from(area)) {
-                let sold = booking.state == BookingState::Confirmed;
+                let sold = booking.state() == BookingState::Confirmed;
                 *(if sold { &mut area.sold } else { &mut area.held }) += count;
             }
         }
-        let pays = matches!(booking.state, BookingState::Paying | BookingState::Capturing);
+        let pays = matches!(booking.state(), BookingState::Paying | BookingState::Capturing);
         if pays && booking.payment.is_none() {
             found.push(format!("booking {}: paying without a payment", booking.id));
         }
     }
     let taken = |area: &AreaCounts| area.held + area.sold + area.blocked;
-    if areas != event.areas || areas.iter().any(|area| taken(area) > area.capacity) {
-        found.push(format!("{}: areas {:?}, bookings say {areas:?}", event.id, event.areas));
+    if areas != event.areas() || areas.iter().any(|area| taken(area) > area.capacity) {
+        found.push(format!("{}: areas {:?}, bookings say {areas:?}", event.id, event.areas()));
     }
     per_user.retain(|_, counts| *counts != UserCounts::default());
     let own = event.per_user.sorted().into_iter();
@@ -243,7 +315,8 @@ fn audit_seats(event: &Event, found: &mut Vec<String>) {
 
 /// P4: every booking is found by its key, and no key leads to one that was collected.
 fn audit_keys(event: &Event, found: &mut Vec<String>) {
-    let numbered = (1..).zip(event.bookings.iter()).filter(|(_, booking)| !booking.is_collected());
+    let numbered =
+        (1..).zip(event.bookings().iter()).filter(|(_, booking)| !booking.is_collected());
     let mut of_users: BTreeMap<UserId, BTreeSet<BookingId>> = BTreeMap::new();
     for (seq, booking) in numbered {
         of_users.entry(booking.user).or_default().insert(booking.id);
@@ -253,7 +326,8 @@ fn audit_keys(event: &Event, found: &mut Vec<String>) {
         }
     }
     for (user, bookings) in of_users {
-        if !event.bookings.of_user(user).map(|booking| booking.id).eq(bookings.into_iter().rev()) {
+        if !event.bookings().of_user(user).map(|booking| booking.id).eq(bookings.into_iter().rev())
+        {
             found.push(format!("{}: {user} does not lead to their bookings", event.id));
         }
     }

@@ -1,5 +1,144 @@
-//! The state of one shard.
+//! The state of one shard: applies commands, answers queries, and converts itself to records and back.
+//!
+//! This is the top layer, and the only one that looks events up. [`State::apply`] serves the waitlists, dispatches the
+//! command (`dispatch.rs`), and serves the waitlists again. Work that spans events is in `sweeps.rs`.
 
+pub(crate) mod dispatch;
+pub(crate) mod eviction;
+pub(crate) mod faults;
 pub(crate) mod invariants;
 pub(crate) mod query;
 pub(crate) mod stored;
+pub(crate) mod sweeps;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::{BookingLocator, EVENTS_PER_SLOT_MAX, EventId};
+use rowlock_types::{Answer, Applied, Change, Command, EventSpec, Reply};
+
+use crate::clock::Config;
+use crate::cluster::ClusterRecord;
+use crate::directory::Directory;
+use crate::events::catalogue::wrong_prices;
+use crate::events::context::{Context, Indexes};
+use crate::events::event::Event;
+use crate::events::venues::Venues;
+use crate::fault_injection::{RuleBug, injected};
+use crate::feed::consumers::Consumers;
+use crate::outbox::Outbox;
+use crate::record_key::{EventNo, RecordKey};
+use crate::request::refuse;
+
+/// The state of one shard.
+#[derive(Clone, Debug, Default)]
+pub struct State {
+    outbox: Outbox,
+    events: BTreeMap<EventId, Event>,
+    /// Events by slot and number, as bookings name them.
+    by_no: BTreeMap<EventNo, EventId>,
+    /// Events created so far in each slot.
+    events_created: BTreeMap<u16, u32>,
+    /// Archived events that are not in memory.
+    archived: BTreeMap<EventId, EventNo>,
+    /// Estimated size of the seats and bookings in memory.
+    resident_bytes: u64,
+    indexes: Indexes,
+    venues: Venues,
+    directory: Directory,
+    consumers: Consumers,
+    cluster: ClusterRecord,
+}
+
+impl State {
+    pub fn new(config: Config) -> Self {
+        let mut state = Self::default();
+        state.outbox.clock.config = config;
+        state
+    }
+
+    pub const fn revision(&self) -> u64 {
+        self.outbox.revision
+    }
+
+    /// The replicated clock, milliseconds since 1970.
+    pub const fn clock_ms(&self) -> u64 {
+        self.outbox.clock.now_ms
+    }
+
+    /// Applies one command of the entry at `index`, stamped `stamp_ms`. Can't fail.
+    pub fn apply(&mut self, stamp_ms: u64, index: u64, command: &Command) -> Applied {
+        self.outbox.begin(stamp_ms, index, command);
+        self.close_channels_for(&command.kind);
+        // The waitlist is served before this command, and before the next.
+        if !injected(RuleBug::BuyerFirst) {
+            self.serve_waitlists();
+        }
+        let answer = self.dispatch(command);
+        self.serve_waitlists();
+        Applied { answer, first_index: self.outbox.first_index, revision: self.outbox.revision }
+    }
+
+    /// The changes since they were last taken, in the order of their revisions.
+    pub fn take_changes(&mut self) -> Vec<Change> {
+        // The next entry will probably make about as many changes.
+        let next = Vec::with_capacity(self.outbox.changes.len());
+        std::mem::replace(&mut self.outbox.changes, next)
+    }
+
+    /// Returns the number of records that [`Self::take_dirty`] would return.
+    pub fn dirty_records(&self) -> usize {
+        self.outbox.dirty.len()
+    }
+
+    /// The records that changed since they were last taken.
+    pub fn take_dirty(&mut self) -> BTreeSet<RecordKey> {
+        let dirty = self.outbox.dirty.take();
+        self.reckon(&dirty);
+        dirty
+    }
+
+    /// Looks an event up for the rules that change it.
+    fn context(&mut self, id: EventId) -> Option<Context<'_>> {
+        Some(Context {
+            event: self.events.get_mut(&id)?,
+            outbox: &mut self.outbox,
+            indexes: &mut self.indexes,
+            tills: &mut self.directory.tills,
+        })
+    }
+
+    /// Returns the ID of the event that a booking belongs to.
+    fn event_of(&self, locator: BookingLocator) -> Option<EventId> {
+        self.by_no.get(&(locator.slot().number(), locator.event_no())).copied()
+    }
+
+    fn create_event(&mut self, id: EventId, spec: &EventSpec) -> Answer {
+        if let Some(event) = self.events.get(&id) {
+            // Ids are made from the request, so the same id and content is the same request again.
+            let same = event.spec == *spec;
+            return if same { Ok(Reply::Done) } else { refuse(ErrorCode::EventExists) };
+        }
+        let Some(map) = self.venues.maps.get(&spec.map).and_then(|map| map.sealed.as_ref()) else {
+            return refuse(ErrorCode::SeatMapNotFound);
+        };
+        if spec.prices.len() != map.layout.category_count {
+            return wrong_prices(map.layout.category_count, spec.prices.len());
+        }
+        let slot = id.slot();
+        let created = self.events_created.get(&slot.number()).copied().unwrap_or(0);
+        if created + 1 >= EVENTS_PER_SLOT_MAX {
+            return refuse(ErrorCode::EventLimitReached);
+        }
+        let event_no = created + 1;
+        self.events_created.insert(slot.number(), event_no);
+        let mut event = Event::new(id, event_no, spec.clone(), map.layout.clone());
+        event.created_ms = self.outbox.clock.now_ms;
+        self.by_no.insert((slot.number(), event_no), id);
+        self.events.insert(id, event);
+        if let Some(mut context) = self.context(id) {
+            context.event_changed();
+        }
+        Ok(Reply::Done)
+    }
+}

@@ -17,96 +17,78 @@
 //! let in is not voided: the visitor is inside. On the next day of a pass that entry is over, and ends with the void.
 
 use rowlock_proto::BookingState;
-use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{BookingId, EventId, RequestKey};
-use rowlock_types::doors::{DoorCommand, Scan, Void};
-use rowlock_types::{
-    Answer, ChangeKind, DoorChange, DoorCounts, EventState, Redeemed, Reply, ScanOutcome,
-};
+use rowlock_proto::ids::{BookingId, RequestKey};
+use rowlock_types::doors::{Scan, Void};
+use rowlock_types::{Answer, ChangeKind, DoorChange, EventState, Redeemed, Reply, ScanOutcome};
 
+use crate::events::context::Context;
 use crate::events::door_log::{Book, Merged, Note, Undone};
 use crate::events::event::Event;
 use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
-use crate::sales::hold::event_no;
-use crate::{State, refuse};
 
-/// Doors that one answer lists.
-const DOORS_LISTED_MAX: usize = 1_000;
-
-impl State {
-    pub(crate) fn at_door(&mut self, key: RequestKey, command: &DoorCommand) -> Answer {
-        match command {
-            DoorCommand::Void { booking, place, reason } => {
-                self.void_ticket(key, *booking, *place, reason)
-            }
-            DoorCommand::Merge { event, scans } => {
-                if !self.events.contains_key(event) {
-                    return refuse(ErrorCode::EventNotFound);
-                }
-                let outcomes = scans.iter().map(|scan| self.merge(*event, scan)).collect();
-                Ok(Reply::Scans(outcomes))
-            }
-        }
-    }
-
-    fn void_ticket(&mut self, key: RequestKey, id: BookingId, place: u32, reason: &str) -> Answer {
+impl Context<'_> {
+    pub(crate) fn void_ticket(
+        &mut self,
+        key: RequestKey,
+        id: BookingId,
+        place: u32,
+        reason: &str,
+    ) -> Answer {
         let seq = id.locator().seq();
-        if let Some((event, _)) = self.find_booking(id)
-            && event.doors.void(seq, place).is_some_and(|void| void.key == key)
-        {
+        if self.event.doors.void(seq, place).is_some_and(|void| void.key == key) {
             return self.booking_answer(id);
         }
-        let (event, over) = self.unused_ticket(id, place)?;
+        let over = self.unused_ticket(id, place)?;
         if let Some(entry) = over {
-            self.end_entry((event, id, place), &entry, key);
+            self.end_entry((id, place), &entry, key);
         }
-        let void = Void { key, at_ms: self.log.clock_ms, reason: reason.to_owned() };
-        self.note_at_door(event, seq, place, |note| note.void = Some(void));
+        let void = Void { key, at_ms: self.outbox.clock.now_ms, reason: reason.to_owned() };
+        self.note_at_door(seq, place, |note| note.void = Some(void));
         let reason = reason.to_owned();
         let change = DoorChange::TicketVoided { booking: id, place, reason };
-        self.log.note(ChangeKind::Door(change));
+        self.outbox.note(ChangeKind::Door(change));
         self.booking_answer(id)
     }
 
-    fn merge(&mut self, event: EventId, scan: &Scan) -> ScanOutcome {
+    /// Takes in the scans that a door made without a network.
+    pub(crate) fn merge_scans(&mut self, scans: &[Scan]) -> Answer {
+        Ok(Reply::Scans(scans.iter().map(|scan| self.merge(scan)).collect()))
+    }
+
+    fn merge(&mut self, scan: &Scan) -> ScanOutcome {
         let &Scan { key, booking: id, place, version, seen_ms, .. } = scan;
-        // Only this event is known to be in memory: a booking of another one is not looked for.
-        let locator = id.locator();
-        let its_event = (locator.slot().number(), locator.event_no());
-        if self.events.get(&event).map(event_no) != Some(its_event) {
-            return ScanOutcome::Unknown;
-        }
-        let Some((of, booking)) = self.find_booking(id) else { return ScanOutcome::Unknown };
+        // A booking of another event is not found here.
+        let Ok(booking) = self.event.find_booking(id) else { return ScanOutcome::Unknown };
         if place >= booking.place_count() {
             return ScanOutcome::Unknown;
         }
         let seq = id.locator().seq();
-        let note = of.doors.note(seq, place);
+        let note = self.event.doors.note(seq, place);
         let ticket = booking.extras.as_ref().and_then(|extras| extras.tickets.get(&place));
         let redeemed = ticket.and_then(|ticket| ticket.redeemed.as_ref());
         let merged = note.and_then(|note| note.merged.as_ref());
         if merged.is_some_and(|merged| merged.key == key)
             || redeemed.is_some_and(|redeemed| redeemed.key == key)
-            || of.doors.undone(seq, place).iter().any(|undone| undone.scan == key)
+            || self.event.doors.undone(seq, place).iter().any(|undone| undone.scan == key)
         {
             return ScanOutcome::Repeat;
         }
-        if booking.state != BookingState::Confirmed
-            || of.state == EventState::Cancelled
+        if booking.state() != BookingState::Confirmed
+            || self.event.state == EventState::Cancelled
             || booking.is_gone(place)
             || booking.is_voided()
             || note.is_some_and(|note| note.void.is_some())
         {
             // A code that was never issued can't have let anybody in, so it is no conflict.
-            if matches!(booking.state, BookingState::Confirmed | BookingState::Refunded) {
-                self.note_conflict(event, scan, None);
+            if matches!(booking.state(), BookingState::Confirmed | BookingState::Refunded) {
+                self.note_conflict(scan, None);
             }
             return ScanOutcome::Void;
         }
-        let at_ms = seen_ms.min(self.log.clock_ms);
-        let Ok(today) = of.day_at_door(booking.type_of(place), at_ms) else {
-            self.note_conflict(event, scan, None);
+        let at_ms = seen_ms.min(self.outbox.clock.now_ms);
+        let Ok(today) = self.event.day_at_door(booking.type_of(place), at_ms) else {
+            self.note_conflict(scan, None);
             return ScanOutcome::Void;
         };
         let entry = redeemed.cloned();
@@ -114,92 +96,77 @@ impl State {
             entry.clone().filter(|it| !it.is_before(today) && !it.is_after(today))
             && !injected(RuleBug::MergedOver)
         {
-            self.note_conflict(event, scan, Some((&door, at_ms)));
+            self.note_conflict(scan, Some((&door, at_ms)));
             return ScanOutcome::Conflict { door, at_ms };
         }
         if ticket.map_or(0, |ticket| ticket.version) != version {
-            self.note_conflict(event, scan, None);
+            self.note_conflict(scan, None);
             return ScanOutcome::Replaced;
         }
         if let Some(later) = entry.as_ref().filter(|it| it.is_after(today)) {
-            self.note_undone(event, seq, place, Undone { scan: key, by: later.key });
+            self.note_undone(seq, place, Undone { scan: key, by: later.key });
             return ScanOutcome::Taken;
         }
         if let Some(entry) = entry.filter(|it| it.is_before(today)) {
-            self.end_entry((event, id, place), &entry, key);
+            self.end_entry((id, place), &entry, key);
         }
         let redeemed = Redeemed { door: scan.door.clone(), at_ms, key };
-        self.change_extras(event, seq, |extras| {
+        self.change_extras(seq, |extras| {
             extras.tickets.entry(place).or_default().redeemed = Some(redeemed);
         });
         let merged = Merged { key, seen_ms };
-        self.note_at_door(event, seq, place, |note| note.merged = Some(merged));
-        self.let_in(event, &scan.door);
+        self.note_at_door(seq, place, |note| note.merged = Some(merged));
+        self.let_in(&scan.door);
         let door = scan.door.clone();
-        self.log.note(ChangeKind::TicketRedeemed { booking: id, place, door });
+        self.outbox.note(ChangeKind::TicketRedeemed { booking: id, place, door });
         ScanOutcome::Taken
     }
 
     /// Records that somebody was let in with an invalid ticket: another scan had used it before, or it was void or
     /// replaced. Each scan is recorded once, however often it arrives.
-    fn note_conflict(&mut self, event: EventId, scan: &Scan, before: Option<(&str, u64)>) {
+    fn note_conflict(&mut self, scan: &Scan, before: Option<(&str, u64)>) {
         let &Scan { key, booking, place, seen_ms, .. } = scan;
         let seq = booking.locator().seq();
-        let note = self.events.get(&event).and_then(|event| event.doors.note(seq, place));
+        let note = self.event.doors.note(seq, place);
         if note.is_some_and(|note| note.conflicts.contains(&key)) {
             return;
         }
-        self.note_at_door(event, seq, place, |note| note.add_conflict(key));
+        self.note_at_door(seq, place, |note| note.add_conflict(key));
         let (first_door, first_ms) = before.unwrap_or_default();
         let (door, first_door) = (scan.door.clone(), first_door.to_owned());
         let change =
             DoorChange::ScanConflict { booking, place, door, seen_ms, first_door, first_ms };
-        self.log.note(ChangeKind::Door(change));
+        self.outbox.note(ChangeKind::Door(change));
     }
 
-    fn note_at_door(&mut self, id: EventId, seq: u32, place: u32, change: impl FnOnce(&mut Note)) {
-        let Some(event) = self.events.get_mut(&id) else { return };
-        change(event.doors.note_mut(seq, place));
-        let no = event_no(event);
-        self.log.touch(RecordKey::Doors(no, Book::block(seq)));
+    fn note_at_door(&mut self, seq: u32, place: u32, change: impl FnOnce(&mut Note)) {
+        change(self.event.doors.note_mut(seq, place));
+        let no = self.event.no();
+        self.outbox.touch(RecordKey::Doors(no, Book::block(seq)));
     }
 
     /// Records that a redemption was undone as a mistake.
-    pub(crate) fn note_undone(&mut self, id: EventId, seq: u32, place: u32, undone: Undone) {
-        self.note_at_door(id, seq, place, |note| note.add_undone(undone));
+    pub(crate) fn note_undone(&mut self, seq: u32, place: u32, undone: Undone) {
+        self.note_at_door(seq, place, |note| note.add_undone(undone));
     }
 
     /// Counts one more at a door.
-    pub(crate) fn let_in(&mut self, id: EventId, door: &str) {
-        if let Some(event) = self.events.get_mut(&id) {
-            event.doors.count_in(door);
-        }
+    pub(crate) fn let_in(&mut self, door: &str) {
+        self.event.doors.count_in(door);
     }
 
     /// Subtracts one at a door: a ticket was let in by mistake.
-    pub(crate) fn let_out(&mut self, id: EventId, door: &str) {
-        if let Some(event) = self.events.get_mut(&id)
-            && !injected(RuleBug::DoorCountKept)
-        {
-            event.doors.count_out(door);
+    pub(crate) fn let_out(&mut self, door: &str) {
+        if !injected(RuleBug::DoorCountKept) {
+            self.event.doors.count_out(door);
         }
-    }
-
-    /// Returns how many tickets were let in, in all and at each door.
-    pub fn doors(&self, id: EventId) -> Option<DoorCounts> {
-        let event = self.events.get(&id)?;
-        let listed = event.doors.counts().take(DOORS_LISTED_MAX);
-        Some(DoorCounts {
-            total: event.doors.total(),
-            doors: listed.map(|(door, count)| (door.to_owned(), count)).collect(),
-        })
     }
 }
 
 /// Checks that the counts and notes agree with the tickets.
 pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
     let mut counted = event.doors.clone();
-    counted.count_again(&event.bookings);
+    counted.count_again(event.bookings());
     if counted != event.doors {
         found.push(format!("{}: the counts at its doors are not those of its tickets", event.id));
     }

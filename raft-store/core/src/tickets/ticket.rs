@@ -14,71 +14,67 @@
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{BookingId, EventId, RequestKey, UserId};
+use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_types::risk::RiskNote;
 use rowlock_types::terms::Day;
 use rowlock_types::{Answer, ChangeKind, EventState, Redeemed, Refusal, SYSTEM, Ticket};
 
+use crate::events::context::Context;
 use crate::events::door_log::Undone;
 use crate::fault_injection::{RuleBug, injected};
+use crate::request::refuse;
 use crate::seats::booking::Booking;
-use crate::{State, refuse};
 
 /// A valid ticket, as it is now.
 struct Valid {
-    event: EventId,
     seq: u32,
     buyer: UserId,
     ticket: Ticket,
 }
 
-impl State {
+impl Context<'_> {
     fn valid_ticket(&self, id: BookingId, place: u32) -> Result<Valid, Refusal> {
-        let Some((event, booking)) = self.find_booking(id) else {
-            return Err(Refusal::of(ErrorCode::BookingNotFound));
-        };
+        let booking = self.event.find_booking(id)?;
         if place >= booking.place_count() {
             return Err(Refusal::of(ErrorCode::TicketNotFound));
         }
-        let off = event.state == EventState::Cancelled;
-        let waits = booking.state == BookingState::Capturing
+        let off = self.event.state == EventState::Cancelled;
+        let waits = booking.state() == BookingState::Capturing
             && !booking.is_gone(place)
             && !injected(RuleBug::CaptureNotAwaited);
         if waits && !off {
             return Err(Refusal::of(ErrorCode::PaymentNotCaptured));
         }
-        if off || booking.state != BookingState::Confirmed || booking.is_gone(place) {
+        if off || booking.state() != BookingState::Confirmed || booking.is_gone(place) {
             return Err(Refusal::of(ErrorCode::TicketVoid));
         }
         if booking.is_voided() {
             return Err(Refusal::of(ErrorCode::TicketVoid));
         }
-        let seq = booking.id.locator().seq();
-        if event.doors.void(seq, place).is_some() && !injected(RuleBug::VoidLetIn) {
+        let seq = booking.seq();
+        if self.event.doors.void(seq, place).is_some() && !injected(RuleBug::VoidLetIn) {
             return Err(Refusal::of(ErrorCode::TicketVoid));
         }
-        if event.risk.notes.get(&seq).is_some_and(RiskNote::bars_tickets) {
+        if self.event.risk.notes.get(&seq).is_some_and(RiskNote::bars_tickets) {
             return Err(Refusal::of(ErrorCode::OrderUnderReview));
         }
         let ticket = ticket_of(booking, place);
-        Ok(Valid { event: event.id, seq, buyer: booking.user, ticket })
+        Ok(Valid { seq, buyer: booking.user, ticket })
     }
 
     /// Redemptions of a ticket that were undone.
     fn undone(&self, id: BookingId, place: u32) -> &[Undone] {
-        let event = self.find_booking(id).map(|(event, _)| event);
-        event.map_or(&[][..], |event| event.doors.undone(id.locator().seq(), place))
+        self.event.doors.undone(id.locator().seq(), place)
     }
 
-    /// Returns the event of a valid ticket that is not in use, and its entry of an earlier day, if any.
+    /// Refuses a ticket that is not valid, or is in use. Returns its entry of an earlier day, if any.
     pub(crate) fn unused_ticket(
         &self,
         id: BookingId,
         place: u32,
-    ) -> Result<(EventId, Option<Redeemed>), Refusal> {
-        let Valid { event, ticket, .. } = self.valid_ticket(id, place)?;
-        let over = self.judge_unused(id, place, &ticket)?;
-        Ok((event, over))
+    ) -> Result<Option<Redeemed>, Refusal> {
+        let Valid { ticket, .. } = self.valid_ticket(id, place)?;
+        self.judge_unused(id, place, &ticket)
     }
 
     /// Refuses a ticket that was used, unless that was on an earlier day, and it has another. Returns that entry.
@@ -88,7 +84,7 @@ impl State {
         place: u32,
         ticket: &Ticket,
     ) -> Result<Option<Redeemed>, Refusal> {
-        let day = self.day_of_ticket(id, place, self.log.clock_ms);
+        let day = self.day_of_ticket(id, place, self.outbox.clock.now_ms);
         let over = ticket.redeemed.clone().filter(|entry| match &day {
             Ok(today) => entry.is_before(*today),
             // Not valid now. The bound is when it is valid next; 0: never again.
@@ -108,7 +104,7 @@ impl State {
         version: u32,
         to: UserId,
     ) -> Answer {
-        let Valid { event, seq, buyer, ticket } = self.valid_ticket(id, place)?;
+        let Valid { seq, buyer, ticket } = self.valid_ticket(id, place)?;
         let holder = ticket.holder.unwrap_or(buyer);
         if holder == to && ticket.version == version.saturating_add(1) {
             // A repeated request: it was done already.
@@ -122,12 +118,12 @@ impl State {
         }
         self.judge_unused(id, place, &ticket)?;
         let version = version.saturating_add(1);
-        self.change_extras(event, seq, |extras| {
+        self.change_extras(seq, |extras| {
             let ticket = extras.tickets.entry(place).or_default();
             ticket.holder = Some(to);
             ticket.version = version;
         });
-        self.log.note(ChangeKind::TicketTransferred { booking: id, place, to, version });
+        self.outbox.note(ChangeKind::TicketTransferred { booking: id, place, to, version });
         self.booking_answer(id)
     }
 
@@ -139,13 +135,13 @@ impl State {
         version: u32,
         door: &str,
     ) -> Answer {
-        let Valid { event, seq, ticket, .. } = self.valid_ticket(id, place)?;
+        let Valid { seq, ticket, .. } = self.valid_ticket(id, place)?;
         if ticket.redeemed.as_ref().is_some_and(|redeemed| redeemed.key == key)
             || self.undone(id, place).iter().any(|undone| undone.scan == key)
         {
             return self.booking_answer(id);
         }
-        let at_ms = self.log.clock_ms;
+        let at_ms = self.outbox.clock.now_ms;
         let today = self.day_of_ticket(id, place, at_ms)?;
         let over = ticket.redeemed.clone().filter(|entry| entry.is_before(today));
         if over.is_none() {
@@ -155,14 +151,14 @@ impl State {
             return refuse(ErrorCode::TicketReplaced);
         }
         if let Some(entry) = over {
-            self.end_entry((event, id, place), &entry, key);
+            self.end_entry((id, place), &entry, key);
         }
         let redeemed = Redeemed { door: door.to_owned(), at_ms, key };
-        self.change_extras(event, seq, |extras| {
+        self.change_extras(seq, |extras| {
             extras.tickets.entry(place).or_default().redeemed = Some(redeemed);
         });
-        self.let_in(event, door);
-        self.log.note(ChangeKind::TicketRedeemed { booking: id, place, door: door.to_owned() });
+        self.let_in(door);
+        self.outbox.note(ChangeKind::TicketRedeemed { booking: id, place, door: door.to_owned() });
         self.booking_answer(id)
     }
 
@@ -171,34 +167,33 @@ impl State {
         if self.undone(id, place).iter().any(|undone| undone.by == key) {
             return self.booking_answer(id);
         }
-        let Valid { event, ticket, .. } = self.valid_ticket(id, place)?;
+        let Valid { ticket, .. } = self.valid_ticket(id, place)?;
         let Some(redeemed) = &ticket.redeemed else {
             return refuse(ErrorCode::TicketNotRedeemed);
         };
-        self.end_entry((event, id, place), redeemed, key);
+        self.end_entry((id, place), redeemed, key);
         self.booking_answer(id)
     }
 
     /// Returns the day for which the ticket of a place is valid at `at_ms`, if it has days.
     fn day_of_ticket(&self, id: BookingId, place: u32, at_ms: u64) -> Result<Option<Day>, Refusal> {
-        let Some((event, booking)) = self.find_booking(id) else { return Ok(None) };
-        event.day_at_door(booking.type_of(place), at_ms)
+        self.event.day_at_door(self.event.find_booking(id)?.type_of(place), at_ms)
     }
 
     /// Ends an entry: it was a mistake, its visitor left, or it was on another day. `by` is the request that says so.
     pub(crate) fn end_entry(
         &mut self,
-        (event, id, place): (EventId, BookingId, u32),
+        (id, place): (BookingId, u32),
         entry: &Redeemed,
         by: RequestKey,
     ) {
         let seq = id.locator().seq();
-        self.let_out(event, &entry.door);
-        self.change_extras(event, seq, |extras| {
+        self.let_out(&entry.door);
+        self.change_extras(seq, |extras| {
             extras.tickets.entry(place).or_default().redeemed = None;
         });
-        self.note_undone(event, seq, place, Undone { scan: entry.key, by });
-        self.log.note(ChangeKind::TicketUnredeemed { booking: id, place });
+        self.note_undone(seq, place, Undone { scan: entry.key, by });
+        self.outbox.note(ChangeKind::TicketUnredeemed { booking: id, place });
     }
 }
 

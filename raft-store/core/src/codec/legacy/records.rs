@@ -21,7 +21,7 @@ use crate::directory::user_lists::Row;
 use crate::events::door_log::{Note, Noted};
 use crate::events::lifecycle::Life;
 use crate::events::terms::Terms;
-use crate::sales::blocking::Blocked;
+use crate::seats::blocked::Blocked;
 use crate::seats::booking::{Booking, Extras};
 use crate::seats::ledger::Money;
 
@@ -446,8 +446,8 @@ mod tests {
     use rowlock_proto::ids::RequestKey;
 
     use super::*;
+    use crate::events::door_log::Undone;
     use crate::seats::booking::{Request, RequestPrint};
-    use crate::tickets::doors::Undone;
 
     /// Golden bytes for a hold that request 0xa1 extended, in the second place of its block.
     const EXTENDED: &str = concat!(

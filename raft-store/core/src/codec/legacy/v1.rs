@@ -14,7 +14,7 @@ use crate::directory::accounts::Account;
 use crate::directory::organisations::shifts::Shift;
 use crate::directory::user_lists::Row;
 use crate::events::door_log::Note;
-use crate::seats::booking::{Booking, Extras};
+use crate::seats::booking::{Booking, Extras, Grant};
 use crate::seats::ledger::Money;
 
 /// Encodes a `&T`, or decodes a `T`, in its first layout. The caller stores the fields that the layout lacks.
@@ -79,11 +79,6 @@ layouts! {
         passwords, verified_ms, sessions as Numbered, links, deleted, api_keys as Numbered
     } without { texts, ended };
 
-    // Few bookings have the other fields, so these are in records of their own.
-    Booking {
-        id, user, state, seats, prices, key, fingerprint, index, created_ms, expires_ms, payment
-    } without { terms, extras, money };
-
     // The fields are stored in another order.
     Shift { clerk, currency, float, before, opened_ms, end };
 
@@ -94,6 +89,25 @@ layouts! {
     // User lists count booking states from 0.
     Listing { user, booking, event, revision, created_ms, state as V1, buyer, places, total, currency, tickets };
     Row { source, revision, event, created_ms, state as V1, buyer, places, total, currency, tickets };
+}
+
+/// Written by hand, since a booking's state and seats are private. Few bookings have terms, extras or money, so these
+/// are in records of their own.
+impl Layout for Booking {
+    fn write<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
+        (self.id, self.user, self.state(), self.granted_seats(), &self.prices).encode(encoder)?;
+        (self.key, self.fingerprint, self.index, self.created_ms, self.expires_ms)
+            .encode(encoder)?;
+        self.payment.encode(encoder)
+    }
+
+    fn read<D: Decoder<Context = ()>>(decoder: &mut D) -> Result<Self, DecodeError> {
+        let (id, user, state, seats, prices) = Decode::decode(decoder)?;
+        let (key, fingerprint, index, created_ms, expires_ms) = Decode::decode(decoder)?;
+        let grant =
+            Grant { id, user, seats, prices, key, fingerprint, index, created_ms, expires_ms };
+        Ok(Self::load(grant, state, Decode::decode(decoder)?))
+    }
 }
 
 impl<T: Layout> Layout for Vec<T> {

@@ -15,12 +15,12 @@ use rowlock_types::accounts::ApiKey;
 use crate::fault_injection::{RuleBug, injected};
 
 /// Limit of keys of one user or organisation.
-pub const API_KEYS_MAX: usize = 16;
+pub(crate) const API_KEYS_MAX: usize = 16;
 /// Limit of tombstones. Past it the one that was revoked first is dropped.
-pub const TAKEN_BACK_MAX: usize = 64;
+pub(crate) const TAKEN_BACK_MAX: usize = 64;
 
 /// By their numbers.
-pub type Keys = BTreeMap<u128, ApiKey>;
+pub(crate) type Keys = BTreeMap<u128, ApiKey>;
 
 /// Returns the keys that were not taken back.
 pub(crate) fn shown(keys: &Keys) -> Vec<(u128, ApiKey)> {

@@ -39,9 +39,12 @@ use rowlock_types::accounts::{ApiKey, Proof, Purpose, SecretHash, SessionView};
 use rowlock_types::{AccountCommand, AccountView, Answer, ChangeKind, Reply, SYSTEM};
 
 use self::keys::Keys;
+use super::Directory;
+use crate::clock::Clock;
 use crate::fault_injection::{RuleBug, injected};
+use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
-use crate::{State, refuse};
+use crate::request::refuse;
 
 /// Sessions of one user; one more ends the one that was not used for longest.
 pub const SESSIONS_MAX: usize = 16;
@@ -114,9 +117,10 @@ impl Account {
     }
 }
 
-impl State {
+impl Directory {
     pub(crate) fn account_command(
         &mut self,
+        outbox: &mut Outbox,
         principal: UserId,
         command: &AccountCommand,
     ) -> Answer {
@@ -126,33 +130,35 @@ impl State {
         }
         match command {
             AccountCommand::StartSession { session, secret, ttl_ms, passwords, .. } => {
-                self.start_session(user, *session, *secret, *ttl_ms, *passwords)
+                self.start_session(outbox, user, *session, *secret, *ttl_ms, *passwords)
             }
             AccountCommand::RotateSession { session, from, to, ttl_ms, keyed, .. } => {
-                let alive = self.rotate_session(user, *session, [*from, *to], *ttl_ms, *keyed);
+                let alive =
+                    self.rotate_session(outbox, user, *session, [*from, *to], *ttl_ms, *keyed);
                 Ok(Reply::Session { alive })
             }
             AccountCommand::EndSessions { session, .. } => {
-                self.end_sessions(user, *session);
+                self.end_sessions(outbox, user, *session);
                 Ok(Reply::Done)
             }
             AccountCommand::SetPassword { password_hash, proof, .. } => {
-                self.set_password(user, password_hash, *proof)
+                self.set_password(outbox, user, password_hash, *proof)
             }
             AccountCommand::IssueLink { purpose, secret, ttl_ms, .. } => {
-                self.issue_link(user, *purpose, *secret, *ttl_ms)
+                self.issue_link(outbox, user, *purpose, *secret, *ttl_ms)
             }
-            AccountCommand::VerifyEmail { secret, .. } => self.verify_email(user, secret),
-            AccountCommand::DeleteUser { .. } => self.delete_user(user),
+            AccountCommand::VerifyEmail { secret, .. } => self.verify_email(outbox, user, secret),
+            AccountCommand::DeleteUser { .. } => self.delete_user(outbox, user),
             AccountCommand::SetApiKey { key, grant, .. } => {
-                self.set_api_key(user, *key, grant.as_deref())
+                self.set_api_key(outbox, user, *key, grant.as_deref())
             }
-            AccountCommand::SetTexts { wanted, .. } => self.set_texts(user, *wanted),
+            AccountCommand::SetTexts { wanted, .. } => self.set_texts(outbox, user, *wanted),
         }
     }
 
     fn start_session(
         &mut self,
+        outbox: &mut Outbox,
         user: UserId,
         id: u128,
         secret: SecretHash,
@@ -162,7 +168,7 @@ impl State {
         if !self.users.contains_key(&user) {
             return refuse(ErrorCode::UserNotFound);
         }
-        let now_ms = self.log.clock_ms;
+        let now_ms = outbox.clock.now_ms;
         let account = self.accounts.entry(user).or_default();
         if account.passwords != passwords && !injected(RuleBug::OldPasswordSignsIn) {
             return refuse(ErrorCode::CredentialsChanged);
@@ -184,25 +190,26 @@ impl State {
         let session =
             Session { secret, before: None, started_ms: now_ms, used_ms: now_ms, until_ms };
         account.sessions.insert(id, session);
-        self.account_touched(user);
+        self.account_touched(outbox, user);
         Ok(Reply::Done)
     }
 
     /// Exchanges the session's secret for `to`. Returns true if the session goes on.
     fn rotate_session(
         &mut self,
+        outbox: &mut Outbox,
         user: UserId,
         id: u128,
         [from, to]: [SecretHash; 2],
         ttl_ms: u64,
         keyed: bool,
     ) -> bool {
-        let now_ms = self.log.clock_ms;
+        let now_ms = outbox.clock.now_ms;
         let Some(account) = self.accounts.get_mut(&user) else { return false };
         let Some(session) = account.sessions.get_mut(&id) else { return false };
         if session.until_ms <= now_ms {
             account.end_session(id);
-            self.account_touched(user);
+            self.account_touched(outbox, user);
             return false;
         }
         if session.secret == from {
@@ -210,7 +217,7 @@ impl State {
             session.secret = to;
             session.used_ms = now_ms;
             session.until_ms = now_ms.saturating_add(ttl_ms);
-            self.account_touched(user);
+            self.account_touched(outbox, user);
             return true;
         }
         let asked_again = session.before == Some(from) && session.secret == to;
@@ -221,12 +228,12 @@ impl State {
         // is unknown which.
         if !injected(RuleBug::StolenSecretKept) {
             account.end_session(id);
-            self.account_changed(user);
+            self.account_changed(outbox, user);
         }
         false
     }
 
-    fn end_sessions(&mut self, user: UserId, session: Option<u128>) {
+    fn end_sessions(&mut self, outbox: &mut Outbox, user: UserId, session: Option<u128>) {
         let Some(account) = self.accounts.get_mut(&user) else { return };
         let before = account.sessions.len();
         match session {
@@ -234,12 +241,18 @@ impl State {
             None => account.end_sessions(|_| true),
         }
         if account.sessions.len() != before {
-            self.account_changed(user);
+            self.account_changed(outbox, user);
         }
     }
 
-    fn set_password(&mut self, user: UserId, password_hash: &str, proof: Proof) -> Answer {
-        let now_ms = self.log.clock_ms;
+    fn set_password(
+        &mut self,
+        outbox: &mut Outbox,
+        user: UserId,
+        password_hash: &str,
+        proof: Proof,
+    ) -> Answer {
+        let now_ms = outbox.clock.now_ms;
         let Some(doc) = self.users.get_mut(&user) else {
             return refuse(ErrorCode::UserNotFound);
         };
@@ -276,13 +289,14 @@ impl State {
             account.texts = false;
             doc.phone.clear();
         }
-        self.log.touch(RecordKey::User(user));
-        self.account_changed(user);
+        outbox.touch(RecordKey::User(user));
+        self.account_changed(outbox, user);
         Ok(Reply::Done)
     }
 
     fn issue_link(
         &mut self,
+        outbox: &mut Outbox,
         user: UserId,
         purpose: Purpose,
         secret: SecretHash,
@@ -291,18 +305,18 @@ impl State {
         if !self.users.contains_key(&user) {
             return refuse(ErrorCode::UserNotFound);
         }
-        let until_ms = self.log.clock_ms.saturating_add(ttl_ms);
+        let until_ms = outbox.clock.now_ms.saturating_add(ttl_ms);
         let account = self.accounts.entry(user).or_default();
         // A repeated request must not make a used link valid again, or valid for longer than promised.
         if account.links.get(&purpose).is_none_or(|link| link.secret != secret) {
             account.links.insert(purpose, Link { secret, until_ms, used: false });
-            self.account_touched(user);
+            self.account_touched(outbox, user);
         }
         Ok(Reply::Done)
     }
 
-    fn verify_email(&mut self, user: UserId, secret: &SecretHash) -> Answer {
-        let now_ms = self.log.clock_ms;
+    fn verify_email(&mut self, outbox: &mut Outbox, user: UserId, secret: &SecretHash) -> Answer {
+        let now_ms = outbox.clock.now_ms;
         let Some(account) = self.accounts.get_mut(&user) else {
             return refuse(ErrorCode::LinkUnknown);
         };
@@ -315,13 +329,13 @@ impl State {
         if account.verified_ms == 0 {
             account.verified_ms = now_ms;
         }
-        self.account_changed(user);
+        self.account_changed(outbox, user);
         Ok(Reply::Done)
     }
 
     /// Bookings stay, under an ID that identifies nobody. The list of them is deleted separately, once nothing is
     /// added to it any more.
-    fn delete_user(&mut self, user: UserId) -> Answer {
+    fn delete_user(&mut self, outbox: &mut Outbox, user: UserId) -> Answer {
         if self.accounts.get(&user).is_some_and(|account| account.deleted) {
             return Ok(Reply::Done);
         }
@@ -330,30 +344,36 @@ impl State {
         };
         self.by_email.remove(&doc.email);
         self.accounts.insert(user, Account { deleted: true, ..Account::default() });
-        self.drop_memberships(user);
-        self.log.touch(RecordKey::User(user));
-        self.account_changed(user);
+        self.drop_memberships(outbox, user);
+        outbox.touch(RecordKey::User(user));
+        self.account_changed(outbox, user);
         Ok(Reply::Done)
     }
 
-    fn set_api_key(&mut self, user: UserId, key: u128, grant: Option<&ApiKey>) -> Answer {
+    fn set_api_key(
+        &mut self,
+        outbox: &mut Outbox,
+        user: UserId,
+        key: u128,
+        grant: Option<&ApiKey>,
+    ) -> Answer {
         if self.is_deleted(user) {
             return refuse(ErrorCode::UserNotFound);
         }
         let account = self.accounts.entry(user).or_default();
-        if keys::change(&mut account.api_keys, self.log.clock_ms, key, grant)? {
-            self.account_changed(user);
+        if keys::change(&mut account.api_keys, outbox.clock.now_ms, key, grant)? {
+            self.account_changed(outbox, user);
         }
         Ok(Reply::Done)
     }
 
-    fn set_texts(&mut self, user: UserId, wanted: bool) -> Answer {
+    fn set_texts(&mut self, outbox: &mut Outbox, user: UserId, wanted: bool) -> Answer {
         if !self.users.contains_key(&user) {
             return refuse(ErrorCode::UserNotFound);
         }
         if self.accounts.get(&user).is_some_and(|account| account.texts) != wanted {
             self.accounts.entry(user).or_default().texts = wanted;
-            self.account_changed(user);
+            self.account_changed(outbox, user);
         }
         Ok(Reply::Done)
     }
@@ -363,21 +383,21 @@ impl State {
         self.accounts.get(&user).is_some_and(|account| account.deleted)
     }
 
-    fn account_changed(&mut self, user: UserId) {
-        self.log.note(ChangeKind::UserChanged { user });
-        self.account_touched(user);
+    fn account_changed(&mut self, outbox: &mut Outbox, user: UserId) {
+        outbox.note(ChangeKind::UserChanged { user });
+        self.account_touched(outbox, user);
     }
 
-    fn account_touched(&mut self, user: UserId) {
+    fn account_touched(&mut self, outbox: &mut Outbox, user: UserId) {
         if !injected(RuleBug::AccountNotWritten) {
-            self.log.touch(RecordKey::Account(user));
+            outbox.touch(RecordKey::Account(user));
         }
     }
 
     /// A user who never signed in has no record, and is shown as an account in which nothing happened.
-    pub fn account(&self, user: UserId) -> AccountView {
+    pub(crate) fn account(&self, clock: Clock, user: UserId) -> AccountView {
         let Some(account) = self.accounts.get(&user) else { return AccountView::default() };
-        let alive = |(_, session): &(&u128, &Session)| session.until_ms > self.log.clock_ms;
+        let alive = |(_, session): &(&u128, &Session)| session.until_ms > clock.now_ms;
         let view = |(&session, it): (&u128, &Session)| SessionView {
             session,
             started_ms: it.started_ms,

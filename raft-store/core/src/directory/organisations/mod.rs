@@ -40,12 +40,14 @@ use rowlock_types::{
 };
 
 use self::webhooks::Webhooks;
+use super::Directory;
 use super::accounts::keys;
 use super::accounts::keys::Keys;
+use crate::clock::Clock;
 use crate::fault_injection::{RuleBug, injected};
+use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
-use crate::state::query::{PAGE_MAX, after};
-use crate::{State, refuse};
+use crate::request::{PAGE_MAX, after, refuse};
 
 pub const MEMBERS_MAX: usize = 256;
 /// Limit of invitations that can still be accepted.
@@ -261,22 +263,31 @@ impl Organisation {
     }
 }
 
-impl State {
+impl Directory {
     pub(crate) fn organisation_command(
         &mut self,
+        outbox: &mut Outbox,
         principal: UserId,
         command: &OrganisationCommand,
     ) -> Answer {
         let id = match command {
             OrganisationCommand::Create { organisation, owner, name } => {
-                return self.create_organisation(principal, *organisation, *owner, name);
+                return self.create_organisation(outbox, principal, *organisation, *owner, name);
             }
-            OrganisationCommand::Note(note) => return self.note_membership(principal, note),
+            OrganisationCommand::Note(note) => {
+                return self.note_membership(outbox, principal, note);
+            }
             OrganisationCommand::ReportWebhook { organisation, webhook, report } => {
-                return self.hear_of_webhook(principal, *organisation, *webhook, report);
+                return self.hear_of_webhook(outbox, principal, *organisation, *webhook, report);
             }
             OrganisationCommand::NumberPaper { organisation, booking, paper, year } => {
-                return self.number_paper(principal, *organisation, (*booking, *paper), *year);
+                return self.number_paper(
+                    outbox,
+                    principal,
+                    *organisation,
+                    (*booking, *paper),
+                    *year,
+                );
             }
             OrganisationCommand::OpenTill { .. }
             | OrganisationCommand::OpenShift { .. }
@@ -286,13 +297,13 @@ impl State {
                 return refuse(ErrorCode::NotAllowed);
             }
             OrganisationCommand::OpenTill { organisation, clerk, currency } => {
-                return self.open_till((*organisation, *clerk, *currency));
+                return self.open_till(outbox, (*organisation, *clerk, *currency));
             }
             OrganisationCommand::OpenShift { organisation, opening } => {
-                return self.open_shift(*organisation, opening);
+                return self.open_shift(outbox, *organisation, opening);
             }
             OrganisationCommand::CloseShift { organisation, shift, after, counted } => {
-                return self.close_shift(*organisation, *shift, **after, *counted);
+                return self.close_shift(outbox, *organisation, *shift, **after, *counted);
             }
             OrganisationCommand::Rename { organisation, .. }
             | OrganisationCommand::SetLegal { organisation, .. }
@@ -308,14 +319,15 @@ impl State {
         let Some(organisation) = self.organisations.get_mut(&id) else {
             return refuse(ErrorCode::OrganisationNotFound);
         };
-        if let Some(change) = organisation.obey(self.log.clock_ms, principal, command)? {
-            self.organisation_changed(id, change);
+        if let Some(change) = organisation.obey(outbox.clock.now_ms, principal, command)? {
+            self.organisation_changed(outbox, id, change);
         }
         Ok(Reply::Done)
     }
 
     fn create_organisation(
         &mut self,
+        outbox: &mut Outbox,
         principal: UserId,
         organisation: OrganisationId,
         owner: UserId,
@@ -331,7 +343,7 @@ impl State {
         }
         let made = Organisation {
             name: name.to_owned(),
-            created_ms: self.log.clock_ms,
+            created_ms: outbox.clock.now_ms,
             members: BTreeMap::from([(owner, MemberRole::Owner)]),
             invitations: BTreeMap::new(),
             api_keys: Keys::new(),
@@ -342,20 +354,30 @@ impl State {
         self.organisations.insert(organisation, made);
         let role = Some(MemberRole::Owner);
         let change = OrganisationChange::MemberSet { organisation, user: owner, role };
-        self.organisation_changed(organisation, change);
+        self.organisation_changed(outbox, organisation, change);
         Ok(Reply::Done)
     }
 
-    fn organisation_changed(&mut self, id: OrganisationId, change: OrganisationChange) {
-        self.log.note(ChangeKind::Organisation(change));
+    fn organisation_changed(
+        &mut self,
+        outbox: &mut Outbox,
+        id: OrganisationId,
+        change: OrganisationChange,
+    ) {
+        outbox.note(ChangeKind::Organisation(change));
         if !injected(RuleBug::OrganisationNotWritten) {
-            self.log.touch(RecordKey::Organisation(id));
+            outbox.touch(RecordKey::Organisation(id));
         }
     }
 
     /// Notes a membership. Adds no change to the feed: the process that follows the feed to bring notes would
     /// otherwise make work for itself.
-    fn note_membership(&mut self, principal: UserId, note: &Membership) -> Answer {
+    fn note_membership(
+        &mut self,
+        outbox: &mut Outbox,
+        principal: UserId,
+        note: &Membership,
+    ) -> Answer {
         if principal != SYSTEM {
             return refuse(ErrorCode::NotAllowed);
         }
@@ -374,7 +396,7 @@ impl State {
             notes.remove(&organisation);
         }
         if news {
-            self.log.touch(RecordKey::Memberships(user));
+            outbox.touch(RecordKey::Memberships(user));
         }
         if !notes.is_empty() {
             self.memberships.insert(user, notes);
@@ -383,16 +405,20 @@ impl State {
     }
 
     /// Deletes the notes of a deleted user, who looks for nothing any more.
-    pub(crate) fn drop_memberships(&mut self, user: UserId) {
+    pub(crate) fn drop_memberships(&mut self, outbox: &mut Outbox, user: UserId) {
         if self.memberships.remove(&user).is_some() {
-            self.log.touch(RecordKey::Memberships(user));
+            outbox.touch(RecordKey::Memberships(user));
         }
     }
 
-    fn organisation_view(&self, id: OrganisationId, it: &Organisation) -> OrganisationView {
-        let good = |(_, known): &(&u128, &Invitation)| {
-            known.is_open() && known.until_ms > self.log.clock_ms
-        };
+    fn organisation_view(
+        &self,
+        clock: Clock,
+        id: OrganisationId,
+        it: &Organisation,
+    ) -> OrganisationView {
+        let good =
+            |(_, known): &(&u128, &Invitation)| known.is_open() && known.until_ms > clock.now_ms;
         let invitations = it.invitations.iter().filter(good);
         OrganisationView {
             organisation: id,
@@ -407,24 +433,29 @@ impl State {
         }
     }
 
-    pub fn organisation(&self, id: OrganisationId) -> Option<OrganisationView> {
-        Some(self.organisation_view(id, self.organisations.get(&id)?))
+    pub(crate) fn organisation(
+        &self,
+        clock: Clock,
+        id: OrganisationId,
+    ) -> Option<OrganisationView> {
+        Some(self.organisation_view(clock, id, self.organisations.get(&id)?))
     }
 
     /// A page of organisations by id, and whether there are more.
-    pub fn organisations_after(
+    pub(crate) fn organisations_after(
         &self,
+        clock: Clock,
         from: Option<OrganisationId>,
         limit: usize,
     ) -> (Vec<OrganisationView>, bool) {
         let mut rest = self.organisations.range(after(from));
         let page = rest.by_ref().take(limit.min(PAGE_MAX));
-        let page = page.map(|(&id, it)| self.organisation_view(id, it)).collect();
+        let page = page.map(|(&id, it)| self.organisation_view(clock, id, it)).collect();
         (page, rest.next().is_some())
     }
 
     /// Returns the organisations that a user may be in: only their own records say for sure.
-    pub fn memberships(&self, user: UserId) -> Vec<OrganisationId> {
+    pub(crate) fn memberships(&self, user: UserId) -> Vec<OrganisationId> {
         self.memberships.get(&user).map(|notes| notes.keys().copied().collect()).unwrap_or_default()
     }
 

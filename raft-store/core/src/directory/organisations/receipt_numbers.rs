@@ -16,8 +16,10 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, OrganisationId, UserId};
 use rowlock_types::{Answer, Reply, SYSTEM};
 
+use crate::directory::Directory;
+use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
-use crate::{State, refuse};
+use crate::request::refuse;
 
 /// A paper that has a number, by its booking and its place there.
 pub type Numbered = (BookingId, u32);
@@ -60,9 +62,10 @@ impl Series {
     }
 }
 
-impl State {
+impl Directory {
     pub(super) fn number_paper(
         &mut self,
+        outbox: &mut Outbox,
         principal: UserId,
         seller: OrganisationId,
         (booking, place): Numbered,
@@ -75,13 +78,13 @@ impl State {
         if series.get((booking, place)).is_none() {
             let number = series.last.get(&year).map_or(1, |last| last + 1);
             series.put((booking, place), RunningNumber { year, number });
-            self.log.touch(RecordKey::PaperNumber(seller, booking, place));
+            outbox.touch(RecordKey::PaperNumber(seller, booking, place));
         }
         Ok(Reply::Done)
     }
 
     /// Numbers of the papers of one booking, by their places.
-    pub fn paper_numbers(
+    pub(crate) fn paper_numbers(
         &self,
         seller: OrganisationId,
         id: BookingId,
@@ -92,8 +95,8 @@ impl State {
     }
 }
 
-pub(super) fn audit(state: &State, found: &mut Vec<String>) {
-    for (seller, _) in state.series.iter().filter(|(_, series)| series.has_gaps()) {
+pub(super) fn audit(directory: &Directory, found: &mut Vec<String>) {
+    for (seller, _) in directory.series.iter().filter(|(_, series)| series.has_gaps()) {
         found.push(format!("{seller}: the running numbers of its papers have gaps"));
     }
 }

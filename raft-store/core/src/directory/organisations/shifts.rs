@@ -20,18 +20,21 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{EventId, OrganisationId, RequestKey, UserId};
+use rowlock_proto::ids::{OrganisationId, RequestKey, UserId};
 use rowlock_types::shifts::{Opening, Till};
-use rowlock_types::{Answer, Reply, Tender, invalid};
+use rowlock_types::{Answer, Reply, invalid};
 
+use crate::directory::Directory;
+use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
-use crate::{State, refuse};
+use crate::request::refuse;
 
 /// Shifts of one answer.
 pub const SHIFTS_MAX: usize = 1_000;
 
 /// Seller (0: no organisation), clerk, currency.
 pub type TillKey = (OrganisationId, UserId, [u8; 3]);
+pub(crate) type Tills = BTreeMap<TillKey, Till>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shift {
@@ -59,38 +62,23 @@ pub struct ShiftEnd {
 /// Shifts of one seller, by the keys of the requests that opened them.
 pub type Shifts = BTreeMap<RequestKey, Shift>;
 
-impl State {
+impl Directory {
     /// Opens a clerk's till: from now on it adds up their money at the desk in this shard.
-    pub(super) fn open_till(&mut self, key: TillKey) -> Answer {
+    pub(super) fn open_till(&mut self, outbox: &mut Outbox, key: TillKey) -> Answer {
         if let Entry::Vacant(place) = self.tills.entry(key) {
             place.insert(Till::default());
-            self.log.touch(RecordKey::Till(key.0, key.1, key.2));
+            outbox.touch(RecordKey::Till(key.0, key.1, key.2));
         }
         Ok(Reply::Done)
     }
 
-    /// Adds money that was paid at the desk to the till of the clerk who took it, if that till is open.
-    pub(crate) fn ring_up(&mut self, event: EventId, tender: Tender, amount: u64) {
-        self.ring(event, |till| till.take(tender, amount));
-    }
-
-    /// Does the same for money that was paid back at the desk.
-    pub(crate) fn ring_back(&mut self, event: EventId, tender: Tender, amount: u64) {
-        self.ring(event, |till| till.pay_back(tender, amount));
-    }
-
-    fn ring(&mut self, event: EventId, change: impl FnOnce(&mut Till)) {
-        let Some(event) = self.events.get(&event) else { return };
-        let seller = event.spec.organisation.unwrap_or(OrganisationId(0));
-        let key = (seller, self.log.principal, event.spec.currency);
-        if let Some(till) = self.tills.get_mut(&key) {
-            change(till);
-            self.log.touch(RecordKey::Till(key.0, key.1, key.2));
-        }
-    }
-
-    pub(super) fn open_shift(&mut self, seller: OrganisationId, opening: &Opening) -> Answer {
-        let key = self.log.key;
+    pub(super) fn open_shift(
+        &mut self,
+        outbox: &mut Outbox,
+        seller: OrganisationId,
+        opening: &Opening,
+    ) -> Answer {
+        let key = outbox.key;
         let Opening { clerk, currency, float, before } = *opening;
         let shifts = self.shifts.entry(seller).or_default();
         if let Some(known) = shifts.get(&key) {
@@ -102,20 +90,21 @@ impl State {
         if shifts.values().any(is_open) {
             return refuse(ErrorCode::ShiftOpen);
         }
-        let opened_ms = self.log.clock_ms;
+        let opened_ms = outbox.clock.now_ms;
         shifts.insert(key, Shift { clerk, currency, opened_ms, float, before, end: None });
-        self.log.touch(RecordKey::Shift(seller, key));
+        outbox.touch(RecordKey::Shift(seller, key));
         Ok(Reply::Done)
     }
 
     pub(super) fn close_shift(
         &mut self,
+        outbox: &mut Outbox,
         seller: OrganisationId,
         shift: RequestKey,
         after: Till,
         counted: u64,
     ) -> Answer {
-        let (key, at_ms) = (self.log.key, self.log.clock_ms);
+        let (key, at_ms) = (outbox.key, outbox.clock.now_ms);
         let known = self.shifts.get_mut(&seller).and_then(|shifts| shifts.get_mut(&shift));
         let Some(known) = known else { return refuse(ErrorCode::ShiftNotOpen) };
         if let Some(end) = known.end {
@@ -129,12 +118,12 @@ impl State {
             return Err(invalid("the sums of a till never shrink"));
         }
         known.end = Some(ShiftEnd { key, at_ms, after, counted });
-        self.log.touch(RecordKey::Shift(seller, shift));
+        outbox.touch(RecordKey::Shift(seller, shift));
         Ok(Reply::Done)
     }
 
     /// Tills of a seller in this shard.
-    pub fn tills(&self, seller: OrganisationId) -> Vec<(UserId, [u8; 3], Till)> {
+    pub(crate) fn tills(&self, seller: OrganisationId) -> Vec<(UserId, [u8; 3], Till)> {
         let first = (seller, UserId(0), [0; 3]);
         let last = (seller, UserId(u128::MAX), [u8::MAX; 3]);
         let its = self.tills.range(first..=last);
@@ -142,7 +131,7 @@ impl State {
     }
 
     /// Shifts of one clerk or of all that were opened in this time, the newest first; [`SHIFTS_MAX`] at most.
-    pub fn shifts(
+    pub(crate) fn shifts(
         &self,
         seller: OrganisationId,
         clerk: Option<UserId>,
@@ -164,12 +153,26 @@ impl State {
     }
 }
 
-pub(super) fn audit(state: &State, found: &mut Vec<String>) {
-    for (seller, shifts) in &state.shifts {
+pub(super) fn audit(directory: &Directory, found: &mut Vec<String>) {
+    for (seller, shifts) in &directory.shifts {
         let open = shifts.values().filter(|it| it.end.is_none());
         let mut clerks = BTreeSet::new();
         if !open.map(|it| (it.clerk, it.currency)).all(|it| clerks.insert(it)) {
             found.push(format!("{seller}: a clerk has two open shifts"));
         }
+    }
+}
+
+/// Changes the till of the clerk who sent the command, if that till is open.
+pub(crate) fn change_till(
+    tills: &mut Tills,
+    outbox: &mut Outbox,
+    (seller, currency): (OrganisationId, [u8; 3]),
+    change: impl FnOnce(&mut Till),
+) {
+    let clerk = outbox.principal;
+    if let Some(till) = tills.get_mut(&(seller, clerk, currency)) {
+        change(till);
+        outbox.touch(RecordKey::Till(seller, clerk, currency));
     }
 }

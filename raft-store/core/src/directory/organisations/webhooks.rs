@@ -22,8 +22,10 @@ use rowlock_types::webhooks::{Endpoint, Report, Webhook};
 use rowlock_types::{Answer, OrganisationChange, Refusal, Reply, SYSTEM};
 
 use super::full;
+use crate::directory::Directory;
+use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
-use crate::{State, refuse};
+use crate::request::refuse;
 
 /// Endpoints of one organisation.
 pub const WEBHOOKS_MAX: usize = 8;
@@ -99,17 +101,18 @@ pub(super) fn change(
     Ok(true)
 }
 
-impl State {
+impl Directory {
     /// Takes in a report on deliveries. Adds no change to the feed unless the endpoint is disabled: the process that
     /// follows the feed to call endpoints would otherwise make work for itself.
     pub(super) fn hear_of_webhook(
         &mut self,
+        outbox: &mut Outbox,
         principal: UserId,
         organisation: OrganisationId,
         number: u128,
         report: &Report,
     ) -> Answer {
-        let now_ms = self.log.clock_ms;
+        let now_ms = outbox.clock.now_ms;
         let Some(known) = self.organisations.get_mut(&organisation) else {
             return refuse(ErrorCode::OrganisationNotFound);
         };
@@ -120,9 +123,9 @@ impl State {
         let Some(webhook) = webhook else { return Ok(Reply::Done) };
         if webhook.hear(now_ms, report) {
             let change = OrganisationChange::Changed { organisation };
-            self.organisation_changed(organisation, change);
+            self.organisation_changed(outbox, organisation, change);
         } else {
-            self.log.touch(RecordKey::Organisation(organisation));
+            outbox.touch(RecordKey::Organisation(organisation));
         }
         Ok(Reply::Done)
     }

@@ -5,7 +5,7 @@
 //! promotions are only ever added, under numbers that bookings name. So are refund policies, which bookings find by
 //! the time at which they were made.
 //!
-//! Invariants (checked by [`audit`]):
+//! Invariants (checked by `sales/terms/audit.rs`):
 //! - A promotion, an access code, a channel or a capacity has no more live bookings or places than it allows.
 //! - Derived values (uses, places taken, free seats by category) follow from the bookings alone.
 //! - A place that is kept for a channel is sold through no other: seats by name, places by number.
@@ -18,10 +18,13 @@
 //! - A late success comes back when its promotion is used up: the money goes back instead.
 //! - A presale is over, and nobody thinks of what was kept for it: it goes back to all by itself (`closing.rs`).
 
+pub(crate) mod days;
+pub(crate) mod limits;
 pub(crate) mod price;
 pub(crate) mod refund_policy;
 pub(crate) mod tax;
 pub(crate) mod usage;
+pub(crate) mod window;
 
 use std::collections::BTreeMap;
 
@@ -31,6 +34,7 @@ use rowlock_types::terms::{
 
 use self::refund_policy::PolicySet;
 use self::usage::Used;
+use super::event::Event;
 
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Terms {
@@ -78,6 +82,10 @@ impl Terms {
     pub fn channel_no(&self, name: &str) -> Option<u8> {
         let place = self.channels.iter().position(|channel| channel.name == name)?;
         u8::try_from(place + 1).ok()
+    }
+
+    pub fn ticket_type(&self, no: u8) -> Option<&TicketType> {
+        self.types.get(usize::from(no).checked_sub(1)?)
     }
 
     pub fn channel(&self, no: u8) -> Option<&Channel> {
@@ -129,5 +137,17 @@ impl Terms {
             promotions: promotions.map(|(no, it)| (it.code.clone(), no)).collect(),
             codes: codes.map(|(no, it)| (it.code.clone(), no)).collect(),
         };
+    }
+}
+
+impl Event {
+    pub(crate) fn terms_mut(&mut self) -> &mut Terms {
+        self.terms.get_or_insert_default()
+    }
+
+    /// Name of a ticket type; empty: there is none.
+    pub(crate) fn type_name(&self, no: u8) -> String {
+        let known = self.terms.as_deref().and_then(|terms| terms.ticket_type(no));
+        known.map(|it| it.name.clone()).unwrap_or_default()
     }
 }

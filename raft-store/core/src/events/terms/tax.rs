@@ -9,17 +9,11 @@
 use std::sync::Arc;
 
 use rowlock_proto::currency::Steps;
-use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::EventId;
 use rowlock_types::terms::{Discount, Fee, Promotion, Tax, TaxLine};
-use rowlock_types::{Answer, Reply, TermsChange};
 
 use super::Terms;
 use super::price::{Price, Priced, discount_on, fee, sum};
 use crate::fault_injection::{RuleBug, injected};
-use crate::sales::terms::FEES_MAX;
-use crate::sales::terms::apply::known_categories;
-use crate::{State, refuse};
 
 /// Returns the index of the first tax that fits; taxes at the same rate count as one.
 fn place_of(taxes: &[Tax], fits: impl Fn(&Tax) -> bool) -> Option<usize> {
@@ -111,24 +105,5 @@ impl Terms {
     pub fn taxes_of(&self, version: u16) -> &[Tax] {
         let set = self.taxes.iter().rev().find(|(from, _)| *from <= version);
         set.map_or(&[], |(_, taxes)| taxes)
-    }
-}
-
-impl State {
-    pub(crate) fn set_taxes(&mut self, id: EventId, taxes: &[Tax]) -> Answer {
-        let event = self.open_terms(id)?;
-        known_categories(event, taxes.iter().flat_map(|tax| &tax.categories))?;
-        let terms = event.terms_mut();
-        if terms.taxes_of(terms.fees_now()) == taxes {
-            return Ok(Reply::Done);
-        }
-        if terms.fees.len() >= FEES_MAX {
-            return refuse(ErrorCode::TermsFull);
-        }
-        // Bookings name a version of the fees, so new taxes need a new version, even with the same fees.
-        terms.fees.push(terms.fees.last().cloned().unwrap_or_default());
-        let version = terms.fees_now();
-        terms.taxes.push((version, taxes.to_vec()));
-        self.terms_changed(id, TermsChange::FeesSet { version })
     }
 }

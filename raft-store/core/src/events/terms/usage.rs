@@ -2,15 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use rowlock_proto::BookingState;
 use rowlock_proto::ids::UserId;
 use rowlock_types::BookingTerms;
 
+use super::days::{Tickets, counted_as};
 use crate::events::event::Event;
 use crate::fault_injection::{RuleBug, injected};
-use crate::sales::terms::capacity::Tickets;
-use crate::sales::terms::capacity::counted_as;
-use crate::seats::booking::{Booking, Place, Places};
+use crate::seats::booking::{Place, Places};
 use crate::seats::layout::Layout;
 
 /// Usage of the terms by live bookings.
@@ -77,35 +75,16 @@ impl Event {
         }
     }
 
-    /// Counts a seat as free, or as taken.
-    pub(crate) fn count_seat(&mut self, seat: u32, free: bool) {
-        let Some(category) = self.category(Place::Seat(seat)) else { return };
-        if self.taken.is_empty() {
-            self.taken = vec![0; self.layout.category_count];
-        }
-        let taken = self.taken.get_mut(usize::from(category));
-        if let Some(taken) = taken.filter(|_| !injected(RuleBug::PoolUncounted)) {
-            *taken = if free { *taken - 1 } else { *taken + 1 };
-        }
-        if let Some(terms) = self.terms.as_deref_mut()
-            && let Some(&by) = terms.kept.get(&seat)
-        {
-            step(&mut terms.used.named, (by, category), 1, free);
-        }
-    }
-
-    /// Recounts the seats of each category that are owned or blocked.
-    pub(crate) fn count_taken(&self) -> Vec<u32> {
-        let live = self.bookings.iter().filter(|booking| booking.state.owns_seats());
-        let seats = live.flat_map(Booking::seats_here).chain(self.blocked.seats.keys().copied());
-        let mut taken = Vec::new();
-        for category in seats.filter_map(|seat| self.category(Place::Seat(seat))) {
-            taken.resize(self.layout.category_count, 0);
-            if let Some(count) = taken.get_mut(usize::from(category)) {
-                *count += 1;
+    /// Counts those of `seats` that are allocated by name as free, or as taken.
+    pub(crate) fn count_named_seats(&mut self, seats: &[u32], free: bool) {
+        let Some(terms) = self.terms.as_deref_mut() else { return };
+        for &seat in seats {
+            if let Some(&by) = terms.kept.get(&seat)
+                && let Some(category) = self.layout.category(Place::Seat(seat))
+            {
+                step(&mut terms.used.named, (by, category), 1, free);
             }
         }
-        taken
     }
 
     /// Returns the free seats of a category that are not kept by name: quotas are met from these.
@@ -113,7 +92,7 @@ impl Event {
         let count = |counts: &[u32]| counts.get(usize::from(category)).copied().unwrap_or(0);
         let named = self.terms.iter().flat_map(|terms| &terms.used.named);
         let named = named.filter(|((_, of), _)| *of == category).map(|(_, count)| *count);
-        let gone = count(&self.taken).saturating_add(named.sum());
+        let gone = count(self.seats.taken()).saturating_add(named.sum());
         count(&self.layout.seats_of).saturating_sub(gone)
     }
 
@@ -122,7 +101,7 @@ impl Event {
         let Some(category) = self.category(Place::Seat(seat)) else { return false };
         let owner = self.owner(seat).unwrap_or(0);
         let through = self.booking(owner).map_or(0, |booking| booking.terms.channel);
-        let is_free = owner == 0 && !self.blocked.seats.contains_key(&seat);
+        let is_free = owner == 0 && !self.blocked().seats.contains_key(&seat);
         let Some(terms) = self.terms.as_deref_mut() else { return false };
         let was = terms.kept.remove(&seat);
         terms.kept.extend(channel.map(|channel| (seat, channel)));
@@ -137,7 +116,7 @@ impl Event {
             // Only seats that are not kept by name count against quotas.
             step(&mut used.quotas, (through, category), u32::from(through != 0), !more);
         }
-        self.seat_changed(seat);
+        self.seats.seat_changed(seat);
         true
     }
 
@@ -152,7 +131,7 @@ impl Event {
     pub(crate) fn recount(&self) -> Used {
         let Some(terms) = self.terms.as_deref() else { return Used::default() };
         let mut fresh = Used::default();
-        for booking in self.bookings.iter().filter(|booking| booking.state.owns_seats()) {
+        for booking in self.bookings().iter().filter(|booking| booking.state().owns_seats()) {
             let by = booking.terms;
             fresh.count_booking(by, booking.user, true);
             let places = booking.places();
@@ -169,7 +148,7 @@ impl Event {
         }
         for (&seat, &by) in &terms.kept {
             *fresh.kept.entry(by).or_default() += 1;
-            let is_free = self.owner(seat) == Some(0) && !self.blocked.seats.contains_key(&seat);
+            let is_free = self.owner(seat) == Some(0) && !self.blocked().seats.contains_key(&seat);
             if let Some(category) = self.category(Place::Seat(seat)).filter(|_| is_free) {
                 *fresh.named.entry((by, category)).or_default() += 1;
             }
@@ -187,10 +166,7 @@ impl Event {
 
     /// Category of a place.
     pub(crate) fn category(&self, place: Place) -> Option<u8> {
-        match place {
-            Place::Seat(seat) => self.layout.categories.get(usize::try_from(seat).ok()?).copied(),
-            Place::Area(area) => self.layout.areas.get(usize::from(area)).map(|&(it, _)| it),
-        }
+        self.layout.category(place)
     }
 }
 
@@ -213,63 +189,4 @@ pub(crate) fn unnamed(
         }
     }
     counts
-}
-
-/// Reports errors in an event's terms.
-pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
-    let Some(terms) = event.terms.as_deref() else {
-        let plain = |desk| BookingTerms { desk, ..BookingTerms::default() };
-        if event.bookings.iter().any(|booking| booking.terms != plain(booking.terms.desk)) {
-            found.push(format!("{}: a booking is under terms that are not there", event.id));
-        }
-        return;
-    };
-    let used = event.recount();
-    if used != terms.used {
-        found.push(format!("{}: terms count {:?}, bookings say {used:?}", event.id, terms.used));
-    }
-    let over = |max: u32, count: u32| max != 0 && count > max;
-    for (&no, &count) in &used.promotions {
-        if terms.promotion(no).is_none_or(|promotion| over(promotion.uses_max, count)) {
-            found.push(format!("{}: promotion {no} is used {count} times", event.id));
-        }
-    }
-    for (&(no, user), &count) in &used.promotions_of {
-        if terms.promotion(no).is_none_or(|it| over(it.uses_per_user_max, count)) {
-            found.push(format!("{}: promotion {no} is used {count} times by {user}", event.id));
-        }
-    }
-    for (&no, &count) in &used.codes {
-        if terms.code(no).is_none_or(|code| over(code.uses_max, count)) {
-            found.push(format!("{}: access code {no} is used {count} times", event.id));
-        }
-    }
-    for (&no, &count) in &used.places {
-        if terms.channel(no).is_none_or(|channel| over(channel.places_max, count)) {
-            found.push(format!("{}: {count} places through channel {no}", event.id));
-        }
-    }
-    if let Err(over) = event.judge_tickets(&terms.capacities) {
-        found.push(format!("{}: {} tickets for {:?}", event.id, over.limit, over.detail));
-    }
-    for (&seat, &channel) in &terms.kept {
-        let owner = event.owner(seat).filter(|&owner| owner != 0);
-        let by = owner.and_then(|seq| event.booking(seq)).map(|booking| booking.terms.channel);
-        if by.is_some_and(|by| by != channel) {
-            found.push(format!("seat {seat} of {}: kept for another channel", event.id));
-        }
-    }
-}
-
-/// Returns true if a booking in this state counts as one that was let go unpaid.
-pub(crate) const fn is_lapsed(state: BookingState) -> bool {
-    match state {
-        BookingState::Released | BookingState::Expired => true,
-        BookingState::Held
-        | BookingState::Paying
-        | BookingState::Capturing
-        | BookingState::Confirmed
-        | BookingState::RefundDue
-        | BookingState::Refunded => false,
-    }
 }

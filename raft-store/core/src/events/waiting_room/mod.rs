@@ -25,6 +25,7 @@
 //! - Places before `head` were admitted, or left. Positions of those who wait are dense: 1, 2, 3, ...
 //! - `passes` are of places before `head`; a user has at most one entry that waits or shops.
 
+pub(crate) mod close;
 pub(crate) mod draw;
 pub(crate) mod holes;
 
@@ -38,11 +39,11 @@ use self::holes::Holes;
 use crate::fault_injection::{RuleBug, injected};
 
 /// Entries of one record.
-pub const ENTRIES_PER_BLOCK: u32 = 256;
+pub(crate) const ENTRIES_PER_BLOCK: u32 = 256;
 /// Entries whose `left` bits share one record.
-pub const LEFT_PER_BLOCK: u32 = 8_192;
+pub(crate) const LEFT_PER_BLOCK: u32 = 8_192;
 /// Places whose passes share one record.
-pub const PASSES_PER_BLOCK: u32 = 256;
+pub(crate) const PASSES_PER_BLOCK: u32 = 256;
 
 /// A user who may shop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
@@ -68,7 +69,7 @@ pub struct Counters {
 
 /// A user's last entry, and how many there were.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Latest {
+pub(crate) struct Latest {
     pub entry: u32,
     pub entries: u8,
 }

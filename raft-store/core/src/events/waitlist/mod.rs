@@ -34,17 +34,20 @@
 //! - `lines`, `heads`, `holders`, `gone` and `open` follow from the entries, their bookings and the limits.
 
 pub(crate) mod blocked_users;
+pub(crate) mod schedule;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use rowlock_proto::BookingState;
 use rowlock_proto::ids::{RequestKey, UserId};
 use rowlock_types::waitlist::{WaitlistRules, Wish};
 
 use super::waiting_room::holes::Holes;
+use crate::seats::booking::Booking;
 
 /// Entries of one record.
-pub const WAITERS_PER_BLOCK: u32 = 128;
+pub(crate) const WAITERS_PER_BLOCK: u32 = 128;
 
 /// Stored status of an entry.
 // The order of the variants and of their fields is the stored format.
@@ -270,5 +273,17 @@ impl Waitlist {
                 waiter.wish = Arc::clone(wish);
             }
         }
+    }
+}
+
+/// Returns true if an offer may still be paid, or let go.
+pub(crate) const fn is_open_offer(booking: &Booking) -> bool {
+    match booking.state() {
+        BookingState::Held | BookingState::Paying | BookingState::Capturing => true,
+        BookingState::Confirmed
+        | BookingState::Released
+        | BookingState::Expired
+        | BookingState::RefundDue
+        | BookingState::Refunded => false,
     }
 }

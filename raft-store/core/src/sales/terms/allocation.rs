@@ -9,10 +9,11 @@ use std::collections::BTreeMap;
 use rowlock_types::AreaCounts;
 use rowlock_types::terms::KeptPlaces;
 
-use super::capacity::{Tickets, counted_as};
-use crate::State;
+use crate::clock::Clock;
+use crate::events::deadlines::Deadlines;
 use crate::events::event::Event;
 use crate::events::terms::Terms;
+use crate::events::terms::days::{Tickets, counted_as};
 use crate::events::terms::usage::{step, unnamed};
 use crate::seats::booking::{Booking, Places};
 
@@ -117,28 +118,35 @@ impl<'a> Free<'a> {
     }
 }
 
-impl State {
+impl Event {
     /// Returns how many of the free places that readers see are kept; `areas` are as they see them. `None`: none of
     /// the event's places is kept, free or not.
-    pub(crate) fn kept_now(&self, event: &Event, areas: &[AreaCounts]) -> Option<KeptPlaces> {
-        let Some(terms) = event.terms.as_deref() else { return event.kept.as_deref().cloned() };
+    pub(crate) fn kept_now(
+        &self,
+        deadlines: &Deadlines,
+        clock: Clock,
+        areas: &[AreaCounts],
+    ) -> Option<KeptPlaces> {
+        let Some(terms) = self.terms.as_deref() else { return self.kept.as_deref().cloned() };
         if terms.kept.is_empty() && !terms.has_quotas() && terms.capacities.is_empty() {
             return None;
         }
-        let mut free = Free::of(event, terms);
-        if event.keeps_for_waitlist(self.log.clock_ms) {
-            if event.is_pending(self.log.clock_ms) {
+        let mut free = Free::of(self, terms);
+        if self.keeps_for_waitlist(clock.now_ms) {
+            if self.is_pending(clock.now_ms) {
                 // No place of a pending event reads as free.
                 return Some(KeptPlaces::default());
             }
         } else {
-            let due = self.due_of(event.id).filter_map(|deadline| event.booking(deadline.seq));
-            due.for_each(|booking| free.give_back(event, booking));
+            let due = deadlines
+                .due_of(self.id, clock.now_ms)
+                .filter_map(|deadline| self.booking(deadline.seq));
+            due.for_each(|booking| free.give_back(self, booking));
         }
-        let mut kept = free.kept(event, areas);
+        let mut kept = free.kept(self, areas);
         if !terms.capacities.is_empty() {
-            let seats = self.counts_now(event).available;
-            keep_without_tickets(&mut kept, (event, &free.tickets), seats, areas);
+            let seats = self.counts_now(deadlines, clock).available;
+            keep_without_tickets(&mut kept, (self, &free.tickets), seats, areas);
         }
         Some(kept)
     }

@@ -1,118 +1,61 @@
 //! Setting the terms of an event, and putting a promotion on a hold.
 
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{BookingId, EventId, UserId};
-use rowlock_types::terms::{AccessCode, Channel, Fee, Limits, Promotion, about};
-use rowlock_types::{
-    Answer, ChangeKind, Command, EventState, Refusal, Reply, Subject, TermsChange, TermsCommand,
-    invalid,
-};
+use rowlock_proto::ids::{BookingId, UserId};
+use rowlock_types::terms::{AccessCode, Channel, Fee, Limits, Promotion, RefundPolicy, Tax, about};
+use rowlock_types::{Answer, ChangeKind, EventState, Refusal, Reply, TermsChange, invalid};
 
-use super::{CHANNELS_MAX, CODES_MAX, FEES_MAX, PROMOTIONS_MAX};
+use super::{CHANNELS_MAX, CODES_MAX, FEES_MAX, POLICIES_MAX, PROMOTIONS_MAX};
 use crate::events::catalogue::wrong_prices;
+use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::events::terms::Terms;
+use crate::events::terms::refund_policy::PolicySet;
 use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
-use crate::sales::hold::event_no;
+use crate::request::refuse;
 use crate::seats::booking::Booking;
-use crate::{State, refuse};
 
-impl State {
-    pub(crate) fn terms_command(
-        &mut self,
-        command: &Command,
-        terms: &TermsCommand,
-    ) -> (Answer, u64) {
-        let answer = match terms {
-            TermsCommand::Hold { event, cart, code } => {
-                return self.hold_with_code(command, *event, cart, code);
-            }
-            TermsCommand::HoldAtDesk { event, seller, cart, code } => {
-                return self.hold_at_desk(command, *event, *seller, cart, code);
-            }
-            TermsCommand::ApplyPromotion { booking, code } => {
-                self.apply_promotion(command.principal, *booking, code)
-            }
-            TermsCommand::SetLimits { event, limits } => self.set_limits(*event, *limits),
-            TermsCommand::SetFees { event, fees } => self.set_fees(*event, fees),
-            TermsCommand::SetTaxes { event, taxes } => self.set_taxes(*event, taxes),
-            TermsCommand::SetTicketTypes { event, types } => self.set_ticket_types(*event, types),
-            TermsCommand::SetCapacities { event, capacities } => {
-                self.set_capacities(*event, capacities)
-            }
-            TermsCommand::SetRefundPolicy { event, policy } => {
-                self.set_refund_policy(*event, *policy)
-            }
-            TermsCommand::Reprice { event, prices } => self.reprice(*event, prices),
-            TermsCommand::PutChannel { event, channel } => self.put_channel(*event, channel),
-            TermsCommand::KeepSeats { event, channel, seats } => {
-                self.keep_seats(*event, channel, seats)
-            }
-            TermsCommand::FreeSeats { event, seats } => self.free_seats(*event, seats),
-            TermsCommand::ReleaseChannel { event, channel } => {
-                self.release_channel(*event, channel)
-            }
-            TermsCommand::AddCodes { event, channel, uses_max, codes } => {
-                self.add_codes(*event, channel, *uses_max, codes)
-            }
-            TermsCommand::RevokeCodes { event, codes } => self.revoke_codes(*event, codes),
-            TermsCommand::AddPromotion { event, promotion } => {
-                self.add_promotion(*event, promotion)
-            }
-            TermsCommand::ClosePromotion { event, code } => self.close_promotion(*event, code),
-        };
-        if let Subject::Event(event) = terms.subject() {
-            self.drop_empty_terms(event);
-        }
-        (answer, 0)
-    }
-
+impl Context<'_> {
     /// Drops terms that are empty, as a restart would: there is no record of empty terms.
-    fn drop_empty_terms(&mut self, id: EventId) {
-        let Some(event) = self.events.get_mut(&id) else { return };
-        event.terms = event.terms.take().filter(|terms| **terms != Terms::default());
+    pub(crate) fn drop_empty_terms(&mut self) {
+        self.event.terms = self.event.terms.take().filter(|terms| **terms != Terms::default());
     }
 
     /// Retires due holds of an event with terms, since they count as uses until then: all of them, or as many as the
     /// log entry may. Holds that are left over can only turn a grant into a refusal: see `unless_more_is_due`.
-    pub(crate) fn retire_for_terms(&mut self, id: EventId) {
-        if self.is_any_due() && self.events.get(&id).is_some_and(|event| event.terms.is_some()) {
-            while self.retire_some_due(id) {}
+    pub(crate) fn retire_for_terms(&mut self) {
+        if self.is_any_due() && self.event.terms.is_some() {
+            while self.retire_some_due() {}
         }
     }
 
     /// Does the same before a hold is judged. Due holds that could turn a refusal into a grant are retired in any
     /// case: the user's own, and those beside the named seats.
-    pub(crate) fn retire_for_buyer(
-        &mut self,
-        id: EventId,
-        user: UserId,
-        seats: &[u32],
-    ) -> Result<(), Refusal> {
-        self.retire_for_terms(id);
-        if !self.is_any_due() || self.due_of(id).next().is_none() {
+    pub(crate) fn retire_for_buyer(&mut self, user: UserId, seats: &[u32]) -> Result<(), Refusal> {
+        self.retire_for_terms();
+        if !self.is_any_due() || self.due_of().next().is_none() {
             return Ok(());
         }
-        let terms = self.events.get(&id).and_then(|event| event.terms.as_deref());
-        let Some(limits) = terms.map(|terms| terms.limits) else { return Ok(()) };
+        let Some(limits) = self.event.terms.as_deref().map(|terms| terms.limits) else {
+            return Ok(());
+        };
         if limits.held_places_max != 0 || limits.lapsed_holds_max != 0 {
-            self.retire_due_of_user(id, user)?;
+            self.retire_due_of_user(user)?;
         }
         if limits.no_single_seats {
-            let beside = self.events.get(&id).map(|event| event.layout.beside(seats));
-            self.retire_due_owners(id, &beside.unwrap_or_default());
+            let beside = self.event.layout.beside(seats);
+            self.retire_due_owners(&beside);
         }
         Ok(())
     }
 
     /// The event, if its terms may still be changed.
-    pub(crate) fn open_terms(&mut self, id: EventId) -> Result<&mut Event, Refusal> {
-        self.retire_for_terms(id);
-        let clock_ms = self.log.clock_ms;
-        let event = self.events.get_mut(&id).ok_or(Refusal::of(ErrorCode::EventNotFound))?;
-        match event.state_at(clock_ms) {
-            EventState::Draft | EventState::Published | EventState::Paused => Ok(event),
+    pub(crate) fn open_terms(&mut self) -> Result<&mut Event, Refusal> {
+        self.retire_for_terms();
+        let clock_ms = self.outbox.clock.now_ms;
+        match self.event.state_at(clock_ms) {
+            EventState::Draft | EventState::Published | EventState::Paused => Ok(self.event),
             EventState::Cancelled | EventState::Ended => {
                 Err(Refusal::of(ErrorCode::EventStateConflict))
             }
@@ -120,7 +63,7 @@ impl State {
     }
 
     /// Records a change of the terms. Most changes let other buyers than before have places, or change the codes.
-    pub(crate) fn terms_changed(&mut self, id: EventId, change: TermsChange) -> Answer {
+    pub(crate) fn terms_changed(&mut self, change: TermsChange) -> Answer {
         let shares_change = match change {
             TermsChange::LimitsSet { .. }
             | TermsChange::FeesSet { .. }
@@ -137,28 +80,28 @@ impl State {
             | TermsChange::ChannelReleased { .. } => true,
         };
         if shares_change {
-            self.shares_changed(id);
-        } else if let Some(event) = self.events.get(&id) {
-            self.log.touch(RecordKey::Terms(event_no(event)));
+            self.shares_changed();
+        } else {
+            self.outbox.touch(RecordKey::Terms(self.event.no()));
         }
-        self.log.note(ChangeKind::Terms { event: id, change });
-        self.stir(id);
+        self.outbox.note(ChangeKind::Terms { event: self.event.id, change });
+        self.stir();
         Ok(Reply::Done)
     }
 
-    fn set_limits(&mut self, id: EventId, limits: Limits) -> Answer {
-        let event = self.open_terms(id)?;
+    pub(crate) fn set_limits(&mut self, limits: Limits) -> Answer {
+        let event = self.open_terms()?;
         let terms = event.terms_mut();
         if terms.limits == limits {
             return Ok(Reply::Done);
         }
         terms.limits = limits;
         event.rebar_holders();
-        self.terms_changed(id, TermsChange::LimitsSet { limits })
+        self.terms_changed(TermsChange::LimitsSet { limits })
     }
 
-    fn set_fees(&mut self, id: EventId, fees: &[Fee]) -> Answer {
-        let event = self.open_terms(id)?;
+    pub(crate) fn set_fees(&mut self, fees: &[Fee]) -> Answer {
+        let event = self.open_terms()?;
         let categories = fees.iter().flat_map(|fee| &fee.categories);
         known_categories(event, categories)?;
         let terms = event.terms_mut();
@@ -170,24 +113,24 @@ impl State {
         }
         terms.fees.push(fees.to_vec());
         let version = terms.fees_now();
-        self.terms_changed(id, TermsChange::FeesSet { version })
+        self.terms_changed(TermsChange::FeesSet { version })
     }
 
-    fn reprice(&mut self, id: EventId, prices: &[u64]) -> Answer {
-        let event = self.open_terms(id)?;
+    pub(crate) fn reprice(&mut self, prices: &[u64]) -> Answer {
+        let event = self.open_terms()?;
         if prices.len() != event.spec.prices.len() {
             return wrong_prices(event.spec.prices.len(), prices.len());
         }
         if event.spec.prices != prices {
             event.spec.prices = prices.to_vec();
-            self.event_changed(id);
+            self.event_changed();
         }
         Ok(Reply::Done)
     }
 
-    fn put_channel(&mut self, id: EventId, channel: &Channel) -> Answer {
-        let clock_ms = self.log.clock_ms;
-        let event = self.open_terms(id)?;
+    pub(crate) fn put_channel(&mut self, channel: &Channel) -> Answer {
+        let clock_ms = self.outbox.clock.now_ms;
+        let event = self.open_terms()?;
         known_categories(event, channel.quotas.iter().map(|(category, _)| category))?;
         let terms = event.terms_mut();
         let full = terms.channels.len() >= CHANNELS_MAX;
@@ -217,13 +160,13 @@ impl State {
             None => terms.channels.push(Channel { released: false, ..channel.clone() }),
         }
         let channel = channel.name.clone();
-        self.terms_changed(id, TermsChange::ChannelPut { channel })
+        self.terms_changed(TermsChange::ChannelPut { channel })
     }
 
-    fn keep_seats(&mut self, id: EventId, channel: &str, seats: &[u32]) -> Answer {
-        self.retire_due_owners(id, seats);
-        let clock_ms = self.log.clock_ms;
-        let event = self.open_terms(id)?;
+    pub(crate) fn keep_seats(&mut self, channel: &str, seats: &[u32]) -> Answer {
+        self.retire_due_owners(seats);
+        let clock_ms = self.outbox.clock.now_ms;
+        let event = self.open_terms()?;
         let no = open_channel(event, channel)?;
         let known = event.terms.as_deref().and_then(|terms| terms.channel(no));
         if known.is_some_and(|known| known.has_closed(clock_ms)) {
@@ -253,11 +196,11 @@ impl State {
             event.keep(seat, Some(no));
         }
         let channel = channel.to_owned();
-        self.terms_changed(id, TermsChange::SeatsKept { channel, seats })
+        self.terms_changed(TermsChange::SeatsKept { channel, seats })
     }
 
-    fn free_seats(&mut self, id: EventId, seats: &[u32]) -> Answer {
-        let event = self.open_terms(id)?;
+    pub(crate) fn free_seats(&mut self, seats: &[u32]) -> Answer {
+        let event = self.open_terms()?;
         let unknown = seats.iter().copied().filter(|&seat| event.owner(seat).is_none());
         let unknown: Vec<u32> = unknown.collect();
         if !unknown.is_empty() {
@@ -267,11 +210,11 @@ impl State {
         if seats.is_empty() {
             return Ok(Reply::Done);
         }
-        self.terms_changed(id, TermsChange::SeatsFreed { seats })
+        self.terms_changed(TermsChange::SeatsFreed { seats })
     }
 
-    fn release_channel(&mut self, id: EventId, channel: &str) -> Answer {
-        let event = self.open_terms(id)?;
+    pub(crate) fn release_channel(&mut self, channel: &str) -> Answer {
+        let event = self.open_terms()?;
         let terms = event.terms_mut();
         let Some(no) = terms.channel_no(channel) else {
             return Err(about(ErrorCode::ChannelNotFound, channel));
@@ -281,11 +224,11 @@ impl State {
         }
         event.release(&[no]);
         let channel = channel.to_owned();
-        self.terms_changed(id, TermsChange::ChannelReleased { channel })
+        self.terms_changed(TermsChange::ChannelReleased { channel })
     }
 
-    fn add_codes(&mut self, id: EventId, channel: &str, uses_max: u32, codes: &[String]) -> Answer {
-        let event = self.open_terms(id)?;
+    pub(crate) fn add_codes(&mut self, channel: &str, uses_max: u32, codes: &[String]) -> Answer {
+        let event = self.open_terms()?;
         let no = open_channel(event, channel)?;
         let terms = event.terms_mut();
         let mut fresh = Vec::new();
@@ -310,11 +253,11 @@ impl State {
         let count = u32::try_from(fresh.len()).unwrap_or(u32::MAX);
         terms.add_codes(fresh);
         let channel = channel.to_owned();
-        self.terms_changed(id, TermsChange::CodesAdded { channel, count })
+        self.terms_changed(TermsChange::CodesAdded { channel, count })
     }
 
-    fn revoke_codes(&mut self, id: EventId, codes: &[String]) -> Answer {
-        let terms = self.open_terms(id)?.terms_mut();
+    pub(crate) fn revoke_codes(&mut self, codes: &[String]) -> Answer {
+        let terms = self.open_terms()?.terms_mut();
         if let Some(unknown) = codes.iter().find(|code| terms.code_no(code).is_none()) {
             return Err(about(ErrorCode::AccessCodeUnknown, unknown));
         }
@@ -323,11 +266,11 @@ impl State {
             return Ok(Reply::Done);
         }
         let count = u32::try_from(count).unwrap_or(u32::MAX);
-        self.terms_changed(id, TermsChange::CodesRevoked { count })
+        self.terms_changed(TermsChange::CodesRevoked { count })
     }
 
-    fn add_promotion(&mut self, id: EventId, promotion: &Promotion) -> Answer {
-        let event = self.open_terms(id)?;
+    pub(crate) fn add_promotion(&mut self, promotion: &Promotion) -> Answer {
+        let event = self.open_terms()?;
         known_categories(event, promotion.categories.iter())?;
         let terms = event.terms_mut();
         let no = terms.promotion_no(&promotion.code);
@@ -341,11 +284,11 @@ impl State {
         }
         terms.add_promotion(Promotion { closed: false, ..promotion.clone() });
         let code = promotion.code.clone();
-        self.terms_changed(id, TermsChange::PromotionAdded { code })
+        self.terms_changed(TermsChange::PromotionAdded { code })
     }
 
-    fn close_promotion(&mut self, id: EventId, code: &str) -> Answer {
-        let terms = self.open_terms(id)?.terms_mut();
+    pub(crate) fn close_promotion(&mut self, code: &str) -> Answer {
+        let terms = self.open_terms()?.terms_mut();
         let known = terms.promotions.iter_mut().find(|promotion| promotion.code == code);
         match known {
             None => return Err(about(ErrorCode::PromotionUnknown, code)),
@@ -353,77 +296,73 @@ impl State {
             Some(known) => known.closed = true,
         }
         let code = code.to_owned();
-        self.terms_changed(id, TermsChange::PromotionClosed { code })
+        self.terms_changed(TermsChange::PromotionClosed { code })
     }
 
-    fn apply_promotion(&mut self, principal: UserId, id: BookingId, code: &str) -> Answer {
-        let Some((event, booking)) = self.owned_booking(principal, id) else {
-            return refuse(ErrorCode::BookingNotFound);
-        };
-        let (event, seq) = (event.id, booking.id.locator().seq());
+    pub(crate) fn apply_promotion(
+        &mut self,
+        principal: UserId,
+        id: BookingId,
+        code: &str,
+    ) -> Answer {
+        let booking = self.event.owned_booking(principal, id)?;
         self.judge_live(booking)?;
-        self.retire_for_terms(event);
-        let clock_ms = self.log.clock_ms;
-        let known = self.events.get(&event).and_then(|event| Some((event, event.booking(seq)?)));
-        let Some((of, booking)) = known else { return refuse(ErrorCode::BookingNotFound) };
-        let no = match (of.terms.as_deref(), code) {
+        self.retire_for_terms();
+        let clock_ms = self.outbox.clock.now_ms;
+        let booking = self.event.find_booking(id)?;
+        let no = match (self.event.terms.as_deref(), code) {
             (_, "") => 0,
             (None, _) => return Err(about(ErrorCode::PromotionUnknown, code)),
             (Some(terms), _) => {
                 let no = terms.promotion_no(code);
                 let no = no.ok_or_else(|| about(ErrorCode::PromotionUnknown, code))?;
                 if booking.terms.promotion != no {
-                    of.judge_new_promotion(terms, no, booking, clock_ms)
-                        .map_err(|refusal| self.unless_more_is_due(event, refusal))?;
+                    self.event
+                        .judge_new_promotion(terms, no, booking, clock_ms)
+                        .map_err(|refusal| self.unless_more_is_due(refusal))?;
                 }
                 no
             }
         };
         if booking.terms.promotion != no {
-            self.put_promotion(event, id, no, code);
+            self.put_promotion(id, no, code);
         }
         self.booking_answer(id)
     }
 
     /// Prices the booking with this promotion from now on; 0: without any.
-    fn put_promotion(&mut self, event: EventId, id: BookingId, no: u16, code: &str) {
+    fn put_promotion(&mut self, id: BookingId, no: u16, code: &str) {
         let seq = id.locator().seq();
-        let Some(of) = self.events.get_mut(&event) else { return };
-        let Some(booking) = of.booking_mut(seq) else { return };
+        let Some(booking) = self.event.booking_mut(seq) else { return };
         let (before, user) = (booking.terms, booking.user);
         let mut after = before;
         after.promotion = no;
         booking.terms = after;
         booking.fence_off();
-        of.count_booking(before, user, false);
-        of.count_booking(after, user, true);
-        let at = event_no(of);
-        self.log.touch_terms(at, seq);
-        self.log.touch_booking(at, seq);
+        self.event.count_booking(before, user, false);
+        self.event.count_booking(after, user, true);
+        let at = self.event.no();
+        self.outbox.touch_terms(at, seq);
+        self.outbox.touch_booking(at, seq);
         let code = code.to_owned();
         let change = TermsChange::PromotionApplied { booking: id, code };
-        self.log.note(ChangeKind::Terms { event, change });
+        self.outbox.note(ChangeKind::Terms { event: self.event.id, change });
     }
 
     /// Removes the promotion from a hold that now has too few places for it: otherwise a buyer who wants one place at
     /// the price for groups of four could hold four, and give three back.
-    pub(crate) fn drop_unfit_promotion(&mut self, event: EventId, id: BookingId) {
-        let known =
-            self.events.get(&event).and_then(|it| Some((it, it.booking(id.locator().seq())?)));
-        let is_unfit = known.is_some_and(|(event, booking)| {
+    pub(crate) fn drop_unfit_promotion(&mut self, id: BookingId) {
+        let event = &*self.event;
+        let is_unfit = event.find_booking(id).is_ok_and(|booking| {
             event.promotion_of(booking).is_some_and(|it| event.promoted(it, booking) < it.least())
         });
         if is_unfit && !injected(RuleBug::PromotionKept) {
-            self.put_promotion(event, id, 0, "");
+            self.put_promotion(id, 0, "");
         }
     }
 }
 
 impl Event {
-    pub(crate) fn terms_mut(&mut self) -> &mut Terms {
-        self.terms.get_or_insert_default()
-    }
-
     fn promotion_of(&self, booking: &Booking) -> Option<&Promotion> {
         self.terms.as_deref()?.promotion(booking.terms.promotion)
     }
@@ -499,5 +438,37 @@ fn open_channel(event: &Event, name: &str) -> Result<u8, Refusal> {
     match terms.and_then(|terms| terms.channel(no)) {
         Some(channel) if channel.released => Err(about(ErrorCode::ChannelClosed, name)),
         Some(_) | None => Ok(no),
+    }
+}
+
+impl Context<'_> {
+    pub(crate) fn set_taxes(&mut self, taxes: &[Tax]) -> Answer {
+        let event = self.open_terms()?;
+        known_categories(event, taxes.iter().flat_map(|tax| &tax.categories))?;
+        let terms = event.terms_mut();
+        if terms.taxes_of(terms.fees_now()) == taxes {
+            return Ok(Reply::Done);
+        }
+        if terms.fees.len() >= FEES_MAX {
+            return refuse(ErrorCode::TermsFull);
+        }
+        // Bookings name a version of the fees, so new taxes need a new version, even with the same fees.
+        terms.fees.push(terms.fees.last().cloned().unwrap_or_default());
+        let version = terms.fees_now();
+        terms.taxes.push((version, taxes.to_vec()));
+        self.terms_changed(TermsChange::FeesSet { version })
+    }
+
+    pub(crate) fn set_refund_policy(&mut self, policy: Option<RefundPolicy>) -> Answer {
+        let index = self.outbox.index;
+        let terms = self.open_terms()?.terms_mut();
+        if terms.refund_policy() == policy {
+            return Ok(Reply::Done);
+        }
+        if terms.policies.len() >= POLICIES_MAX {
+            return refuse(ErrorCode::TermsFull);
+        }
+        terms.policies.push(PolicySet { index, policy });
+        self.terms_changed(TermsChange::RefundPolicySet { policy })
     }
 }

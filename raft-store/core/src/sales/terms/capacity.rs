@@ -17,30 +17,17 @@
 //! - A payment succeeds after its hold has ended, and others have the tickets: the money goes back.
 //! - Somebody waits, and of the first type none is left: they are offered another, or nothing.
 
-use std::collections::BTreeMap;
-
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::EventId;
 use rowlock_types::terms::{Capacity, Day, TicketType, about};
 use rowlock_types::{Answer, AreaCounts, Refusal, Reply};
 
-use crate::State;
+use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::events::terms::Terms;
+use crate::events::terms::days::{Tickets, day_count, named_days};
 use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
-use crate::sales::hold::event_no;
 use crate::seats::booking::{Place, Typed};
-
-/// Tickets held or sold, by standing area, if any, and by the number of their type.
-pub(crate) type Tickets = BTreeMap<(Option<u16>, u8), u32>;
-
-pub(crate) const fn counted_as((place, no): Typed) -> (Option<u16>, u8) {
-    match place {
-        Place::Seat(_) => (None, no),
-        Place::Area(area) => (Some(area), no),
-    }
-}
 
 /// Returns the tickets for an area. Places there without a ticket type count as type 0.
 fn in_area(tickets: &Tickets, area: u16, counts: &AreaCounts) -> Tickets {
@@ -105,21 +92,6 @@ impl Room<'_> {
     }
 }
 
-fn days(capacities: &[Capacity<u8>]) -> Vec<(Day, &str)> {
-    let mut days: Vec<(Day, &str)> = Vec::new();
-    for (day, name) in capacities.iter().filter_map(|it| Some((it.day?, it.name.as_str()))) {
-        if !days.iter().any(|(known, _)| *known == day) {
-            days.push((day, name));
-        }
-    }
-    days
-}
-
-/// Returns the number of days of an event; 1 if no capacity names a day.
-pub(crate) fn day_count(capacities: &[Capacity<u8>]) -> u32 {
-    u32::try_from(days(capacities).len()).unwrap_or(u32::MAX).max(1)
-}
-
 /// Returns the capacities of a standing area with `places` places, one for each day. Tickets without days may be used
 /// on any. `types` is the number of ticket types.
 fn days_of_area(capacities: &[Capacity<u8>], types: usize, places: u32) -> Vec<Capacity<u8>> {
@@ -134,7 +106,7 @@ fn days_of_area(capacities: &[Capacity<u8>], types: usize, places: u32) -> Vec<C
         types: (0..=u8::MAX).take(types + 1).filter(|&no| is_on(no, day)).collect(),
         day: Some(day),
     };
-    days(capacities).into_iter().map(capacity).collect()
+    named_days(capacities).into_iter().map(capacity).collect()
 }
 
 impl Terms {
@@ -176,7 +148,7 @@ impl Event {
         };
         let all: Vec<u8> = wanted.iter().map(|it| it.1).collect();
         Room(&terms.capacities, &terms.used.tickets).judge(&all)?;
-        for area in (0..).zip(&self.areas).filter(|_| !injected(RuleBug::DayCrowded)) {
+        for area in (0..).zip(self.areas()).filter(|_| !injected(RuleBug::DayCrowded)) {
             let its = wanted.iter().filter(|it| it.0 == Place::Area(area.0)).map(|it| it.1);
             let its: Vec<u8> = its.collect();
             if !its.is_empty() {
@@ -192,7 +164,7 @@ impl Event {
         let Some(terms) = self.terms.as_deref() else { return Ok(()) };
         Room(capacities, &terms.used.tickets).judge_filled()?;
         let days = day_count(capacities);
-        let areas = self.layout.areas.iter().zip(&self.areas);
+        let areas = self.layout.areas.iter().zip(self.areas());
         for (area, (&(_, places), counts)) in (0..).zip(areas) {
             let tickets = in_area(&terms.used.tickets, area, counts);
             let each = days_of_area(capacities, terms.types.len(), places);
@@ -221,7 +193,7 @@ impl Event {
 
     /// Returns how many places of an area are free on each of the event's days. `None`: there is no such area.
     pub(crate) fn free_on_each_day(&self, area: u16) -> Option<u32> {
-        let counts = self.areas.get(usize::from(area))?;
+        let counts = self.areas().get(usize::from(area))?;
         let free = counts.available();
         let Some(terms) = self.terms.as_deref() else { return Some(free) };
         let (days, tickets) = self.area_by_day(terms, &terms.used.tickets, (area, counts));
@@ -260,10 +232,10 @@ impl Event {
     }
 }
 
-impl State {
+impl Context<'_> {
     /// Replaces the capacities of the event.
-    pub(crate) fn set_capacities(&mut self, id: EventId, new: &[Capacity<String>]) -> Answer {
-        let event = self.open_terms(id)?;
+    pub(crate) fn set_capacities(&mut self, new: &[Capacity<String>]) -> Answer {
+        let event = self.open_terms()?;
         let types = event.terms.as_deref().map_or(&[][..], |terms| terms.types.as_slice());
         let number = |name: &String| {
             let at = types.iter().position(|it| it.name == *name);
@@ -277,18 +249,14 @@ impl State {
         };
         let capacities = new.iter().map(numbered).collect::<Result<Vec<_>, Refusal>>()?;
         if let Err(refusal) = event.judge_tickets(&capacities) {
-            return Err(self.unless_more_is_due(id, refusal));
+            return Err(self.unless_more_is_due(refusal));
         }
         if event.terms_mut().capacities != capacities {
             event.terms_mut().capacities = capacities;
-            for (area, fresh) in event.areas_without_owners().into_iter().enumerate() {
-                if let Some(area) = event.areas.get_mut(area) {
-                    area.capacity = fresh.capacity;
-                }
-            }
-            let no = event_no(event);
-            self.log.touch(RecordKey::Terms(no));
-            self.event_changed(id);
+            event.days_changed();
+            let no = event.no();
+            self.outbox.touch(RecordKey::Terms(no));
+            self.event_changed();
         }
         Ok(Reply::Done)
     }

@@ -44,7 +44,7 @@ impl Event {
         if promised == 0 || injected(RuleBug::QuotaSold) {
             return None;
         }
-        let areas = self.layout.areas.iter().zip(&self.areas);
+        let areas = self.layout.areas.iter().zip(self.areas());
         let areas = areas.filter(|((of, _), _)| *of == category);
         let free = areas
             .fold(self.pool(category), |sum, (_, counts)| sum.saturating_add(counts.available()));

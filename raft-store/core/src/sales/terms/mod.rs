@@ -2,6 +2,7 @@
 
 pub(crate) mod allocation;
 pub(crate) mod apply;
+pub(crate) mod audit;
 pub(crate) mod capacity;
 pub(crate) mod channel;
 pub(crate) mod closing;
@@ -9,7 +10,6 @@ pub(crate) mod orphan_seats;
 pub(crate) mod search;
 pub(crate) mod ticket_type;
 pub(crate) mod validate;
-pub(crate) mod view;
 
 /// Fees, refund policies and promotions that one event can ever have, old ones included.
 pub const FEES_MAX: usize = 1_000;

@@ -5,10 +5,9 @@
 //! possible when taking one seat, but not when taking four, since one is always left.
 
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::EventId;
 use rowlock_types::Refusal;
 
-use crate::State;
+use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::Places;
@@ -44,30 +43,19 @@ pub(super) fn left_over(event: &Event, seats: &[u32], channel: u8, own: &[u32]) 
     over
 }
 
-impl State {
+impl Context<'_> {
     /// Refuses to give back these places of a hold if what stays could not have been chosen by name. Else whoever
     /// wants nobody beside them holds four seats, and gives the outer two back.
-    pub(crate) fn judge_rest(
-        &mut self,
-        id: EventId,
-        seq: u32,
-        going: &[u32],
-    ) -> Result<(), Refusal> {
-        let event = self.events.get(&id).filter(|event| {
-            event.terms.as_deref().is_some_and(|terms| terms.limits.no_single_seats)
-        });
-        let Some((event, booking)) = event.and_then(|event| Some((event, event.booking(seq)?)))
-        else {
-            return Ok(());
-        };
+    pub(crate) fn judge_rest(&mut self, seq: u32, going: &[u32]) -> Result<(), Refusal> {
+        let applies = self.event.terms.as_deref().is_some_and(|terms| terms.limits.no_single_seats);
+        let Some(booking) = self.event.booking(seq).filter(|_| applies) else { return Ok(()) };
         let own: Vec<u32> = booking.seats_here().collect();
         let leaving = booking.all_places().filter(|(number, ..)| going.contains(number));
         let leaving = Places::of(leaving.map(|(_, place, _)| (place, 0))).seats;
         let staying: Vec<u32> = own.iter().copied().filter(|it| !leaving.contains(it)).collect();
-        let (channel, beside) = (booking.terms.channel, event.layout.beside(&own));
-        self.retire_due_owners(id, &beside);
-        let Some(event) = self.events.get(&id) else { return Ok(()) };
-        let mut seats = left_over(event, &staying, channel, &own);
+        let (channel, beside) = (booking.terms.channel, self.event.layout.beside(&own));
+        self.retire_due_owners(&beside);
+        let mut seats = left_over(self.event, &staying, channel, &own);
         seats.retain(|seat| own.contains(seat));
         if seats.is_empty() || injected(RuleBug::SingleLeft) {
             return Ok(());

@@ -11,18 +11,17 @@
 
 use rowlock_proto::currency::steps;
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::EventId;
 use rowlock_types::terms::{TicketType, TypePrice, WHOLE, about, to_step};
 use rowlock_types::{Answer, AreaLine, Refusal, Reply};
 
 use crate::events::catalogue::wrong_prices;
+use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::events::terms::Terms;
 use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
-use crate::sales::hold::event_no;
-use crate::seats::booking::{Booking, Place, Typed};
-use crate::{State, refuse};
+use crate::request::refuse;
+use crate::seats::booking::{Place, Typed};
 
 /// Types that one event ever has: bookings name them in a byte.
 const TYPES_MAX: usize = 200;
@@ -38,10 +37,6 @@ pub(crate) fn typed(seats: &[u32], areas: &[AreaLine], types: &[u8]) -> Vec<Type
 }
 
 impl Terms {
-    pub fn ticket_type(&self, no: u8) -> Option<&TicketType> {
-        self.types.get(usize::from(no).checked_sub(1)?)
-    }
-
     /// Number of a type that is on sale.
     fn type_no(&self, name: &str) -> Option<u8> {
         let named = |no: &u8| self.ticket_type(*no).is_some_and(|it| it.name == name);
@@ -49,30 +44,9 @@ impl Terms {
     }
 }
 
-impl Booking {
-    /// Number of a place's ticket type; 0: it has none.
-    pub fn type_of(&self, number: u32) -> u8 {
-        let types = self.extras.as_ref().map_or(&[][..], |extras| &extras.types);
-        usize::try_from(number).ok().and_then(|at| types.get(at)).copied().unwrap_or(0)
-    }
-
-    /// Returns the places of the booking, without those in `numbers`.
-    pub(crate) fn typed_without(&self, numbers: &[u32]) -> Vec<Typed> {
-        let here = self.all_places();
-        let here = here.filter(|(it, ..)| !self.is_gone(*it) && !numbers.contains(it));
-        here.map(|(number, place, _)| (place, self.type_of(number))).collect()
-    }
-}
-
 impl Event {
-    /// Name of a ticket type; empty: there is none.
-    pub(crate) fn type_name(&self, no: u8) -> String {
-        let known = self.terms.as_deref().and_then(|terms| terms.ticket_type(no));
-        known.map(|it| it.name.clone()).unwrap_or_default()
-    }
-
     /// Current price of a place of a category as a ticket of this type.
-    pub(super) fn price_as(&self, category: u8, no: u8) -> u64 {
+    pub(crate) fn price_as(&self, category: u8, no: u8) -> u64 {
         let category = usize::from(category);
         let full = self.spec.prices.get(category).copied().unwrap_or(0);
         match self.terms.as_deref().and_then(|terms| terms.ticket_type(no)).map(|it| &it.price) {
@@ -183,10 +157,10 @@ impl Event {
     }
 }
 
-impl State {
+impl Context<'_> {
     /// Puts these types on sale, in this order. Places that are held or sold keep their types.
-    pub(super) fn set_ticket_types(&mut self, id: EventId, types: &[TicketType]) -> Answer {
-        let event = self.open_terms(id)?;
+    pub(crate) fn set_ticket_types(&mut self, types: &[TicketType]) -> Answer {
+        let event = self.open_terms()?;
         let categories = event.spec.prices.len();
         for it in types {
             if let TypePrice::Fixed(prices) = &it.price
@@ -211,9 +185,9 @@ impl State {
         }
         if (&all, &on_sale) != (&terms.types, &terms.types_on_sale) {
             (terms.types, terms.types_on_sale) = (all, on_sale);
-            let no = event_no(event);
-            self.log.touch(RecordKey::Terms(no));
-            self.event_changed(id);
+            let no = event.no();
+            self.outbox.touch(RecordKey::Terms(no));
+            self.event_changed();
         }
         Ok(Reply::Done)
     }

@@ -2,12 +2,14 @@
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::UserId;
-use rowlock_types::terms::{Channel, Limits, about};
 use rowlock_types::{BookingTerms, Refusal};
 
 use super::orphan_seats::left_over;
 use crate::events::event::Event;
 use crate::events::terms::Terms;
+use crate::events::terms::limits::{
+    is_over_limit, judge_held, judge_lapsed, judge_order_size, refusal_with_limit,
+};
 use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::{Booking, Places};
 
@@ -36,67 +38,7 @@ pub(crate) struct Stays {
     pub sold: bool,
 }
 
-fn bound(code: ErrorCode, limit: u64) -> Refusal {
-    Refusal { limit, ..Refusal::of(code) }
-}
-
-const fn over(max: u32, count: u32) -> bool {
-    max != 0 && count > max
-}
-
-fn judge_order(limits: Limits, places: u32) -> Result<(), Refusal> {
-    let max = limits.places_per_order_max;
-    if over(max, places) { Err(bound(ErrorCode::OrderLimitExceeded, max.into())) } else { Ok(()) }
-}
-
-fn judge_held(limits: Limits, places: u32) -> Result<(), Refusal> {
-    let max = limits.held_places_max;
-    if over(max, places) { Err(bound(ErrorCode::HeldLimitExceeded, max.into())) } else { Ok(()) }
-}
-
-fn judge_lapsed(limits: Limits, lapsed: u32) -> Result<(), Refusal> {
-    let max = limits.lapsed_holds_max;
-    if max != 0 && lapsed >= max && !injected(RuleBug::LapsedUncounted) {
-        return Err(bound(ErrorCode::TooManyLapsedHolds, max.into()));
-    }
-    Ok(())
-}
-
-/// Returns the start and end of sale through the channel; the event's own times if the channel has none.
-pub(super) fn window(channel: &Channel, event: &Event) -> (u64, u64) {
-    let or = |own: u64, events: u64| if own == 0 { events } else { own };
-    (or(channel.opens_ms, event.spec.sale_start_ms), or(channel.closes_ms, event.spec.date_ms))
-}
-
 impl Event {
-    /// Returns the channel and code of a buyer who enters `code`, and the fees in force.
-    pub(crate) fn terms_for(&self, code: &str) -> Result<BookingTerms, Refusal> {
-        let fees = self.terms.as_deref().map_or(0, Terms::fees_now);
-        if code.is_empty() {
-            return Ok(BookingTerms { fees, ..BookingTerms::default() });
-        }
-        let known = self.terms.as_deref().and_then(|terms| {
-            let no = terms.code_no(code)?;
-            Some((no, terms.code(no).filter(|code| !code.revoked)?))
-        });
-        match known {
-            Some((no, known)) => {
-                let (channel, code) = (known.channel, no);
-                Ok(BookingTerms { fees, channel, code, ..BookingTerms::default() })
-            }
-            None => Err(about(ErrorCode::AccessCodeUnknown, code)),
-        }
-    }
-
-    /// Returns the start and end of sale for this buyer.
-    pub(crate) fn window_for(&self, under: BookingTerms) -> (u64, u64) {
-        let channel = self.terms.as_deref().and_then(|terms| terms.channel(under.channel));
-        match channel {
-            Some(channel) => window(channel, self),
-            None => (self.spec.sale_start_ms, self.spec.date_ms),
-        }
-    }
-
     /// Refuses places, asked for by name or by count, that the terms forbid.
     pub(crate) fn judge_terms(&self, asked: &Asked<'_>) -> Result<(), Refusal> {
         let Some(terms) = self.terms.as_deref() else { return Ok(()) };
@@ -124,7 +66,7 @@ impl Event {
             return Ok(());
         }
         let keeps = asked.stays.map_or(0, |stays| stays.places);
-        judge_order(limits, keeps.saturating_add(asked.count))?;
+        judge_order_size(limits, keeps.saturating_add(asked.count))?;
         if asked.under.desk || asked.stays.is_some_and(|stays| stays.sold) {
             return Ok(());
         }
@@ -132,16 +74,6 @@ impl Event {
         judge_held(limits, counts.held.saturating_add(asked.count))?;
         // An existing hold has passed this check.
         if asked.stays.is_none() { judge_lapsed(limits, counts.lapsed) } else { Ok(()) }
-    }
-
-    /// Refuses `user` if they may never hold so many places at once, whatever they hold now: then there is nothing to
-    /// wait for.
-    pub(crate) fn judge_waiting(&self, user: UserId, count: u32) -> Result<(), Refusal> {
-        let Some(terms) = self.terms.as_deref() else { return Ok(()) };
-        let counts = self.per_user.get(user).unwrap_or_default();
-        judge_order(terms.limits, count)?;
-        judge_held(terms.limits, count)?;
-        judge_lapsed(terms.limits, counts.lapsed)
     }
 
     /// Returns the terms of an offer of so many places to `user`, or refuses it: an offer is a hold.
@@ -159,14 +91,14 @@ impl Event {
         // An existing booking is already counted among the code's uses.
         if let Some(code) = terms.code(under.code).filter(|_| asked.stays.is_none()) {
             let uses = terms.used.codes.get(&under.code).copied().unwrap_or(0);
-            if over(code.uses_max, uses + 1) {
-                return Err(bound(ErrorCode::AccessCodeUsedUp, code.uses_max.into()));
+            if is_over_limit(code.uses_max, uses + 1) {
+                return Err(refusal_with_limit(ErrorCode::AccessCodeUsedUp, code.uses_max.into()));
             }
         }
         if let Some(channel) = terms.channel(under.channel) {
             let places = terms.used.places.get(&under.channel).copied().unwrap_or(0);
-            if over(channel.places_max, places.saturating_add(asked.count)) {
-                return Err(bound(ErrorCode::ChannelFull, channel.places_max.into()));
+            if is_over_limit(channel.places_max, places.saturating_add(asked.count)) {
+                return Err(refusal_with_limit(ErrorCode::ChannelFull, channel.places_max.into()));
             }
         }
         Ok(())
@@ -185,7 +117,7 @@ impl Event {
         let (seats, areas) = (seats.to_vec(), areas.to_vec());
         let places = Places { seats, areas, ..Places::default() };
         match self.over_quota(&places, channel) {
-            Some((_, headroom)) => Err(bound(ErrorCode::QuotaKept, headroom.into())),
+            Some((_, headroom)) => Err(refusal_with_limit(ErrorCode::QuotaKept, headroom.into())),
             None => Ok(()),
         }
     }
@@ -222,11 +154,14 @@ impl Event {
         let uses = terms.used.promotions.get(&no).copied().unwrap_or(0);
         let own = terms.used.promotions_of.get(&(no, booking.user)).copied();
         let own = own.filter(|_| !booking.terms.desk).unwrap_or(0);
-        if over(promotion.uses_max, uses + 1) && !injected(RuleBug::PromotionOverused) {
-            return Err(bound(ErrorCode::PromotionUsedUp, promotion.uses_max.into()));
+        if is_over_limit(promotion.uses_max, uses + 1) && !injected(RuleBug::PromotionOverused) {
+            return Err(refusal_with_limit(ErrorCode::PromotionUsedUp, promotion.uses_max.into()));
         }
-        if over(promotion.uses_per_user_max, own + 1) {
-            return Err(bound(ErrorCode::PromotionUsedUp, promotion.uses_per_user_max.into()));
+        if is_over_limit(promotion.uses_per_user_max, own + 1) {
+            return Err(refusal_with_limit(
+                ErrorCode::PromotionUsedUp,
+                promotion.uses_per_user_max.into(),
+            ));
         }
         Ok(())
     }

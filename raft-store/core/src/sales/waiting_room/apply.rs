@@ -6,25 +6,20 @@ use rowlock_types::waiting_room::{
     ADMIT_MAX, Admission, ENTRIES_MAX, ENTRIES_PER_USER_MAX, PLACE_MAX, PUBLIC_VALUE_BYTES_MAX,
     PassEnd, Phase, QueueRules,
 };
-use rowlock_types::{
-    Answer, ChangeKind, EventState, QueueChange, QueueCommand, QueueReply, Refusal, Reply, SYSTEM,
-};
+use rowlock_types::{Answer, EventState, QueueChange, QueueReply, Refusal, Reply, SYSTEM};
 use sha2::{Digest as _, Sha256};
 
-use crate::events::event::Event;
+use crate::events::context::Context;
 use crate::events::waiting_room;
 use crate::events::waiting_room::{
     ENTRIES_PER_BLOCK, LEFT_PER_BLOCK, PASSES_PER_BLOCK, Pass, Queue, draw,
 };
 use crate::fault_injection::{RuleBug, injected};
+use crate::outbox::Outbox;
 use crate::record_key::{EventNo, RecordKey};
-use crate::sales::hold::event_no;
-use crate::{Outbox, State, refuse};
+use crate::request::refuse;
 
 impl Outbox {
-    fn note_queue(&mut self, event: EventId, change: QueueChange) {
-        self.note(ChangeKind::Queue { event, change });
-    }
     fn touch_left(&mut self, no: EventNo, entry: u32) {
         if !injected(RuleBug::LeftNotWritten) {
             self.touch(RecordKey::QueueLeft(no, entry / LEFT_PER_BLOCK));
@@ -35,51 +30,20 @@ impl Outbox {
     }
 }
 
-/// The event's queue, with the log: they are changed together.
+/// The event's queue, with the outbox: they are changed together.
 struct Open<'a> {
     event: EventId,
     no: EventNo,
     queue: &'a mut Queue,
-    log: &'a mut Outbox,
+    outbox: &'a mut Outbox,
     /// Time by which a pass outlasts the end that its user was told.
     grace_ms: u64,
 }
 
-impl State {
-    pub(crate) fn queue_command(&mut self, principal: UserId, command: &QueueCommand) -> Answer {
-        match command {
-            QueueCommand::Open { event, rules } => self.open_queue(*event, rules),
-            QueueCommand::SetAdmission { event, admission } => {
-                self.in_queue(*event, |open| open.set_admission(*admission))
-            }
-            QueueCommand::Join { event } => self.join_queue(principal, *event),
-            QueueCommand::Leave { event } => {
-                self.in_queue(*event, |open| open.leave(principal))?;
-                self.place_answer(*event, principal)
-            }
-            QueueCommand::FixPublicValue { event, value } => {
-                self.in_queue(*event, |open| open.fix(value))
-            }
-            QueueCommand::Reveal { event, secret } => {
-                self.in_queue(*event, |open| open.reveal(*secret))
-            }
-            QueueCommand::Step { event } => {
-                let now_ms = self.log.clock_ms;
-                if self.events.get(event).is_some_and(|event| event.is_over(now_ms)) {
-                    return self.close_queue(*event);
-                }
-                self.in_queue(*event, |open| open.step())
-            }
-            QueueCommand::Close { event } => self.close_queue(*event),
-        }
-    }
-
-    fn open_queue(&mut self, id: EventId, rules: &QueueRules) -> Answer {
-        let now_ms = self.log.clock_ms;
-        let Some(event) = self.events.get_mut(&id) else {
-            return refuse(ErrorCode::EventNotFound);
-        };
-        if let Some(queue) = &event.queue {
+impl Context<'_> {
+    pub(crate) fn open_queue(&mut self, rules: &QueueRules) -> Answer {
+        let now_ms = self.outbox.clock.now_ms;
+        if let Some(queue) = &self.event.queue {
             // The admission may have been changed since then, so it is not compared.
             let admission = queue.rules.admission;
             if queue.rules == (QueueRules { admission, ..rules.clone() }) {
@@ -89,7 +53,7 @@ impl State {
                 return refuse(ErrorCode::QueueExists);
             }
         }
-        if event.state == EventState::Cancelled || event.retention.is_archived() {
+        if self.event.state == EventState::Cancelled || self.event.retention.is_archived() {
             return refuse(ErrorCode::EventStateConflict);
         }
         // P8: the commitment stands in the log before the first entry.
@@ -97,76 +61,74 @@ impl State {
             let (limit, detail) = (now_ms, "the draw would be open already".to_owned());
             return Err(Refusal { limit, detail, ..Refusal::of(ErrorCode::QueueStateConflict) });
         }
-        event.queue = Some(Box::new(Queue::new(rules.clone())));
-        self.log.touch(RecordKey::Queue(event_no(event)));
-        self.queues.insert(id);
+        self.event.queue = Some(Box::new(Queue::new(rules.clone())));
+        self.outbox.touch(RecordKey::Queue(self.event.no()));
+        self.indexes.queues.insert(self.event.id);
         let rules = Box::new(rules.clone());
-        self.log.note_queue(id, QueueChange::Opened { rules });
+        self.outbox.note_queue(self.event.id, QueueChange::Opened { rules });
         Ok(Reply::Done)
     }
 
     /// Runs `work` on the queue of an event, unless it is closed.
-    fn in_queue(&mut self, id: EventId, work: impl FnOnce(&mut Open<'_>) -> Answer) -> Answer {
-        let grace_ms = 2 * self.config.clock_bound_ms;
-        let Some(event) = self.events.get_mut(&id) else {
-            return refuse(ErrorCode::EventNotFound);
-        };
-        let no = event_no(event);
-        let Some(queue) = event.queue.as_deref_mut() else {
+    fn in_queue(&mut self, work: impl FnOnce(&mut Open<'_>) -> Answer) -> Answer {
+        let grace_ms = self.outbox.clock.grace_ms();
+        let no = self.event.no();
+        let Some(queue) = self.event.queue.as_deref_mut() else {
             return refuse(ErrorCode::QueueNotFound);
         };
         if queue.phase == Phase::Closed {
             return refuse(ErrorCode::QueueClosed);
         }
-        let mut open = Open { event: id, no, queue, log: &mut self.log, grace_ms };
-        open.settle();
+        let mut open = Open { event: self.event.id, no, queue, outbox: self.outbox, grace_ms };
+        open.close_entries_if_due();
         work(&mut open)
     }
 
-    fn join_queue(&mut self, user: UserId, id: EventId) -> Answer {
-        let now_ms = self.log.clock_ms;
-        if let Some(event) = self.events.get(&id)
-            && event.is_over(now_ms)
-        {
-            return refuse(ErrorCode::SaleClosed);
-        }
-        self.in_queue(id, |open| open.join(user))?;
-        self.place_answer(id, user)
+    pub(crate) fn set_admission(&mut self, admission: Admission) -> Answer {
+        self.in_queue(|open| open.set_admission(admission))
     }
 
-    pub(crate) fn close_queue(&mut self, id: EventId) -> Answer {
-        let Some(event) = self.events.get_mut(&id) else {
-            return refuse(ErrorCode::EventNotFound);
-        };
-        let no = event_no(event);
-        let Some(queue) = event.queue.as_deref_mut() else {
-            return refuse(ErrorCode::QueueNotFound);
-        };
-        if queue.phase == Phase::Closed {
-            return Ok(Reply::Done);
+    pub(crate) fn leave_queue(&mut self, user: UserId) -> Answer {
+        self.in_queue(|open| open.leave(user))?;
+        self.place_answer(user)
+    }
+
+    pub(crate) fn fix_public_value(&mut self, value: &[u8]) -> Answer {
+        self.in_queue(|open| open.fix(value))
+    }
+
+    pub(crate) fn reveal_secret(&mut self, secret: [u8; 32]) -> Answer {
+        self.in_queue(|open| open.reveal(secret))
+    }
+
+    /// Admits the next users, or closes the waiting room if the sale is over.
+    pub(crate) fn step_queue(&mut self) -> Answer {
+        if self.event.is_over(self.outbox.clock.now_ms) {
+            return self.close_queue();
         }
-        for key in queue_keys(no, queue) {
-            self.log.touch(key);
+        self.in_queue(|open| open.step())
+    }
+
+    pub(crate) fn join_queue(&mut self, user: UserId) -> Answer {
+        let now_ms = self.outbox.clock.now_ms;
+        if self.event.is_over(now_ms) {
+            return refuse(ErrorCode::SaleClosed);
         }
-        let (rules, drawn, admitted) =
-            (queue.rules.clone(), queue.drawn.clone(), queue.counters.admitted);
-        // Entries are no longer needed here: the feed has them all.
-        *queue = Queue { phase: Phase::Closed, drawn, ..Queue::new(rules) };
-        queue.counters.admitted = admitted;
-        self.queues.remove(&id);
-        self.log.note_queue(id, QueueChange::Closed);
-        Ok(Reply::Done)
+        self.in_queue(|open| open.join(user))?;
+        self.place_answer(user)
     }
 
     /// Refuses unless `user` may hold in the event: an open waiting room asks for a pass. Staff need none.
-    pub(crate) fn judge_pass(&self, event: &Event, user: UserId) -> Result<(), Refusal> {
-        let Some(queue) = event.queue.as_deref().filter(|queue| queue.phase != Phase::Closed)
+    pub(crate) fn judge_pass(&self, user: UserId) -> Result<(), Refusal> {
+        let Some(queue) = self.event.queue.as_deref().filter(|queue| queue.phase != Phase::Closed)
         else {
             return Ok(());
         };
         let latest = queue.by_user.get(&user);
         let pass = latest.and_then(|latest| queue.pass_of(latest.entry));
-        let good = pass.is_some_and(|(_, pass)| self.due_at(pass.until_ms) > self.log.clock_ms);
+        let good = pass.is_some_and(|(_, pass)| {
+            self.outbox.clock.due_at(pass.until_ms) > self.outbox.clock.now_ms
+        });
         if good || user == SYSTEM || injected(RuleBug::PassUnchecked) {
             Ok(())
         } else {
@@ -176,59 +138,48 @@ impl State {
 
     /// Ends the pass of a user who has paid for a booking, to make room for the next. To buy more, users enter again;
     /// otherwise those who are in first could go on buying while others wait.
-    pub(crate) fn shopping_done(&mut self, id: EventId, user: UserId) {
-        let grace_ms = 2 * self.config.clock_bound_ms;
-        let Some(event) = self.events.get_mut(&id) else { return };
-        let no = event_no(event);
-        let Some(queue) = event.queue.as_deref_mut() else { return };
+    pub(crate) fn shopping_done(&mut self, user: UserId) {
+        let grace_ms = self.outbox.clock.grace_ms();
+        let no = self.event.no();
+        let Some(queue) = self.event.queue.as_deref_mut() else { return };
         let entry = queue.by_user.get(&user).map(|latest| latest.entry);
         let Some((place, _)) = entry.and_then(|entry| queue.pass_of(entry)) else { return };
         if injected(RuleBug::PassKept) {
             return;
         }
-        let mut open = Open { event: id, no, queue, log: &mut self.log, grace_ms };
+        let mut open = Open { event: self.event.id, no, queue, outbox: self.outbox, grace_ms };
         open.end_passes(&[place], PassEnd::Bought);
     }
 
-    pub(crate) fn place_answer(&self, id: EventId, user: UserId) -> Answer {
-        match self.queue_place(id, user) {
+    pub(crate) fn place_answer(&self, user: UserId) -> Answer {
+        let (clock, queue) = (self.outbox.clock, self.event.queue.as_deref());
+        match queue
+            .and_then(|queue| queue.place_view(self.event.id, user, clock.now_ms, clock.grace_ms()))
+        {
             Some(view) => Ok(Reply::Queue(QueueReply::Place(Box::new(view)))),
             None => refuse(ErrorCode::QueueNotJoined),
         }
     }
 }
 
-/// Keys of all records of a queue.
-pub(crate) fn queue_keys(no: EventNo, queue: &Queue) -> impl Iterator<Item = RecordKey> {
-    let total = queue.total();
-    let passes: std::collections::BTreeSet<u32> =
-        queue.passes.keys().map(|place| place / PASSES_PER_BLOCK).collect();
-    std::iter::once(RecordKey::Queue(no))
-        .chain(
-            (0..total.div_ceil(ENTRIES_PER_BLOCK)).map(move |it| RecordKey::QueueEntries(no, it)),
-        )
-        .chain((0..total.div_ceil(LEFT_PER_BLOCK)).map(move |it| RecordKey::QueueLeft(no, it)))
-        .chain(passes.into_iter().map(move |it| RecordKey::QueuePasses(no, it)))
-}
-
 impl Open<'_> {
     fn note(&mut self, change: QueueChange) {
-        self.log.note_queue(self.event, change);
+        self.outbox.note_queue(self.event, change);
     }
     fn touch(&mut self) {
-        self.log.touch(RecordKey::Queue(self.no));
+        self.outbox.touch(RecordKey::Queue(self.no));
     }
 
     /// Closes the entries for the draw if it is time.
-    fn settle(&mut self) {
-        let now_ms = self.log.clock_ms;
+    fn close_entries_if_due(&mut self) {
+        let now_ms = self.outbox.clock.now_ms;
         if self.queue.phase == Phase::Entering && now_ms >= self.queue.rules.opens_ms {
             self.queue.close_entries(now_ms);
             self.touch();
             let entries = self.queue.drawn.entries;
-            let asked = self.log.act_alone();
+            let asked = self.outbox.act_alone();
             self.note(QueueChange::EntriesClosed { entries });
-            self.log.act_for(asked);
+            self.outbox.act_for(asked);
         }
     }
 
@@ -236,7 +187,7 @@ impl Open<'_> {
         if self.queue.rules.admission != admission {
             if self.queue.phase == Phase::Admitting {
                 // Admissions that were due at the old rate stay due.
-                self.queue.credit(self.log.clock_ms);
+                self.queue.credit(self.outbox.clock.now_ms);
             }
             self.queue.rules.admission = admission;
             self.touch();
@@ -246,7 +197,7 @@ impl Open<'_> {
     }
 
     fn join(&mut self, user: UserId) -> Answer {
-        let now_ms = self.log.clock_ms;
+        let now_ms = self.outbox.clock.now_ms;
         let opens_ms = self.queue.rules.draw_opens_ms;
         if now_ms < opens_ms {
             return Err(Refusal { limit: opens_ms, ..Refusal::of(ErrorCode::QueueNotOpen) });
@@ -260,7 +211,7 @@ impl Open<'_> {
             }
             if left && self.queue.phase == Phase::Entering && !injected(RuleBug::RejoinedTwice) {
                 self.queue.revive(latest.entry);
-                self.log.touch_left(self.no, latest.entry);
+                self.outbox.touch_left(self.no, latest.entry);
                 self.note(QueueChange::Joined { user, entry: latest.entry });
                 return Ok(Reply::Done);
             }
@@ -277,7 +228,7 @@ impl Open<'_> {
             return refuse(ErrorCode::QueueFull);
         }
         let entry = self.queue.enter(user);
-        self.log.touch(RecordKey::QueueEntries(self.no, entry / ENTRIES_PER_BLOCK));
+        self.outbox.touch(RecordKey::QueueEntries(self.no, entry / ENTRIES_PER_BLOCK));
         self.note(QueueChange::Joined { user, entry });
         Ok(Reply::Done)
     }
@@ -288,7 +239,7 @@ impl Open<'_> {
     }
 
     fn is_over(&self, pass: &Pass) -> bool {
-        pass.until_ms.saturating_add(self.grace_ms) <= self.log.clock_ms
+        pass.until_ms.saturating_add(self.grace_ms) <= self.outbox.clock.now_ms
     }
 
     fn leave(&mut self, user: UserId) -> Answer {
@@ -300,7 +251,7 @@ impl Open<'_> {
             self.end_passes(&[place], why);
         } else if self.waits(entry) {
             self.queue.give_up(entry);
-            self.log.touch_left(self.no, entry);
+            self.outbox.touch_left(self.no, entry);
             self.note(QueueChange::Left { user, entry });
         }
         Ok(Reply::Done)
@@ -351,12 +302,12 @@ impl Open<'_> {
         let secret = self.queue.drawn.secret;
         let public_value = self.queue.drawn.public_value.clone();
         self.note(QueueChange::Drawn { secret, public_value, seed });
-        self.queue.place_holes(PLACE_MAX, self.log.clock_ms);
+        self.queue.place_holes(PLACE_MAX, self.outbox.clock.now_ms);
     }
 
     /// Does what is due by now, limited so as not to block the shard.
     fn step(&mut self) -> Answer {
-        let now_ms = self.log.clock_ms;
+        let now_ms = self.outbox.clock.now_ms;
         let drawing = self.queue.phase == Phase::Drawing;
         if drawing && self.queue.drawn.seed.is_some() {
             self.queue.place_holes(PLACE_MAX, now_ms);
@@ -385,7 +336,7 @@ impl Open<'_> {
             admitted = self.queue.admit(room, until_ms);
             for block in from / PASSES_PER_BLOCK..=self.queue.counters.head / PASSES_PER_BLOCK {
                 if !admitted.is_empty() {
-                    self.log.touch(RecordKey::QueuePasses(self.no, block));
+                    self.outbox.touch(RecordKey::QueuePasses(self.no, block));
                 }
             }
             if !admitted.is_empty() {
@@ -403,7 +354,7 @@ impl Open<'_> {
         let mut users = Vec::new();
         for &place in places {
             let Some(pass) = self.queue.end_pass(place) else { continue };
-            self.log.touch_pass(self.no, place);
+            self.outbox.touch_pass(self.no, place);
             let user = self.queue.entries.get(pass.entry as usize).copied();
             users.extend(user.map(|user| (user, pass.entry)));
         }

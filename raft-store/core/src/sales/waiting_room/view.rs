@@ -1,15 +1,14 @@
 //! Queues as readers see them. A pass that is over reads as ended, whether or not a step has ended it.
 
 use rowlock_proto::ids::{EventId, UserId};
-use rowlock_types::waiting_room::{Phase, PlaceView, QueueView, Standing};
+use rowlock_types::waiting_room::{Phase, PlaceView, Standing};
 
-use crate::State;
 use crate::events::waiting_room;
 use crate::events::waiting_room::{MINUTE_MS, Queue};
 
 impl Queue {
     /// Returns true if the entry is neither given up nor admitted.
-    pub(super) fn waits(&self, entry: u32) -> bool {
+    pub(crate) fn waits(&self, entry: u32) -> bool {
         let passed = || {
             let place = self.place(entry).filter(|_| self.phase == Phase::Admitting);
             place.is_some_and(|place| place < self.counters.head)
@@ -17,7 +16,7 @@ impl Queue {
         !self.has_left(entry) && !passed()
     }
 
-    fn phase_at(&self, now_ms: u64) -> Phase {
+    pub(crate) fn phase_at(&self, now_ms: u64) -> Phase {
         match self.phase {
             Phase::Entering if now_ms < self.rules.opens_ms => Phase::Entering,
             Phase::Entering if self.entries.is_empty() => Phase::Admitting,
@@ -27,7 +26,7 @@ impl Queue {
     }
 
     /// Returns how many shoppers have passes that are not over.
-    fn shopping(&self, now_ms: u64, grace_ms: u64) -> u32 {
+    pub(crate) fn shopping(&self, now_ms: u64, grace_ms: u64) -> u32 {
         let over = self.ends.iter();
         let over = over.take_while(|(until_ms, _)| until_ms.saturating_add(grace_ms) <= now_ms);
         waiting_room::count(self.passes.len() - over.count())
@@ -51,7 +50,7 @@ impl Queue {
     }
 
     /// Returns true if a step would do something.
-    pub(super) fn is_step_due(&self, now_ms: u64, grace_ms: u64) -> bool {
+    pub(crate) fn is_step_due(&self, now_ms: u64, grace_ms: u64) -> bool {
         let over = self.ends.first();
         if over.is_some_and(|(until_ms, _)| until_ms.saturating_add(grace_ms) <= now_ms) {
             return true;
@@ -64,7 +63,7 @@ impl Queue {
         }
     }
 
-    fn place_view(
+    pub(crate) fn place_view(
         &self,
         event: EventId,
         user: UserId,
@@ -98,49 +97,5 @@ impl Queue {
             view.wait_ms = self.wait_ms(view.ahead);
         }
         Some(view)
-    }
-}
-
-impl State {
-    /// A user's place in the queue of an event.
-    pub fn queue_place(&self, id: EventId, user: UserId) -> Option<PlaceView> {
-        let queue = self.events.get(&id)?.queue.as_deref()?;
-        queue.place_view(id, user, self.log.clock_ms, 2 * self.config.clock_bound_ms)
-    }
-
-    pub fn queue(&self, id: EventId) -> Option<QueueView> {
-        let queue = self.events.get(&id)?.queue.as_deref()?;
-        let now_ms = self.log.clock_ms;
-        let phase = queue.phase_at(now_ms);
-        let mut drawn = queue.drawn.clone();
-        if queue.phase == Phase::Entering && phase != Phase::Entering {
-            drawn.entries = queue.total();
-        }
-        Some(QueueView {
-            event: id,
-            rules: queue.rules.clone(),
-            phase,
-            drawn,
-            entries: queue.total(),
-            waiting: queue.waiting,
-            shopping: queue.shopping(now_ms, 2 * self.config.clock_bound_ms),
-            admitted: queue.counters.admitted,
-        })
-    }
-
-    /// Returns at most `max` events whose queue has something to do at `now_ms`, the least recently served first, so
-    /// that no queue starves another.
-    pub fn queue_steps_due(&self, now_ms: u64, max: usize) -> Vec<EventId> {
-        let now_ms = now_ms.max(self.log.clock_ms);
-        let grace_ms = 2 * self.config.clock_bound_ms;
-        let due = self.queues.iter().filter(|&id| {
-            let Some(event) = self.events.get(id) else { return false };
-            let over = event.is_over(now_ms);
-            over || event.queue.as_ref().is_some_and(|queue| queue.is_step_due(now_ms, grace_ms))
-        });
-        let mut due: Vec<EventId> = due.copied().collect();
-        due.sort_by_key(|id| Some(self.events.get(id)?.queue.as_ref()?.counters.credited_ms));
-        due.truncate(max);
-        due
     }
 }

@@ -2,19 +2,20 @@
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{EventId, RequestKey, UserId};
+use rowlock_proto::ids::{RequestKey, UserId};
 use rowlock_types::waitlist::{ENTRIES_MAX, ENTRIES_PER_USER_MAX, WISHES_MAX, WaitlistRules, Wish};
-use rowlock_types::{
-    Answer, ChangeKind, EventState, Refusal, Reply, SYSTEM, WaitlistChange, WaitlistCommand,
-};
+use rowlock_types::{Answer, ChangeKind, EventState, Refusal, Reply, SYSTEM, WaitlistChange};
 
 use super::wish;
+use crate::events::context::Context;
 use crate::events::event::Event;
+use crate::events::terms::window::{judge_sale, judge_window};
 use crate::events::waitlist::{Kept, WAITERS_PER_BLOCK};
 use crate::fault_injection::{RuleBug, injected};
+use crate::outbox::Outbox;
 use crate::record_key::{EventNo, RecordKey};
-use crate::sales::hold::{event_no, judge_limit, judge_sale, judge_window};
-use crate::{Outbox, State, refuse};
+use crate::request::refuse;
+use crate::sales::hold::judge_limit;
 
 impl Outbox {
     pub(super) fn note_waitlist(&mut self, change: WaitlistChange) {
@@ -37,129 +38,107 @@ fn judge_joining(event: &Event, now_ms: u64) -> Result<(), Refusal> {
     }
 }
 
-impl State {
-    pub(crate) fn waitlist_command(
-        &mut self,
-        principal: UserId,
-        key: RequestKey,
-        command: &WaitlistCommand,
-    ) -> Answer {
-        match command {
-            WaitlistCommand::Set { event, rules } => self.set_waitlist(*event, *rules),
-            WaitlistCommand::Join { event, wish } => {
-                let entry = self.join_waitlist(principal, key, *event, wish)?;
-                self.waiter_answer(*event, entry)
-            }
-            WaitlistCommand::Leave { event, entry } => {
-                self.leave_waitlist(principal, *event, *entry)?;
-                self.waiter_answer(*event, *entry)
-            }
-            WaitlistCommand::Accept { event, entry } => {
-                self.accept_offer(principal, *event, *entry)
-            }
-        }
-    }
-
-    fn set_waitlist(&mut self, id: EventId, rules: WaitlistRules) -> Answer {
-        let Some(event) = self.events.get_mut(&id) else {
-            return refuse(ErrorCode::EventNotFound);
-        };
-        let before = event.waitlist.as_deref().map(|list| list.rules).unwrap_or_default();
+impl Context<'_> {
+    pub(crate) fn set_waitlist(&mut self, rules: WaitlistRules) -> Answer {
+        let before = self.event.waitlist.as_deref().map(|list| list.rules).unwrap_or_default();
         if before != rules {
-            event.waitlist.get_or_insert_default().rules = rules;
-            self.log.touch(RecordKey::Waitlist(event_no(event)));
-            self.log.note_waitlist(WaitlistChange::RulesSet { event: id, rules });
+            self.event.waitlist.get_or_insert_default().rules = rules;
+            self.outbox.touch(RecordKey::Waitlist(self.event.no()));
+            self.outbox.note_waitlist(WaitlistChange::RulesSet { event: self.event.id, rules });
         }
         Ok(Reply::Done)
     }
 
     /// Puts `user` on the waitlist, and returns their entry.
-    fn join_waitlist(
+    pub(crate) fn join_waitlist(
         &mut self,
         user: UserId,
         key: RequestKey,
-        id: EventId,
         wish: &Wish,
     ) -> Result<u32, Refusal> {
-        let now_ms = self.log.clock_ms;
-        let Some(event) = self.events.get(&id) else {
-            return Err(Refusal::of(ErrorCode::EventNotFound));
-        };
+        let now_ms = self.outbox.clock.now_ms;
         wish.check()?;
-        let wish = wish.plain(event.layout.category_count)?;
-        if let Some(list) = event.waitlist.as_deref() {
+        let wish = wish.plain(self.event.layout.category_count)?;
+        if let Some(list) = self.event.waitlist.as_deref() {
             if let Some((entry, known)) = list.entries_of(user).find(|(_, it)| it.key == key) {
                 let same = *known.wish == wish;
                 return if same { Ok(entry) } else { reused() };
             }
             let latest = list.entries_of(user).next();
-            if let Some((entry, known)) = latest.filter(|(_, it)| self.is_live(event, it)) {
+            if let Some((entry, known)) =
+                latest.filter(|(_, it)| self.event.is_live(self.outbox.clock, it))
+            {
                 let same = *known.wish == wish;
                 let other = || Err(Refusal::of(ErrorCode::WaitlistJoined));
                 return if same { Ok(entry) } else { other() };
             }
         }
         // Otherwise users on the waitlist would get returned places before users who were let in.
-        self.judge_pass(event, user)?;
-        judge_joining(event, now_ms)?;
-        judge_room(event, user, &wish)?;
-        self.retire_due_over_limit(id, user, wish.quantity)?;
-        self.retire_for_buyer(id, user, &[])?;
-        if let Some(event) = self.events.get(&id) {
-            judge_limit(event, user, wish.quantity)?;
-            event.judge_waiting(user, wish.quantity)?;
-        }
-        if self.could_have(id, &wish)? {
+        self.judge_pass(user)?;
+        judge_joining(self.event, now_ms)?;
+        judge_room(self.event, user, &wish)?;
+        self.retire_due_over_limit(user, wish.quantity)?;
+        self.retire_for_buyer(user, &[])?;
+        judge_limit(self.event, user, wish.quantity)?;
+        self.event.judge_waiting(user, wish.quantity)?;
+        if self.could_have(&wish)? {
             return Err(Refusal::of(ErrorCode::WaitlistNotNeeded));
         }
-        let Some(event) = self.events.get_mut(&id) else {
-            return Err(Refusal::of(ErrorCode::EventNotFound));
-        };
-        let no = event_no(event);
-        let list = event.waitlist.get_or_insert_default();
+        let no = self.event.no();
+        let list = self.event.waitlist.get_or_insert_default();
         let entry = list.enter(user, key, wish.clone(), now_ms);
-        event.rebar(user);
-        self.log.touch(RecordKey::Waitlist(no));
-        self.log.touch_waiter(no, entry);
-        self.log.note_waitlist(WaitlistChange::Joined { event: id, user, entry, wish });
-        self.stir(id);
+        self.event.rebar(user);
+        self.outbox.touch(RecordKey::Waitlist(no));
+        self.outbox.touch_waiter(no, entry);
+        self.outbox.note_waitlist(WaitlistChange::Joined {
+            event: self.event.id,
+            user,
+            entry,
+            wish,
+        });
+        self.stir();
         Ok(entry)
     }
 
     /// Returns true if anybody might hold it now: then there is nothing to wait for. Due holds hide free places. Users
     /// who wait already come first.
-    fn could_have(&mut self, id: EventId, wish: &Wish) -> Result<bool, Refusal> {
-        if self.serve_before(id).is_err() {
+    fn could_have(&mut self, wish: &Wish) -> Result<bool, Refusal> {
+        if self.serve_before().is_err() {
             return Ok(false);
         }
         loop {
-            let Some(event) = self.events.get_mut(&id) else { return Ok(false) };
-            if wish::fit(wish, event).is_some() {
+            if wish::fit(wish, self.event).is_some() {
                 return Ok(true);
             }
-            if !self.retire_some_due(id) {
-                return self.judge_retired(id).map(|()| false);
+            if !self.retire_some_due() {
+                return self.judge_retired().map(|()| false);
             }
         }
     }
 
-    fn leave_waitlist(&mut self, by: UserId, id: EventId, entry: u32) -> Result<(), Refusal> {
-        let (user, kept) = self.own_waiter(by, id, entry)?;
+    pub(crate) fn leave_waitlist(&mut self, by: UserId, entry: u32) -> Result<(), Refusal> {
+        let (user, kept) = self.own_waiter(by, entry)?;
         match kept {
             Kept::Waiting => {
-                self.end_waiting(id, entry, Kept::Left);
-                self.log.note_waitlist(WaitlistChange::Left { event: id, user, entry });
+                self.end_waiting(entry, Kept::Left);
+                self.outbox.note_waitlist(WaitlistChange::Left {
+                    event: self.event.id,
+                    user,
+                    entry,
+                });
             }
             Kept::Offered(seq) => {
-                let booking = self.events.get(&id).and_then(|event| event.booking(seq));
+                let booking = self.event.booking(seq);
                 let pays = |state| matches!(state, BookingState::Paying | BookingState::Capturing);
-                let paying = booking.is_some_and(|it| pays(it.state));
+                let paying = booking.is_some_and(|it| pays(it.state()));
                 if paying {
                     return Err(Refusal::of(ErrorCode::BookingStateConflict));
                 }
-                let held = booking.filter(|it| it.state == BookingState::Held);
-                if held.is_some_and(|it| !self.is_due(it)) && !injected(RuleBug::DeclinedKept) {
-                    self.end_hold_alone(id, seq, BookingState::Released);
+                let held = booking.filter(|it| it.state() == BookingState::Held);
+                if held.is_some_and(|it| !it.is_due(self.outbox.clock))
+                    && !injected(RuleBug::DeclinedKept)
+                {
+                    self.end_hold_alone(seq, BookingState::Released);
                 }
             }
             Kept::Left | Kept::PassedOver => {}
@@ -167,16 +146,16 @@ impl State {
         Ok(())
     }
 
-    fn accept_offer(&mut self, by: UserId, id: EventId, entry: u32) -> Answer {
-        let (_, kept) = self.own_waiter(by, id, entry)?;
+    pub(crate) fn accept_offer(&mut self, by: UserId, entry: u32) -> Answer {
+        let (_, kept) = self.own_waiter(by, entry)?;
         let no_offer = refuse(ErrorCode::NoOffer);
         let Kept::Offered(seq) = kept else { return no_offer };
-        let booking = self.events.get(&id).and_then(|event| event.booking(seq));
+        let booking = self.event.booking(seq);
         let Some(booking) = booking else { return no_offer };
         let extended = booking.extras.as_ref().is_some_and(|it| it.extended_from_ms != 0);
         let of = booking.id;
-        match booking.state {
-            BookingState::Held if self.is_due(booking) => no_offer,
+        match booking.state() {
+            BookingState::Held if booking.is_due(self.outbox.clock) => no_offer,
             BookingState::Held if !extended => self.extend_hold(SYSTEM, RequestKey(0), of),
             BookingState::Held
             | BookingState::Paying
@@ -190,11 +169,8 @@ impl State {
     }
 
     /// Returns the owner and the status of an entry that `by` may act on.
-    fn own_waiter(&self, by: UserId, id: EventId, entry: u32) -> Result<(UserId, Kept), Refusal> {
-        let Some(event) = self.events.get(&id) else {
-            return Err(Refusal::of(ErrorCode::EventNotFound));
-        };
-        let waiter = event.waitlist.as_deref().and_then(|list| list.entry(entry));
+    fn own_waiter(&self, by: UserId, entry: u32) -> Result<(UserId, Kept), Refusal> {
+        let waiter = self.event.waitlist.as_deref().and_then(|list| list.entry(entry));
         match waiter.filter(|waiter| by == waiter.user || by == SYSTEM) {
             Some(waiter) => Ok((waiter.user, waiter.kept)),
             None => Err(Refusal::of(ErrorCode::WaitlistNotJoined)),
@@ -202,18 +178,17 @@ impl State {
     }
 
     /// Ends the waiting of an entry.
-    pub(super) fn end_waiting(&mut self, id: EventId, entry: u32, kept: Kept) {
-        let Some(event) = self.events.get_mut(&id) else { return };
-        let no = event_no(event);
-        if let Some(list) = event.waitlist.as_deref_mut() {
+    pub(super) fn end_waiting(&mut self, entry: u32, kept: Kept) {
+        let no = self.event.no();
+        if let Some(list) = self.event.waitlist.as_deref_mut() {
             list.end(entry, kept);
-            self.log.touch_waiter(no, entry);
+            self.outbox.touch_waiter(no, entry);
         }
-        self.retime(id);
+        self.retime();
     }
 
-    fn waiter_answer(&self, id: EventId, entry: u32) -> Answer {
-        match self.waiter(id, entry) {
+    pub(crate) fn waiter_answer(&self, entry: u32) -> Answer {
+        match self.event.waiter_view(self.outbox.clock, entry) {
             Some(view) => Ok(Reply::Waiter(Box::new(view))),
             None => refuse(ErrorCode::WaitlistNotJoined),
         }

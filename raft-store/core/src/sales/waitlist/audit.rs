@@ -2,13 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::wish::fits_plainly;
-use crate::State;
-use crate::events::deadlines::Deadline;
 use crate::events::event::Event;
-use crate::events::waitlist::{Kept, Waitlist};
-use crate::sales::hold::judge_sale;
-use crate::state::stored::waitlist::is_open;
+use crate::events::waitlist::{Kept, Waitlist, is_open_offer};
 
 /// Longest list in which every entry's position is checked; in a longer one, every nth is.
 const LOOKED_AT_MAX: u32 = 1_024;
@@ -62,7 +57,7 @@ fn audit_entries(event: &Event, list: &Waitlist, say: &mut impl FnMut(String)) {
                 if booking.is_none() || list.offer(seq) != Some(entry) {
                     say(format!("entry {entry} was not offered booking {seq}"));
                 }
-                let is_open = booking.is_some_and(is_open);
+                let is_open = booking.is_some_and(is_open_offer);
                 if is_open != list.open.contains(&seq) {
                     say(format!("the offer of entry {entry} is open, or not"));
                 }
@@ -87,33 +82,5 @@ fn audit_positions(list: &Waitlist, say: &mut impl FnMut(String)) {
             say(format!("{} are said to be ahead of entry {entry}", list.ahead(entry)));
         }
         ahead += u32::from(waiter.kept == Kept::Waiting);
-    }
-}
-
-impl State {
-    /// Checks that no waiting user could have a free place, and that all events to be served are scheduled.
-    pub(crate) fn audit_waiting(&self, found: &mut Vec<String>) {
-        let now_ms = self.log.clock_ms;
-        let mut noted = 0;
-        for (id, event) in &self.events {
-            let Some(list) = event.waitlist.as_deref() else { continue };
-            noted += usize::from(list.due_at.is_some());
-            if list.due_at.is_some_and(|at| !self.offers_due.contains(&(at, *id)))
-                || list.waits() != self.deadlines.is_watched(*id)
-            {
-                found.push(format!("waitlist of {id}: when to look after it is not noted"));
-            }
-            let due = |deadline: &Deadline| deadline.at_ms <= now_ms;
-            let settled = !list.pending && !self.deadlines.of(*id).any(|it| due(&it));
-            if !settled || judge_sale(event, now_ms, "").is_err() {
-                continue;
-            }
-            for wish in list.heads.values().filter(|wish| fits_plainly(wish, event)) {
-                found.push(format!("waitlist of {id}: {wish:?} waits for what is free"));
-            }
-        }
-        if noted != self.offers_due.len() {
-            found.push("a waitlist is looked after that is not there".to_owned());
-        }
     }
 }

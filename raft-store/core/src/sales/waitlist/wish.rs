@@ -21,7 +21,7 @@ pub(super) fn fit(wish: &Wish, event: &mut Event) -> Option<Fit> {
     let types = event.types_to_offer(wish.quantity);
     let &first = types.first()?;
     // Saves the search if there are not enough free seats at all, as usual in a sold-out event.
-    if event.counts.available >= wish.quantity {
+    if event.counts().available >= wish.quantity {
         let together = if wish.adjacent { Together::Adjacent } else { Together::Preferred };
         let wanted = Wanted {
             quantity: wish.quantity,
@@ -64,7 +64,7 @@ fn fitting_area(wish: &Wish, event: &Event, types: &[u8]) -> Option<Fit> {
 
 /// Returns true if free places fit the wish, by looking at every seat, for the audit. Accessible places and events
 /// with quotas are left to the search.
-pub(super) fn fits_plainly(wish: &Wish, event: &Event) -> bool {
+pub(crate) fn fits_plainly(wish: &Wish, event: &Event) -> bool {
     use crate::seats::free_index::runs;
     use crate::seats::layout::SeatKind;
     let types = event.types_to_offer(wish.quantity);

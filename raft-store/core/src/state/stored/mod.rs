@@ -12,10 +12,11 @@ use std::collections::BTreeSet;
 use rowlock_proto::BookingState;
 use rowlock_types::BookingTerms;
 use rowlock_types::risk::RiskLimits;
+use rowlock_types::waiting_room::Phase;
 use sha2::{Digest as _, Sha256};
 
 use self::waitlist::waitlist_keys;
-use crate::State;
+use super::State;
 use crate::codec::{
     AccountRecord, BlockOfBookings, BlockOfBuyers, BlockOfExtras, BlockOfNotes, BlockOfRefusals,
     BlockOfRisk, BlockOfSeats, BlockOfTerms, BlockedRecord, ClusterRow, ConsumersRecord, Error,
@@ -27,15 +28,14 @@ use crate::directory::accounts::Account;
 use crate::directory::user_lists::UserList;
 use crate::events::deadlines::Deadline;
 use crate::events::door_log::Book;
-use crate::events::event::{Event, REFUSALS_PER_BLOCK, SEATS_PER_BLOCK};
+use crate::events::event::{Event, REFUSALS_PER_BLOCK};
+use crate::events::risk::LIMITS_BLOCK;
+use crate::events::waiting_room::close::queue_keys;
+use crate::events::{buyers, risk};
 use crate::feed::consumers::Consumers;
-use crate::record_key::{EventNo, RecordKey};
-use crate::sales::blocking::Blocked;
-use crate::sales::hold::event_no;
-use crate::sales::risk::LIMITS_BLOCK;
-use crate::sales::waiting_room::apply::queue_keys;
-use crate::sales::{buyers, risk};
-use crate::seats::bookings::BOOKINGS_PER_BLOCK;
+use crate::record_key::{BOOKINGS_PER_BLOCK, EventNo, RecordKey, SEATS_PER_BLOCK};
+use crate::seats::blocked::Blocked;
+use crate::seats::ownership::StoredSeats;
 
 impl State {
     pub(crate) fn event_at(&self, no: EventNo) -> Option<&Event> {
@@ -52,8 +52,8 @@ impl State {
     pub fn encode_record(&self, key: RecordKey) -> Option<Vec<u8>> {
         Some(match key {
             RecordKey::Shard => ShardRecord {
-                clock_ms: self.log.clock_ms,
-                revision: self.log.revision,
+                clock_ms: self.outbox.clock.now_ms,
+                revision: self.outbox.revision,
                 events_created: self.events_created.iter().map(|(&s, &n)| (s, n)).collect(),
             }
             .encode(),
@@ -72,38 +72,42 @@ impl State {
                 ClusterRow::encode(&self.cluster)
             }
             RecordKey::MapPart(map, part) => {
-                let map = self.maps.get(&map)?;
+                let map = self.venues.maps.get(&map)?;
                 MapPartRecord::encode(map.parts, map.data.get(&part)?)
             }
-            RecordKey::Venue(venue) => VenueRecord::encode(self.venues.get(&venue)?),
-            RecordKey::User(user) => UserRecord::encode(self.users.get(&user)?),
+            RecordKey::Venue(venue) => VenueRecord::encode(self.venues.by_id.get(&venue)?),
+            RecordKey::User(user) => UserRecord::encode(self.directory.users.get(&user)?),
             RecordKey::Account(user) => {
-                let account = self.accounts.get(&user)?;
+                let account = self.directory.accounts.get(&user)?;
                 if *account == Account::default() {
                     return None;
                 }
                 AccountRecord::encode(account)
             }
-            RecordKey::Organisation(id) => OrganisationRecord::encode(self.organisations.get(&id)?),
-            RecordKey::Memberships(user) => MembershipsRecord::encode(self.memberships.get(&user)?),
-            RecordKey::PaperNumber(seller, booking, place) => {
-                PaperNumberRecord::encode(self.series.get(&seller)?.get((booking, place))?)
+            RecordKey::Organisation(id) => {
+                OrganisationRecord::encode(self.directory.organisations.get(&id)?)
             }
+            RecordKey::Memberships(user) => {
+                MembershipsRecord::encode(self.directory.memberships.get(&user)?)
+            }
+            RecordKey::PaperNumber(seller, booking, place) => PaperNumberRecord::encode(
+                self.directory.series.get(&seller)?.get((booking, place))?,
+            ),
             RecordKey::Till(seller, clerk, currency) => {
-                TillRecord::encode(self.tills.get(&(seller, clerk, currency))?)
+                TillRecord::encode(self.directory.tills.get(&(seller, clerk, currency))?)
             }
             RecordKey::Shift(seller, key) => {
-                ShiftRecord::encode(self.shifts.get(&seller)?.get(&key)?)
+                ShiftRecord::encode(self.directory.shifts.get(&seller)?.get(&key)?)
             }
             RecordKey::UserList(user, None) => {
-                let &UserList { dropped, forgotten, .. } = self.user_lists.get(&user)?;
+                let &UserList { dropped, forgotten, .. } = self.directory.user_lists.get(&user)?;
                 if dropped.is_none() && !forgotten {
                     return None;
                 }
                 UserListRecord { dropped, forgotten }.encode()
             }
             RecordKey::UserList(user, Some(booking)) => {
-                UserRowRecord::encode(self.user_lists.get(&user)?.rows.get(&booking)?)
+                UserRowRecord::encode(self.directory.user_lists.get(&user)?.rows.get(&booking)?)
             }
             RecordKey::Event(no) => {
                 let event = self.event_at(no)?;
@@ -120,21 +124,22 @@ impl State {
             RecordKey::Seats(no, block) => {
                 let start = (block as usize).saturating_mul(SEATS_PER_BLOCK as usize);
                 let end = start.saturating_add(SEATS_PER_BLOCK as usize);
-                let owners: Vec<u32> = self.event_at(no)?.kept_owners().range(start..end).collect();
+                let owners: Vec<u32> =
+                    self.event_at(no)?.seats().stored_owners().range(start..end).collect();
                 if owners.iter().all(|&owner| owner == 0) {
                     return None;
                 }
                 BlockOfSeats::encode(&owners)
             }
             RecordKey::Bookings(no, block) => {
-                let bookings = self.whole_at(no)?.bookings.block(block);
+                let bookings = self.whole_at(no)?.bookings().block(block);
                 if bookings.is_empty() {
                     return None;
                 }
                 BlockOfBookings::encode(bookings)
             }
             RecordKey::Blocked(no) => {
-                let blocked = &self.whole_at(no)?.blocked;
+                let blocked = self.whole_at(no)?.blocked();
                 if *blocked == Blocked::default() {
                     return None;
                 }
@@ -145,7 +150,7 @@ impl State {
             RecordKey::Requests(no) => RequestsRecord::encode(&self.whole_at(no)?.requests)?,
             RecordKey::Terms(no) => TermsRecord::encode(self.whole_at(no)?.terms.as_deref()?),
             RecordKey::BookingTerms(no, block) => {
-                let bookings = self.whole_at(no)?.bookings.block(block);
+                let bookings = self.whole_at(no)?.bookings().block(block);
                 let terms = bookings.iter().map(|booking| booking.terms);
                 if terms.clone().all(|terms| terms == BookingTerms::default()) {
                     return None;
@@ -153,7 +158,7 @@ impl State {
                 BlockOfTerms::encode(terms)
             }
             RecordKey::Extras(no, block) => {
-                let bookings = self.whole_at(no)?.bookings.block(block);
+                let bookings = self.whole_at(no)?.bookings().block(block);
                 let extras = bookings.iter().map(|booking| booking.extras.as_deref());
                 if extras.clone().all(|extras| extras.is_none()) {
                     return None;
@@ -181,7 +186,7 @@ impl State {
                 BlockOfNotes::encode(notes)
             }
             RecordKey::Money(no, block) => {
-                let bookings = self.whole_at(no)?.bookings.block(block);
+                let bookings = self.whole_at(no)?.bookings().block(block);
                 money::encode(bookings)?
             }
             RecordKey::Queue(_)
@@ -208,8 +213,8 @@ impl State {
         match key {
             RecordKey::Shard => {
                 let record = ShardRecord::decode(bytes)?;
-                self.log.clock_ms = record.clock_ms;
-                self.log.revision = record.revision;
+                self.outbox.clock.now_ms = record.clock_ms;
+                self.outbox.revision = record.revision;
                 self.events_created = record.events_created.into_iter().collect();
             }
             RecordKey::Chain(_) => {}
@@ -217,7 +222,7 @@ impl State {
             RecordKey::Cluster => self.cluster = ClusterRow::decode(bytes)?,
             RecordKey::MapPart(hash, part) => {
                 let record = MapPartRecord::decode(bytes)?;
-                let map = self.maps.entry(hash).or_default();
+                let map = self.venues.maps.entry(hash).or_default();
                 map.parts = record.parts;
                 map.data.insert(part, record.data);
                 if map.data.len() == map.parts as usize {
@@ -225,57 +230,58 @@ impl State {
                 }
             }
             RecordKey::Venue(venue) => {
-                self.venues.insert(venue, VenueRecord::decode(bytes)?);
+                self.venues.by_id.insert(venue, VenueRecord::decode(bytes)?);
             }
             RecordKey::User(user) => {
                 let doc = UserRecord::decode(bytes)?;
-                self.by_email.insert(doc.email.clone(), user);
-                self.users.insert(user, doc);
+                self.directory.by_email.insert(doc.email.clone(), user);
+                self.directory.users.insert(user, doc);
             }
             RecordKey::Account(user) => {
-                self.accounts.insert(user, AccountRecord::decode(bytes)?);
+                self.directory.accounts.insert(user, AccountRecord::decode(bytes)?);
             }
             RecordKey::Organisation(id) => {
-                self.organisations.insert(id, OrganisationRecord::decode(bytes)?);
+                self.directory.organisations.insert(id, OrganisationRecord::decode(bytes)?);
             }
             RecordKey::Memberships(user) => {
-                self.memberships.insert(user, MembershipsRecord::decode(bytes)?);
+                self.directory.memberships.insert(user, MembershipsRecord::decode(bytes)?);
             }
             RecordKey::PaperNumber(seller, booking, place) => {
                 let number = PaperNumberRecord::decode(bytes)?;
-                self.series.entry(seller).or_default().put((booking, place), number);
+                self.directory.series.entry(seller).or_default().put((booking, place), number);
             }
             RecordKey::Till(seller, clerk, currency) => {
-                self.tills.insert((seller, clerk, currency), TillRecord::decode(bytes)?);
+                self.directory.tills.insert((seller, clerk, currency), TillRecord::decode(bytes)?);
             }
             RecordKey::Shift(seller, key) => {
                 let shift = ShiftRecord::decode(bytes)?;
-                self.shifts.entry(seller).or_default().insert(key, shift);
+                self.directory.shifts.entry(seller).or_default().insert(key, shift);
             }
             RecordKey::UserList(user, None) => {
                 let record = UserListRecord::decode(bytes)?;
-                let list = self.user_lists.entry(user).or_default();
+                let list = self.directory.user_lists.entry(user).or_default();
                 (list.dropped, list.forgotten) = (record.dropped, record.forgotten);
             }
             RecordKey::UserList(user, Some(booking)) => {
                 let row = UserRowRecord::decode(bytes)?;
-                self.user_lists.entry(user).or_default().put(booking, row);
+                self.directory.user_lists.entry(user).or_default().put(booking, row);
             }
             RecordKey::Event(no) => self.load_event(no, bytes)?,
             RecordKey::Seats(no, block) => {
                 let event = self.loading(no)?;
                 let start = block as usize * SEATS_PER_BLOCK as usize;
                 let owners = BlockOfSeats::decode(bytes)?;
-                if !event.load_owners(start, &owners) {
+                let seats = event.layout.categories.len();
+                if !event.loading.get_or_insert_default().owners.load(seats, start, &owners) {
                     return Err(Error::Meaning);
                 }
             }
             RecordKey::Bookings(no, block) => {
-                let event = self.loading(no)?;
-                if event.bookings.len() != block as usize * BOOKINGS_PER_BLOCK as usize {
+                let stored = self.loading_seats(no)?;
+                if stored.bookings.len() != block as usize * BOOKINGS_PER_BLOCK as usize {
                     return Err(Error::Orphan);
                 }
-                event.bookings.extend(BlockOfBookings::decode(bytes)?);
+                stored.bookings.extend(BlockOfBookings::decode(bytes)?);
             }
             RecordKey::Refusals(no, _) => {
                 let event = self.loading(no)?;
@@ -290,7 +296,9 @@ impl State {
             | RecordKey::QueueLeft(..)
             | RecordKey::QueuePasses(..) => self.load_queue(key, bytes)?,
             RecordKey::Waitlist(_) | RecordKey::Waiters(..) => self.load_waitlist(key, bytes)?,
-            RecordKey::Blocked(no) => self.loading(no)?.blocked = BlockedRecord::decode(bytes)?,
+            RecordKey::Blocked(no) => {
+                self.loading_seats(no)?.blocked = BlockedRecord::decode(bytes)?
+            }
             RecordKey::Life(no) => self.loading(no)?.life = LifeRecord::decode(bytes)?,
             RecordKey::Retention(no) => {
                 self.loading(no)?.retention = RetentionRecord::decode(bytes)?;
@@ -302,19 +310,19 @@ impl State {
                 self.loading(no)?.terms = Some(Box::new(TermsRecord::decode(bytes)?));
             }
             RecordKey::BookingTerms(no, block) => {
-                let event = self.loading(no)?;
+                let stored = self.loading_seats(no)?;
                 let first = block as usize * BOOKINGS_PER_BLOCK as usize;
                 for (place, terms) in BlockOfTerms::decode(bytes)? {
                     let at = first.checked_add(usize::from(place)).ok_or(Error::Meaning)?;
-                    event.bookings.get_mut(at).ok_or(Error::Orphan)?.terms = terms;
+                    stored.bookings.get_mut(at).ok_or(Error::Orphan)?.terms = terms;
                 }
             }
             RecordKey::Extras(no, block) => {
-                let event = self.loading(no)?;
+                let stored = self.loading_seats(no)?;
                 let first = block as usize * BOOKINGS_PER_BLOCK as usize;
                 for (place, extras) in BlockOfExtras::decode(bytes)? {
                     let at = first.checked_add(usize::from(place)).ok_or(Error::Meaning)?;
-                    let booking = event.bookings.get_mut(at).ok_or(Error::Orphan)?;
+                    let booking = stored.bookings.get_mut(at).ok_or(Error::Orphan)?;
                     booking.extras = Some(Box::new(extras));
                 }
             }
@@ -340,9 +348,14 @@ impl State {
         self.events.get_mut(id).ok_or(Error::Orphan)
     }
 
+    /// Returns the records of an event's seats that were loaded so far.
+    fn loading_seats(&mut self, no: EventNo) -> Result<&mut StoredSeats, Error> {
+        Ok(self.loading(no)?.loading.get_or_insert_default())
+    }
+
     fn load_event(&mut self, no: EventNo, bytes: &[u8]) -> Result<(), Error> {
         let record = EventRecord::decode(bytes)?;
-        let map = self.maps.get(&record.spec.map).and_then(|map| map.sealed.as_ref());
+        let map = self.venues.maps.get(&record.spec.map).and_then(|map| map.sealed.as_ref());
         let layout = map.ok_or(Error::Orphan)?.layout.clone();
         let mut event = Event::new(record.event, no.1, record.spec, layout);
         event.state = record.state;
@@ -354,48 +367,50 @@ impl State {
         Ok(())
     }
 
-    /// Completes an event whose records were loaded.
-    pub(crate) fn finish_event(&mut self, no: EventNo) -> Result<(), Error> {
-        self.loading(no)?.rebuild_checked()?;
-        self.enlist_event(no)
-    }
-
     /// Adds an event to the indexes by which the state finds work that is due.
     pub(crate) fn enlist_event(&mut self, no: EventNo) -> Result<(), Error> {
-        let event = self.loading(no)?;
-        let (id, has_bookings) = (event.id, !event.bookings.is_empty());
-        if has_bookings {
-            self.booked.insert(id);
+        let id = *self.by_no.get(&no).ok_or(Error::Orphan)?;
+        let mut context = self.context(id).ok_or(Error::Orphan)?;
+        if !context.event.bookings().is_empty() {
+            context.indexes.booked.insert(id);
         }
-        self.finish_life(id);
-        self.finish_queue(no)?;
-        self.finish_waitlist(no)?;
-        self.finish_retention(id);
+        context.finish_life();
+        context.event.rebuild_queue()?;
+        if context.event.queue.as_deref().is_some_and(|queue| queue.phase != Phase::Closed) {
+            context.indexes.queues.insert(id);
+        }
+        context.event.rebuild_waitlist()?;
+        context.retime();
+        context.finish_retention();
         Ok(())
     }
 
     /// Completes a loaded state. Cold events are complete already.
     pub fn finish_load(&mut self) -> Result<(), Error> {
+        let mut whole = Vec::new();
+        for event in self.events.values_mut().filter(|event| !event.residency.is_cold()) {
+            event.rebuild_checked()?;
+            whole.push(event.no());
+        }
         let deadlines = self
             .events
             .values()
             .flat_map(|event| {
-                (1..).zip(event.bookings.iter()).map(move |(seq, held)| (event, seq, held))
+                (1..).zip(event.bookings().iter()).map(move |(seq, held)| (event, seq, held))
             })
-            .filter(|(_, _, booking)| booking.state == BookingState::Held)
+            .filter(|(_, _, booking)| booking.state() == BookingState::Held)
             .map(|(event, seq, booking)| Deadline {
-                at_ms: self.due_at(booking.expires_ms),
+                at_ms: self.outbox.clock.due_at(booking.expires_ms),
                 event: event.id,
                 seq,
             })
             .collect();
-        self.deadlines = deadlines;
-        let whole = self.events.values().filter(|event| !event.residency.is_cold());
-        for no in whole.map(event_no).collect::<Vec<_>>() {
-            self.finish_event(no)?;
+        self.indexes.deadlines = deadlines;
+        for no in whole {
+            self.enlist_event(no)?;
         }
-        drop(self.log.dirty.take());
-        self.log.changes.clear();
+        drop(self.outbox.dirty.take());
+        self.outbox.changes.clear();
         Ok(())
     }
 
@@ -404,34 +419,37 @@ impl State {
         self.events.values().for_each(Event::assert_whole);
         assert!(self.archived.is_empty(), "an event in the archive is read back before");
         let mut keys = BTreeSet::from([RecordKey::Shard, RecordKey::Consumers, RecordKey::Cluster]);
-        for (&hash, map) in &self.maps {
+        for (&hash, map) in &self.venues.maps {
             keys.extend(map.data.keys().map(|&part| RecordKey::MapPart(hash, part)));
         }
-        keys.extend(self.venues.keys().map(|&venue| RecordKey::Venue(venue)));
-        keys.extend(self.users.keys().map(|&user| RecordKey::User(user)));
-        keys.extend(self.accounts.keys().map(|&user| RecordKey::Account(user)));
-        keys.extend(self.user_list_keys());
-        keys.extend(self.organisations.keys().map(|&id| RecordKey::Organisation(id)));
-        keys.extend(self.memberships.keys().map(|&user| RecordKey::Memberships(user)));
-        for (&seller, series) in &self.series {
+        keys.extend(self.venues.by_id.keys().map(|&venue| RecordKey::Venue(venue)));
+        keys.extend(self.directory.users.keys().map(|&user| RecordKey::User(user)));
+        keys.extend(self.directory.accounts.keys().map(|&user| RecordKey::Account(user)));
+        keys.extend(self.directory.user_list_keys());
+        keys.extend(self.directory.organisations.keys().map(|&id| RecordKey::Organisation(id)));
+        keys.extend(self.directory.memberships.keys().map(|&user| RecordKey::Memberships(user)));
+        for (&seller, series) in &self.directory.series {
             let papers = series.papers();
             keys.extend(papers.map(|(id, place)| RecordKey::PaperNumber(seller, id, place)));
         }
         keys.extend(
-            self.tills.keys().map(|&(seller, clerk, it)| RecordKey::Till(seller, clerk, it)),
+            self.directory
+                .tills
+                .keys()
+                .map(|&(seller, clerk, it)| RecordKey::Till(seller, clerk, it)),
         );
-        for (&seller, shifts) in &self.shifts {
+        for (&seller, shifts) in &self.directory.shifts {
             keys.extend(shifts.keys().map(|&key| RecordKey::Shift(seller, key)));
         }
         let blocks = |items: usize, size: u32| {
             u32::try_from(items.div_ceil(size as usize)).unwrap_or(u32::MAX)
         };
         for event in self.events.values() {
-            let no = event_no(event);
+            let no = event.no();
             keys.insert(RecordKey::Event(no));
-            let seats = blocks(event.kept_owners().len(), SEATS_PER_BLOCK);
+            let seats = blocks(event.seats().stored_owners().len(), SEATS_PER_BLOCK);
             keys.extend((0..seats).map(|block| RecordKey::Seats(no, block)));
-            let bookings = blocks(event.bookings.len(), BOOKINGS_PER_BLOCK);
+            let bookings = blocks(event.bookings().len(), BOOKINGS_PER_BLOCK);
             keys.extend((0..bookings).map(|block| RecordKey::Bookings(no, block)));
             keys.extend((0..bookings).map(|block| RecordKey::Extras(no, block)));
             keys.extend((0..bookings).map(|block| RecordKey::Money(no, block)));
@@ -481,13 +499,6 @@ impl Event {
     /// Rebuilds the values derived from the event's records. Refuses records that do not belong together, such as
     /// seats and bookings of different moments.
     pub(crate) fn rebuild_checked(&mut self) -> Result<(), Error> {
-        self.rebuild();
-        let owned = self.owners().filter(|&owner| owner != 0).count();
-        let live = (1..).zip(self.bookings.iter()).filter(|(_, it)| it.state.owns_seats());
-        let agree = live
-            .flat_map(|(seq, it)| it.seats_here().map(move |seat| (seq, seat)))
-            .all(|(seq, seat)| self.owner(seat) == Some(seq));
-        let counted = (self.counts.held + self.counts.sold) as usize;
-        if agree && owned == counted { Ok(()) } else { Err(Error::Meaning) }
+        if self.rebuild() { Ok(()) } else { Err(Error::Meaning) }
     }
 }

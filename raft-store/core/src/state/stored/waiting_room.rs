@@ -1,12 +1,10 @@
 //! A queue as records, and back.
 
-use rowlock_types::waiting_room::Phase;
-
-use crate::State;
 use crate::codec::{BlockOfEntries, BlockOfLeft, BlockOfPasses, Error, QueueRecord};
 use crate::events::event::Event;
 use crate::events::waiting_room::{ENTRIES_PER_BLOCK, LEFT_PER_BLOCK, PASSES_PER_BLOCK, Queue};
 use crate::record_key::{EventNo, RecordKey};
+use crate::state::State;
 
 const WORDS_PER_BLOCK: usize = (LEFT_PER_BLOCK / u64::BITS) as usize;
 
@@ -79,17 +77,6 @@ impl State {
                 self.loading_queue(no)?.passes.extend(BlockOfPasses::decode(bytes)?);
             }
             _ => return Err(Error::Meaning),
-        }
-        Ok(())
-    }
-
-    /// Rebuilds what is derived of an event's queue.
-    pub(crate) fn finish_queue(&mut self, no: EventNo) -> Result<(), Error> {
-        let event = self.loading(no)?;
-        let id = event.id;
-        event.rebuild_queue()?;
-        if event.queue.as_deref().is_some_and(|queue| queue.phase != Phase::Closed) {
-            self.queues.insert(id);
         }
         Ok(())
     }

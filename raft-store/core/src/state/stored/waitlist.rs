@@ -1,24 +1,21 @@
 //! Converts a waitlist to records, and back.
 
-use rowlock_proto::BookingState;
-
-use crate::State;
 use crate::codec::{BlockOfWaiters, Error, WaitlistRecord};
 use crate::events::event::Event;
 use crate::events::waitlist::{Kept, WAITERS_PER_BLOCK};
-use crate::record_key::{EventNo, RecordKey};
-use crate::sales::hold::event_no;
-use crate::seats::booking::Booking;
+use crate::record_key::RecordKey;
+use crate::state::State;
 
 /// Keys of all records of an event's waitlist.
 pub(crate) fn waitlist_keys(event: &Event) -> impl Iterator<Item = RecordKey> {
-    let no = event_no(event);
+    let no = event.no();
     let list = event.waitlist.as_deref();
     let blocks = list.map_or(0, |list| list.total().div_ceil(WAITERS_PER_BLOCK));
     let own = list.map(|_| RecordKey::Waitlist(no));
     own.into_iter().chain((0..blocks).map(move |block| RecordKey::Waiters(no, block)))
 }
 
+use crate::events::waitlist::is_open_offer;
 impl State {
     pub(crate) fn encode_waitlist(&self, key: RecordKey) -> Option<Vec<u8>> {
         #[expect(clippy::wildcard_enum_match_arm, reason = "the keys of a list, and no others")]
@@ -55,17 +52,6 @@ impl State {
         }
         Ok(())
     }
-
-    /// Rebuilds an event's waitlist and schedules it, once its bookings are loaded.
-    pub(crate) fn finish_waitlist(&mut self, no: EventNo) -> Result<(), Error> {
-        let event = self.loading(no)?;
-        let id = event.id;
-        if event.waitlist.is_some() {
-            event.rebuild_waitlist()?;
-            self.retime(id);
-        }
-        Ok(())
-    }
 }
 
 impl Event {
@@ -80,21 +66,9 @@ impl Event {
                 }
             }
         }
-        list.rebuild(|seq| self.booking(seq).is_some_and(is_open));
+        list.rebuild(|seq| self.booking(seq).is_some_and(is_open_offer));
         self.waitlist = Some(list);
         self.rebar_all();
         Ok(())
-    }
-}
-
-/// Returns true if an offer may still be paid, or let go.
-pub(crate) const fn is_open(booking: &Booking) -> bool {
-    match booking.state {
-        BookingState::Held | BookingState::Paying | BookingState::Capturing => true,
-        BookingState::Confirmed
-        | BookingState::Released
-        | BookingState::Expired
-        | BookingState::RefundDue
-        | BookingState::Refunded => false,
     }
 }

@@ -4,7 +4,7 @@ use rowlock_proto::ids::EventId;
 use rowlock_types::TermsView;
 use rowlock_types::terms::{AccessCode, Channel, ChannelView, CodeView, Promotion, PromotionView};
 
-use crate::State;
+use crate::state::State;
 
 /// Access codes of one page.
 const PAGE_MAX: usize = 1_000;

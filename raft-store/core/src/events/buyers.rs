@@ -1,0 +1,22 @@
+//! Buyers of bookings that belong to somebody else. The command is in `sales/buyers.rs`.
+
+use std::collections::BTreeMap;
+
+use rowlock_types::Buyer;
+
+use crate::record_key::BOOKINGS_PER_BLOCK;
+
+/// By the number of their booking.
+pub(crate) type Buyers = BTreeMap<u32, Buyer>;
+
+/// The record that has the buyer of a booking.
+pub(crate) const fn block(seq: u32) -> u32 {
+    seq.saturating_sub(1) / BOOKINGS_PER_BLOCK
+}
+
+/// Buyers of one record.
+pub(crate) fn of_block(buyers: &Buyers, block: u32) -> impl Iterator<Item = (u32, &Buyer)> {
+    let first = block.saturating_mul(BOOKINGS_PER_BLOCK).saturating_add(1);
+    let its = buyers.range(first..first.saturating_add(BOOKINGS_PER_BLOCK));
+    its.map(|(&seq, buyer)| (seq, buyer))
+}

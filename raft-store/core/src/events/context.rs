@@ -1,0 +1,144 @@
+//! The context of a command: its event, and the parts of the shard that a rule may change along with it.
+//!
+//! `state/dispatch.rs` looks the event up once. Rules are methods of [`Context`], so they can't reach another event.
+//! This file has the steps that many rules share: each changes a booking and marks its record as dirty.
+
+use std::collections::BTreeSet;
+
+use rowlock_proto::BookingState;
+use rowlock_proto::ids::{BookingId, EventId, RequestKey};
+use rowlock_types::{Answer, BookingView, ChangeKind, Refusal, Reply, Returned};
+
+use super::deadlines::{Deadline, Deadlines};
+use super::event::Event;
+use crate::directory::organisations::shifts::Tills;
+use crate::fault_injection::{RuleBug, injected};
+use crate::outbox::Outbox;
+use crate::seats::booking::{Booking, Extras, Places, RequestPrint};
+
+/// One event, with what a rule needs of its shard.
+#[derive(Debug)]
+pub(crate) struct Context<'a> {
+    pub event: &'a mut Event,
+    pub outbox: &'a mut Outbox,
+    pub indexes: &'a mut Indexes,
+    /// Money at the desk is added to the till of the clerk.
+    pub tills: &'a mut Tills,
+}
+
+/// Indexes over the events of a shard: which have work due, and when. All are derived from the events.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Indexes {
+    /// Deadline, event and number of every `Held` booking.
+    pub deadlines: Deadlines,
+    /// Events that have bookings in memory.
+    pub booked: BTreeSet<EventId>,
+    /// Events with a waiting room that is not closed.
+    pub queues: BTreeSet<EventId>,
+    /// Times at which events have work for `Tend`: see `lifecycle.rs`.
+    pub tending: BTreeSet<(u64, EventId)>,
+    /// Times at which waitlists are to be served: see `waitlist/schedule.rs`.
+    pub offers_due: BTreeSet<(u64, EventId)>,
+    /// Times at which events have data to collect: see `retention.rs`.
+    pub collecting: BTreeSet<(u64, EventId)>,
+    /// Archived events that are in memory.
+    pub archived_here: BTreeSet<EventId>,
+}
+
+impl Context<'_> {
+    /// Changes the state of a booking, and updates its deadline. Returns the places that moved, and true if its user waits
+    /// for other places and may have them now.
+    pub(crate) fn transition(&mut self, seq: u32, to: BookingState) -> (Places, bool) {
+        let booking = self.event.booking(seq).expect("the caller has found the booking");
+        let (from, deadline) = (booking.state(), self.deadline_of(booking));
+        // P6: only a `Held` booking has a deadline, so one in payment keeps its seats.
+        let fence_ignored = to == BookingState::Paying && injected(RuleBug::FenceIgnored);
+        if from == BookingState::Held && !fence_ignored {
+            self.indexes.deadlines.remove(&deadline);
+        } else if to == BookingState::Held {
+            self.indexes.deadlines.insert(deadline);
+        }
+        let (places, unblocked) = self.event.transition(seq, from, to);
+        self.outbox.touch_seats(self.event.no(), &places.seats);
+        self.outbox.touch_booking(self.event.no(), seq);
+        (places, unblocked)
+    }
+
+    /// Takes back some places of a booking while others stay.
+    pub(crate) fn take_back(&mut self, seq: u32, numbers: &[u32]) -> Places {
+        let places = self.event.give_up(seq, numbers);
+        self.outbox.touch_seats(self.event.no(), &places.seats);
+        self.outbox.touch_extras(self.event.no(), seq);
+        self.stir();
+        places
+    }
+
+    /// Records the change that places of a booking went back.
+    pub(crate) fn note_back(
+        &mut self,
+        booking: BookingId,
+        Places { seats, areas, .. }: Places,
+        state: BookingState,
+    ) {
+        if !areas.is_empty() {
+            self.outbox.note(ChangeKind::PlacesChanged {
+                event: self.event.id,
+                booking,
+                areas,
+                state,
+            });
+        }
+        if !seats.is_empty() {
+            let returned = Returned { event: self.event.id, booking, seats, state };
+            self.outbox.note(ChangeKind::SeatsReturned(returned));
+        }
+    }
+
+    pub(crate) fn change_booking(&mut self, seq: u32, change: impl FnOnce(&mut Booking)) {
+        let no = self.event.no();
+        if let Some(booking) = self.event.booking_mut(seq) {
+            change(booking);
+            self.outbox.touch_booking(no, seq);
+        }
+    }
+
+    pub(crate) fn change_extras(&mut self, seq: u32, change: impl FnOnce(&mut Extras)) {
+        let no = self.event.no();
+        if let Some(booking) = self.event.booking_mut(seq) {
+            change(booking.extras_mut());
+            self.outbox.touch_extras(no, seq);
+        }
+    }
+
+    /// Keeps the fingerprint of a request, to recognise its repeats; key 0: nobody asked.
+    pub(crate) fn keep_print(&mut self, seq: u32, request: RequestPrint) {
+        if request.key != RequestKey(0) {
+            self.change_extras(seq, |extras| extras.prints.push(request));
+        }
+    }
+
+    /// Returns the deadline that a booking has while it is `Held`.
+    pub(crate) fn deadline_of(&self, booking: &Booking) -> Deadline {
+        let at_ms = self.outbox.clock.due_at(booking.expires_ms);
+        Deadline { at_ms, event: self.event.id, seq: booking.seq() }
+    }
+
+    /// Runs `work` as the shard's own doing, whoever's command it comes with. The feed names no request for its
+    /// changes: they would seem to be those of a user whom they do not concern.
+    pub(crate) fn by_itself<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
+        let asked = self.outbox.act_alone();
+        let done = work(self);
+        self.outbox.act_for(asked);
+        done
+    }
+
+    /// Returns a booking as it is now.
+    pub(crate) fn view_of(&self, id: BookingId) -> Result<Box<BookingView>, Refusal> {
+        Ok(Box::new(self.event.view(self.outbox.clock, self.event.find_booking(id)?)))
+    }
+
+    /// Answers with a booking as it is now.
+    pub(crate) fn booking_answer(&self, id: BookingId) -> Answer {
+        self.view_of(id).map(Reply::Booking)
+    }
+}

@@ -1,0 +1,118 @@
+//! Revenue: the sums of money of a booking, and of all bookings of an event.
+//!
+//! Invariant: an event's revenue is the sum of its bookings'.
+
+use rowlock_proto::BookingState;
+use rowlock_types::Tender;
+
+use crate::seats::booking::Booking;
+
+/// Sums of money, of one booking or of all those of an event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct Takings {
+    /// Amount that payment providers charged.
+    pub provider: u128,
+    pub cash: u128,
+    pub card: u128,
+    pub invoice: u128,
+    /// Refunds that were decided, paid or not.
+    pub refunded: u128,
+    /// Refunds that are not paid yet.
+    pub owed: u128,
+    /// Sum and number of the chargebacks that stand.
+    pub charged_back: u128,
+    pub chargebacks: u64,
+    /// Number of bookings that were sold, whatever became of them since, and of those that were given away.
+    pub sold: u64,
+    pub complimentary: u64,
+}
+
+impl Takings {
+    /// Returns the sums for one booking, whose remaining places cost `total`.
+    pub fn of(booking: &Booking, total: u64) -> Self {
+        let mut takings = Self::default();
+        if !booking.was_charged() {
+            return takings;
+        }
+        takings.provider = booking.by_provider(total).into();
+        if booking.state() == BookingState::RefundDue {
+            // The payment came too late, and all of it goes back.
+            takings.refunded = takings.provider;
+            takings.owed = if booking.owes_late() { takings.provider } else { 0 };
+            return takings;
+        }
+        takings.sold = 1;
+        for refund in booking.refunds() {
+            takings.refunded += u128::from(refund.amount);
+            if refund.reference.is_empty() {
+                takings.owed += u128::from(refund.amount);
+            }
+        }
+        let Some(money) = &booking.money else { return takings };
+        for receipt in &money.receipts {
+            let amount = u128::from(receipt.amount);
+            match receipt.tender {
+                Tender::Cash => takings.cash += amount,
+                Tender::Card => takings.card += amount,
+                Tender::Invoice => takings.invoice += amount,
+                Tender::Free | Tender::Complimentary => {}
+            }
+        }
+        takings.charged_back = money.standing().into();
+        let standing = money.chargebacks.iter().filter(|it| it.reversed_ms.is_none());
+        takings.chargebacks = standing.count() as u64;
+        takings.complimentary = u64::from(booking.is_complimentary());
+        takings
+    }
+
+    pub const fn charged(&self) -> u128 {
+        self.provider + self.cash + self.card + self.invoice
+    }
+
+    fn each(&self, other: &Self, with: fn(u128, u128) -> u128) -> Self {
+        let count = |a: u64, b: u64| u64::try_from(with(a.into(), b.into())).unwrap_or(u64::MAX);
+        Self {
+            provider: with(self.provider, other.provider),
+            cash: with(self.cash, other.cash),
+            card: with(self.card, other.card),
+            invoice: with(self.invoice, other.invoice),
+            refunded: with(self.refunded, other.refunded),
+            owed: with(self.owed, other.owed),
+            charged_back: with(self.charged_back, other.charged_back),
+            chargebacks: count(self.chargebacks, other.chargebacks),
+            sold: count(self.sold, other.sold),
+            complimentary: count(self.complimentary, other.complimentary),
+        }
+    }
+
+    /// One booking more.
+    pub fn add(&mut self, booking: &Self) {
+        *self = self.each(booking, u128::saturating_add);
+    }
+
+    /// Subtracts a booking that was added before.
+    pub fn remove(&mut self, booking: &Self) {
+        *self = self.each(booking, u128::saturating_sub);
+    }
+}
+
+impl Booking {
+    /// Returns the charged amount that was neither paid back nor charged back.
+    pub(crate) fn kept(&self, total: u64) -> u64 {
+        let tally = Takings::of(self, total);
+        let gone = tally.refunded.saturating_sub(tally.owed).saturating_add(tally.charged_back);
+        u64::try_from(tally.charged().saturating_sub(gone)).unwrap_or(u64::MAX)
+    }
+
+    /// Returns true if the money that came in equals the money that went out plus the price of what is owned.
+    pub fn is_balanced(&self, total: u64) -> bool {
+        let tally = Takings::of(self, total);
+        let money = self.money.as_deref();
+        let absorbed = money.map_or(0, |money| money.absorbed);
+        let fees = money.map_or(0, |money| money.return_fees);
+        let gone = tally.refunded + u128::from(absorbed) + u128::from(fees);
+        tally.charged() == gone + u128::from(self.worth(total))
+            && u128::from(absorbed) <= tally.charged_back
+            && tally.charged_back <= tally.charged()
+    }
+}

@@ -1,0 +1,121 @@
+//! When an event is on sale, and under which terms, for a buyer with an access code or without.
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_types::terms::Channel;
+use rowlock_types::{BookingTerms, EventState, Refusal};
+
+use super::Terms;
+use crate::events::event::Event;
+use crate::fault_injection::{RuleBug, injected};
+
+use rowlock_types::terms::about;
+impl Event {
+    /// Returns the channel and code of a buyer who enters `code`, and the fees in force.
+    pub(crate) fn terms_for(&self, code: &str) -> Result<BookingTerms, Refusal> {
+        let fees = self.terms.as_deref().map_or(0, Terms::fees_now);
+        if code.is_empty() {
+            return Ok(BookingTerms { fees, ..BookingTerms::default() });
+        }
+        let known = self.terms.as_deref().and_then(|terms| {
+            let no = terms.code_no(code)?;
+            Some((no, terms.code(no).filter(|code| !code.revoked)?))
+        });
+        match known {
+            Some((no, known)) => {
+                let (channel, code) = (known.channel, no);
+                Ok(BookingTerms { fees, channel, code, ..BookingTerms::default() })
+            }
+            None => Err(about(ErrorCode::AccessCodeUnknown, code)),
+        }
+    }
+
+    /// Returns the start and end of sale for this buyer.
+    pub(crate) fn window_for(&self, under: BookingTerms) -> (u64, u64) {
+        let channel = self.terms.as_deref().and_then(|terms| terms.channel(under.channel));
+        match channel {
+            Some(channel) => window(channel, self),
+            None => (self.spec.sale_start_ms, self.spec.date_ms),
+        }
+    }
+
+    /// Refuses a channel that the organiser closed before its time. After that time, the sale window refuses it.
+    pub(crate) fn judge_channel_open(&self, channel: u8, clock_ms: u64) -> Result<(), Refusal> {
+        let channel = self.terms.as_deref().and_then(|terms| terms.channel(channel));
+        match channel.filter(|it| it.released && !it.has_closed(clock_ms)) {
+            Some(channel) => Err(about(ErrorCode::ChannelClosed, &channel.name)),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the earliest closing time of the channels that keep places.
+    pub(crate) fn channel_closes_at(&self) -> Option<u64> {
+        self.terms.as_deref()?.closing().map(|(_, channel)| channel.closes_ms).min()
+    }
+}
+
+impl Terms {
+    /// Returns the numbers of the channels that keep places and will close.
+    pub(crate) fn closing(&self) -> impl Iterator<Item = (u8, &Channel)> {
+        (1_u8..).zip(&self.channels).filter(|(no, channel)| {
+            let keeps = !channel.quotas.is_empty() || self.used.kept.contains_key(no);
+            channel.closes_ms != 0 && keeps
+        })
+    }
+}
+
+/// Returns the start and end of sale through the channel; the event's own times if the channel has none.
+fn window(channel: &Channel, event: &Event) -> (u64, u64) {
+    let or = |own: u64, events: u64| if own == 0 { events } else { own };
+    (or(channel.opens_ms, event.spec.sale_start_ms), or(channel.closes_ms, event.spec.date_ms))
+}
+
+/// Refuses unless something is on sale now with this access code, or with none. Returns the terms.
+pub(crate) fn judge_sale(
+    event: &Event,
+    clock_ms: u64,
+    code: &str,
+) -> Result<BookingTerms, Refusal> {
+    judge_state(event, clock_ms, false)?;
+    judge_window(event, clock_ms, code)
+}
+
+/// Refuses unless the event is in a state in which anything is sold. A pause is for those who buy on their own: the
+/// desk goes on.
+pub(crate) fn judge_state(event: &Event, clock_ms: u64, desk: bool) -> Result<(), Refusal> {
+    match event.state_at(clock_ms) {
+        EventState::Published => Ok(()),
+        EventState::Paused if desk || injected(RuleBug::PauseIgnored) => Ok(()),
+        EventState::Paused => {
+            let detail = event.life.pause_reason.clone();
+            Err(Refusal { detail, ..Refusal::of(ErrorCode::SalePaused) })
+        }
+        EventState::Draft => Err(Refusal::of(ErrorCode::EventStateConflict)),
+        EventState::Cancelled | EventState::Ended => Err(Refusal::of(ErrorCode::SaleClosed)),
+    }
+}
+
+/// Refuses outside the sale period for this access code, whatever state the event is in.
+pub(crate) fn judge_window(
+    event: &Event,
+    clock_ms: u64,
+    code: &str,
+) -> Result<BookingTerms, Refusal> {
+    judge_times(event, clock_ms, event.terms_for(code)?)
+}
+
+/// Refuses outside the sale period for these terms. The desk may begin before all others.
+pub(crate) fn judge_times(
+    event: &Event,
+    clock_ms: u64,
+    under: BookingTerms,
+) -> Result<BookingTerms, Refusal> {
+    event.judge_channel_open(under.channel, clock_ms)?;
+    let (opens_ms, closes_ms) = event.window_for(under);
+    if clock_ms < opens_ms && !under.desk {
+        return Err(Refusal { limit: opens_ms, ..Refusal::of(ErrorCode::SaleNotOpen) });
+    }
+    if clock_ms >= closes_ms {
+        return Err(Refusal { limit: closes_ms, ..Refusal::of(ErrorCode::SaleClosed) });
+    }
+    Ok(under)
+}

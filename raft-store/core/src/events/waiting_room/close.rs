@@ -1,0 +1,54 @@
+//! Closing of a waiting room, by its organiser or with its event.
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::EventId;
+use rowlock_types::waiting_room::Phase;
+use rowlock_types::{Answer, ChangeKind, QueueChange, Reply};
+
+use super::{ENTRIES_PER_BLOCK, LEFT_PER_BLOCK, PASSES_PER_BLOCK, Queue};
+use crate::events::context::Context;
+use crate::outbox::Outbox;
+use crate::record_key::{EventNo, RecordKey};
+use crate::request::refuse;
+
+impl Outbox {
+    pub(crate) fn note_queue(&mut self, event: EventId, change: QueueChange) {
+        self.note(ChangeKind::Queue { event, change });
+    }
+}
+
+impl Context<'_> {
+    pub(crate) fn close_queue(&mut self) -> Answer {
+        let no = self.event.no();
+        let Some(queue) = self.event.queue.as_deref_mut() else {
+            return refuse(ErrorCode::QueueNotFound);
+        };
+        if queue.phase == Phase::Closed {
+            return Ok(Reply::Done);
+        }
+        for key in queue_keys(no, queue) {
+            self.outbox.touch(key);
+        }
+        let (rules, drawn, admitted) =
+            (queue.rules.clone(), queue.drawn.clone(), queue.counters.admitted);
+        // Entries are no longer needed here: the feed has them all.
+        *queue = Queue { phase: Phase::Closed, drawn, ..Queue::new(rules) };
+        queue.counters.admitted = admitted;
+        self.indexes.queues.remove(&self.event.id);
+        self.outbox.note_queue(self.event.id, QueueChange::Closed);
+        Ok(Reply::Done)
+    }
+}
+
+/// Keys of all records of a queue.
+pub(crate) fn queue_keys(no: EventNo, queue: &Queue) -> impl Iterator<Item = RecordKey> {
+    let total = queue.total();
+    let passes: std::collections::BTreeSet<u32> =
+        queue.passes.keys().map(|place| place / PASSES_PER_BLOCK).collect();
+    std::iter::once(RecordKey::Queue(no))
+        .chain(
+            (0..total.div_ceil(ENTRIES_PER_BLOCK)).map(move |it| RecordKey::QueueEntries(no, it)),
+        )
+        .chain((0..total.div_ceil(LEFT_PER_BLOCK)).map(move |it| RecordKey::QueueLeft(no, it)))
+        .chain(passes.into_iter().map(move |it| RecordKey::QueuePasses(no, it)))
+}

@@ -1,0 +1,62 @@
+//! When a waitlist is to be served. `sales/waitlist/serve.rs` serves it.
+
+use rowlock_types::EventState;
+
+use crate::events::context::Context;
+use crate::events::event::Event;
+use crate::events::terms::window::judge_sale;
+use crate::record_key::RecordKey;
+
+impl Event {
+    /// Returns from when the waitlist is to be served, if free places may fit it: from the start of the sale.
+    fn serve_at(&self, now_ms: u64) -> Option<u64> {
+        let pending = self.waitlist.as_deref().is_some_and(|list| list.waits() && list.pending);
+        let on_sale = self.state_at(now_ms) == EventState::Published && !self.is_over(now_ms);
+        (pending && on_sale).then_some(self.spec.sale_start_ms)
+    }
+
+    /// Returns true if places that come back are for those who wait.
+    pub(crate) fn keeps_for_waitlist(&self, now_ms: u64) -> bool {
+        let waits = self.waitlist.as_deref().is_some_and(|list| list.waits());
+        waits && judge_sale(self, now_ms, "").is_ok()
+    }
+
+    /// Returns true if the waitlist must be served before any free place may be sold.
+    pub(crate) fn is_pending(&self, now_ms: u64) -> bool {
+        self.serve_at(now_ms).is_some_and(|at_ms| at_ms <= now_ms)
+    }
+}
+
+impl Context<'_> {
+    /// Marks the event for serving its waitlist: places came back, or the event was changed.
+    pub(crate) fn stir(&mut self) {
+        let now_ms = self.outbox.clock.now_ms;
+        let (no, over) = (self.event.no(), self.event.is_over(now_ms));
+        let Some(list) = self.event.waitlist.as_deref_mut() else { return };
+        if list.waits() && !list.pending && !over {
+            list.pending = true;
+            self.outbox.touch(RecordKey::Waitlist(no));
+        }
+        self.retime();
+    }
+
+    /// Notes that an offer's booking is paid or over.
+    pub(crate) fn offer_closed(&mut self, seq: u32) {
+        if let Some(list) = self.event.waitlist.as_deref_mut() {
+            list.offer_closed(seq);
+        }
+    }
+
+    /// Updates the time at which the event's waitlist is to be served.
+    pub(crate) fn retime(&mut self) {
+        let now_ms = self.outbox.clock.now_ms;
+        let at = self.event.serve_at(now_ms);
+        let Some(list) = self.event.waitlist.as_deref_mut() else { return };
+        self.indexes.deadlines.watch(self.event.id, list.waits());
+        let before = std::mem::replace(&mut list.due_at, at);
+        if before != at {
+            before.map(|before| self.indexes.offers_due.remove(&(before, self.event.id)));
+            self.indexes.offers_due.extend(at.map(|at| (at, self.event.id)));
+        }
+    }
+}

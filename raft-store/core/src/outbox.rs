@@ -1,0 +1,125 @@
+//! The outbox: what the command being applied is, and the changes and dirty records that commands have produced.
+
+use rowlock_proto::ids::{RequestKey, UserId};
+use rowlock_types::{Change, ChangeKind, Command, CommandCode, SYSTEM};
+
+use crate::clock::Clock;
+use crate::dirty::Dirty;
+use crate::fault_injection::{RuleBug, injected};
+use crate::record_key::{BOOKINGS_PER_BLOCK, EventNo, RecordKey, SEATS_PER_BLOCK};
+
+/// State and output of the apply in progress. It is separate from all other state, so that a rule can record a change
+/// while it borrows what it changes.
+#[derive(Clone, Debug)]
+pub(crate) struct Outbox {
+    pub clock: Clock,
+    pub revision: u64,
+    /// Log index of the entry that is being applied.
+    pub index: u64,
+    pub principal: UserId,
+    /// The command that is being applied, and its key.
+    command: CommandCode,
+    pub key: RequestKey,
+    /// Log index of the first answer, if the command is a repeat (P4); otherwise 0.
+    pub first_index: u64,
+    pub spent: Spent,
+    pub changes: Vec<Change>,
+    pub dirty: Dirty,
+}
+
+/// Due holds handled so far by the entry being applied. An entry is the same on all replicas, and so is this.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Spent {
+    pub retired: u32,
+    pub looked_at: u32,
+}
+
+impl Default for Outbox {
+    fn default() -> Self {
+        Self {
+            clock: Clock::default(),
+            revision: 0,
+            index: 0,
+            principal: SYSTEM,
+            command: CommandCode::default(),
+            key: RequestKey(0),
+            first_index: 0,
+            spent: Spent::default(),
+            changes: Vec::new(),
+            dirty: Dirty::default(),
+        }
+    }
+}
+
+impl Outbox {
+    /// Begins a command of the entry at `index`, stamped `stamp_ms`.
+    pub(crate) fn begin(&mut self, stamp_ms: u64, index: u64, command: &Command) {
+        // P5: the clock is the greatest stamp seen, so that a leader whose clock is behind can't
+        // bring a hold back to life.
+        self.clock.now_ms = self.clock.now_ms.max(stamp_ms);
+        if self.index != index {
+            (self.index, self.spent) = (index, Spent::default());
+        }
+        self.principal = command.by.unwrap_or(command.principal);
+        (self.command, self.key) = (command.kind.code(), command.key);
+        self.first_index = 0;
+        self.touch(RecordKey::Shard);
+    }
+
+    /// Attributes changes from now on to nobody. Returns who asked for the earlier ones.
+    pub(crate) const fn act_alone(&mut self) -> (UserId, RequestKey) {
+        let asked = (self.principal, self.key);
+        (self.principal, self.key) = (SYSTEM, RequestKey(0));
+        asked
+    }
+
+    pub(crate) const fn act_for(&mut self, asked: (UserId, RequestKey)) {
+        (self.principal, self.key) = asked;
+    }
+
+    /// Adds a change to the feed, with the next revision.
+    pub(crate) fn note(&mut self, kind: ChangeKind) {
+        self.revision += 1;
+        self.changes.push(Change {
+            revision: self.revision,
+            index: self.index,
+            time_ms: self.clock.now_ms,
+            principal: self.principal,
+            command: self.command,
+            key: self.key,
+            kind,
+        });
+    }
+
+    /// Marks a record as dirty.
+    pub(crate) fn touch(&mut self, key: RecordKey) {
+        self.dirty.insert(key);
+    }
+
+    pub(crate) fn touch_seats(&mut self, no: EventNo, seats: &[u32]) {
+        let mut last = None;
+        for seat in seats {
+            let block = seat / SEATS_PER_BLOCK;
+            if last != Some(block) {
+                self.touch(RecordKey::Seats(no, block));
+                last = Some(block);
+            }
+        }
+    }
+
+    pub(crate) fn touch_booking(&mut self, no: EventNo, seq: u32) {
+        self.touch(RecordKey::Bookings(no, (seq - 1) / BOOKINGS_PER_BLOCK));
+    }
+
+    pub(crate) fn touch_terms(&mut self, no: EventNo, seq: u32) {
+        if !injected(RuleBug::TermsNotWritten) {
+            self.touch(RecordKey::BookingTerms(no, (seq - 1) / BOOKINGS_PER_BLOCK));
+        }
+    }
+
+    pub(crate) fn touch_extras(&mut self, no: EventNo, seq: u32) {
+        if !injected(RuleBug::ExtrasNotWritten) {
+            self.touch(RecordKey::Extras(no, (seq - 1) / BOOKINGS_PER_BLOCK));
+        }
+    }
+}

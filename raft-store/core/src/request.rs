@@ -1,0 +1,37 @@
+//! Small functions with which every rule answers a request or reads a page.
+
+use std::ops::Bound;
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::UserId;
+use rowlock_proto::shard::hash64;
+use rowlock_types::{Answer, Refusal, SYSTEM};
+
+use crate::fault_injection::{RuleBug, injected};
+
+/// Items of one page.
+pub(crate) const PAGE_MAX: usize = 1_000;
+
+pub(crate) fn refuse(code: ErrorCode) -> Answer {
+    Err(Refusal::of(code))
+}
+
+/// Returns a hash of a request's content, to tell a repeat from another request with the same key.
+pub(crate) fn fingerprint(tag: u8, numbers: impl Iterator<Item = u64>) -> u64 {
+    numbers.fold(hash64(&[tag]), |hash, number| {
+        rowlock_proto::shard::mix64(hash ^ number.wrapping_mul(0x9e37_79b9_7f4a_7c15))
+    })
+}
+
+/// Refuses everybody but the cluster itself, which acts for organisers: only the servers know who they are.
+pub(crate) fn judge_seller(principal: UserId) -> Result<(), Refusal> {
+    if principal == SYSTEM || injected(RuleBug::SellerUnchecked) {
+        return Ok(());
+    }
+    Err(Refusal::of(ErrorCode::NotAllowed))
+}
+
+/// Returns the range of the keys after `key`, or of all keys.
+pub(crate) fn after<K: Copy>(key: Option<K>) -> (Bound<K>, Bound<K>) {
+    (key.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded)
+}

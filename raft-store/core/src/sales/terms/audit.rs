@@ -1,0 +1,51 @@
+//! Checks the invariants of an event's terms.
+
+use rowlock_types::BookingTerms;
+
+use crate::events::event::Event;
+
+/// Reports errors in an event's terms.
+pub(crate) fn audit_terms(event: &Event, found: &mut Vec<String>) {
+    let Some(terms) = event.terms.as_deref() else {
+        let plain = |desk| BookingTerms { desk, ..BookingTerms::default() };
+        if event.bookings().iter().any(|booking| booking.terms != plain(booking.terms.desk)) {
+            found.push(format!("{}: a booking is under terms that are not there", event.id));
+        }
+        return;
+    };
+    let used = event.recount();
+    if used != terms.used {
+        found.push(format!("{}: terms count {:?}, bookings say {used:?}", event.id, terms.used));
+    }
+    let over = |max: u32, count: u32| max != 0 && count > max;
+    for (&no, &count) in &used.promotions {
+        if terms.promotion(no).is_none_or(|promotion| over(promotion.uses_max, count)) {
+            found.push(format!("{}: promotion {no} is used {count} times", event.id));
+        }
+    }
+    for (&(no, user), &count) in &used.promotions_of {
+        if terms.promotion(no).is_none_or(|it| over(it.uses_per_user_max, count)) {
+            found.push(format!("{}: promotion {no} is used {count} times by {user}", event.id));
+        }
+    }
+    for (&no, &count) in &used.codes {
+        if terms.code(no).is_none_or(|code| over(code.uses_max, count)) {
+            found.push(format!("{}: access code {no} is used {count} times", event.id));
+        }
+    }
+    for (&no, &count) in &used.places {
+        if terms.channel(no).is_none_or(|channel| over(channel.places_max, count)) {
+            found.push(format!("{}: {count} places through channel {no}", event.id));
+        }
+    }
+    if let Err(over) = event.judge_tickets(&terms.capacities) {
+        found.push(format!("{}: {} tickets for {:?}", event.id, over.limit, over.detail));
+    }
+    for (&seat, &channel) in &terms.kept {
+        let owner = event.owner(seat).filter(|&owner| owner != 0);
+        let by = owner.and_then(|seq| event.booking(seq)).map(|booking| booking.terms.channel);
+        if by.is_some_and(|by| by != channel) {
+            found.push(format!("seat {seat} of {}: kept for another channel", event.id));
+        }
+    }
+}

@@ -1,0 +1,481 @@
+//! The owners of an event's places, and the only code that changes them.
+//!
+//! Invariants:
+//! - `owners[seat]` is the number of the one booking that owns the seat, or 0 (P1).
+//! - A booking owns all its places that are not gone, or none, as its state says (P2).
+//! - `counts`, `taken` and `areas` are the sums of what bookings own and what is blocked. No area is over its capacity.
+//! - Bookings are numbered from 1 without gaps, and keep their numbers.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use rowlock_proto::BookingState;
+use rowlock_proto::BookingState::{
+    Capturing, Confirmed, Expired, Held, Paying, RefundDue, Refunded, Released,
+};
+use rowlock_proto::ids::UserId;
+use rowlock_types::{AreaCounts, BookingTerms, SeatCounts};
+
+use super::blocked::{AreaReason, Blocked};
+use super::booking::{Booking, Place, Places, seat_count};
+use super::bookings::Bookings;
+use super::free_index::Free;
+use super::layout::Layout;
+use super::owners::Owners;
+use crate::fault_injection::{RuleBug, injected};
+
+/// Every step that a booking's state may take.
+const TRANSITIONS: &[(BookingState, BookingState)] = &[
+    (Held, Paying),
+    // Sold without a provider, or an attempt that was over succeeds after all.
+    (Held, Confirmed),
+    (Held, Released),
+    (Held, Expired),
+    (Paying, Capturing),
+    (Paying, Confirmed),
+    (Capturing, Confirmed),
+    // The payment was declined.
+    (Paying, Held),
+    (Capturing, Held),
+    // A payment succeeds after the hold has ended: with its places if they are free, else without.
+    (Released, Confirmed),
+    (Expired, Confirmed),
+    (Released, RefundDue),
+    (Expired, RefundDue),
+    (Confirmed, Refunded),
+    // A collected booking is stored as expired.
+    (Released, Expired),
+];
+
+/// How a booking owns places.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Claim {
+    None,
+    Held,
+    Sold,
+}
+
+impl Claim {
+    pub(crate) const fn of(state: BookingState) -> Self {
+        match state {
+            Held | Paying | Capturing => Self::Held,
+            Confirmed => Self::Sold,
+            Released | Expired | RefundDue | Refunded => Self::None,
+        }
+    }
+}
+
+/// Places whose claim changed. Higher layers update their own counts from it.
+#[derive(Debug)]
+#[must_use]
+pub(crate) struct Moved {
+    pub user: UserId,
+    pub terms: BookingTerms,
+    pub places: Places,
+    pub from: Claim,
+    pub to: Claim,
+}
+
+/// The seats and bookings of one event.
+#[derive(Clone, Debug)]
+pub(crate) struct Seats {
+    layout: Arc<Layout>,
+    /// Number of the booking that owns the seat; 0: nobody. Empty until a seat has its first owner.
+    owners: Owners,
+    blocked: Blocked,
+    /// Booking number n is at index n - 1.
+    bookings: Bookings,
+    /// True if the three fields above are on disk only.
+    evicted: bool,
+
+    // Derived.
+    counts: SeatCounts,
+    /// Number of owned or blocked seats in each category. Empty: there were none yet.
+    taken: Vec<u32>,
+    areas: Vec<AreaCounts>,
+    /// Indexes of free seats by the channel of the search, built by the first search for the best seats.
+    free: BTreeMap<u8, Free>,
+}
+
+/// The stored part of [`Seats`]: records on their way into memory, or memory that is yet to be freed.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct StoredSeats {
+    pub owners: Owners,
+    pub blocked: Blocked,
+    pub bookings: Bookings,
+}
+
+/// Changes of ownership.
+impl Seats {
+    /// Adds a new hold under the next number, and gives it all its places. The caller has seen that they are free.
+    pub(crate) fn hold(&mut self, booking: Booking) -> Moved {
+        let (seq, places) = (booking.seq(), booking.places());
+        assert_eq!(booking.state, Held, "a booking begins as a hold");
+        assert_eq!(seq as usize, self.bookings.len() + 1, "bookings are numbered without gaps");
+        self.bookings.push(booking);
+        self.move_places(seq, places, Claim::None, Claim::Held)
+    }
+
+    /// Changes the state of a booking, and takes, sells or gives back all its places accordingly.
+    pub(crate) fn transition(&mut self, seq: u32, state: BookingState) -> Moved {
+        let booking = self.booking_mut(seq).expect("the caller has found the booking");
+        let step = (booking.state, state);
+        assert!(TRANSITIONS.contains(&step), "illegal transition of a booking: {step:?}");
+        let (from, to) = (Claim::of(booking.state), Claim::of(state));
+        booking.state = state;
+        let places = if from == to { Places::default() } else { booking.places() };
+        self.move_places(seq, places, from, to)
+    }
+
+    /// Takes some places back from a booking, which keeps the others.
+    pub(crate) fn give_up(&mut self, seq: u32, numbers: &[u32]) -> Moved {
+        let (booking, claim) = self.owning(seq);
+        let going = (0..booking.place_count()).filter(|number| numbers.contains(number));
+        let places = booking.places_numbered(going);
+        booking.extras_mut().lose(numbers);
+        self.move_places(seq, places, claim, Claim::None)
+    }
+
+    /// Frees the places that a booking offers in an exchange, so that a search can find them too. The same command
+    /// must cancel or finish the exchange.
+    pub(crate) fn begin_exchange(&mut self, seq: u32, given: &[u32]) -> Moved {
+        let (booking, claim) = self.owning(seq);
+        let places = booking.places_numbered(given.iter().copied());
+        self.move_places(seq, places, claim, Claim::None)
+    }
+
+    /// Gives a booking the places that it offered again.
+    pub(crate) fn cancel_exchange(&mut self, seq: u32, given: &[u32]) -> Moved {
+        let (booking, claim) = self.owning(seq);
+        let places = booking.places_numbered(given.iter().copied());
+        self.move_places(seq, places, Claim::None, claim)
+    }
+
+    /// Gives a booking the places `added`, with their prices and ticket types, for those that it offered.
+    pub(crate) fn finish_exchange(
+        &mut self,
+        seq: u32,
+        given: &[u32],
+        added: &[(Place, u64)],
+        types: &[u8],
+    ) -> Moved {
+        let (booking, claim) = self.owning(seq);
+        let first = booking.place_count();
+        booking.exchange(given, added, types);
+        let places = booking.places_numbered(first..booking.place_count());
+        self.move_places(seq, places, Claim::None, claim)
+    }
+
+    /// Erases a booking that ended unpaid. Its number is not used again.
+    pub(crate) fn collect(&mut self, seq: u32) {
+        if self.booking(seq).is_some_and(|booking| booking.state != Expired) {
+            let moved = self.transition(seq, Expired);
+            assert_eq!(moved.from, Claim::None, "a booking that owns places is not collected");
+        }
+        if let Some(booking) = self.booking_mut(seq) {
+            booking.erase();
+        }
+    }
+
+    /// Returns a booking that owns its places, and how.
+    fn owning(&mut self, seq: u32) -> (&mut Booking, Claim) {
+        let booking = self.booking_mut(seq).expect("the caller has found the booking");
+        let claim = Claim::of(booking.state);
+        assert_ne!(claim, Claim::None, "single places move only while a booking owns places");
+        (booking, claim)
+    }
+
+    fn move_places(&mut self, seq: u32, places: Places, from: Claim, to: Claim) -> Moved {
+        let booking = self.booking_ever(seq).expect("the caller has found the booking");
+        let (user, terms) = (booking.user, booking.terms);
+        if from == Claim::None {
+            self.take(seq, &places);
+        } else if to == Claim::None {
+            self.give_back(seq, &places);
+        }
+        self.count(&places, from, to);
+        Moved { user, terms, places, from, to }
+    }
+
+    /// P1: the only code that gives a seat to a booking.
+    fn take(&mut self, seq: u32, places: &Places) {
+        for &seat in &places.seats {
+            assert!(self.is_free(seat), "a seat is given only while it is available");
+            self.set_owner(seat, seq);
+        }
+        for &(area, count) in &places.areas {
+            assert!(self.has_room(area, count), "places are given only while there is room");
+        }
+    }
+
+    /// P1: the only code that takes a seat from a booking.
+    fn give_back(&mut self, seq: u32, places: &Places) {
+        for &seat in &places.seats {
+            assert_eq!(self.owner(seat), Some(seq), "only its owner gives a seat back");
+            self.set_owner(seat, 0);
+        }
+    }
+
+    fn set_owner(&mut self, seat: u32, owner: u32) {
+        self.owners.allocate(self.layout.categories.len());
+        self.owners.set(usize::try_from(seat).unwrap_or(usize::MAX), owner);
+        self.count_seat(seat, owner == 0);
+    }
+
+    /// Moves places from one count to another.
+    fn count(&mut self, places: &Places, from: Claim, to: Claim) {
+        let step = |held: &mut u32, sold: &mut u32, count: u32| {
+            let part = |claim: Claim, of: Claim| if claim == of { count } else { 0 };
+            *held = *held + part(to, Claim::Held) - part(from, Claim::Held);
+            *sold = *sold + part(to, Claim::Sold) - part(from, Claim::Sold);
+        };
+        let SeatCounts { available, held, sold, .. } = &mut self.counts;
+        let unblocked = *available + *held + *sold;
+        step(held, sold, seat_count(&places.seats));
+        *available = unblocked - *held - *sold;
+        for &(area, count) in &places.areas {
+            if let Some(area) = self.areas.get_mut(usize::from(area)) {
+                step(&mut area.held, &mut area.sold, count);
+            }
+        }
+    }
+
+    /// Counts a seat as free, or as taken, in its category.
+    fn count_seat(&mut self, seat: u32, free: bool) {
+        self.seat_changed(seat);
+        let Some(category) = self.layout.category(Place::Seat(seat)) else { return };
+        if self.taken.is_empty() {
+            self.taken = vec![0; self.layout.category_count];
+        }
+        let taken = self.taken.get_mut(usize::from(category));
+        if let Some(taken) = taken.filter(|_| !injected(RuleBug::PoolUncounted)) {
+            *taken = if free { *taken - 1 } else { *taken + 1 };
+        }
+    }
+}
+
+/// Blocking, and the capacity of areas.
+impl Seats {
+    /// Takes a seat without an owner out of sale. Returns false if it was blocked already.
+    pub(crate) fn block(&mut self, seat: u32, reason: Arc<str>) -> bool {
+        assert_eq!(self.owner(seat), Some(0), "a seat is blocked only while it has no owner");
+        let is_new = self.blocked.seats.insert(seat, reason).is_none();
+        if is_new {
+            self.counts.available -= 1;
+            self.counts.blocked += 1;
+            self.count_seat(seat, false);
+        }
+        is_new
+    }
+
+    /// Unblocks a seat. Returns false if it was not blocked.
+    pub(crate) fn unblock(&mut self, seat: u32) -> bool {
+        let was = self.blocked.seats.remove(&seat).is_some();
+        if was {
+            self.counts.blocked -= 1;
+            self.counts.available += 1;
+            self.count_seat(seat, true);
+        }
+        was
+    }
+
+    /// Sets the number of places that are blocked for a reason. The caller has checked that there is room.
+    pub(crate) fn set_blocked(&mut self, reason: AreaReason, count: u32) {
+        let before = self.blocked.places.remove(&reason).unwrap_or(0);
+        if let Some(area) = self.areas.get_mut(usize::from(reason.0)) {
+            area.blocked = area.blocked - before + count;
+        }
+        if count > 0 {
+            self.blocked.places.insert(reason, count);
+        }
+    }
+
+    /// Sets the number of days of the event: a place that is taken on Friday is free for others on Saturday. The caller
+    /// has checked that what is taken still fits.
+    pub(crate) fn set_days(&mut self, days: u32) {
+        for (area, &(_, places)) in self.areas.iter_mut().zip(&self.layout.areas) {
+            area.capacity = places.saturating_mul(days);
+        }
+    }
+}
+
+/// Construction, loading and eviction.
+impl Seats {
+    /// Returns seats that are all free.
+    pub(crate) fn new(layout: Arc<Layout>) -> Self {
+        let total = u32::try_from(layout.categories.len()).unwrap_or(u32::MAX);
+        Self {
+            owners: Owners::default(),
+            blocked: Blocked::default(),
+            bookings: Bookings::default(),
+            evicted: false,
+            counts: SeatCounts { total, available: total, ..SeatCounts::default() },
+            taken: Vec::new(),
+            areas: layout.no_places_taken(),
+            free: BTreeMap::new(),
+            layout,
+        }
+    }
+
+    /// Builds the seats from their records. Returns `None` if owners and bookings disagree, as records of different
+    /// moments do.
+    pub(crate) fn load(layout: Arc<Layout>, stored: StoredSeats) -> Option<Self> {
+        let StoredSeats { owners, blocked, bookings } = stored;
+        let mut seats = Self { owners, blocked, bookings, ..Self::new(layout) };
+        let (mut counts, mut areas) = (seats.counts, seats.areas_without_owners(1));
+        counts.blocked = u32::try_from(seats.blocked.seats.len()).unwrap_or(u32::MAX);
+        let add = |sum: &mut u32, more: u32| *sum = sum.saturating_add(more);
+        for (seq, booking) in (1..).zip(seats.bookings.iter()) {
+            let sold = match Claim::of(booking.state) {
+                Claim::None => continue,
+                Claim::Held => false,
+                Claim::Sold => true,
+            };
+            let places = booking.places();
+            if places.seats.iter().any(|&seat| seats.owner(seat) != Some(seq)) {
+                return None;
+            }
+            add(if sold { &mut counts.sold } else { &mut counts.held }, seat_count(&places.seats));
+            for &(area, count) in &places.areas {
+                if let Some(area) = areas.get_mut(usize::from(area)) {
+                    add(if sold { &mut area.sold } else { &mut area.held }, count);
+                }
+            }
+        }
+        let owned = counts.held.saturating_add(counts.sold);
+        if seats.owners().filter(|&owner| owner != 0).count() != owned as usize {
+            return None;
+        }
+        counts.available = counts.total.saturating_sub(counts.blocked).saturating_sub(owned);
+        (seats.counts, seats.areas, seats.taken) = (counts, areas, seats.count_taken());
+        Some(seats)
+    }
+
+    /// Gives up all that is on disk, and keeps the counts.
+    pub(crate) fn evict(&mut self) -> StoredSeats {
+        self.evicted = true;
+        self.free.clear();
+        StoredSeats {
+            owners: std::mem::take(&mut self.owners),
+            blocked: std::mem::take(&mut self.blocked),
+            bookings: std::mem::take(&mut self.bookings),
+        }
+    }
+
+    /// Asserts that owners and bookings are in memory. Code that forgot to read them back would take sold seats for
+    /// free ones.
+    pub(crate) fn assert_whole(&self) {
+        assert!(!self.evicted, "a cold event is read back before it is looked into");
+    }
+}
+
+/// Access that can't change an owner or a state.
+impl Seats {
+    pub(crate) fn booking(&self, seq: u32) -> Option<&Booking> {
+        self.booking_ever(seq).filter(|booking| !booking.is_collected())
+    }
+
+    pub(crate) fn booking_mut(&mut self, seq: u32) -> Option<&mut Booking> {
+        self.assert_whole();
+        let booking = self.bookings.get_mut(usize::try_from(seq.checked_sub(1)?).ok()?);
+        booking.filter(|booking| !booking.is_collected())
+    }
+
+    /// Returns a booking, even if it was collected.
+    pub(crate) fn booking_ever(&self, seq: u32) -> Option<&Booking> {
+        self.assert_whole();
+        self.bookings.get(usize::try_from(seq.checked_sub(1)?).ok()?)
+    }
+
+    pub(crate) const fn bookings(&self) -> &Bookings {
+        &self.bookings
+    }
+
+    /// Returns the owner's number, 0 if there is none, `None` if there is no such seat.
+    pub(crate) fn owner(&self, seat: u32) -> Option<u32> {
+        let owner = self.stored_owners().get(usize::try_from(seat).ok()?);
+        owner.or_else(|| (seat < self.counts.total).then_some(0))
+    }
+
+    /// Returns the owner of each seat, in order.
+    pub(crate) fn owners(&self) -> impl Iterator<Item = u32> {
+        let total = self.layout.categories.len();
+        self.stored_owners().range(0..total).chain(std::iter::repeat(0)).take(total)
+    }
+
+    /// Returns the owners as they are stored; empty if nobody has ever owned a seat.
+    pub(crate) fn stored_owners(&self) -> &Owners {
+        self.assert_whole();
+        &self.owners
+    }
+
+    /// Returns true if the seat has no owner and is not blocked.
+    pub(crate) fn is_free(&self, seat: u32) -> bool {
+        self.owner(seat) == Some(0)
+            && (self.blocked.seats.is_empty()
+                || !self.blocked.seats.contains_key(&seat)
+                || injected(RuleBug::BlockedIsFree))
+    }
+
+    pub(crate) fn has_room(&self, area: u16, count: u32) -> bool {
+        self.areas.get(usize::from(area)).is_some_and(|area| area.available() >= count)
+    }
+
+    pub(crate) const fn blocked(&self) -> &Blocked {
+        &self.blocked
+    }
+
+    pub(crate) const fn counts(&self) -> SeatCounts {
+        self.counts
+    }
+
+    pub(crate) fn areas(&self) -> &[AreaCounts] {
+        &self.areas
+    }
+
+    /// Returns the number of owned or blocked seats in each category; missing ones are 0.
+    pub(crate) fn taken(&self) -> &[u32] {
+        &self.taken
+    }
+
+    /// Recounts the seats of each category that are owned or blocked.
+    pub(crate) fn count_taken(&self) -> Vec<u32> {
+        let live = self.bookings.iter().filter(|booking| booking.state.owns_seats());
+        let seats = live.flat_map(Booking::seats_here).chain(self.blocked.seats.keys().copied());
+        let mut taken = Vec::new();
+        for category in seats.filter_map(|seat| self.layout.category(Place::Seat(seat))) {
+            taken.resize(self.layout.category_count, 0);
+            if let Some(count) = taken.get_mut(usize::from(category)) {
+                *count += 1;
+            }
+        }
+        taken
+    }
+
+    /// Returns the counts of the areas as if nobody had a place in them.
+    pub(crate) fn areas_without_owners(&self, days: u32) -> Vec<AreaCounts> {
+        let mut areas = self.layout.no_places_taken();
+        areas.iter_mut().for_each(|area| area.capacity = area.capacity.saturating_mul(days));
+        for ((area, _), count) in &self.blocked.places {
+            if let Some(area) = areas.get_mut(usize::from(*area)) {
+                area.blocked += count;
+            }
+        }
+        areas
+    }
+
+    pub(crate) const fn free_indexes(&self) -> &BTreeMap<u8, Free> {
+        &self.free
+    }
+
+    pub(crate) const fn free_indexes_mut(&mut self) -> &mut BTreeMap<u8, Free> {
+        &mut self.free
+    }
+
+    /// Marks a seat as changed, so that the next search checks it again.
+    pub(crate) fn seat_changed(&mut self, seat: u32) {
+        for free in self.free.values_mut() {
+            free.touch(&self.layout, seat);
+        }
+    }
+}

@@ -1,0 +1,325 @@
+//! Dispatch: finds what a command is about, and calls its rule.
+//!
+//! A command about an event or a booking looks the event up here, once. An organiser's request that sets a state runs
+//! through `once`, so that a late copy of it changes nothing (P4, `events/requests.rs`).
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::{BookingId, EventId, RequestKey};
+use rowlock_proto::shard::hash64;
+use rowlock_types::doors::DoorCommand;
+use rowlock_types::risk::RiskCommand;
+use rowlock_types::{
+    Answer, Command, CommandKind, LifeCommand, MoneyCommand, QueueCommand, Refusal, Reply,
+    TermsCommand, WaitlistCommand,
+};
+
+use super::State;
+use crate::codec;
+use crate::events::context::Context;
+use crate::request::judge_seller;
+
+impl State {
+    pub(super) fn dispatch(&mut self, command: &Command) -> Answer {
+        let (principal, key) = (command.principal, command.key);
+        let outbox = &mut self.outbox;
+        match &command.kind {
+            CommandKind::HoldSeats { event, seats } => self.on_event(*event)?.hold(command, seats),
+            CommandKind::HoldCart { event, cart } => {
+                self.on_event(*event)?.hold_with_code(command, cart, "")
+            }
+            CommandKind::ExtendHold { booking } => {
+                self.on_booking(*booking)?.extend_hold(principal, key, *booking)
+            }
+            CommandKind::ReleaseHold { booking } => {
+                self.on_booking(*booking)?.release(principal, *booking)
+            }
+            CommandKind::ReleasePlaces { booking, places } => {
+                self.on_booking(*booking)?.release_places(principal, key, *booking, places)
+            }
+            CommandKind::ExpireDue { max } => Ok(self.expire_due(*max)),
+            CommandKind::BeginPayment { booking, amount } => {
+                self.on_booking(*booking)?.begin_payment(principal, key, *booking, *amount)
+            }
+            CommandKind::AttachIntent { booking, attempt, intent } => {
+                self.on_booking(*booking)?.attach_intent(principal, *booking, *attempt, intent)
+            }
+            CommandKind::ConfirmPayment { booking, attempt, intent } => {
+                self.on_booking(*booking)?.confirm_payment(principal, *booking, *attempt, intent)
+            }
+            CommandKind::FailPayment { booking, attempt, reason } => {
+                self.on_booking(*booking)?.fail_payment(principal, *booking, *attempt, reason)
+            }
+            CommandKind::RefundPlaces { booking, refund } => {
+                self.on_booking(*booking)?.refund_places(principal, key, *booking, refund)
+            }
+            CommandKind::SettleRefund { booking, refund, reference } => {
+                self.on_booking(*booking)?.settle_refund(principal, *booking, *refund, reference)
+            }
+            CommandKind::TransferTicket { booking, place, version, to } => self
+                .on_booking(*booking)?
+                .transfer_ticket(principal, *booking, *place, *version, *to),
+            CommandKind::RedeemTicket { booking, place, version, door } => {
+                self.on_booking(*booking)?.redeem_ticket(key, *booking, *place, *version, door)
+            }
+            CommandKind::UnredeemTicket { booking, place } => {
+                self.on_booking(*booking)?.unredeem_ticket(key, *booking, *place)
+            }
+            CommandKind::Door(DoorCommand::Void { booking, place, reason }) => {
+                self.on_booking(*booking)?.void_ticket(key, *booking, *place, reason)
+            }
+            CommandKind::Door(DoorCommand::Merge { event, scans }) => {
+                self.on_event(*event)?.merge_scans(scans)
+            }
+            CommandKind::SetBuyer { booking, buyer } => {
+                self.on_booking(*booking)?.set_buyer(principal, *booking, buyer.as_deref())
+            }
+            CommandKind::CreateEvent { event, spec } => self.create_event(*event, spec),
+            CommandKind::UpdateEvent { event, patch } => {
+                self.on_event(*event)?.once(command, |it| it.update_event(patch))
+            }
+            CommandKind::PublishEvent { event } => self.on_event(*event)?.publish_event(),
+            CommandKind::CancelEvent { event } => self.on_event(*event)?.cancel_event(),
+            CommandKind::BlockSeats { event, seats, reason } => {
+                self.on_event(*event)?.once(command, |it| it.block_seats(seats, reason))
+            }
+            CommandKind::UnblockSeats { event, seats } => {
+                self.on_event(*event)?.once(command, |it| it.unblock_seats(seats))
+            }
+            CommandKind::BlockPlaces { event, area, count, reason } => {
+                self.on_event(*event)?.once(command, |it| it.block_places(*area, *count, reason))
+            }
+            CommandKind::Life(lifecycle) => self.lifecycle_command(command, lifecycle),
+            CommandKind::Terms(terms) => self.terms_command(command, terms),
+            CommandKind::Queue(queue) => self.queue_command(command, queue),
+            CommandKind::Waitlist(waitlist) => self.waitlist_command(command, waitlist),
+            CommandKind::Money(money) => self.money_command(command, money),
+            CommandKind::Risk(risk) => self.risk_command(command, risk),
+            CommandKind::PutSeatMapPart { map, part, parts, data } => {
+                self.venues.put_map_part(outbox, *map, *part, *parts, data)
+            }
+            CommandKind::PutVenue { venue, doc } => self.venues.put_venue(outbox, *venue, doc),
+            CommandKind::RegisterUser { user, doc } => {
+                self.directory.register_user(outbox, *user, doc)
+            }
+            CommandKind::UpdateUser { user, patch } => {
+                self.directory.update_user(outbox, *user, patch)
+            }
+            CommandKind::Account(account) => {
+                self.directory.account_command(outbox, principal, account)
+            }
+            CommandKind::Organisation(organisation) => {
+                self.directory.organisation_command(outbox, principal, organisation)
+            }
+            CommandKind::UserList(list) => {
+                self.directory.user_list_command(outbox, principal, list)
+            }
+            CommandKind::Consumer(consumer) => self.consumers.apply(outbox, consumer),
+            CommandKind::SetClusterRecord { epoch, record } => {
+                self.cluster.replace(outbox, *epoch, record)
+            }
+            // Replicas hash their state at this index; the state itself is not touched.
+            CommandKind::Checksum { nonce: _ } => Ok(Reply::Done),
+        }
+    }
+
+    fn lifecycle_command(&mut self, command: &Command, lifecycle: &LifeCommand) -> Answer {
+        match lifecycle {
+            LifeCommand::Pause { event, reason } => {
+                self.on_event(*event)?.once(command, |it| it.pause(reason))
+            }
+            LifeCommand::Resume { event } => self.on_event(*event)?.once(command, |it| it.resume()),
+            LifeCommand::End { event } => self.on_event(*event)?.once(command, |it| it.end()),
+            LifeCommand::SetEnd { event, ends_ms } => {
+                self.on_event(*event)?.once(command, |it| it.set_end(*ends_ms))
+            }
+            LifeCommand::SetTimes { event, doors_before_ms, lasts_ms } => {
+                self.on_event(*event)?.once(command, |it| it.set_times(*doors_before_ms, *lasts_ms))
+            }
+            LifeCommand::Tend { max } => Ok(self.process_lifecycle(*max)),
+            LifeCommand::Collect { event, max } => self.on_event(*event)?.collect(*max),
+        }
+    }
+
+    fn terms_command(&mut self, command: &Command, terms: &TermsCommand) -> Answer {
+        match terms {
+            TermsCommand::Hold { event, cart, code } => {
+                self.on_event(*event)?.hold_with_code(command, cart, code)
+            }
+            TermsCommand::HoldAtDesk { event, seller, cart, code } => {
+                judge_seller(command.principal)?;
+                self.on_event(*event)?.hold_at_desk(command, *seller, cart, code)
+            }
+            TermsCommand::ApplyPromotion { booking, code } => {
+                self.on_booking(*booking)?.apply_promotion(command.principal, *booking, code)
+            }
+            TermsCommand::SetLimits { event, limits } => {
+                self.on_event(*event)?.change_terms(command, |it| it.set_limits(*limits))
+            }
+            TermsCommand::SetFees { event, fees } => {
+                self.on_event(*event)?.change_terms(command, |it| it.set_fees(fees))
+            }
+            TermsCommand::SetTaxes { event, taxes } => {
+                self.on_event(*event)?.change_terms(command, |it| it.set_taxes(taxes))
+            }
+            TermsCommand::SetTicketTypes { event, types } => {
+                self.on_event(*event)?.change_terms(command, |it| it.set_ticket_types(types))
+            }
+            TermsCommand::SetCapacities { event, capacities } => {
+                self.on_event(*event)?.change_terms(command, |it| it.set_capacities(capacities))
+            }
+            TermsCommand::SetRefundPolicy { event, policy } => {
+                self.on_event(*event)?.change_terms(command, |it| it.set_refund_policy(*policy))
+            }
+            TermsCommand::Reprice { event, prices } => {
+                self.on_event(*event)?.change_terms(command, |it| it.reprice(prices))
+            }
+            TermsCommand::PutChannel { event, channel } => {
+                self.on_event(*event)?.change_terms(command, |it| it.put_channel(channel))
+            }
+            TermsCommand::KeepSeats { event, channel, seats } => {
+                self.on_event(*event)?.change_terms(command, |it| it.keep_seats(channel, seats))
+            }
+            TermsCommand::FreeSeats { event, seats } => {
+                self.on_event(*event)?.change_terms(command, |it| it.free_seats(seats))
+            }
+            TermsCommand::ReleaseChannel { event, channel } => {
+                self.on_event(*event)?.change_terms(command, |it| it.release_channel(channel))
+            }
+            TermsCommand::AddCodes { event, channel, uses_max, codes } => self
+                .on_event(*event)?
+                .change_terms(command, |it| it.add_codes(channel, *uses_max, codes)),
+            TermsCommand::RevokeCodes { event, codes } => {
+                self.on_event(*event)?.change_terms(command, |it| it.revoke_codes(codes))
+            }
+            TermsCommand::AddPromotion { event, promotion } => {
+                self.on_event(*event)?.change_terms(command, |it| it.add_promotion(promotion))
+            }
+            TermsCommand::ClosePromotion { event, code } => {
+                self.on_event(*event)?.change_terms(command, |it| it.close_promotion(code))
+            }
+        }
+    }
+
+    fn queue_command(&mut self, command: &Command, queue: &QueueCommand) -> Answer {
+        let mut context = self.on_event(queue.event())?;
+        match queue {
+            QueueCommand::Open { rules, .. } => context.once(command, |it| it.open_queue(rules)),
+            QueueCommand::SetAdmission { admission, .. } => {
+                context.once(command, |it| it.set_admission(*admission))
+            }
+            QueueCommand::Close { .. } => context.once(command, Context::close_queue),
+            QueueCommand::Join { .. } => context.join_queue(command.principal),
+            QueueCommand::Leave { .. } => context.leave_queue(command.principal),
+            QueueCommand::FixPublicValue { value, .. } => context.fix_public_value(value),
+            QueueCommand::Reveal { secret, .. } => context.reveal_secret(*secret),
+            QueueCommand::Step { .. } => context.step_queue(),
+        }
+    }
+
+    fn waitlist_command(&mut self, command: &Command, waitlist: &WaitlistCommand) -> Answer {
+        let mut context = self.on_event(waitlist.event())?;
+        match waitlist {
+            WaitlistCommand::Set { rules, .. } => {
+                context.once(command, |it| it.set_waitlist(*rules))
+            }
+            WaitlistCommand::Join { wish, .. } => {
+                let entry = context.join_waitlist(command.principal, command.key, wish)?;
+                context.waiter_answer(entry)
+            }
+            WaitlistCommand::Leave { entry, .. } => {
+                context.leave_waitlist(command.principal, *entry)?;
+                context.waiter_answer(*entry)
+            }
+            WaitlistCommand::Accept { entry, .. } => {
+                context.accept_offer(command.principal, *entry)
+            }
+        }
+    }
+
+    fn money_command(&mut self, command: &Command, money: &MoneyCommand) -> Answer {
+        let (principal, key) = (command.principal, command.key);
+        let mut context = self.on_booking(money.booking())?;
+        match money {
+            MoneyCommand::ConfirmDirect { booking, sale } => {
+                context.confirm_direct(principal, key, *booking, sale)
+            }
+            MoneyCommand::Exchange { booking, order } => {
+                context.exchange(principal, key, *booking, order)
+            }
+            MoneyCommand::ReturnPlaces { booking, order } => {
+                context.return_places(principal, key, *booking, order)
+            }
+            MoneyCommand::CommitAuthorized { booking, attempt, intent } => {
+                context.commit_authorized(principal, *booking, *attempt, intent)
+            }
+            MoneyCommand::MarkChargeback { booking, order } => {
+                context.mark_chargeback(principal, *booking, order)
+            }
+            MoneyCommand::ReverseChargeback { booking, reference } => {
+                context.reverse_chargeback(principal, key, *booking, reference)
+            }
+            MoneyCommand::KeepPaper { booking, paper } => {
+                context.keep_paper(principal, *booking, paper)
+            }
+        }
+    }
+
+    fn risk_command(&mut self, command: &Command, risk: &RiskCommand) -> Answer {
+        // Users can't review their own orders. This refusal comes before "not found".
+        let allowed = judge_seller(command.principal);
+        match risk {
+            RiskCommand::SetLimits { event, limits } => match self.on_event(*event) {
+                Ok(mut context) => {
+                    context.once(command, |it| allowed.and_then(|()| it.set_risk_limits(*limits)))
+                }
+                Err(not_found) => allowed.and(Err(not_found)),
+            },
+            RiskCommand::Note { booking, reasons, look } => {
+                allowed?;
+                self.on_booking(*booking)?.note_risk(*booking, reasons, *look)
+            }
+            RiskCommand::Judge { booking, fine } => {
+                allowed?;
+                self.on_booking(*booking)?.review_order(*booking, *fine)
+            }
+        }
+    }
+
+    fn on_event(&mut self, id: EventId) -> Result<Context<'_>, Refusal> {
+        self.context(id).ok_or_else(|| Refusal::of(ErrorCode::EventNotFound))
+    }
+
+    /// Looks up the event that a booking's ID names. The rule finds the booking in it.
+    fn on_booking(&mut self, id: BookingId) -> Result<Context<'_>, Refusal> {
+        let context = self.event_of(id.locator()).and_then(|event| self.context(event));
+        context.ok_or_else(|| Refusal::of(ErrorCode::BookingNotFound))
+    }
+}
+
+impl Context<'_> {
+    /// Runs the rule of an organiser's request at most once for its key; key 0: no request asked for it.
+    pub(crate) fn once(
+        &mut self,
+        command: &Command,
+        rule: impl FnOnce(&mut Self) -> Answer,
+    ) -> Answer {
+        if command.key == RequestKey(0) {
+            return rule(self);
+        }
+        // A command has exactly one encoding, which never changes.
+        self.run_once(hash64(&codec::encode_batch(0, std::iter::once(command))), rule)
+    }
+
+    /// Does the same for a rule that changes the terms.
+    fn change_terms(
+        &mut self,
+        command: &Command,
+        rule: impl FnOnce(&mut Self) -> Answer,
+    ) -> Answer {
+        self.once(command, |context| {
+            let answer = rule(context);
+            context.drop_empty_terms();
+            answer
+        })
+    }
+}

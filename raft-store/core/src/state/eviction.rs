@@ -1,0 +1,271 @@
+//! Evicts events from memory and reads them back. `events/eviction.rs` says which may go, and what stays of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem::take;
+
+use rowlock_proto::ids::{EventId, SeatMapHash};
+use rowlock_types::{Command, Subject};
+
+use super::State;
+use super::invariants::audit_event;
+use crate::codec::Error;
+use crate::events::event::Event;
+use crate::events::eviction::{Left, Residency};
+use crate::events::seat_maps::StoredMap;
+use crate::record_key::{EventNo, RecordKey};
+
+impl State {
+    /// The event that `command` is about, if it must be read back first.
+    pub fn cold_for(&self, command: &Command) -> Option<EventNo> {
+        self.cold(command.kind.subject()?)
+    }
+
+    /// The event that `subject` is or belongs to, if it must be read back first.
+    pub fn cold(&self, subject: Subject) -> Option<EventNo> {
+        let id = match subject {
+            Subject::EventAlone(id) => return self.archived.get(&id).copied(),
+            Subject::Event(id) => id,
+            Subject::Booking(locator) => self.event_of(locator)?,
+        };
+        let Some(event) = self.events.get(&id) else { return self.archived.get(&id).copied() };
+        event.residency.is_cold().then(|| event.no())
+    }
+
+    /// Returns the estimated size of all seats and bookings in memory.
+    pub const fn resident_bytes(&self) -> u64 {
+        self.resident_bytes
+    }
+
+    pub fn event_number(&self, event: EventId) -> Option<EventNo> {
+        let here = self.events.get(&event).map(Event::no);
+        here.or_else(|| self.archived.get(&event).copied())
+    }
+
+    /// Returns the numbers of all events that are not in the archive.
+    pub fn event_numbers(&self) -> Vec<EventNo> {
+        let here = self.by_no.iter().filter(|(_, id)| !self.archived.contains_key(id));
+        here.map(|(&no, _)| no).collect()
+    }
+
+    pub fn is_cold(&self, no: EventNo) -> bool {
+        let Some(id) = self.by_no.get(&no) else { return false };
+        let event = self.events.get(id);
+        event.map_or_else(|| self.archived.contains_key(id), |event| event.residency.is_cold())
+    }
+
+    pub fn cold_events(&self) -> Vec<EventNo> {
+        let cold = self.events.values().filter(|event| event.residency.is_cold());
+        cold.map(Event::no).chain(self.archived.values().copied()).collect()
+    }
+
+    /// Cold events whose sale begins soon.
+    pub fn cold_before_sale(&self) -> Vec<EventNo> {
+        let near =
+            self.events.values().filter(|event| event.sale_is_near(self.outbox.clock.now_ms));
+        near.filter(|event| event.residency.is_cold()).map(Event::no).collect()
+    }
+
+    /// Updates the memory estimates of the events of `keys`.
+    pub(crate) fn reckon(&mut self, keys: &BTreeSet<RecordKey>) {
+        let events: BTreeSet<EventNo> = keys.iter().filter_map(|key| key.event()).collect();
+        for no in events {
+            self.reckon_event(no);
+        }
+    }
+
+    fn reckon_event(&mut self, no: EventNo) {
+        let used = self.outbox.index;
+        let Some(event) = self.by_no.get(&no).and_then(|id| self.events.get_mut(id)) else {
+            return;
+        };
+        if event.residency.is_cold() {
+            // A timed change touched the event, and needed nothing that is on disk.
+            return;
+        }
+        let bytes = event.body_bytes();
+        self.resident_bytes = self.resident_bytes - event.residency.bytes + bytes;
+        event.residency = Residency { used, bytes, ..event.residency };
+    }
+
+    /// Evicts the least recently used events until the rest takes at most nine tenths of `bytes_max`. The caller has
+    /// written every record that was dirty before; those that are dirty now are still to be written. Returns the
+    /// memory to be freed.
+    pub fn evict_over(&mut self, bytes_max: u64) -> Vec<Left> {
+        if self.resident_bytes <= bytes_max && self.indexes.archived_here.is_empty() {
+            return Vec::new();
+        }
+        let dirty = self.dirty_events();
+        let archived = self.indexes.archived_here.iter().filter_map(|id| self.events.get(id));
+        let archived = archived.filter(|event| event.may_go(&dirty)).map(|event| event.id);
+        let archived: Vec<EventId> = archived.collect();
+        let mut gone: Vec<Left> = archived.into_iter().filter_map(|id| self.evict(id)).collect();
+        if self.resident_bytes > bytes_max {
+            gone.extend(self.evict_idle(bytes_max - bytes_max / 10, &dirty, true));
+        }
+        gone
+    }
+
+    /// Evicts events whose sale is not near, until the rest takes at most eight tenths of `bytes_max`. Otherwise a
+    /// full memory would have no room to read events ahead of their sale. The caller must meet the conditions of
+    /// `evict_over`.
+    pub fn make_room(&mut self, bytes_max: u64) -> Vec<Left> {
+        self.evict_idle(bytes_max - bytes_max / 5, &self.dirty_events(), false)
+    }
+
+    /// Events with a record that is not on disk yet.
+    fn dirty_events(&self) -> BTreeSet<EventNo> {
+        self.outbox.dirty.iter().filter_map(|key| key.event()).collect()
+    }
+
+    /// Evicts the least recently used events until the rest takes at most `aim`. Events whose sale is near come last,
+    /// and only if `near_too`.
+    fn evict_idle(&mut self, aim: u64, dirty: &BTreeSet<EventNo>, near_too: bool) -> Vec<Left> {
+        let clock_ms = self.outbox.clock.now_ms;
+        let idle = self.events.values();
+        let idle = idle.filter(|event| event.residency.bytes > 0 && event.may_go(dirty));
+        let by_use = idle.map(|event| {
+            let order = (event.sale_is_near(clock_ms), event.residency.used, event.no());
+            (order, event.id)
+        });
+        let by_use: BTreeMap<(bool, u64, EventNo), EventId> =
+            by_use.filter(|((near, ..), _)| near_too || !near).collect();
+        let mut gone = Vec::new();
+        for id in by_use.into_values() {
+            if self.resident_bytes <= aim {
+                break;
+            }
+            gone.extend(self.evict(id));
+        }
+        gone
+    }
+
+    /// Evicts the event's seats and bookings. The caller has checked that they are on disk.
+    fn evict(&mut self, id: EventId) -> Option<Left> {
+        let event = self.events.get(&id).filter(|event| !event.residency.is_cold())?;
+        let kept = event.kept_now(&self.indexes.deadlines, self.outbox.clock, event.areas());
+        let presale_ms = event.next_presale(self.outbox.clock.now_ms);
+        let event = self.events.get_mut(&id)?;
+        assert!(
+            self.indexes.deadlines.of(id).next().is_none(),
+            "what ends by time stays in memory"
+        );
+        let left = event.booking_count();
+        self.indexes.booked.remove(&id);
+        self.resident_bytes -= event.residency.bytes;
+        let evicted = event.leave();
+        event.kept = kept.map(Box::new);
+        event.residency = Residency { bytes: 0, left: Some(left), presale_ms, ..event.residency };
+        if event.retention.is_archived() {
+            self.put_away(id);
+        }
+        Some(evicted)
+    }
+
+    /// Evicts all of an archived event.
+    fn put_away(&mut self, id: EventId) {
+        let Some(event) = self.events.remove(&id) else { return };
+        let to_do = (event.life.tended_at, event.retention.due_ms);
+        assert_eq!(to_do, (None, None), "of an event in the archive nothing is to be done");
+        self.indexes.archived_here.remove(&id);
+        self.archived.insert(id, event.no());
+    }
+
+    /// Evicts all archived events, while a state is loaded.
+    pub fn put_away_archived(&mut self) {
+        let archived = self.events.values().filter(|event| event.retention.is_archived());
+        for id in archived.map(|event| event.id).collect::<Vec<_>>() {
+            self.put_away(id);
+        }
+    }
+
+    /// Checks every invariant of a cold event, which was read separately from this state.
+    pub fn audit_cold(&self, mut event: Event) -> Vec<String> {
+        // The invariants include the indexes that `take_in` would build.
+        if let Err(error) = event.rebuild_queue().and_then(|()| event.rebuild_waitlist()) {
+            return vec![format!("{}: its waiting room or waitlist is damaged: {error}", event.id)];
+        }
+        let mut found = audit_event(&event);
+        let kept = self.events.get(&event.id);
+        if kept.is_some_and(|kept| !agree(&event, kept)) {
+            found.push(format!("{}: its records and what is in memory of it disagree", event.id));
+        }
+        found
+    }
+
+    /// Reads an event back: `rows` are all its records, in the order of their keys.
+    pub fn wake(&mut self, no: EventNo, rows: &[(RecordKey, Vec<u8>)]) -> Result<(), Error> {
+        let event = self.apart(no)?.read(rows)?;
+        self.take_in(no, event)
+    }
+
+    /// Returns a reader for a cold event. It works without this state, which others may change meanwhile.
+    pub fn apart(&self, no: EventNo) -> Result<Apart, Error> {
+        let id = self.by_no.get(&no).ok_or(Error::Orphan)?;
+        // The map of an archived event is not known before the event is read.
+        let known = self.events.get(id).map(|event| event.spec.map);
+        let sealed = |(&hash, map): (&SeatMapHash, &StoredMap)| {
+            (hash, StoredMap { sealed: map.sealed.clone(), ..StoredMap::default() })
+        };
+        let mut state = Self::new(self.outbox.clock.config);
+        state.venues.maps = match known {
+            Some(hash) => self.venues.maps.get_key_value(&hash).map(sealed).into_iter().collect(),
+            None => self.venues.maps.iter().map(sealed).collect(),
+        };
+        Ok(Apart { state, no })
+    }
+
+    /// Takes in a cold event that was read from disk. The part in memory is newer than the records: a timed change may
+    /// have happened since.
+    pub fn take_in(&mut self, no: EventNo, mut event: Event) -> Result<(), Error> {
+        let id = *self.by_no.get(&no).filter(|&&id| id == event.id).ok_or(Error::Orphan)?;
+        let kept = self.events.remove(&id);
+        if kept.is_none() && self.archived.remove(&id).is_none() {
+            return Err(Error::Orphan);
+        }
+        // If its bookings are read for the first time, memory has nothing to compare them with.
+        let is_first =
+            |it: &Event| it.residency == Residency::default() && it.bookings().is_empty();
+        if let Some(mut kept) = kept.filter(|kept| !is_first(kept)) {
+            if !agree(&event, &kept) {
+                return Err(Error::Meaning);
+            }
+            event.state = kept.state;
+            event.revision = kept.revision;
+            event.life = take(&mut kept.life);
+            event.retention.due_ms = kept.retention.due_ms;
+            self.resident_bytes -= kept.residency.bytes;
+        }
+        self.events.insert(id, event);
+        self.enlist_event(no)?;
+        self.reckon_event(no);
+        Ok(())
+    }
+}
+
+/// Returns true if an event that was read matches what is kept in memory of it.
+fn agree(read: &Event, kept: &Event) -> bool {
+    (read.counts(), read.areas(), read.takings) == (kept.counts(), kept.areas(), kept.takings)
+}
+
+/// Reader for one event, separate from the state that the event belongs to.
+#[derive(Debug)]
+pub struct Apart {
+    state: State,
+    no: EventNo,
+}
+
+impl Apart {
+    /// Builds an event from all its records, which are in the order of their keys.
+    pub fn read(mut self, rows: &[(RecordKey, Vec<u8>)]) -> Result<Event, Error> {
+        for (key, bytes) in rows {
+            if key.event() != Some(self.no) {
+                return Err(Error::Meaning);
+            }
+            self.state.load_record(*key, bytes)?;
+        }
+        let event = self.state.loading(self.no)?;
+        event.rebuild_checked()?;
+        let id = event.id;
+        self.state.events.remove(&id).ok_or(Error::Orphan)
+    }
+}

@@ -1,0 +1,133 @@
+//! Queries of bookings, and of their refunds, receipts, risk notes and tickets.
+
+use std::cmp::Reverse;
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::{BookingId, BookingLocator, EventId, UserId};
+use rowlock_types::money::Paper;
+use rowlock_types::risk::RiskView;
+use rowlock_types::{BookingView, DoorCounts};
+
+use crate::events::event::Event;
+use crate::events::revenue::Takings;
+use crate::payments::cancellation::{RefundLine, lines_of};
+use crate::request::PAGE_MAX;
+use crate::seats::booking::Booking;
+use crate::state::State;
+
+/// Bookings of one user that are shown at once.
+const USER_BOOKINGS_MAX: usize = 200;
+
+/// Bookings that one page of refunds looks through.
+const SCAN_MAX: usize = 10_000;
+
+/// Doors that one answer lists.
+const DOORS_LISTED_MAX: usize = 1_000;
+
+impl State {
+    /// Returns the event and the booking of an ID, if every bit of it matches.
+    fn find_booking(&self, id: BookingId) -> Option<(&Event, &Booking)> {
+        let event = self.events.get(&self.event_of(id.locator())?)?;
+        Some((event, event.find_booking(id).ok()?))
+    }
+
+    pub fn booking(&self, id: BookingId) -> Option<BookingView> {
+        let (event, booking) = self.find_booking(id)?;
+        Some(event.view(self.outbox.clock, booking))
+    }
+
+    pub fn booking_by_locator(&self, locator: BookingLocator) -> Option<BookingView> {
+        let event = self.events.get(&self.event_of(locator)?)?;
+        Some(event.view(self.outbox.clock, event.booking(locator.seq())?))
+    }
+
+    /// Bookings of an event by number, after `after_seq`.
+    pub fn bookings_of(
+        &self,
+        id: EventId,
+        after_seq: u32,
+        limit: usize,
+    ) -> Option<(Vec<BookingView>, bool)> {
+        let event = self.events.get(&id)?;
+        let from = usize::try_from(after_seq).ok()?;
+        event.assert_whole();
+        let rest = event.bookings().iter_from(from);
+        let mut rest = rest.filter(|booking| !booking.is_collected());
+        let page = rest.by_ref().take(limit.min(PAGE_MAX));
+        let page = page.map(|booking| event.view(self.outbox.clock, booking)).collect();
+        Some((page, rest.next().is_some()))
+    }
+
+    /// Returns the bookings of `user` in the events that are in memory, the newest first. An event with a place that
+    /// is held or in payment always is.
+    pub fn user_bookings(&self, user: UserId, limit: usize) -> Vec<BookingView> {
+        let limit = limit.min(USER_BOOKINGS_MAX);
+        let mut found: Vec<(&Event, &Booking)> = Vec::new();
+        for event in self.indexes.booked.iter().filter_map(|id| self.events.get(id)) {
+            found
+                .extend(event.bookings().of_user(user).take(limit).map(|booking| (event, booking)));
+        }
+        found.sort_unstable_by_key(|(_, booking)| Reverse((booking.created_ms, booking.id)));
+        found.truncate(limit);
+        found.into_iter().map(|(event, booking)| event.view(self.outbox.clock, booking)).collect()
+    }
+
+    /// Returns a page of an event's refunds by booking, after number `after_seq`: only those owed, or all. Also
+    /// returns the number to continue from; 0: that was the last page.
+    pub fn refunds_of(
+        &self,
+        id: EventId,
+        after_seq: u32,
+        limit: usize,
+        owed_only: bool,
+    ) -> Result<(Vec<RefundLine>, u32), ErrorCode> {
+        let event = self.events.get(&id).ok_or(ErrorCode::EventNotFound)?;
+        let from = usize::try_from(after_seq).unwrap_or(usize::MAX);
+        let mut lines = Vec::new();
+        let mut next = after_seq;
+        for booking in event.bookings().iter_from(from).take(SCAN_MAX) {
+            if lines.len() >= limit.min(PAGE_MAX) {
+                break;
+            }
+            next = next.saturating_add(1);
+            lines.extend(lines_of(event, booking, owed_only));
+        }
+        let last = usize::try_from(next).is_ok_and(|next| next >= event.bookings().len());
+        Ok((lines, if last { 0 } else { next }))
+    }
+
+    /// Returns the papers of a booking, in the order in which they were issued.
+    pub fn papers(&self, id: BookingId) -> Option<Vec<Paper>> {
+        let (_, booking) = self.find_booking(id)?;
+        Some(booking.money.as_ref().map(|money| money.papers.clone()).unwrap_or_default())
+    }
+
+    /// The sums of an event.
+    pub fn takings(&self, id: EventId) -> Option<Takings> {
+        self.events.get(&id).map(|event| event.takings)
+    }
+
+    /// Notes on the bookings of an event after `after_seq`.
+    pub fn risk_of(&self, id: EventId, after_seq: u32, limit: usize) -> Option<RiskView> {
+        let event = self.events.get(&id)?;
+        let mut rest = event.risk.notes.range(after_seq.saturating_add(1)..);
+        let mut view = RiskView { limits: event.risk.limits, ..RiskView::default() };
+        let mut last = 0;
+        for (&seq, note) in rest.by_ref().take(limit.clamp(1, PAGE_MAX)) {
+            last = seq;
+            view.notes.extend(event.booking(seq).map(|booking| (booking.id, note.clone())));
+        }
+        view.next_seq = if rest.next().is_some() { last } else { 0 };
+        Some(view)
+    }
+
+    /// Returns how many tickets were let in, in all and at each door.
+    pub fn doors(&self, id: EventId) -> Option<DoorCounts> {
+        let event = self.events.get(&id)?;
+        let listed = event.doors.counts().take(DOORS_LISTED_MAX);
+        Some(DoorCounts {
+            total: event.doors.total(),
+            doors: listed.map(|(door, count)| (door.to_owned(), count)).collect(),
+        })
+    }
+}

@@ -1,0 +1,121 @@
+//! Queries of the directory, the consumers and the cluster's record.
+
+use std::collections::BTreeSet;
+
+use rowlock_proto::ids::{BookingId, OrganisationId, RequestKey, UserId};
+use rowlock_types::shifts::Till;
+use rowlock_types::{AccountView, ConsumerView, OrganisationView, User, UserListView};
+
+use crate::cluster::ClusterRecord;
+use crate::directory::organisations::receipt_numbers::RunningNumber;
+use crate::directory::organisations::shifts::Shift;
+use crate::directory::user_lists::{Age, RowKey};
+use crate::state::State;
+
+impl State {
+    pub fn user(&self, id: UserId) -> Option<&User> {
+        self.directory.users.get(&id)
+    }
+
+    pub fn user_by_email(&self, email: &str) -> Option<(UserId, &User)> {
+        let id = *self.directory.by_email.get(email)?;
+        Some((id, self.directory.users.get(&id)?))
+    }
+
+    /// A user who never signed in has no record, and is shown as an account in which nothing happened.
+    pub fn account(&self, user: UserId) -> AccountView {
+        self.directory.account(self.outbox.clock, user)
+    }
+
+    pub fn organisation(&self, id: OrganisationId) -> Option<OrganisationView> {
+        self.directory.organisation(self.outbox.clock, id)
+    }
+
+    /// A page of organisations by id, and whether there are more.
+    pub fn organisations_after(
+        &self,
+        from: Option<OrganisationId>,
+        limit: usize,
+    ) -> (Vec<OrganisationView>, bool) {
+        self.directory.organisations_after(self.outbox.clock, from, limit)
+    }
+
+    /// Returns the organisations that a user may be in: only their own records say for sure.
+    pub fn memberships(&self, user: UserId) -> Vec<OrganisationId> {
+        self.directory.memberships(user)
+    }
+
+    /// Numbers of the papers of one booking, by their places.
+    pub fn paper_numbers(
+        &self,
+        seller: OrganisationId,
+        id: BookingId,
+    ) -> Vec<(u32, RunningNumber)> {
+        self.directory.paper_numbers(seller, id)
+    }
+
+    /// Tills of a seller in this shard.
+    pub fn tills(&self, seller: OrganisationId) -> Vec<(UserId, [u8; 3], Till)> {
+        self.directory.tills(seller)
+    }
+
+    /// Shifts of one clerk or of all that were opened in this time, the newest first.
+    pub fn shifts(
+        &self,
+        seller: OrganisationId,
+        clerk: Option<UserId>,
+        opened_ms: (u64, u64),
+    ) -> Vec<(RequestKey, Shift)> {
+        self.directory.shifts(seller, clerk, opened_ms)
+    }
+
+    /// Returns a page of a user's list, newest first: rows older than `after`, without the first `skip`.
+    pub fn user_list(
+        &self,
+        user: UserId,
+        after: Option<Age>,
+        skip: usize,
+        limit: usize,
+    ) -> UserListView {
+        self.directory.user_list(user, after, skip, limit)
+    }
+
+    /// Returns a page of the user's paid bookings and tickets, without those in `known`: these are shown as read from
+    /// the shards where they were made.
+    pub fn paid_list(
+        &self,
+        user: UserId,
+        after: Option<Age>,
+        skip: usize,
+        limit: usize,
+        known: &BTreeSet<BookingId>,
+    ) -> UserListView {
+        self.directory.paid_list(user, after, skip, limit, known)
+    }
+
+    /// Returns rows about bookings of the shard `source` that were last read before `revision`, in the order of user
+    /// and booking, after `after`. Also returns the key to continue from, if there may be more.
+    pub fn old_listings(
+        &self,
+        source: u32,
+        revision: u64,
+        after: Option<RowKey>,
+        limit: usize,
+    ) -> (Vec<RowKey>, Option<RowKey>) {
+        self.directory.old_listings(source, revision, after, limit)
+    }
+
+    /// Every consumer, by name.
+    pub fn consumers(&self) -> Vec<ConsumerView> {
+        self.consumers.views()
+    }
+
+    /// Returns each consumer's position.
+    pub fn consumer_positions(&self) -> Vec<u64> {
+        self.consumers.positions()
+    }
+
+    pub const fn cluster_record(&self) -> &ClusterRecord {
+        &self.cluster
+    }
+}

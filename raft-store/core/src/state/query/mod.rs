@@ -1,0 +1,181 @@
+//! Queries. A due hold reads as ended, whether or not it was swept (P5).
+
+pub(crate) mod bookings;
+pub(crate) mod directory;
+pub(crate) mod terms;
+pub(crate) mod waiting_room;
+pub(crate) mod waitlist;
+
+use rowlock_proto::BookingState;
+use rowlock_proto::ids::{EventId, SeatMapHash, VenueId};
+use rowlock_types::{EventState, EventView, LifeView, Stats, Venue};
+
+use super::State;
+use crate::events::event::Event;
+use crate::request::{PAGE_MAX, after};
+use crate::seats::blocked::Blocked;
+
+/// One byte a seat in `State::seats`.
+pub mod seat_state {
+    pub const AVAILABLE: u8 = 0;
+    pub const HELD: u8 = 1;
+    pub const SOLD: u8 = 2;
+    pub const BLOCKED: u8 = 3;
+    /// Free, and kept for those who have an access code.
+    pub const KEPT: u8 = 4;
+}
+
+impl State {
+    fn event_view(&self, event: &Event) -> EventView {
+        let (deadlines, clock) = (&self.indexes.deadlines, self.outbox.clock);
+        let (counts, areas) =
+            (event.counts_now(deadlines, clock), event.areas_now(deadlines, clock));
+        let kept = event.kept_now(deadlines, clock, &areas);
+        let state = event.state_at(clock.now_ms);
+        let in_areas = areas.iter().map(|area| u64::from(area.available())).sum::<u64>();
+        let free = u64::from(counts.available) + in_areas;
+        // Places that are allocated to channels don't count as free: few can buy them.
+        let full = free <= kept.as_ref().map_or(0, |kept| kept.total.into());
+        let life = LifeView {
+            pause_reason: event.life.pause_reason.clone(),
+            sale_ends_ms: event.life.sale_ends_ms,
+            doors_before_ms: event.life.doors_before_ms,
+            lasts_ms: event.life.lasts_ms,
+            sold_out: state == EventState::Published && full,
+            refunding: event.refunds_left(),
+            archived_ms: event.retention.archived_ms,
+        };
+
+        EventView {
+            event: event.id,
+            spec: event.spec.clone(),
+            state,
+            counts,
+            kept,
+            areas,
+            event_no: event.event_no,
+            created_ms: event.created_ms,
+            revision: event.revision,
+            life,
+        }
+    }
+
+    pub fn event(&self, id: EventId) -> Option<EventView> {
+        self.events.get(&id).map(|event| self.event_view(event))
+    }
+
+    /// A page of events by id, and whether there are more. Those in the archive are not listed.
+    pub fn events_after(&self, from: Option<EventId>, limit: usize) -> (Vec<EventView>, bool) {
+        let limit = limit.min(PAGE_MAX);
+        let listed = |(_, event): &(&EventId, &Event)| !event.retention.is_archived();
+        let mut rest = self.events.range(after(from)).filter(listed);
+        let view = |(_, event): (&EventId, &Event)| self.event_view(event);
+        let page = rest.by_ref().take(limit).map(view).collect();
+        (page, rest.next().is_some())
+    }
+
+    /// Ids of all events, those in the archive too: nothing is read back for them.
+    pub fn event_ids_after(&self, from: Option<EventId>, limit: usize) -> (Vec<EventId>, bool) {
+        let limit = limit.min(PAGE_MAX);
+        let here = self.events.range(after(from)).map(|(&id, _)| id).take(limit + 1);
+        let away = self.archived.range(after(from)).map(|(&id, _)| id).take(limit + 1);
+        let mut ids: Vec<EventId> = here.chain(away).collect();
+        ids.sort_unstable();
+        let more = ids.len() > limit;
+        ids.truncate(limit);
+        (ids, more)
+    }
+
+    /// One byte a seat, in the order of the map.
+    pub fn seats(&self, id: EventId) -> Option<Vec<u8>> {
+        let event = self.events.get(&id)?;
+        let (kept, pending) = (
+            event.keeps_for_waitlist(self.outbox.clock.now_ms),
+            event.is_pending(self.outbox.clock.now_ms),
+        );
+        let state = |(seat, owner): (u32, u32)| match owner {
+            0 if event.blocked().seats.contains_key(&seat) => seat_state::BLOCKED,
+            0 if pending => seat_state::HELD,
+            0 if event.is_kept_from(seat, 0) => seat_state::KEPT,
+            0 => seat_state::AVAILABLE,
+            seq => match event.booking(seq) {
+                Some(booking) if booking.is_due(self.outbox.clock) && kept => seat_state::HELD,
+                Some(booking)
+                    if booking.is_due(self.outbox.clock) && event.is_kept_from(seat, 0) =>
+                {
+                    seat_state::KEPT
+                }
+                Some(booking) if booking.is_due(self.outbox.clock) => seat_state::AVAILABLE,
+                Some(booking) if booking.state() == BookingState::Confirmed => seat_state::SOLD,
+                Some(_) | None => seat_state::HELD,
+            },
+        };
+        Some((0..).zip(event.seats().owners()).map(state).collect())
+    }
+
+    /// A part of a sealed map, and how many there are.
+    pub fn seat_map_part(&self, map: SeatMapHash, part: u32) -> Option<(&[u8], u32)> {
+        let map = self.venues.maps.get(&map).filter(|map| map.sealed.is_some())?;
+        Some((map.data.get(&part)?, map.parts))
+    }
+
+    pub fn has_seat_map(&self, map: SeatMapHash) -> bool {
+        self.venues.maps.get(&map).is_some_and(|map| map.sealed.is_some())
+    }
+
+    /// Returns the blocked seats and places of an event, with the reasons.
+    pub fn blocked(&self, id: EventId) -> Option<&Blocked> {
+        let event = self.events.get(&id)?;
+        event.assert_whole();
+        Some(event.blocked())
+    }
+
+    pub fn venue(&self, id: VenueId) -> Option<&Venue> {
+        self.venues.by_id.get(&id)
+    }
+
+    pub fn venues_after(
+        &self,
+        from: Option<VenueId>,
+        limit: usize,
+    ) -> (Vec<(VenueId, &Venue)>, bool) {
+        let mut rest = self.venues.by_id.range(after(from));
+        let page = rest.by_ref().take(limit.min(PAGE_MAX)).map(|(&id, doc)| (id, doc)).collect();
+        (page, rest.next().is_some())
+    }
+
+    /// The earliest deadline of a hold, due or not.
+    pub fn next_deadline_ms(&self) -> Option<u64> {
+        self.indexes.deadlines.first_ms()
+    }
+
+    /// Returns the next time at which there is work for `Tend`. Includes waitlists to be served, which any command
+    /// does.
+    pub fn next_tend_ms(&self) -> Option<u64> {
+        let first = [self.indexes.tending.first(), self.indexes.offers_due.first()];
+        first.into_iter().flatten().map(|&(at_ms, _)| at_ms).min()
+    }
+
+    /// Returns the event that is due for collection first, and when.
+    pub fn next_collect(&self) -> Option<(u64, EventId)> {
+        self.indexes.collecting.first().copied()
+    }
+
+    pub fn stats(&self) -> Stats {
+        Stats {
+            events: (self.events.len() - self.indexes.archived_here.len()) as u64,
+            archived: (self.archived.len() + self.indexes.archived_here.len()) as u64,
+            bookings: self
+                .events
+                .values()
+                .filter(|event| !event.retention.is_archived())
+                .map(|event| u64::from(event.booking_count()))
+                .sum(),
+            holds_live: self.indexes.deadlines.len() as u64,
+            holds_due: self.due_holds().count() as u64,
+            next_deadline_ms: self.next_deadline_ms().unwrap_or(0),
+            users: self.directory.users.len() as u64,
+            venues: self.venues.by_id.len() as u64,
+        }
+    }
+}

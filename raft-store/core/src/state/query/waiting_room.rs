@@ -1,0 +1,50 @@
+//! Queries of waiting rooms.
+
+use rowlock_proto::ids::{EventId, UserId};
+use rowlock_types::waiting_room::{Phase, PlaceView, QueueView};
+
+use crate::state::State;
+
+impl State {
+    /// A user's place in the queue of an event.
+    pub fn queue_place(&self, id: EventId, user: UserId) -> Option<PlaceView> {
+        let queue = self.events.get(&id)?.queue.as_deref()?;
+        queue.place_view(id, user, self.outbox.clock.now_ms, self.outbox.clock.grace_ms())
+    }
+
+    pub fn queue(&self, id: EventId) -> Option<QueueView> {
+        let queue = self.events.get(&id)?.queue.as_deref()?;
+        let now_ms = self.outbox.clock.now_ms;
+        let phase = queue.phase_at(now_ms);
+        let mut drawn = queue.drawn.clone();
+        if queue.phase == Phase::Entering && phase != Phase::Entering {
+            drawn.entries = queue.total();
+        }
+        Some(QueueView {
+            event: id,
+            rules: queue.rules.clone(),
+            phase,
+            drawn,
+            entries: queue.total(),
+            waiting: queue.waiting,
+            shopping: queue.shopping(now_ms, self.outbox.clock.grace_ms()),
+            admitted: queue.counters.admitted,
+        })
+    }
+
+    /// Returns at most `max` events whose queue has something to do at `now_ms`, the least recently served first, so
+    /// that no queue starves another.
+    pub fn queue_steps_due(&self, now_ms: u64, max: usize) -> Vec<EventId> {
+        let now_ms = now_ms.max(self.outbox.clock.now_ms);
+        let grace_ms = self.outbox.clock.grace_ms();
+        let due = self.indexes.queues.iter().filter(|&id| {
+            let Some(event) = self.events.get(id) else { return false };
+            let over = event.is_over(now_ms);
+            over || event.queue.as_ref().is_some_and(|queue| queue.is_step_due(now_ms, grace_ms))
+        });
+        let mut due: Vec<EventId> = due.copied().collect();
+        due.sort_by_key(|id| Some(self.events.get(id)?.queue.as_ref()?.counters.credited_ms));
+        due.truncate(max);
+        due
+    }
+}

@@ -1,0 +1,102 @@
+//! Work that is due by the clock, in any event of the shard. Each step looks its event up once.
+
+use std::collections::BTreeSet;
+
+use rowlock_proto::ids::EventId;
+use rowlock_types::waitlist::OFFERS_MAX;
+use rowlock_types::{CommandKind, EXPIRE_MAX, EventState, Reply, Subject, TEND_MAX};
+
+use super::State;
+use crate::events::deadlines::Deadline;
+use crate::fault_injection::{RuleBug, injected};
+
+impl State {
+    /// Returns the holds that are due, oldest deadline first.
+    pub(super) fn due_holds(&self) -> impl Iterator<Item = Deadline> {
+        self.indexes.deadlines.iter().take_while(|deadline| {
+            deadline.at_ms <= self.outbox.clock.now_ms || injected(RuleBug::DueUnchecked)
+        })
+    }
+
+    /// Retires the oldest due holds, at most `max`.
+    pub(super) fn expire_due(&mut self, max: u32) -> Reply {
+        let max = max.min(EXPIRE_MAX).min(self.outbox.may_retire());
+        let due: Vec<Deadline> = self.due_holds().take(max as usize).collect();
+        let mut holds = Vec::new();
+        // The feed has the holds in the order of their deadlines, so only neighbours share a look-up.
+        for run in due.chunk_by(|one, next| one.event == next.event) {
+            if let Some(mut context) = run.first().and_then(|first| self.context(first.event)) {
+                holds.extend(context.expire(run));
+            }
+        }
+        let retired = self.outbox.note_expired(holds);
+        Reply::Expired { retired, more: self.due_holds().next().is_some() }
+    }
+
+    /// Ends events whose time has come, and refunds bookings of cancelled ones, in at most `max` steps.
+    pub(super) fn process_lifecycle(&mut self, max: u32) -> Reply {
+        let (max, now_ms) = (max.min(TEND_MAX), self.outbox.clock.now_ms);
+        let mut left = max;
+        while left > 0
+            && let Some(id) = first_due(&self.indexes.tending, now_ms)
+            && let Some(mut context) = self.context(id)
+        {
+            if context.event.state == EventState::Cancelled {
+                left -= context.refund_some(left);
+            } else {
+                context.enter(EventState::Ended, |life| life.pause_reason.clear());
+                left -= 1;
+            }
+        }
+        Reply::Tended {
+            steps: max - left,
+            more: first_due(&self.indexes.tending, now_ms).is_some(),
+        }
+    }
+
+    /// Serves the waitlists of all events to which places came back, with a limited number of offers. If there is nothing
+    /// to do, it only looks at the first element of two ordered sets.
+    pub(super) fn serve_waitlists(&mut self) {
+        let now_ms = self.outbox.clock.now_ms;
+        let mut holds = EXPIRE_MAX.min(self.outbox.may_retire());
+        while holds > 0
+            && let Some(id) = self.indexes.deadlines.first_watched(now_ms)
+        {
+            let retired = self.context(id).map_or(0, |mut context| context.retire_due_of(holds));
+            // Otherwise this would loop for ever: a halted group is noticed, one that spins is not.
+            assert!(retired > 0, "a hold with a deadline can be ended");
+            holds -= retired;
+        }
+        let mut offers = OFFERS_MAX;
+        // A waiting user may have a hold that is over and not retired yet. It would count against them, and others
+        // would come first: the rest of the due holds is retired before, with a later command.
+        while offers > 0
+            && let Some(id) = first_due(&self.indexes.offers_due, now_ms)
+            && let Some(mut context) = self.context(id)
+            && context.due_of().next().is_none()
+        {
+            context.serve(&mut offers);
+        }
+    }
+
+    /// Before a command: frees the places allocated to those channels of its event that have closed by now.
+    pub(super) fn close_channels_for(&mut self, kind: &CommandKind) {
+        // Usually nothing is due in any event.
+        if first_due(&self.indexes.collecting, self.outbox.clock.now_ms).is_none() {
+            return;
+        }
+        let event = match kind.subject() {
+            Some(Subject::Event(event)) => Some(event),
+            Some(Subject::Booking(locator)) => self.event_of(locator),
+            Some(Subject::EventAlone(_)) | None => None,
+        };
+        if let Some(mut context) = event.and_then(|event| self.context(event)) {
+            context.close_channels();
+        }
+    }
+}
+
+/// Returns the first event of an index by time, if its time has come.
+fn first_due(index: &BTreeSet<(u64, EventId)>, now_ms: u64) -> Option<EventId> {
+    index.first().filter(|&&(at_ms, _)| at_ms <= now_ms).map(|&(_, id)| id)
+}
