@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rowlock_core::directory::organisations::receipt_numbers::RunningNumber;
 use rowlock_core::directory::organisations::shifts::Shift;
 use rowlock_core::directory::user_lists::{Age, RowKey};
-use rowlock_core::{Blocked, RefundLine, State, Takings};
+use rowlock_core::{Blocked, RefundLine, Revenue, State};
 use rowlock_proto::{
     BookingId, BookingLocator, ErrorCode, EventId, OrganisationId, RequestKey, SeatMapHash, UserId,
     VenueId,
@@ -78,7 +78,7 @@ pub(crate) enum Query {
         opened_ms: (u64, u64),
     },
     Doors(EventId),
-    Takings(EventId),
+    Revenue(EventId),
     Consumers,
     /// Answered from disk: see `reads.rs`.
     AuditHead(EventId),
@@ -177,7 +177,7 @@ pub(crate) enum Found {
     },
     User(UserId, Box<User>),
     Doors(DoorCounts),
-    Takings(Box<Takings>),
+    Revenue(Box<Revenue>),
     Consumers(Vec<ConsumerView>),
     /// Head of the audit chain, and the number of the event in its slot.
     AuditHead(audit::Head, u32),
@@ -235,7 +235,7 @@ impl Query {
             },
             // These read only data that stays in memory when an event's seats are evicted.
             Self::Event(event)
-            | Self::Takings(event)
+            | Self::Revenue(event)
             | Self::Queue(event)
             | Self::QueuePlace { event, .. } => Some(Subject::EventAlone(*event)),
             Self::Events { .. }
@@ -367,9 +367,9 @@ impl Query {
                 let view = view.ok_or(ErrorCode::EventNotFound)?;
                 Ok(Found::Terms(Box::new(view)))
             }
-            Self::Takings(id) => {
-                let sums = state.takings(id).ok_or(ErrorCode::EventNotFound)?;
-                Ok(Found::Takings(Box::new(sums)))
+            Self::Revenue(id) => {
+                let sums = state.revenue(id).ok_or(ErrorCode::EventNotFound)?;
+                Ok(Found::Revenue(Box::new(sums)))
             }
             // The audit chain is stored beside the state.
             Self::AuditHead(_) => Err(ErrorCode::Unavailable),

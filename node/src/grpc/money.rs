@@ -1,7 +1,7 @@
 //! Converts commands and sums of money, except payments through the fence, from and to wire messages.
 
 use bytes::Bytes;
-use rowlock_core::Takings;
+use rowlock_core::Revenue;
 use rowlock_proto::{BookingId, v1};
 use rowlock_types::MoneyView;
 use rowlock_types::money::{
@@ -132,7 +132,7 @@ pub(super) fn changed(change: MoneyChange) -> v1::MoneyChanged {
     }
 }
 
-pub(super) fn takings(sums: &Takings) -> v1::EventMoney {
+pub(super) fn revenue(sums: &Revenue) -> v1::EventMoney {
     // No real sum of money exceeds this.
     let minor = |sum: u128| u64::try_from(sum).unwrap_or(u64::MAX);
     v1::EventMoney {

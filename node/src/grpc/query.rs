@@ -58,7 +58,7 @@ pub(crate) fn decode(wire: v1::Query) -> Result<Query, Refusal> {
             limit: limit(wire.limit),
         },
         Kind::GetDoors(wire) => Query::Doors(event(&wire.event)?),
-        Kind::GetEventMoney(wire) => Query::Takings(event(&wire.event)?),
+        Kind::GetEventMoney(wire) => Query::Revenue(event(&wire.event)?),
         Kind::GetAuditHead(wire) => Query::AuditHead(event(&wire.event)?),
         Kind::ListConsumers(_) => Query::Consumers,
         Kind::ShardStats(_) => Query::Stats,

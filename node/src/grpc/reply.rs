@@ -530,7 +530,7 @@ fn found_reply(found: Found) -> v1::QueryReply {
         }),
         Found::Consumers(all) => Kind::Consumers(consumers::list(all)),
         Found::Doors(counts) => Kind::Doors(door_counts(counts)),
-        Found::Takings(sums) => Kind::EventMoney(money::takings(&sums)),
+        Found::Revenue(sums) => Kind::EventMoney(money::revenue(&sums)),
         Found::Flag(value) => Kind::Flag(v1::Flag { value }),
         Found::Queue(view) => Kind::Queue(queue::queue(*view)),
         Found::QueuePlace(view) => Kind::QueuePlace(queue::place(*view)),

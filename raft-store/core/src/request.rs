@@ -24,7 +24,7 @@ pub(crate) fn fingerprint(tag: u8, numbers: impl Iterator<Item = u64>) -> u64 {
 }
 
 /// Refuses everybody but the cluster itself, which acts for organisers: only the servers know who they are.
-pub(crate) fn judge_seller(principal: UserId) -> Result<(), Refusal> {
+pub(crate) fn check_seller(principal: UserId) -> Result<(), Refusal> {
     if principal == SYSTEM || injected(RuleBug::SellerUnchecked) {
         return Ok(());
     }

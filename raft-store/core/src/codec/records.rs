@@ -15,7 +15,7 @@ use crate::directory::user_lists::Age;
 use crate::events::event::Remembered;
 use crate::events::requests::Requests;
 use crate::events::retention::Retention;
-use crate::events::waiting_room::{Pass, Queue};
+use crate::events::waiting_room::{Pass, WaitingRoom};
 use crate::events::waitlist::{Waiter, Waitlist};
 use crate::feed::consumers::Consumers;
 
@@ -210,13 +210,13 @@ impl RetentionRecord {
 pub struct QueueRecord;
 
 impl QueueRecord {
-    pub fn encode(room: &Queue) -> Vec<u8> {
+    pub fn encode(room: &WaitingRoom) -> Vec<u8> {
         encode((&room.rules, room.phase, &room.drawn, &room.counters), 256)
     }
 
-    pub fn decode(bytes: &[u8]) -> Result<Queue, Error> {
+    pub fn decode(bytes: &[u8]) -> Result<WaitingRoom, Error> {
         let (rules, phase, drawn, counters) = decode(bytes)?;
-        let mut room = Queue::new(rules);
+        let mut room = WaitingRoom::new(rules);
         (room.phase, room.drawn, room.counters) = (phase, drawn, counters);
         Ok(room)
     }

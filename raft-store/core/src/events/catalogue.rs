@@ -60,7 +60,7 @@ impl Context<'_> {
             let limit_changes = self.event.spec.max_seats_per_user != spec.max_seats_per_user;
             self.event.spec = spec;
             if limit_changes {
-                self.event.rebar_holders();
+                self.event.refresh_blocked_users();
             }
             // Nobody has been told the date of a draft yet.
             if from_ms != to_ms && self.event.state != EventState::Draft {
@@ -81,7 +81,7 @@ impl Context<'_> {
             EventState::Draft => {
                 self.event.state = EventState::Published;
                 self.event_changed();
-                self.retend();
+                self.schedule_lifecycle();
                 Ok(Reply::Done)
             }
         }
@@ -107,10 +107,10 @@ impl Context<'_> {
         if !holds.is_empty() {
             self.outbox.note(ChangeKind::HoldsExpired { holds });
         }
-        // Nobody need wait any more; an event without a queue has none to close.
-        self.close_queue().ok();
+        // Nobody need wait any more; an event without a waiting room has none to close.
+        self.close_waiting_room().ok();
         self.event_changed();
-        self.retend();
+        self.schedule_lifecycle();
         Ok(Reply::Done)
     }
 
@@ -134,7 +134,7 @@ impl Context<'_> {
             .note(ChangeKind::EventChanged { event: self.event.id, state: self.event.state });
         self.event.revision = self.outbox.revision;
         self.outbox.touch(RecordKey::Event(self.event.no()));
-        self.recollect();
-        self.stir();
+        self.schedule_collection();
+        self.mark_waitlist_dirty();
     }
 }

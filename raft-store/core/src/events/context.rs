@@ -34,9 +34,9 @@ pub(crate) struct Indexes {
     /// Events that have bookings in memory.
     pub booked: BTreeSet<EventId>,
     /// Events with a waiting room that is not closed.
-    pub queues: BTreeSet<EventId>,
+    pub waiting_rooms: BTreeSet<EventId>,
     /// Times at which events have work for `Tend`: see `lifecycle.rs`.
-    pub tending: BTreeSet<(u64, EventId)>,
+    pub lifecycle_due: BTreeSet<(u64, EventId)>,
     /// Times at which waitlists are to be served: see `waitlist/schedule.rs`.
     pub offers_due: BTreeSet<(u64, EventId)>,
     /// Times at which events have data to collect: see `retention.rs`.
@@ -69,7 +69,7 @@ impl Context<'_> {
         let places = self.event.give_up(seq, numbers);
         self.outbox.touch_seats(self.event.no(), &places.seats);
         self.outbox.touch_extras(self.event.no(), seq);
-        self.stir();
+        self.mark_waitlist_dirty();
         places
     }
 
@@ -111,7 +111,7 @@ impl Context<'_> {
     }
 
     /// Keeps the fingerprint of a request, to recognise its repeats; key 0: nobody asked.
-    pub(crate) fn keep_print(&mut self, seq: u32, request: RequestPrint) {
+    pub(crate) fn remember_fingerprint(&mut self, seq: u32, request: RequestPrint) {
         if request.key != RequestKey(0) {
             self.change_extras(seq, |extras| extras.prints.push(request));
         }

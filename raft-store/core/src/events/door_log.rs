@@ -62,14 +62,14 @@ impl Note {
 pub(crate) type Noted = ((u32, u32), Note);
 
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Book {
+pub struct DoorLog {
     /// By booking number and place.
     notes: BTreeMap<(u32, u32), Note>,
     total: u32,
     counts: BTreeMap<String, u32>,
 }
 
-impl Book {
+impl DoorLog {
     /// Returns the number of the record that has the notes on a booking.
     pub fn block(seq: u32) -> u32 {
         seq.saturating_sub(1) / BOOKINGS_PER_BLOCK

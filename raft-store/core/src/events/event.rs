@@ -5,7 +5,7 @@
 //! Invariants:
 //! - `by_key` has one entry for each booking; `per_user` sums the owned places of each user, but for those
 //!   that the desk sells.
-//! - `takings` are the sums of its bookings' money.
+//! - `revenue` is the sum of its bookings' money.
 //! - All of this is of a whole event. A cold one (`eviction.rs`) has only counts, revenue and allocated places.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -20,16 +20,16 @@ use rowlock_types::terms::KeptPlaces;
 use rowlock_types::{AreaCounts, BookingTerms, EventSpec, EventState, Refusal, SYSTEM, SeatCounts};
 
 use super::buyers::Buyers;
-use super::door_log::Book;
+use super::door_log::DoorLog;
 use super::eviction::Residency;
-use super::lifecycle::Life;
+use super::lifecycle::Lifecycle;
 use super::requests::Requests;
 use super::retention::Retention;
-use super::revenue::Takings;
+use super::revenue::Revenue;
 use super::risk::Risk;
 use super::terms::Terms;
 use super::terms::days::day_count;
-use super::waiting_room::Queue;
+use super::waiting_room::WaitingRoom;
 use super::waitlist::Waitlist;
 use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::EventNo;
@@ -76,21 +76,21 @@ pub struct Event {
     /// Recent requests of organisers.
     pub requests: Requests,
     /// The waiting room, if there ever was one.
-    pub queue: Option<Box<Queue>>,
-    pub life: Life,
+    pub waiting_room: Option<Box<WaitingRoom>>,
+    pub lifecycle: Lifecycle,
     pub retention: Retention,
-    pub doors: Book,
+    pub doors: DoorLog,
     /// The waitlist, if there ever was one.
     pub waitlist: Option<Box<Waitlist>>,
     /// Terms on which it is sold, if any were ever set.
     pub terms: Option<Box<Terms>>,
 
     // Derived; rebuilt after a load.
-    pub takings: Takings,
+    pub revenue: Revenue,
     pub by_key: Table<(UserId, RequestKey), KeyOwner>,
     pub per_user: Table<UserId, UserCounts>,
-    /// Of a cold event: places that are kept for channels, if any. Other events have them in their terms.
-    pub kept: Option<Box<KeptPlaces>>,
+    /// Of a cold event: places that are allocated to channels, if any. Other events have them in their terms.
+    pub allocated: Option<Box<KeptPlaces>>,
 
     /// Not replicated.
     pub residency: Residency,
@@ -114,7 +114,7 @@ pub struct UserCounts {
     pub refusals: u32,
 }
 
-/// A refusal that is kept for the repeats of its request (P4).
+/// A refusal that is allocated to the repeats of its request (P4).
 #[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Remembered {
     pub user: UserId,
@@ -144,16 +144,16 @@ impl Event {
             refusals: VecDeque::new(),
             refusals_from: 0,
             requests: Requests::new(),
-            queue: None,
-            life: Life::default(),
+            waiting_room: None,
+            lifecycle: Lifecycle::default(),
             retention: Retention::default(),
-            doors: Book::default(),
+            doors: DoorLog::default(),
             waitlist: None,
             terms: None,
-            takings: Takings::default(),
+            revenue: Revenue::default(),
             by_key: Table::default(),
             per_user: Table::default(),
-            kept: None,
+            allocated: None,
             residency: Residency::default(),
         }
     }
@@ -347,7 +347,7 @@ impl Event {
         if !terms.desk {
             self.per_user.change(user, change);
         }
-        self.rebar(user)
+        self.refresh_blocked_user(user)
     }
 
     /// Remembers a refusal, and drops those that are too old or too many. Returns the numbers of the dropped refusals
@@ -365,7 +365,7 @@ impl Event {
         let gone = first..self.refusals_from;
         let number = self.refusals_from + self.refusals.len() as u64;
         let refused = self.per_user.get(remembered.user).unwrap_or_default().refusals;
-        // Past the limit a repeat is judged again. That changes nothing unless seats came back meanwhile, and then it
+        // Past the limit a repeat is checked again. That changes nothing unless seats came back meanwhile, and then it
         // is granted once, since a grant is remembered.
         if refused >= REFUSALS_PER_USER_MAX {
             return (gone, None);
@@ -428,11 +428,11 @@ impl Event {
                 counts.held = counts.held.saturating_add(held);
             });
         }
-        let mut takings = Takings::default();
+        let mut revenue = Revenue::default();
         for booking in self.seats.bookings().iter() {
-            takings.add(&Takings::of(booking, self.total_of(booking)));
+            revenue.add(&Revenue::of(booking, self.total_of(booking)));
         }
-        self.takings = takings;
+        self.revenue = revenue;
         self.count_terms_again();
         self.doors.count_again(self.seats.bookings());
         true

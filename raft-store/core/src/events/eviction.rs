@@ -15,7 +15,7 @@
 //! - An event with a record that is not on disk is never cold.
 //! - An event in the archive leaves nothing but its number: whatever is asked of it, it is read back first.
 //! - A cold event is not touched: [`Event`]'s seats and bookings are asserted to be there.
-//! - What is read back agrees with what was kept: counts, areas and takings.
+//! - What is read back agrees with what was kept: counts, areas and revenue.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::mem::{size_of, take};
@@ -26,7 +26,7 @@ use rowlock_types::waiting_room::Phase;
 use rowlock_types::{Buyer, Ticket};
 
 use super::buyers::Buyers;
-use super::door_log::Book;
+use super::door_log::DoorLog;
 use super::event::{Event, KeyOwner, Remembered, UserCounts};
 use super::requests::{Answered, Requests};
 use super::risk::Risk;
@@ -52,9 +52,9 @@ const NOTE_BYTES: usize = size_of::<RiskNote>() + 3 * ENTRY_BYTES;
 const QUEUER_BYTES: usize = size_of::<UserId>() + ENTRY_BYTES;
 /// A payment on record, with the provider's ID for it.
 const PAYMENT_BYTES: usize = size_of::<Payment>() + 32;
-/// Memory for each ticket that was let in. A booking's tickets are a map, whose smallest node has room for eleven, and
+/// Memory for each ticket that was admitted. A booking's tickets are a map, whose smallest node has room for eleven, and
 /// most bookings are for two.
-const LET_IN_BYTES: usize = (size_of::<Extras>() + 11 * size_of::<(u32, Ticket)>()) / 2;
+const ADMITTED_BYTES: usize = (size_of::<Extras>() + 11 * size_of::<(u32, Ticket)>()) / 2;
 
 /// Memory use of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -95,13 +95,13 @@ impl Event {
             + self.risk.notes.len() * NOTE_BYTES
             + (self.blocked().seats.len() + self.blocked().places.len()) * ENTRY_BYTES
             + self.waitlist.as_ref().map_or(0, |list| list.entries.len() * WAITER_BYTES)
-            + self.queue.as_ref().map_or(0, |queue| queue.entries.len() * QUEUER_BYTES)
-            + usize::try_from(self.takings.sold).unwrap_or(usize::MAX) * PAYMENT_BYTES
-            + self.doors.total() as usize * LET_IN_BYTES
+            + self.waiting_room.as_ref().map_or(0, |queue| queue.entries.len() * QUEUER_BYTES)
+            + usize::try_from(self.revenue.sold).unwrap_or(usize::MAX) * PAYMENT_BYTES
+            + self.doors.total() as usize * ADMITTED_BYTES
             + self
                 .terms
                 .as_ref()
-                .map_or(0, |it| (it.kept.len() + 2 * it.codes.len()) * ENTRY_BYTES);
+                .map_or(0, |it| (it.allocated.len() + 2 * it.codes.len()) * ENTRY_BYTES);
         sum as u64
     }
 
@@ -109,7 +109,7 @@ impl Event {
     fn is_quiet(&self) -> bool {
         let held = self.counts().held > 0 && !injected(RuleBug::EvictedWhileHeld);
         // An open waiting room works in steps, and thousands ask for their places: it stays in memory.
-        let queued = self.queue.as_ref().is_some_and(|queue| queue.phase != Phase::Closed);
+        let queued = self.waiting_room.as_ref().is_some_and(|queue| queue.phase != Phase::Closed);
         let waited_for = self.waitlist.as_ref().is_some_and(|list| list.has_a_time());
         !held
             && !queued
@@ -148,7 +148,7 @@ pub struct Left {
     _requests: Requests,
     _by_key: Table<(UserId, RequestKey), KeyOwner>,
     _per_user: Table<UserId, UserCounts>,
-    _doors: Book,
+    _doors: DoorLog,
     _waitlist: Option<Box<Waitlist>>,
     _terms: Option<Box<Terms>>,
 }

@@ -55,7 +55,7 @@ impl Context<'_> {
     }
 
     /// Returns the due holds of the event: those of other events cost nothing here.
-    pub(crate) fn due_of(&self) -> impl Iterator<Item = Deadline> {
+    pub(crate) fn due_holds(&self) -> impl Iterator<Item = Deadline> {
         self.indexes.deadlines.due_of(self.event.id, self.outbox.clock.now_ms)
     }
 
@@ -83,7 +83,7 @@ impl Context<'_> {
 
     fn retire_first_of(&mut self, max: u32) -> u32 {
         let max = usize::try_from(max).unwrap_or(usize::MAX);
-        let due: Vec<Deadline> = self.due_of().take(max).collect();
+        let due: Vec<Deadline> = self.due_holds().take(max).collect();
         self.retire(&due)
     }
 
@@ -96,7 +96,7 @@ impl Context<'_> {
         let left = LOOKED_AT_PER_ENTRY_MAX.saturating_sub(self.outbox.spent.looked_at);
         let mut looked_at = 0;
         let mut own = Vec::new();
-        for (deadline, number) in self.due_of().zip(1..=left) {
+        for (deadline, number) in self.due_holds().zip(1..=left) {
             looked_at = number;
             if self.event.booking(deadline.seq).is_some_and(|held| held.user == user) {
                 own.push(deadline.seq);
@@ -110,14 +110,14 @@ impl Context<'_> {
     }
 
     /// Refuses if holds of the event are still due, after all were retired that may be.
-    pub(crate) fn judge_retired(&self) -> Result<(), Refusal> {
-        if self.due_of().next().is_some() { Err(too_many_due()) } else { Ok(()) }
+    pub(crate) fn check_retired(&self) -> Result<(), Refusal> {
+        if self.due_holds().next().is_some() { Err(too_many_due()) } else { Ok(()) }
     }
 
     /// Returns the refusal, after as many due holds were retired as allowed. If more are due and may be the reason,
     /// the refusal is that too many are due.
     pub(crate) fn unless_more_is_due(&self, refusal: Refusal) -> Refusal {
-        let retired = if may_pass(refusal.code) { self.judge_retired() } else { Ok(()) };
+        let retired = if may_pass(refusal.code) { self.check_retired() } else { Ok(()) };
         retired.err().unwrap_or(refusal)
     }
 
@@ -142,8 +142,8 @@ impl Context<'_> {
             self.outbox.note(ChangeKind::PlacesChanged { event, booking, areas, state: into });
         }
         self.offer_closed(seq);
-        self.littered(seq);
-        self.stir();
+        self.schedule_cleanup(seq);
+        self.mark_waitlist_dirty();
         Some(Returned { event, booking, seats, state: into })
     }
 

@@ -1,4 +1,4 @@
-//! The life of an event once it is published: paused, resumed, ended, and what a cancelled one owes.
+//! The lifecycle of an event once it is published: paused, resumed, ended, and what a cancelled one owes.
 //!
 //! ```text
 //! Draft --publish--> Published <--pause, resume--> Paused
@@ -6,12 +6,12 @@
 //! any of them --cancel--> Cancelled
 //! ```
 //!
-//! Owns the event's `Life` record. Invariants:
+//! Owns the event's `Lifecycle` record. Invariants:
 //! - An event whose set time has come reads as ended for every reader and every command, whether or
 //!   not `Tend` has been there. What is over stays over: its time can't be moved any more.
 //! - Of a cancelled event, every confirmed booking is still to be looked at, or was sold late and is
 //!   listed: each comes to have its money owed on record. Its tickets are void from the start.
-//! - `State::tending` names every event that has something to be done, and when.
+//! - `Indexes::lifecycle_due` names every event that has something to be done, and when.
 //!
 //! The code handles these failures:
 //! - The publisher's request comes again after a pause: it was done, and resumes nothing.
@@ -32,9 +32,9 @@ use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
 use crate::request::refuse;
 
-/// Life cycle data of an event besides its state.
+/// Lifecycle data of an event besides its state.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Life {
+pub struct Lifecycle {
     /// Reason of the pause, while the event is paused.
     pub pause_reason: String,
     /// 0: no set time.
@@ -46,14 +46,14 @@ pub struct Life {
     pub refunds_seen: u32,
     /// Derived: confirmed bookings among those, which were paid only after that check.
     pub late: BTreeSet<u32>,
-    /// Derived: where the event stands in `State::tending`.
-    pub tended_at: Option<u64>,
+    /// Derived: where the event stands in `Indexes::lifecycle_due`.
+    pub due_ms: Option<u64>,
 }
 
 impl Event {
     /// The state as every reader sees it at `clock_ms`.
     pub fn state_at(&self, clock_ms: u64) -> EventState {
-        let ends_ms = self.life.sale_ends_ms;
+        let ends_ms = self.lifecycle.sale_ends_ms;
         match self.state {
             EventState::Published | EventState::Paused if ends_ms != 0 && ends_ms <= clock_ms => {
                 EventState::Ended
@@ -79,14 +79,15 @@ impl Event {
     /// Returns true if bookings of the cancelled event are still to be looked at.
     pub(crate) fn refunds_left(&self) -> bool {
         self.state == EventState::Cancelled
-            && (self.life.refunds_seen < self.booking_count() || !self.life.late.is_empty())
+            && (self.lifecycle.refunds_seen < self.booking_count()
+                || !self.lifecycle.late.is_empty())
     }
 
     /// Returns the time at which `Tend` has work to do for the event.
-    pub(crate) fn tend_at(&self) -> Option<u64> {
+    pub(crate) fn lifecycle_due_at(&self) -> Option<u64> {
         match self.state {
             EventState::Published | EventState::Paused => {
-                Some(self.life.sale_ends_ms).filter(|&ends_ms| ends_ms != 0)
+                Some(self.lifecycle.sale_ends_ms).filter(|&ends_ms| ends_ms != 0)
             }
             EventState::Cancelled => self.refunds_left().then_some(0),
             EventState::Draft | EventState::Ended => None,
@@ -98,7 +99,7 @@ impl Event {
         if self.state != EventState::Cancelled {
             return BTreeSet::new();
         }
-        let seen = usize::try_from(self.life.refunds_seen).unwrap_or(usize::MAX);
+        let seen = usize::try_from(self.lifecycle.refunds_seen).unwrap_or(usize::MAX);
         let passed = (1..).zip(self.bookings().iter()).take(seen);
         passed.filter(|(_, it)| it.state() == BookingState::Confirmed).map(|(seq, _)| seq).collect()
     }
@@ -112,7 +113,7 @@ impl Context<'_> {
             }
             EventState::Published | EventState::Paused => {
                 let reason = reason.to_owned();
-                self.enter(EventState::Paused, |life| life.pause_reason = reason);
+                self.enter(EventState::Paused, |lifecycle| lifecycle.pause_reason = reason);
                 Ok(Reply::Done)
             }
         }
@@ -124,7 +125,7 @@ impl Context<'_> {
                 refuse(ErrorCode::EventStateConflict)
             }
             EventState::Published | EventState::Paused => {
-                self.enter(EventState::Published, |life| life.pause_reason.clear());
+                self.enter(EventState::Published, |lifecycle| lifecycle.pause_reason.clear());
                 Ok(Reply::Done)
             }
         }
@@ -134,20 +135,20 @@ impl Context<'_> {
         match self.event.state_at(self.outbox.clock.now_ms) {
             EventState::Draft | EventState::Cancelled => refuse(ErrorCode::EventStateConflict),
             EventState::Published | EventState::Paused | EventState::Ended => {
-                self.enter(EventState::Ended, |life| life.pause_reason.clear());
+                self.enter(EventState::Ended, |lifecycle| lifecycle.pause_reason.clear());
                 Ok(Reply::Done)
             }
         }
     }
 
     pub(crate) fn set_end(&mut self, ends_ms: u64) -> Answer {
-        let same = self.event.life.sale_ends_ms == ends_ms;
+        let same = self.event.lifecycle.sale_ends_ms == ends_ms;
         match self.event.state_at(self.outbox.clock.now_ms) {
             // A repeated request may come after the end that it set.
             _ if same => Ok(Reply::Done),
             EventState::Cancelled | EventState::Ended => refuse(ErrorCode::EventStateConflict),
             state @ (EventState::Draft | EventState::Published | EventState::Paused) => {
-                self.enter(state, |life| life.sale_ends_ms = ends_ms);
+                self.enter(state, |lifecycle| lifecycle.sale_ends_ms = ends_ms);
                 Ok(Reply::Done)
             }
         }
@@ -160,58 +161,60 @@ impl Context<'_> {
             | EventState::Published
             | EventState::Paused
             | EventState::Ended) => {
-                self.enter(state, |life| {
-                    (life.doors_before_ms, life.lasts_ms) = (doors_before_ms, lasts_ms);
+                self.enter(state, |lifecycle| {
+                    (lifecycle.doors_before_ms, lifecycle.lasts_ms) = (doors_before_ms, lasts_ms);
                 });
                 Ok(Reply::Done)
             }
         }
     }
 
-    /// Sets the state and life of an event, and records a change if they differ from before.
-    pub(crate) fn enter(&mut self, state: EventState, change: impl FnOnce(&mut Life)) {
-        let before = (self.event.state, self.event.life.clone());
+    /// Sets the state and lifecycle of an event, and records a change if they differ from before.
+    pub(crate) fn enter(&mut self, state: EventState, change: impl FnOnce(&mut Lifecycle)) {
+        let before = (self.event.state, self.event.lifecycle.clone());
         self.event.state = state;
-        change(&mut self.event.life);
-        if (self.event.state, &self.event.life) != (before.0, &before.1) {
+        change(&mut self.event.lifecycle);
+        if (self.event.state, &self.event.lifecycle) != (before.0, &before.1) {
             self.outbox.touch(RecordKey::Life(self.event.no()));
             self.event_changed();
-            self.retend();
+            self.schedule_lifecycle();
         }
     }
 
-    /// Updates the event's entry in `tending`.
-    pub(crate) fn retend(&mut self) {
-        let at = self.event.tend_at();
-        let before = std::mem::replace(&mut self.event.life.tended_at, at);
+    /// Updates the event's entry in `lifecycle_due`.
+    pub(crate) fn schedule_lifecycle(&mut self) {
+        let at = self.event.lifecycle_due_at();
+        let before = std::mem::replace(&mut self.event.lifecycle.due_ms, at);
         if before != at {
-            before.map(|before| self.indexes.tending.remove(&(before, self.event.id)));
-            self.indexes.tending.extend(at.map(|at| (at, self.event.id)));
+            before.map(|before| self.indexes.lifecycle_due.remove(&(before, self.event.id)));
+            self.indexes.lifecycle_due.extend(at.map(|at| (at, self.event.id)));
         }
     }
 
-    /// Rebuilds what is derived of an event's life, once its bookings are there.
-    pub(crate) fn finish_life(&mut self) {
-        self.event.life.late = self.event.late_sales();
-        self.event.life.tended_at = self.event.tend_at();
-        self.indexes.tending.extend(self.event.life.tended_at.map(|at| (at, self.event.id)));
+    /// Rebuilds what is derived of an event's lifecycle, once its bookings are there.
+    pub(crate) fn rebuild_lifecycle(&mut self) {
+        self.event.lifecycle.late = self.event.late_sales();
+        self.event.lifecycle.due_ms = self.event.lifecycle_due_at();
+        self.indexes
+            .lifecycle_due
+            .extend(self.event.lifecycle.due_ms.map(|at| (at, self.event.id)));
     }
 
     /// Lists a booking that was just sold for its own refund, if the event was cancelled meanwhile and the refunds are
     /// past that booking.
     pub(crate) fn sold_late(&mut self, seq: u32) {
         let passed =
-            self.event.state == EventState::Cancelled && seq <= self.event.life.refunds_seen;
+            self.event.state == EventState::Cancelled && seq <= self.event.lifecycle.refunds_seen;
         if passed && !injected(RuleBug::LateSaleKept) {
-            self.event.life.late.insert(seq);
-            self.retend();
+            self.event.lifecycle.late.insert(seq);
+            self.schedule_lifecycle();
         }
     }
 
     /// Removes a late sale from the list, after it was refunded in full.
     pub(crate) fn no_longer_late(&mut self, seq: u32) {
-        if self.event.life.late.remove(&seq) {
-            self.retend();
+        if self.event.lifecycle.late.remove(&seq) {
+            self.schedule_lifecycle();
         }
     }
 }

@@ -8,7 +8,7 @@
 //! - Another request comes under the same key: refused, as with holds. Keys are each user's own.
 //! - The first copy was refused, and what stood in its way is gone when the next comes: it is refused again, as long
 //!   as a hold would be. Where nothing was decided, nothing is remembered.
-//! - There is no event yet: nothing is remembered, and a copy that finds one is judged afresh.
+//! - There is no event yet: nothing is remembered, and a copy that finds one is checked again.
 //! - More is asked than is remembered: the oldest go. See [`REQUESTS_MAX`].
 //! - A replica restarts, or gets a snapshot: there is a record of it.
 //! - The event is on disk: the command is about the event, so that it is read back before.

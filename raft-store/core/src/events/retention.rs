@@ -5,7 +5,7 @@
 //! refusals            ten minutes old --> forgotten
 //! orders              a day old --> forgotten (`requests.rs`)
 //! Expired, Released   a day after their time, if no payment was ever begun --> collected
-//! kept for a channel  the channel closes --> free to all: `terms/closing.rs`
+//! allocated to a channel  the channel closes --> free to all: `sales/terms/closing.rs`
 //! over (30 days)      nothing held, nothing owed --> archived: read by id, and in no list any more
 //! ```
 //!
@@ -14,8 +14,8 @@
 //! - A booking that may still be paid is never collected: if a payment was begun, the booking stays, since a late
 //!   success must find it (P6). Bookings that a waitlist entry names stay too.
 //! - Only the number of a collected booking remains, and is never reused. The booking reads as if it had never
-//!   existed, and a repeat of its request is judged as new (P4 lasts a day).
-//! - `State::collecting` lists every event with something to collect, and when.
+//!   existed, and a repeat of its request is checked as new (P4 lasts a day).
+//! - `Indexes::collecting` lists every event with something to collect, and when.
 //!
 //! The code handles these failures:
 //! - The command comes twice, or late: it does what is due by the replicated clock, and no more.
@@ -23,7 +23,7 @@
 //! - The event is on disk: the command is about the event, so that it is read back before.
 //! - A refund is owed when the event's time comes: it is looked at again a day later.
 //! - A refund is decided after that: the event leaves the archive, in which nobody looks for money that is
-//!   owed, until it is paid (`rebook`).
+//!   owed, until it is paid (`update_revenue`).
 
 use std::ops::Range;
 
@@ -58,7 +58,7 @@ pub struct Retention {
     pub refused: u32,
     /// Derived: earliest closing time of the channels that keep places.
     pub closes_ms: Option<u64>,
-    /// Derived: time of the event in `State::collecting`.
+    /// Derived: time of the event in `Indexes::collecting`.
     pub due_ms: Option<u64>,
 }
 
@@ -70,7 +70,7 @@ impl Retention {
 
 impl Booking {
     /// Returns true if the booking ended unpaid, and no provider was ever asked for a payment.
-    fn is_litter(&self) -> bool {
+    fn is_collectable(&self) -> bool {
         let over = match self.state() {
             BookingState::Released | BookingState::Expired => true,
             BookingState::Held
@@ -87,15 +87,15 @@ impl Booking {
 
 impl Event {
     /// Returns true if booking `seq` will be collected in time.
-    fn is_litter(&self, seq: u32) -> bool {
+    fn is_collectable(&self, seq: u32) -> bool {
         let offered = self.waitlist.as_ref().is_some_and(|list| list.offer(seq).is_some());
-        !offered && self.seats().booking_ever(seq).is_some_and(Booking::is_litter)
+        !offered && self.seats().booking_ever(seq).is_some_and(Booking::is_collectable)
     }
 
     /// Counts the bookings and the refusals to be collected later.
-    pub(crate) fn count_litter(&self) -> (u32, u32) {
+    pub(crate) fn count_collectable(&self) -> (u32, u32) {
         let numbers = 1..=self.booking_count();
-        let lapsed = numbers.filter(|&seq| self.is_litter(seq)).count();
+        let lapsed = numbers.filter(|&seq| self.is_collectable(seq)).count();
         let refused = self.refusals.len();
         (u32::try_from(lapsed).unwrap_or(u32::MAX), u32::try_from(refused).unwrap_or(u32::MAX))
     }
@@ -115,7 +115,7 @@ impl Event {
             return Some(0);
         }
         let next_ms = of.swept_ms.max(self.created_ms).saturating_add(KEPT_MS);
-        let litter = (of.lapsed > 0 || of.refused > 0).then_some(next_ms);
+        let cleanup = (of.lapsed > 0 || of.refused > 0).then_some(next_ms);
         let over_ms = self.over_at();
         let archive = match self.state {
             EventState::Draft => None,
@@ -124,7 +124,7 @@ impl Event {
             | EventState::Ended
             | EventState::Cancelled => Some(if of.swept_ms >= over_ms { next_ms } else { over_ms }),
         };
-        litter.into_iter().chain(archive).chain(of.closes_ms).min()
+        cleanup.into_iter().chain(archive).chain(of.closes_ms).min()
     }
 
     /// Returns true if nothing can happen to it any more by itself, and nobody is owed anything.
@@ -134,18 +134,18 @@ impl Event {
             return false;
         }
         // This looks at every booking, so it is checked last: for most events only once in their life.
-        let owed = self.takings.owed > 0 || self.bookings().iter().any(Booking::owes_late);
+        let owed = self.revenue.owed > 0 || self.bookings().iter().any(Booking::owes_late);
         !owed || injected(RuleBug::ArchivedOwing)
     }
 }
 
 impl Context<'_> {
     /// Counts a booking that ended unpaid, so that it is collected.
-    pub(crate) fn littered(&mut self, seq: u32) {
-        if self.event.is_litter(seq) {
+    pub(crate) fn schedule_cleanup(&mut self, seq: u32) {
+        if self.event.is_collectable(seq) {
             self.event.retention.lapsed += 1;
             if self.event.retention.lapsed == 1 {
-                self.recollect();
+                self.schedule_collection();
             }
         }
     }
@@ -170,12 +170,12 @@ impl Context<'_> {
         let before = self.event.retention.refused;
         self.event.retention.refused = u32::try_from(self.event.refusals.len()).unwrap_or(u32::MAX);
         if (before == 0) != (self.event.retention.refused == 0) {
-            self.recollect();
+            self.schedule_collection();
         }
     }
 
     /// Updates the event's time in `collecting`.
-    pub(crate) fn recollect(&mut self) {
+    pub(crate) fn schedule_collection(&mut self) {
         let at = self.event.collect_at();
         let before = std::mem::replace(&mut self.event.retention.due_ms, at);
         if before != at {
@@ -185,13 +185,14 @@ impl Context<'_> {
     }
 
     /// Rebuilds the derived values, once the event's bookings are loaded.
-    pub(crate) fn finish_retention(&mut self) {
-        (self.event.retention.lapsed, self.event.retention.refused) = self.event.count_litter();
+    pub(crate) fn rebuild_retention(&mut self) {
+        (self.event.retention.lapsed, self.event.retention.refused) =
+            self.event.count_collectable();
         self.event.retention.closes_ms = self.event.channel_closes_at();
         if self.event.retention.is_archived() {
             self.indexes.archived_here.insert(self.event.id);
         }
-        self.recollect();
+        self.schedule_collection();
     }
 
     pub(crate) fn collect(&mut self, max: u32) -> Answer {
@@ -217,7 +218,7 @@ impl Context<'_> {
                 .seats()
                 .booking_ever(seq)
                 .is_some_and(|booking| booking.expires_ms.saturating_add(old_ms) <= clock_ms);
-            if is_old && self.event.is_litter(seq) {
+            if is_old && self.event.is_collectable(seq) {
                 self.event.collect_booking(seq);
                 let no = self.event.no();
                 if self.event.buyers.remove(&seq).is_some() {
@@ -239,7 +240,7 @@ impl Context<'_> {
             self.archive();
         }
         self.outbox.touch(RecordKey::Retention(self.event.no()));
-        self.recollect();
+        self.schedule_collection();
         Ok(Reply::Tended { steps: to - from, more })
     }
 
@@ -252,12 +253,12 @@ impl Context<'_> {
         };
         self.indexes.archived_here.insert(self.event.id);
         let before = self.outbox.revision;
-        self.enter(state, |life| life.pause_reason.clear());
+        self.enter(state, |lifecycle| lifecycle.pause_reason.clear());
         if self.outbox.revision == before {
             self.event_changed();
         }
-        if self.event.queue.is_some() {
-            let closed = self.close_queue();
+        if self.event.waiting_room.is_some() {
+            let closed = self.close_waiting_room();
             assert_eq!(closed, Ok(Reply::Done), "its queue can be closed");
         }
     }

@@ -9,7 +9,7 @@ use crate::seats::booking::Booking;
 
 /// Sums of money, of one booking or of all those of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub struct Takings {
+pub struct Revenue {
     /// Amount that payment providers charged.
     pub provider: u128,
     pub cash: u128,
@@ -27,42 +27,42 @@ pub struct Takings {
     pub complimentary: u64,
 }
 
-impl Takings {
+impl Revenue {
     /// Returns the sums for one booking, whose remaining places cost `total`.
     pub fn of(booking: &Booking, total: u64) -> Self {
-        let mut takings = Self::default();
+        let mut revenue = Self::default();
         if !booking.was_charged() {
-            return takings;
+            return revenue;
         }
-        takings.provider = booking.by_provider(total).into();
+        revenue.provider = booking.by_provider(total).into();
         if booking.state() == BookingState::RefundDue {
             // The payment came too late, and all of it goes back.
-            takings.refunded = takings.provider;
-            takings.owed = if booking.owes_late() { takings.provider } else { 0 };
-            return takings;
+            revenue.refunded = revenue.provider;
+            revenue.owed = if booking.owes_late() { revenue.provider } else { 0 };
+            return revenue;
         }
-        takings.sold = 1;
+        revenue.sold = 1;
         for refund in booking.refunds() {
-            takings.refunded += u128::from(refund.amount);
+            revenue.refunded += u128::from(refund.amount);
             if refund.reference.is_empty() {
-                takings.owed += u128::from(refund.amount);
+                revenue.owed += u128::from(refund.amount);
             }
         }
-        let Some(money) = &booking.money else { return takings };
+        let Some(money) = &booking.money else { return revenue };
         for receipt in &money.receipts {
             let amount = u128::from(receipt.amount);
             match receipt.tender {
-                Tender::Cash => takings.cash += amount,
-                Tender::Card => takings.card += amount,
-                Tender::Invoice => takings.invoice += amount,
+                Tender::Cash => revenue.cash += amount,
+                Tender::Card => revenue.card += amount,
+                Tender::Invoice => revenue.invoice += amount,
                 Tender::Free | Tender::Complimentary => {}
             }
         }
-        takings.charged_back = money.standing().into();
+        revenue.charged_back = money.standing().into();
         let standing = money.chargebacks.iter().filter(|it| it.reversed_ms.is_none());
-        takings.chargebacks = standing.count() as u64;
-        takings.complimentary = u64::from(booking.is_complimentary());
-        takings
+        revenue.chargebacks = standing.count() as u64;
+        revenue.complimentary = u64::from(booking.is_complimentary());
+        revenue
     }
 
     pub const fn charged(&self) -> u128 {
@@ -98,21 +98,22 @@ impl Takings {
 
 impl Booking {
     /// Returns the charged amount that was neither paid back nor charged back.
-    pub(crate) fn kept(&self, total: u64) -> u64 {
-        let tally = Takings::of(self, total);
-        let gone = tally.refunded.saturating_sub(tally.owed).saturating_add(tally.charged_back);
-        u64::try_from(tally.charged().saturating_sub(gone)).unwrap_or(u64::MAX)
+    pub(crate) fn net_charged(&self, total: u64) -> u64 {
+        let revenue = Revenue::of(self, total);
+        let gone =
+            revenue.refunded.saturating_sub(revenue.owed).saturating_add(revenue.charged_back);
+        u64::try_from(revenue.charged().saturating_sub(gone)).unwrap_or(u64::MAX)
     }
 
     /// Returns true if the money that came in equals the money that went out plus the price of what is owned.
     pub fn is_balanced(&self, total: u64) -> bool {
-        let tally = Takings::of(self, total);
+        let revenue = Revenue::of(self, total);
         let money = self.money.as_deref();
         let absorbed = money.map_or(0, |money| money.absorbed);
         let fees = money.map_or(0, |money| money.return_fees);
-        let gone = tally.refunded + u128::from(absorbed) + u128::from(fees);
-        tally.charged() == gone + u128::from(self.worth(total))
-            && u128::from(absorbed) <= tally.charged_back
-            && tally.charged_back <= tally.charged()
+        let gone = revenue.refunded + u128::from(absorbed) + u128::from(fees);
+        revenue.charged() == gone + u128::from(self.worth(total))
+            && u128::from(absorbed) <= revenue.charged_back
+            && revenue.charged_back <= revenue.charged()
     }
 }

@@ -195,7 +195,7 @@ fn first_expiry(booking: &Booking) -> u64 {
 
 /// Returns a booking's money as readers see it; `None`: nothing but its payment.
 fn money_view(booking: &Booking) -> Option<Box<MoneyView>> {
-    let money = booking.money.as_deref().filter(|money| !money.has_only_papers())?;
+    let money = booking.money.as_deref().filter(|money| !money.has_only_documents())?;
     Some(Box::new(MoneyView {
         direct: money.direct,
         receipts: money.receipts.clone(),

@@ -39,12 +39,12 @@ impl Context<'_> {
     pub(crate) fn refund_some(&mut self, max: u32) -> u32 {
         let mut seen = 0;
         while seen < max {
-            let late = self.event.life.late.pop_first();
-            let seq = late.unwrap_or(self.event.life.refunds_seen.saturating_add(1));
+            let late = self.event.lifecycle.late.pop_first();
+            let seq = late.unwrap_or(self.event.lifecycle.refunds_seen.saturating_add(1));
             let Some(booking) = self.event.seats().booking_ever(seq) else { break };
             let paid = booking.state() == BookingState::Confirmed;
             if late.is_none() {
-                self.event.life.refunds_seen = seq;
+                self.event.lifecycle.refunds_seen = seq;
                 self.outbox.touch(RecordKey::Life(self.event.no()));
             }
             if paid {
@@ -56,12 +56,12 @@ impl Context<'_> {
             }
             seen += 1;
         }
-        self.retend();
+        self.schedule_lifecycle();
         // Always reports progress, whatever the records say, so that the caller's loop ends.
         seen.max(1)
     }
 
-    /// Records the refund of all that is left of a sold booking, even of tickets that were let in, since the event is
+    /// Records the refund of all that is left of a sold booking, even of tickets that were admitted, since the event is
     /// cancelled.
     fn refund_all(&mut self, seq: u32) {
         let Some(booking) = self.event.booking(seq) else { return };

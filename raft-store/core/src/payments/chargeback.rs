@@ -14,7 +14,7 @@ use rowlock_types::{Answer, ChangeKind, MoneyChange, Refusal};
 use super::{Back, NOTHING_TO_PAY};
 use crate::events::context::Context;
 use crate::fault_injection::{RuleBug, injected};
-use crate::request::{judge_seller, refuse};
+use crate::request::{check_seller, refuse};
 use crate::seats::booking::Booking;
 
 /// Chargebacks of one booking.
@@ -30,7 +30,7 @@ impl Context<'_> {
         order: &ChargebackOrder,
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
-        judge_seller(principal)?;
+        check_seller(principal)?;
         let known = booking.money.as_ref().map_or(&[][..], |money| &money.chargebacks);
         if let Some(known) = known.iter().find(|known| known.reference == order.reference) {
             if !is_same(known, order) {
@@ -38,12 +38,12 @@ impl Context<'_> {
             }
             return self.booking_answer(id);
         }
-        judge_paid(booking)?;
+        check_paid(booking)?;
         if known.len() >= CHARGEBACKS_MAX {
             let limit = CHARGEBACKS_MAX as u64;
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::ChargebackLimitReached) });
         }
-        let limit = booking.kept(self.event.total_of(booking));
+        let limit = booking.net_charged(self.event.total_of(booking));
         if order.amount > limit {
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::ChargebackTooMuch) });
         }
@@ -57,12 +57,12 @@ impl Context<'_> {
             at_ms: self.outbox.clock.now_ms,
             reversed_ms: None,
         };
-        let before = self.tally(seq);
+        let before = self.revenue_of(seq);
         self.change_money(seq, |money| money.chargebacks.push(chargeback));
         let change = MoneyChange::ChargedBack { booking: id, reference, amount, reason, void };
         self.outbox.note(ChangeKind::Money(change));
         self.cut_refunds(seq);
-        self.rebook(seq, &before);
+        self.update_revenue(seq, &before);
         self.booking_answer(id)
     }
 
@@ -113,7 +113,7 @@ impl Context<'_> {
         reference: &str,
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
-        judge_seller(principal)?;
+        check_seller(principal)?;
         let known = booking.money.iter().flat_map(|money| &money.chargebacks);
         match known.into_iter().find(|known| known.reference == reference) {
             None => return refuse(ErrorCode::ChargebackNotFound),
@@ -121,7 +121,7 @@ impl Context<'_> {
             Some(_) => {}
         }
         let seq = booking.seq();
-        let (before, now) = (self.tally(seq), self.outbox.clock.now_ms);
+        let (before, now) = (self.revenue_of(seq), self.outbox.clock.now_ms);
         let mut price = 0;
         self.change_money(seq, |money| {
             let mut all = money.chargebacks.iter_mut();
@@ -145,7 +145,7 @@ impl Context<'_> {
             let places = Vec::new();
             self.outbox.note(ChangeKind::PlacesRefunded { booking: id, refund, places, amount });
         }
-        self.rebook(seq, &before);
+        self.update_revenue(seq, &before);
         self.booking_answer(id)
     }
 }
@@ -156,7 +156,7 @@ fn is_same(known: &Chargeback, order: &ChargebackOrder) -> bool {
 }
 
 /// Refuses unless there is money that a bank could take back.
-fn judge_paid(booking: &Booking) -> Result<(), Refusal> {
+fn check_paid(booking: &Booking) -> Result<(), Refusal> {
     if booking.state().was_sold() {
         return Ok(());
     }

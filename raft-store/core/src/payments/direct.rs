@@ -9,7 +9,7 @@ use rowlock_types::{Answer, ChangeKind, EventState, MoneyChange, Refusal, Tender
 
 use crate::events::context::Context;
 use crate::fault_injection::{RuleBug, injected};
-use crate::request::{judge_seller, refuse};
+use crate::request::{check_seller, refuse};
 use crate::seats::booking::Booking;
 
 impl Context<'_> {
@@ -30,9 +30,9 @@ impl Context<'_> {
             };
         }
         if sale.tender != Tender::Free {
-            judge_seller(principal)?;
+            check_seller(principal)?;
         }
-        self.judge_unsold(booking)?;
+        self.check_unsold(booking)?;
         match self.event.state_at(self.outbox.clock.now_ms) {
             EventState::Draft | EventState::Published | EventState::Paused => {}
             EventState::Cancelled | EventState::Ended => return refuse(ErrorCode::SaleClosed),
@@ -44,7 +44,7 @@ impl Context<'_> {
         }
         let seq = booking.seq();
         self.take_directly(seq, receipt(sale, key, self.outbox.clock.now_ms));
-        self.ring_up(sale.tender, sale.amount);
+        self.record_sale(sale.tender, sale.amount);
         let DirectSale { tender, amount, reference, reason } = sale.clone();
         let change = MoneyChange::SoldDirect { booking: id, tender, amount, reference, reason };
         self.outbox.note(ChangeKind::Money(change));
@@ -52,7 +52,7 @@ impl Context<'_> {
     }
 
     /// Refuses all but live holds that nobody is paying for.
-    fn judge_unsold(&self, booking: &Booking) -> Result<(), Refusal> {
+    fn check_unsold(&self, booking: &Booking) -> Result<(), Refusal> {
         let code = match booking.state() {
             BookingState::Held if !booking.is_due(self.outbox.clock) => return Ok(()),
             BookingState::Held | BookingState::Expired => ErrorCode::BookingExpired,

@@ -10,7 +10,7 @@
 //!   not for such a place whose ticket was passed on.
 //! - A ticket that was given away would buy any place, since it costs nothing: only the organiser exchanges it.
 //! - The command arrives twice: its key names the exchange that it led to (P4).
-//! - An old place was let in, or its ticket is void: it is refused, as a refund of it is.
+//! - An old place was admitted, or its ticket is void: it is refused, as a refund of it is.
 //! - The ticket of an old place was passed on: its holder has the ticket of the place that comes for it.
 //! - A buyer names the places so that this one is cheaper, to have the better place back, or money: it is refused.
 //! - A payment of the hold failed, and succeeds after all: its intent is forgotten, and it is given back.
@@ -32,7 +32,7 @@ use super::Back;
 use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::fault_injection::{RuleBug, injected};
-use crate::request::{fingerprint, judge_seller, refuse};
+use crate::request::{check_seller, fingerprint, refuse};
 use crate::sales::cart::{Buyer, Choice, When, cart_fingerprint};
 use crate::sales::terms::validate::Stays;
 use crate::seats::booking::{Booking, Place, Places};
@@ -99,7 +99,7 @@ struct Found {
     left_over: u64,
     taxes: Vec<TaxLine>,
     /// Part of the left-over amount that the refund policy keeps.
-    kept: u64,
+    fee: u64,
     /// Paid at the desk.
     paid: Option<Receipt>,
 }
@@ -125,12 +125,12 @@ impl Context<'_> {
             };
         }
         order.check()?;
-        let swap = self.judge_swap(principal, booking, order)?;
-        self.serve_before()?;
+        let swap = self.check_swap(principal, booking, order)?;
+        self.serve_waitlist_first()?;
         let going = self.event.begin_exchange(swap.seq, &swap.given);
         let found = self
             .find_others(&swap, order)
-            .and_then(|choice| self.judge_price(&swap, key, order, choice));
+            .and_then(|choice| self.check_price(&swap, key, order, choice));
         match found {
             Ok(found) => {
                 let done = Exchanged { key, fingerprint: print, refund: None };
@@ -154,13 +154,13 @@ impl Context<'_> {
     }
 
     /// Refuses unless the booking may give these places up for others.
-    fn judge_swap(
+    fn check_swap(
         &self,
         principal: UserId,
         booking: &Booking,
         order: &ExchangeOrder,
     ) -> Result<Swap, Refusal> {
-        let sold = self.judge_exchangeable(booking)?;
+        let sold = self.check_exchangeable(booking)?;
         let money = booking.money.as_deref();
         if money.is_some_and(|money| money.standing() > 0) {
             return Err(Refusal::of(ErrorCode::BookingDisputed));
@@ -170,15 +170,15 @@ impl Context<'_> {
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::ExchangeLimitReached) });
         }
         if order.paid.is_some() || booking.is_complimentary() {
-            judge_seller(principal)?;
+            check_seller(principal)?;
         }
         let here = booking.all_places().filter(|(number, ..)| !booking.is_gone(*number));
         let here: Vec<(u32, Place)> = here.map(|(number, place, _)| (number, place)).collect();
-        let going = judge_given(&here, &order.give, &order.give_seats)?;
+        let going = check_given(&here, &order.give, &order.give_seats)?;
         let given: Vec<u32> = going.iter().map(|(number, _)| *number).collect();
         let seq = booking.seq();
         let comes = order.take.count();
-        let holders = judge_tickets(self.event, booking, &given, comes)?;
+        let holders = check_tickets(self.event, booking, &given, comes)?;
         let next = booking.place_count();
         if next.saturating_add(comes) > PLACES_EVER_MAX {
             let limit = PLACES_EVER_MAX.into();
@@ -193,9 +193,9 @@ impl Context<'_> {
         if count(given.len()) < comes && principal != SYSTEM {
             // A hold made at the desk grows only there: no limit of a user binds it.
             if booking.terms.desk {
-                judge_seller(principal)?;
+                check_seller(principal)?;
             }
-            self.judge_pass(booking.user)?;
+            self.check_pass(booking.user)?;
         }
         let organiser = sold && principal == SYSTEM;
         Ok(Swap {
@@ -211,7 +211,7 @@ impl Context<'_> {
     }
 
     /// Refuses all but live holds and paid bookings. Returns true if it is paid.
-    fn judge_exchangeable(&self, booking: &Booking) -> Result<bool, Refusal> {
+    fn check_exchangeable(&self, booking: &Booking) -> Result<bool, Refusal> {
         let code = match booking.state() {
             BookingState::Held if !booking.is_due(self.outbox.clock) => return Ok(false),
             BookingState::Confirmed => return Ok(true),
@@ -232,7 +232,7 @@ impl Context<'_> {
     }
 
     /// Returns the cost of the exchange. Refuses if that is not paid.
-    fn judge_price(
+    fn check_price(
         &self,
         swap: &Swap,
         key: RequestKey,
@@ -251,7 +251,7 @@ impl Context<'_> {
         let added: Vec<(Place, u64)> = priced.chain(open).collect();
         let after = booking.after_exchange(&swap.given, &added, &types);
         if matches!(swap.when, When::OnSale) {
-            self.event.judge_types(&booking.typed_without(&[]), &after.typed_without(&[]))?;
+            self.event.check_types(&booking.typed_without(&[]), &after.typed_without(&[]))?;
         }
         let (was, is) = (self.event.price_of(booking), self.event.price_of(&after));
         let taxes = was.taxes_without(&is);
@@ -276,25 +276,25 @@ impl Context<'_> {
             }
         };
         if swap.stays.sold && matches!(swap.when, When::OnSale) {
-            self.event.judge_promoted(booking, &after)?;
+            self.event.check_promoted(booking, &after)?;
         }
         if matches!(swap.when, When::OnSale)
             && let Some(place) = swap.worse_for_holder(booking, &added)
         {
             return Err(about(ErrorCode::TicketPassedOn, place));
         }
-        let kept = match swap.when {
+        let fee = match swap.when {
             When::OnSale if left_over > 0 && !injected(RuleBug::ReturnedByExchange) => {
                 let back = swap.given_up(booking, &seats, &areas);
                 if let Some(&(place, _)) = back.iter().find(|(_, holder)| holder.is_some()) {
                     return Err(about(ErrorCode::TicketPassedOn, place));
                 }
-                let policy = self.judge_returnable(booking)?;
+                let policy = self.check_returnable(booking)?;
                 policy.fee_of(left_over, back.len().max(1), self.event.spec.currency)
             }
             When::OnSale | When::UnlessCancelled => 0,
         };
-        Ok(Found { added, types, left_over: left_over - kept, taxes, kept, paid })
+        Ok(Found { added, types, left_over: left_over - fee, taxes, fee, paid })
     }
 
     /// Gives the new places to the booking, and records a refund of the left-over amount. Returns the number of the
@@ -308,8 +308,8 @@ impl Context<'_> {
         done: Exchanged,
     ) -> Option<u32> {
         let Swap { seq, user, stays: Stays { sold, .. }, given, holders, next, .. } = swap;
-        let Found { added, types, left_over, taxes, kept, paid } = found;
-        let before = self.tally(seq);
+        let Found { added, types, left_over, taxes, fee, paid } = found;
+        let before = self.revenue_of(seq);
         let booking = self.event.booking(seq)?;
         let was = self.event.total_of(booking);
         let left_at_provider = booking.left_at_provider(was);
@@ -330,7 +330,7 @@ impl Context<'_> {
         });
         let amount = paid.as_ref().map_or(0, |receipt| receipt.amount);
         if let Some(Receipt { tender, amount, .. }) = &paid {
-            self.ring_up(*tender, *amount);
+            self.record_sale(*tender, *amount);
         }
         self.change_money(seq, |money| {
             // From now on the charged amount can't be derived from the price of the places.
@@ -339,7 +339,7 @@ impl Context<'_> {
             }
             money.receipts.extend(paid);
             money.exchanges.push(done);
-            money.return_fees = money.return_fees.saturating_add(kept);
+            money.return_fees = money.return_fees.saturating_add(fee);
         });
         if tried && !sold && !injected(RuleBug::ExchangeUnfenced) {
             self.change_booking(seq, Booking::fence_off);
@@ -367,11 +367,11 @@ impl Context<'_> {
                 }
             });
         }
-        self.rebook(seq, &before);
+        self.update_revenue(seq, &before);
         if !sold {
             self.drop_unfit_promotion(id);
         }
-        self.stir();
+        self.mark_waitlist_dirty();
         refund
     }
 
@@ -412,7 +412,7 @@ impl Context<'_> {
 }
 
 /// Returns the places of `here` that are to be given up.
-pub(crate) fn judge_given(
+pub(crate) fn check_given(
     here: &[(u32, Place)],
     give: &[u32],
     give_seats: &[u32],
@@ -441,7 +441,7 @@ pub(crate) fn judge_given(
 
 /// Refuses unless the tickets of these places may be given up for so many others. Returns, by place, to whom its
 /// ticket was passed on.
-pub(super) fn judge_tickets(
+pub(super) fn check_tickets(
     event: &Event,
     booking: &Booking,
     given: &[u32],

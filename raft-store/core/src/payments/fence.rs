@@ -23,7 +23,7 @@ use rowlock_types::{Answer, ChangeKind, EventState, Refusal, Reply};
 
 use crate::events::context::Context;
 use crate::events::event::Event;
-use crate::events::revenue::Takings;
+use crate::events::revenue::Revenue;
 use crate::fault_injection::{RuleBug, injected};
 use crate::request::refuse;
 use crate::seats::booking::{Booking, Payment, Places, Request};
@@ -237,10 +237,10 @@ impl Context<'_> {
 
     /// Sells a booking: its held seats become its own.
     pub(crate) fn sell(&mut self, seq: u32, intent: &str) {
-        let before = self.tally(seq);
+        let before = self.revenue_of(seq);
         let (places, unblocked) = self.transition(seq, BookingState::Confirmed);
         if unblocked {
-            self.stir();
+            self.mark_waitlist_dirty();
         }
         self.finish_sale(seq, &before, places, intent);
         self.sold_late(seq);
@@ -249,7 +249,7 @@ impl Context<'_> {
     /// A success that came late takes the seats again, if every one of them is free.
     fn retake(&mut self, seq: u32, intent: &str) -> bool {
         let Some(places) = self.event.booking(seq).map(Booking::places) else { return false };
-        if self.serve_before().is_err() {
+        if self.serve_waitlist_first().is_err() {
             return false;
         }
         self.retire_due_owners(&places.seats);
@@ -263,7 +263,7 @@ impl Context<'_> {
         if self.event.state == EventState::Cancelled || !free || !fits(self.event) {
             return false;
         }
-        let before = self.tally(seq);
+        let before = self.revenue_of(seq);
         let (places, _) = self.transition(seq, BookingState::Confirmed);
         self.finish_sale(seq, &before, places, intent);
         true
@@ -271,9 +271,9 @@ impl Context<'_> {
 
     /// Records that a payment came when its seats were gone, and must go back.
     fn owe_refund(&mut self, id: BookingId, seq: u32, intent: &str) -> Answer {
-        let before = self.tally(seq);
+        let before = self.revenue_of(seq);
         self.transition(seq, BookingState::RefundDue);
-        self.rebook(seq, &before);
+        self.update_revenue(seq, &before);
         let view = self.view_of(id)?;
         let (intent, amount) = (intent.to_owned(), view.total);
         self.outbox.note(ChangeKind::RefundOwed { booking: id, intent, amount });
@@ -281,14 +281,14 @@ impl Context<'_> {
     }
 
     /// Records the sale of a booking that was just confirmed. `before` is its old part in the event's revenue.
-    fn finish_sale(&mut self, seq: u32, before: &Takings, places: Places, intent: &str) {
+    fn finish_sale(&mut self, seq: u32, before: &Revenue, places: Places, intent: &str) {
         let now_ms = self.outbox.clock.now_ms;
         self.change_booking(seq, |booking| {
             if let Some(payment) = &mut booking.payment {
                 payment.confirmed_ms = now_ms;
             }
         });
-        self.rebook(seq, before);
+        self.update_revenue(seq, before);
         let Some(booking) = self.event.booking(seq) else { return };
         let (amount, intent) = (self.event.total_of(booking), intent.to_owned());
         let (event, user, desk) = (self.event.id, booking.user, booking.terms.desk);
@@ -300,7 +300,7 @@ impl Context<'_> {
         self.outbox.note(ChangeKind::SeatsSold { event, booking, user, seats, amount, intent });
         // The user of a desk booking is its seller, who does not shop there.
         if !desk {
-            self.shopping_done(user);
+            self.end_pass_after_purchase(user);
         }
         self.offer_closed(seq);
     }

@@ -1,9 +1,9 @@
 //! Money besides payments through the fence: sales at the desk and without money, payments that are
 //! captured apart, chargebacks, exchanges, places that customers give back, and the sums of an event.
 //!
-//! Owns [`Money`], a booking's part of it, kept in records of its own; and [`Takings`], the sums of an
+//! Owns `Money`, a booking's part of it, kept in records of its own; and `Revenue`, the sums of an
 //! event, which follow from its bookings alone. Every place that changes what was charged, refunded or
-//! charged back does so between `tally` and `rebook`.
+//! charged back does so between `revenue` and `update_revenue`.
 //!
 //! The code handles these failures:
 //! - A hold is sold at the desk while its customer pays at home: whoever comes first wins, the other is
@@ -31,7 +31,7 @@ use rowlock_types::{ChangeKind, MoneyChange, Refund, Tender};
 use crate::directory::organisations::shifts::change_till;
 use crate::events::context::Context;
 use crate::events::event::Event;
-use crate::events::revenue::Takings;
+use crate::events::revenue::Revenue;
 use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
 use crate::seats::ledger::Money;
@@ -54,20 +54,20 @@ pub(crate) struct Back {
 
 impl Context<'_> {
     /// Returns the booking's part of the sums of its event.
-    pub(crate) fn tally(&self, seq: u32) -> Takings {
+    pub(crate) fn revenue_of(&self, seq: u32) -> Revenue {
         let booking = self.event.booking(seq);
         booking
-            .map(|booking| Takings::of(booking, self.event.total_of(booking)))
+            .map(|booking| Revenue::of(booking, self.event.total_of(booking)))
             .unwrap_or_default()
     }
 
     /// Updates the event's sums after a change of the booking. `before` is the booking's old part in them.
-    pub(crate) fn rebook(&mut self, seq: u32, before: &Takings) {
-        let after = self.tally(seq);
-        self.event.takings.remove(before);
-        self.event.takings.add(&after);
+    pub(crate) fn update_revenue(&mut self, seq: u32, before: &Revenue) {
+        let after = self.revenue_of(seq);
+        self.event.revenue.remove(before);
+        self.event.revenue.add(&after);
         // To be paid, owed money must be found in the lists of events.
-        if self.event.takings.owed > 0 && self.event.retention.is_archived() {
+        if self.event.revenue.owed > 0 && self.event.retention.is_archived() {
             self.leave_archive();
             self.event_changed();
         }
@@ -127,12 +127,12 @@ impl Context<'_> {
     }
 
     /// Adds money that was paid at the desk to the till of the clerk who took it, if that till is open.
-    fn ring_up(&mut self, tender: Tender, amount: u64) {
+    fn record_sale(&mut self, tender: Tender, amount: u64) {
         self.change_own_till(|till| till.take(tender, amount));
     }
 
     /// Does the same for money that was paid back at the desk.
-    fn ring_back(&mut self, tender: Tender, amount: u64) {
+    fn record_refund(&mut self, tender: Tender, amount: u64) {
         self.change_own_till(|till| till.pay_back(tender, amount));
     }
 
@@ -155,10 +155,10 @@ impl Context<'_> {
 
 /// Checks that every booking balances, and that the event's sums are those of its bookings.
 pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
-    let mut sums = Takings::default();
+    let mut sums = Revenue::default();
     for booking in event.bookings().iter() {
         let total = event.total_of(booking);
-        sums.add(&Takings::of(booking, total));
+        sums.add(&Revenue::of(booking, total));
         if !booking.is_balanced(total) {
             found.push(format!("booking {}: its money is not conserved", booking.id));
         }
@@ -166,7 +166,7 @@ pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
             found.push(format!("booking {}: its exchanges and its places disagree", booking.id));
         }
     }
-    if sums != event.takings {
-        found.push(format!("{}: takings {:?}, bookings say {sums:?}", event.id, event.takings));
+    if sums != event.revenue {
+        found.push(format!("{}: revenue {:?}, bookings say {sums:?}", event.id, event.revenue));
     }
 }

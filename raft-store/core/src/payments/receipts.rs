@@ -1,12 +1,12 @@
 //! Receipts and credit notes of a booking, as they were first issued. The servers write and read them; here they are
 //! bytes with a place.
 //!
-//! Papers have names and addresses, so neither the changes of the feed nor the audit chains contain them. The code
+//! Receipts have names and addresses, so neither the changes of the feed nor the audit chains contain them. The code
 //! handles these failures:
-//! - The event is moved, the buyer's name corrected, a place refunded: the paper stays what it was.
-//! - Two servers issue the same paper at once: the first stays, and both read that one.
-//! - A server dies between the paper and its running number (`organisations/series.rs`): the paper is kept first, so
-//!   there is no number without a paper, and whoever asks next goes on.
+//! - The event is moved, the buyer's name corrected, a place refunded: the receipt stays what it was.
+//! - Two servers issue the same receipt at once: the first stays, and both read that one.
+//! - A server dies between the receipt and its running number (`receipt_numbers.rs`): the receipt is kept first, so
+//!   there is no number without a receipt, and whoever asks next goes on.
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, UserId};
@@ -14,27 +14,32 @@ use rowlock_types::money::Paper;
 use rowlock_types::{Answer, Reply, invalid};
 
 use crate::events::context::Context;
-use crate::request::{judge_seller, refuse};
+use crate::request::{check_seller, refuse};
 
-/// Papers of one booking: there are fewer payments and refunds.
-pub(crate) const PAPERS_MAX: usize = 512;
+/// Receipts of one booking: there are fewer payments and refunds.
+pub(crate) const DOCUMENTS_MAX: usize = 512;
 
 impl Context<'_> {
-    pub(crate) fn keep_paper(&mut self, principal: UserId, id: BookingId, paper: &Paper) -> Answer {
+    pub(crate) fn store_document(
+        &mut self,
+        principal: UserId,
+        id: BookingId,
+        document: &Paper,
+    ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
-        judge_seller(principal)?;
+        check_seller(principal)?;
         if !booking.state().was_sold() {
             return refuse(ErrorCode::BookingStateConflict);
         }
-        let known = booking.money.as_ref().map_or(&[][..], |money| &money.papers);
-        if known.iter().any(|known| known.place == paper.place) {
+        let known = booking.money.as_ref().map_or(&[][..], |money| &money.documents);
+        if known.iter().any(|known| known.place == document.place) {
             return Ok(Reply::Done);
         }
-        if known.len() >= PAPERS_MAX {
-            return Err(invalid(format!("a booking has no more than {PAPERS_MAX} papers")));
+        if known.len() >= DOCUMENTS_MAX {
+            return Err(invalid(format!("a booking has no more than {DOCUMENTS_MAX} papers")));
         }
         let seq = booking.seq();
-        self.change_money(seq, |money| money.papers.push(paper.clone()));
+        self.change_money(seq, |money| money.documents.push(document.clone()));
         Ok(Reply::Done)
     }
 }

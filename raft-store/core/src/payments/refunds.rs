@@ -7,7 +7,7 @@
 //! - Another request comes under the same key: it is refused, else its sender would take the first refund
 //!   for its own.
 //! - Two refunds of one seat: the second finds the place gone.
-//! - A refunded seat was let in: it is refused, since who sat there has had the evening.
+//! - A refunded seat was admitted: it is refused, since who sat there has had the evening.
 //! - A payment came when its seats were gone: all of it is owed, and settled as refund 0 of its booking.
 
 use rowlock_proto::BookingState;
@@ -18,7 +18,7 @@ use rowlock_types::terms::TaxLine;
 use rowlock_types::{Answer, ChangeKind, Refund, RefundOrder, Refusal, Reply, Tender};
 
 use super::Back;
-use super::exchange::judge_given;
+use super::exchange::check_given;
 use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::events::terms::price::Price;
@@ -50,7 +50,7 @@ impl Event {
     ) -> Result<Going, Refusal> {
         let here = booking.all_places().filter(|(number, ..)| !booking.is_gone(*number));
         let here: Vec<(u32, Place)> = here.map(|(number, place, _)| (number, place)).collect();
-        let going = judge_given(&here, places, seats)?;
+        let going = check_given(&here, places, seats)?;
         let numbers: Vec<u32> = going.into_iter().map(|(number, _)| number).collect();
         let is_all = numbers.len() == here.len();
         // The refund is the whole price less that of the rest: discounts and fees go with their places.
@@ -148,7 +148,7 @@ impl Context<'_> {
         let reason = order.reason.clone();
         let back = Back { key, reason, price, taxes, final_if_nothing: false };
         let (returned, refund, amount) = self.owe(seq, &wanted, is_all, back);
-        self.keep_print(seq, print);
+        self.remember_fingerprint(seq, print);
         let blocked = order.block.then(|| returned.clone());
         self.note_back(id, returned, BookingState::Refunded);
         if let Some(places) = blocked {
@@ -172,7 +172,7 @@ impl Context<'_> {
         whole: bool,
         back: Back,
     ) -> (Places, u32, u64) {
-        let before = self.tally(seq);
+        let before = self.revenue_of(seq);
         let booking = self.event.booking(seq);
         let charged = booking.map_or(0, |booking| self.event.total_of(booking));
         let left_at_provider = booking.map_or(0, |booking| booking.left_at_provider(charged));
@@ -180,7 +180,7 @@ impl Context<'_> {
             self.no_longer_late(seq);
             // The booking stays on record with the places that it had.
             let (places, _) = self.transition(seq, BookingState::Refunded);
-            self.stir();
+            self.mark_waitlist_dirty();
             places
         } else {
             self.take_back(seq, numbers)
@@ -191,7 +191,7 @@ impl Context<'_> {
             }
         });
         let (refund, amount) = self.owe_money(seq, left_at_provider, back);
-        self.rebook(seq, &before);
+        self.update_revenue(seq, &before);
         (returned, refund, amount)
     }
 
@@ -223,9 +223,9 @@ impl Context<'_> {
             Some(_) => return self.booking_answer(id),
         }
         let at_desk = ways_back(booking, refund);
-        let (before, decided_ms) = (self.tally(seq), self.outbox.clock.now_ms);
+        let (before, decided_ms) = (self.revenue_of(seq), self.outbox.clock.now_ms);
         for (tender, amount) in at_desk {
-            self.ring_back(tender, amount);
+            self.record_refund(tender, amount);
         }
         self.change_extras(seq, |extras| {
             if let Some(amount) = late {
@@ -236,7 +236,7 @@ impl Context<'_> {
                 reference.clone_into(&mut refund.reference);
             }
         });
-        self.rebook(seq, &before);
+        self.update_revenue(seq, &before);
         let reference = reference.to_owned();
         self.outbox.note(ChangeKind::RefundSettled { booking: id, refund, reference });
         self.booking_answer(id)

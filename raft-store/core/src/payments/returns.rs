@@ -1,8 +1,8 @@
 //! Sold places that a customer gives back on their own, by the refund policy that they were sold under.
 //!
 //! The code handles these failures:
-//! - The time for it ends while the request is on its way: it is judged here, by the replicated clock.
-//! - The ticket is let in, or passed on, at the same moment: whichever comes first in the log wins.
+//! - The time for it ends while the request is on its way: it is checked here, by the replicated clock.
+//! - The ticket is admitted, or passed on, at the same moment: whichever comes first in the log wins.
 //! - The organiser changes the policy after the sale: the booking stays under its own.
 //! - The command arrives twice: its key names the refund that it led to (P4).
 //! - The event is cancelled: then all of the price goes back by itself, and nothing is kept.
@@ -15,7 +15,7 @@ use rowlock_types::terms::RefundPolicy;
 use rowlock_types::{Answer, ChangeKind, EventState, RefundOrder, Refusal};
 
 use super::Back;
-use super::exchange::judge_tickets;
+use super::exchange::check_tickets;
 use crate::events::context::Context;
 use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::{Booking, RequestPrint};
@@ -38,13 +38,13 @@ impl Context<'_> {
         if let Some(refund) = booking.refund_by(print)? {
             return self.refund_answer(id, refund);
         }
-        let policy = self.judge_returnable(booking)?;
+        let policy = self.check_returnable(booking)?;
         let going = self.event.going_of(booking, &order.places, &order.seats)?;
-        judge_tickets(self.event, booking, &going.numbers, 0)?;
+        check_tickets(self.event, booking, &going.numbers, 0)?;
         if !going.is_all {
             let after = booking.without(&going.numbers);
-            self.event.judge_promoted(booking, &after)?;
-            self.event.judge_types(&booking.typed_without(&[]), &after.typed_without(&[]))?;
+            self.event.check_promoted(booking, &after)?;
+            self.event.check_types(&booking.typed_without(&[]), &after.typed_without(&[]))?;
         }
         let fee = policy.fee_of(going.price, going.numbers.len(), self.event.spec.currency);
         let seq = booking.seq();
@@ -52,7 +52,7 @@ impl Context<'_> {
         let (reason, price, taxes) = (reason.to_owned(), going.price - fee, going.taxes);
         let back = Back { key, reason, price, taxes, final_if_nothing: false };
         let (returned, refund, amount) = self.owe(seq, &going.numbers, going.is_all, back);
-        self.keep_print(seq, print);
+        self.remember_fingerprint(seq, print);
         if fee > 0 && !injected(RuleBug::ReturnFeeForgotten) {
             self.change_money(seq, |money| {
                 money.return_fees = money.return_fees.saturating_add(fee);
@@ -65,7 +65,7 @@ impl Context<'_> {
     }
 
     /// Returns the policy by which the booking's places may be given back now.
-    pub(super) fn judge_returnable(&self, booking: &Booking) -> Result<RefundPolicy, Refusal> {
+    pub(super) fn check_returnable(&self, booking: &Booking) -> Result<RefundPolicy, Refusal> {
         if booking.state() != BookingState::Confirmed {
             return Err(Refusal::of(ErrorCode::BookingStateConflict));
         }

@@ -38,25 +38,25 @@ pub(crate) fn search(
     channel: u8,
 ) -> Result<Vec<u32>, Refusal> {
     let layout = event.layout.clone();
-    // While no seats are kept for a channel, all channels share one cache.
-    let keeps = event.terms.as_ref().is_some_and(|terms| !terms.kept.is_empty());
+    // While no seats are allocated to a channel, all channels share one cache.
+    let keeps = event.terms.as_ref().is_some_and(|terms| !terms.allocated.is_empty());
     let shared = if keeps { channel } else { 0 };
-    let kept = event.free_indexes_mut().entry(shared).or_insert_with(|| Free::unknown(&layout));
-    let mut free = std::mem::take(kept);
+    let cached = event.free_indexes_mut().entry(shared).or_insert_with(|| Free::unknown(&layout));
+    let mut free = std::mem::take(cached);
     let touch = |free: &mut Free| besides.iter().for_each(|&seat| free.touch(&layout, seat));
     touch(&mut free);
     let zones = allowed(event, &layout, wanted, channel);
     let found = look(&layout, &mut free, zones, wanted, Open::of(event, besides, channel));
     touch(&mut free);
-    if let Some(kept) = event.free_indexes_mut().get_mut(&shared) {
-        *kept = free;
+    if let Some(cached) = event.free_indexes_mut().get_mut(&shared) {
+        *cached = free;
     }
     found
 }
 
 /// Searches when the nearest seats are promised to others: of categories that are full for this channel, only seats
-/// that are kept for it by name.
-pub(crate) fn search_kept(
+/// that are allocated to it by name.
+pub(crate) fn search_allocated(
     event: &Event,
     wanted: &Wanted,
     besides: &[u32],
@@ -114,10 +114,10 @@ fn allowed(event: &Event, layout: &Layout, wanted: &Wanted, channel: u8) -> Vec<
 #[derive(Clone, Copy)]
 struct Open<'a> {
     owners: &'a Owners,
-    /// Set only if some seats are blocked or kept for others.
+    /// Set only if some seats are blocked or allocated to others.
     closed: Option<(&'a Event, u8)>,
     besides: &'a [u32],
-    /// Categories of which only seats that are kept for the channel by name are open.
+    /// Categories of which only seats that are allocated to the channel by name are open.
     full: &'a [u8],
 }
 

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_types::{Answer, ChangeKind, Refusal, Reply};
 
-use super::hold::judge_seats;
+use super::hold::check_seats_free;
 use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::record_key::RecordKey;
@@ -41,7 +41,7 @@ impl Context<'_> {
             .copied()
             .filter(|seat| !self.event.blocked().seats.contains_key(seat))
             .collect();
-        judge_seats(self.event, &fresh)?;
+        check_seats_free(self.event, &fresh)?;
         let reason: Arc<str> = reason.into();
         let same = |seat: &u32| self.event.blocked().seats.get(seat) == Some(&reason);
         if seats.iter().all(same) {
@@ -74,7 +74,7 @@ impl Context<'_> {
         if !freed.is_empty() {
             self.outbox.touch(RecordKey::Blocked(self.event.no()));
             self.outbox.note(ChangeKind::SeatsUnblocked { event: self.event.id, seats: freed });
-            self.stir();
+            self.mark_waitlist_dirty();
         }
         Ok(Reply::Done)
     }
@@ -102,7 +102,7 @@ impl Context<'_> {
         }
         self.change_blocked(reason, count);
         if count < before {
-            self.stir();
+            self.mark_waitlist_dirty();
         }
         Ok(Reply::Done)
     }

@@ -2,7 +2,7 @@
 //! those that were made without an account.
 //!
 //! This is personal data, so it is stored separately: no change of the feed has it, nor do the audit chains, and it
-//! can be deleted at any time. No decision here depends on it; it is read for letters and receipts.
+//! can be deleted at any time. No decision here depends on it; it is read for emails and receipts.
 //!
 //! Invariant: every buyer is that of a booking that is not collected.
 
@@ -17,7 +17,7 @@ use crate::record_key::RecordKey;
 use crate::request::refuse;
 
 impl Context<'_> {
-    /// Sets the buyer of a booking; `None` deletes it. Buyers get letters with a link to the tickets. So sellers may
+    /// Sets the buyer of a booking; `None` deletes it. Buyers get emails with a link to the tickets. So sellers may
     /// only set the buyer of a desk sale, or correct an existing one: an account's tickets are its own.
     pub(crate) fn set_buyer(
         &mut self,

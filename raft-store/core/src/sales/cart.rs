@@ -1,7 +1,7 @@
 //! Holds of several kinds of places, and what can be done to a hold before it is paid.
 //!
 //! The code handles these failures:
-//! - One of the kinds can't be had: nothing of the cart is taken (P2). All is judged before the first
+//! - One of the kinds can't be had: nothing of the cart is taken (P2). All is checked before the first
 //!   seat is given.
 //! - Two crowds ask for the best seats: each command searches what the ones before it have left.
 //! - Due holds hide free places: some are retired first, oldest first; and again as long as the cart
@@ -18,14 +18,14 @@ use rowlock_types::{
     check_cart,
 };
 
-use super::hold::{judge_limit, judge_seats};
+use super::hold::{check_seats_free, check_user_limit};
 use super::terms::search::search_within;
 use super::terms::ticket_type::typed;
 use super::terms::validate::{Asked, Stays};
 use crate::events::context::Context;
 use crate::events::deadlines::Deadline;
 use crate::events::event::Event;
-use crate::events::terms::window::{judge_sale, judge_state, judge_times};
+use crate::events::terms::window::{check_sale, check_state, check_times};
 use crate::fault_injection::{RuleBug, injected};
 use crate::request::{fingerprint, refuse};
 use crate::seats::booking::{Booking, Request, RequestPrint, seat_count};
@@ -57,9 +57,9 @@ impl Context<'_> {
         check_cart(cart)?;
         // Customers at the desk queue there, and in no waiting room.
         if matches!(buyer, Buyer::New { .. }) {
-            self.judge_pass(buyer.user())?;
+            self.check_pass(buyer.user())?;
         }
-        self.serve_before()?;
+        self.serve_waitlist_first()?;
         match self.find(buyer, cart) {
             Ok(Choice { seats, areas, types, under }) => {
                 self.give(command, print, (&seats, &areas, &types), under)
@@ -91,30 +91,30 @@ impl Context<'_> {
 
     fn find_now(&mut self, buyer: Buyer<'_>, cart: &Cart) -> Result<Choice, Refusal> {
         let clock_ms = self.outbox.clock.now_ms;
-        let (user, under) = (buyer.user(), buyer.judge_sale(self.event, clock_ms)?);
-        judge_seats(self.event, &cart.seats)?;
-        let areas = judge_areas(self.event, &cart.areas)?;
+        let (user, under) = (buyer.user(), buyer.check_sale(self.event, clock_ms)?);
+        check_seats_free(self.event, &cart.seats)?;
+        let areas = check_areas(self.event, &cart.areas)?;
         let areas_too = !injected(RuleBug::AreasUncounted);
         let named = seat_count(&cart.seats);
         // An exchange for no more places than are given up stays within every limit that held before.
         let grows = buyer.stays().is_none_or(|stays| cart.count() > stays.given);
         if grows && !under.desk {
-            judge_limit(self.event, user, if areas_too { cart.count() } else { named })?;
+            check_user_limit(self.event, user, if areas_too { cart.count() } else { named })?;
         }
         let (seats, count) = (&cart.seats[..], cart.count());
         let stays = buyer.stays();
-        self.event.judge_terms(&Asked { user, under, seats, areas: &cart.areas, count, stays })?;
+        self.event.check_terms(&Asked { user, under, seats, areas: &cart.areas, count, stays })?;
         let mut seats = cart.seats.clone();
         if let Some(wanted) = &cart.best {
             let besides = (&cart.seats[..], &cart.areas[..]);
             seats.extend(search_within(self.event, wanted, besides, under.channel)?);
         }
         let types = match stays {
-            None => self.event.judge_new_types(&cart.types, &seats, &areas)?,
-            // Ticket types are judged later, together with those of the places that stay.
+            None => self.event.check_new_types(&cart.types, &seats, &areas)?,
+            // Ticket types are checked later, together with those of the places that stay.
             Some(_) => {
                 let types = self.event.types_named(&cart.types, count)?;
-                self.event.judge_capacities(&typed(&seats, &areas, &types))?;
+                self.event.check_capacities(&typed(&seats, &areas, &types))?;
                 types
             }
         };
@@ -122,7 +122,7 @@ impl Context<'_> {
     }
 
     /// Refuses all but live holds.
-    pub(crate) fn judge_live(&self, booking: &Booking) -> Result<(), Refusal> {
+    pub(crate) fn check_live(&self, booking: &Booking) -> Result<(), Refusal> {
         match booking.state() {
             BookingState::Held if !booking.is_due(self.outbox.clock) => Ok(()),
             BookingState::Held | BookingState::Expired => {
@@ -150,7 +150,7 @@ impl Context<'_> {
             return self.booking_answer(id);
         }
         let ttl_ms = self.event.spec.hold_ttl_ms;
-        self.judge_live(booking)?;
+        self.check_live(booking)?;
         if matches!(
             self.event.state_at(self.outbox.clock.now_ms),
             EventState::Ended | EventState::Cancelled
@@ -196,7 +196,7 @@ impl Context<'_> {
             None => {}
         }
         let seq = booking.seq();
-        self.judge_live(booking)?;
+        self.check_live(booking)?;
         if let Some(place) = places.iter().find(|&&place| place >= booking.place_count()) {
             let limit = (*place).into();
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::PlaceUnknown) });
@@ -208,10 +208,10 @@ impl Context<'_> {
             return refuse(ErrorCode::BookingStateConflict);
         }
         if !fresh.is_empty() {
-            self.event.judge_types(&booking.typed_without(&[]), &booking.typed_without(&fresh))?;
-            self.judge_rest(seq, &fresh)?;
+            self.event.check_types(&booking.typed_without(&[]), &booking.typed_without(&fresh))?;
+            self.check_remaining_seats(seq, &fresh)?;
             let places = self.take_back(seq, &fresh);
-            self.keep_print(seq, print);
+            self.remember_fingerprint(seq, print);
             if tried {
                 self.change_booking(seq, Booking::fence_off);
             }
@@ -265,17 +265,17 @@ impl Buyer<'_> {
         }
     }
 
-    fn judge_sale(self, event: &Event, clock_ms: u64) -> Result<BookingTerms, Refusal> {
+    fn check_sale(self, event: &Event, clock_ms: u64) -> Result<BookingTerms, Refusal> {
         match self {
-            Self::New { code, .. } => judge_sale(event, clock_ms, code),
+            Self::New { code, .. } => check_sale(event, clock_ms, code),
             Self::AtDesk { code, .. } => {
-                judge_state(event, clock_ms, true)?;
+                check_state(event, clock_ms, true)?;
                 let under = BookingTerms { desk: true, ..event.terms_for(code)? };
-                judge_times(event, clock_ms, under)
+                check_times(event, clock_ms, under)
             }
             Self::Owner { under, when: When::OnSale, .. } => {
-                judge_state(event, clock_ms, under.desk)?;
-                judge_times(event, clock_ms, event.terms_to_change(under, clock_ms))?;
+                check_state(event, clock_ms, under.desk)?;
+                check_times(event, clock_ms, event.terms_to_change(under, clock_ms))?;
                 Ok(under)
             }
             Self::Owner { under, when: When::UnlessCancelled, .. } => match event.state {
@@ -294,7 +294,7 @@ fn for_want_of_places(code: ErrorCode) -> bool {
 }
 
 /// Places in areas, with their prices, if there is room for all.
-pub(crate) fn judge_areas(event: &Event, wanted: &[(u16, u32)]) -> Result<Vec<AreaLine>, Refusal> {
+pub(crate) fn check_areas(event: &Event, wanted: &[(u16, u32)]) -> Result<Vec<AreaLine>, Refusal> {
     let line = |&(area, count): &(u16, u32)| {
         let known =
             event.layout.areas.get(usize::from(area)).zip(event.areas().get(usize::from(area)));

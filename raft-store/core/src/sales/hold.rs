@@ -3,8 +3,8 @@
 //! The code handles these failures:
 //! - Two buyers, one seat: the second command finds an owner and is refused whole (P1, P2).
 //! - The command arrives twice: its key names the booking or the refusal it led to (P4).
-//! - A hold is due but nobody has swept: it is retired here, before its seats are judged.
-//! - A refusal is repeated after ten minutes: it is judged afresh, which changes nothing until it is
+//! - A hold is due but nobody has swept: it is retired here, before its seats are checked.
+//! - A refusal is repeated after ten minutes: it is checked again, which changes nothing until it is
 //!   granted.
 
 use std::borrow::Cow;
@@ -20,7 +20,7 @@ use rowlock_types::{
 use super::terms::validate::Asked;
 use crate::events::context::Context;
 use crate::events::event::{Event, KeyOwner, REFUSAL_MEMORY_MS, Remembered};
-use crate::events::terms::window::judge_sale;
+use crate::events::terms::window::check_sale;
 use crate::events::view::granted;
 use crate::fault_injection::{RuleBug, injected};
 use crate::request::{fingerprint, refuse};
@@ -36,13 +36,13 @@ impl Context<'_> {
         let user = command.principal;
         check_seats(seats)?;
         // Not remembered: the same request is good once there is a pass.
-        self.judge_pass(user)?;
-        self.serve_before()?;
+        self.check_pass(user)?;
+        self.serve_waitlist_first()?;
         self.retire_due_owners(seats);
         self.retire_due_over_limit(user, seat_count(seats))?;
         self.retire_for_buyer(user, seats)?;
         let seats = wanted(self.event, seats);
-        match judge_hold(self.event, self.outbox.clock.now_ms, user, &seats) {
+        match check_hold(self.event, self.outbox.clock.now_ms, user, &seats) {
             Ok((under, types)) => self.give(command, fingerprint, (&seats, &[], &types), under),
             Err(refusal) => {
                 self.refuse_hold(command, fingerprint, self.unless_more_is_due(refusal))
@@ -206,22 +206,22 @@ pub(crate) fn wanted<'a>(event: &Event, seats: &'a [u32]) -> Cow<'a, [u32]> {
 }
 
 /// Refuses unless `user` may have all of `seats` now. Returns the terms, and the ticket types.
-fn judge_hold(
+fn check_hold(
     event: &Event,
     clock_ms: u64,
     user: UserId,
     seats: &[u32],
 ) -> Result<(BookingTerms, Vec<u8>), Refusal> {
-    let under = judge_sale(event, clock_ms, "")?;
-    judge_seats(event, seats)?;
+    let under = check_sale(event, clock_ms, "")?;
+    check_seats_free(event, seats)?;
     let count = seat_count(seats);
-    judge_limit(event, user, count)?;
-    event.judge_terms(&Asked { user, under, seats, areas: &[], count, stays: None })?;
-    Ok((under, event.judge_new_types(&[], seats, &[])?))
+    check_user_limit(event, user, count)?;
+    event.check_terms(&Asked { user, under, seats, areas: &[], count, stays: None })?;
+    Ok((under, event.check_new_types(&[], seats, &[])?))
 }
 
 /// Refuses unless all of `seats` exist and are free.
-pub(crate) fn judge_seats(event: &Event, seats: &[u32]) -> Result<(), Refusal> {
+pub(crate) fn check_seats_free(event: &Event, seats: &[u32]) -> Result<(), Refusal> {
     if seats.iter().all(|&seat| event.is_free(seat)) {
         return Ok(());
     }
@@ -239,7 +239,7 @@ pub(crate) fn judge_seats(event: &Event, seats: &[u32]) -> Result<(), Refusal> {
 }
 
 /// Refuses if `more` places would put `user` over the limit.
-pub(crate) fn judge_limit(event: &Event, user: UserId, more: u32) -> Result<(), Refusal> {
+pub(crate) fn check_user_limit(event: &Event, user: UserId, more: u32) -> Result<(), Refusal> {
     if over_limit(event, user, more) {
         let limit = u64::from(event.spec.max_seats_per_user);
         return Err(Refusal { limit, ..Refusal::of(ErrorCode::LimitExceeded) });

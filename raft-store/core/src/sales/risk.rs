@@ -9,7 +9,7 @@
 //!   was fraud, its places are refunded like any others.
 //! - The server dies after it has noted the order, and before it is paid: the note says nothing of a hold, and the next
 //!   attempt to pay replaces it.
-//! - Two people judge at once: the last word stands, and can be taken back.
+//! - Two people review at once: the last word stands, and can be taken back.
 //!
 //! Invariant: every note belongs to a booking that is not collected.
 

@@ -43,8 +43,8 @@ pub struct Money {
     pub added: Vec<(Place, u64)>,
     /// At most `EXCHANGES_MAX`.
     pub exchanges: Vec<Exchanged>,
-    /// At most `PAPERS_MAX`, each with a place of its own.
-    pub papers: Vec<Paper>,
+    /// At most `DOCUMENTS_MAX`, each with a place of its own.
+    pub documents: Vec<Paper>,
 }
 
 impl Money {
@@ -53,9 +53,9 @@ impl Money {
         seq.saturating_sub(1) / BOOKINGS_PER_BLOCK
     }
 
-    /// Returns true if nothing happened except that papers were issued.
-    pub(crate) fn has_only_papers(&self) -> bool {
-        *self == Self { papers: self.papers.clone(), ..Self::default() }
+    /// Returns true if nothing happened except that receipts were issued.
+    pub(crate) fn has_only_documents(&self) -> bool {
+        *self == Self { documents: self.documents.clone(), ..Self::default() }
     }
 
     /// Returns the receipt, if it was sold without a provider.

@@ -16,7 +16,7 @@ use rowlock_types::{
 use super::State;
 use crate::codec;
 use crate::events::context::Context;
-use crate::request::judge_seller;
+use crate::request::check_seller;
 
 impl State {
     pub(super) fn dispatch(&mut self, command: &Command) -> Answer {
@@ -90,7 +90,7 @@ impl State {
             }
             CommandKind::Life(lifecycle) => self.lifecycle_command(command, lifecycle),
             CommandKind::Terms(terms) => self.terms_command(command, terms),
-            CommandKind::Queue(queue) => self.queue_command(command, queue),
+            CommandKind::Queue(queue) => self.waiting_room_command(command, queue),
             CommandKind::Waitlist(waitlist) => self.waitlist_command(command, waitlist),
             CommandKind::Money(money) => self.money_command(command, money),
             CommandKind::Risk(risk) => self.risk_command(command, risk),
@@ -146,7 +146,7 @@ impl State {
                 self.on_event(*event)?.hold_with_code(command, cart, code)
             }
             TermsCommand::HoldAtDesk { event, seller, cart, code } => {
-                judge_seller(command.principal)?;
+                check_seller(command.principal)?;
                 self.on_event(*event)?.hold_at_desk(command, *seller, cart, code)
             }
             TermsCommand::ApplyPromotion { booking, code } => {
@@ -177,7 +177,7 @@ impl State {
                 self.on_event(*event)?.change_terms(command, |it| it.put_channel(channel))
             }
             TermsCommand::KeepSeats { event, channel, seats } => {
-                self.on_event(*event)?.change_terms(command, |it| it.keep_seats(channel, seats))
+                self.on_event(*event)?.change_terms(command, |it| it.allocate_seats(channel, seats))
             }
             TermsCommand::FreeSeats { event, seats } => {
                 self.on_event(*event)?.change_terms(command, |it| it.free_seats(seats))
@@ -200,19 +200,21 @@ impl State {
         }
     }
 
-    fn queue_command(&mut self, command: &Command, queue: &QueueCommand) -> Answer {
+    fn waiting_room_command(&mut self, command: &Command, queue: &QueueCommand) -> Answer {
         let mut context = self.on_event(queue.event())?;
         match queue {
-            QueueCommand::Open { rules, .. } => context.once(command, |it| it.open_queue(rules)),
+            QueueCommand::Open { rules, .. } => {
+                context.once(command, |it| it.open_waiting_room(rules))
+            }
             QueueCommand::SetAdmission { admission, .. } => {
                 context.once(command, |it| it.set_admission(*admission))
             }
-            QueueCommand::Close { .. } => context.once(command, Context::close_queue),
-            QueueCommand::Join { .. } => context.join_queue(command.principal),
-            QueueCommand::Leave { .. } => context.leave_queue(command.principal),
+            QueueCommand::Close { .. } => context.once(command, Context::close_waiting_room),
+            QueueCommand::Join { .. } => context.join_waiting_room(command.principal),
+            QueueCommand::Leave { .. } => context.leave_waiting_room(command.principal),
             QueueCommand::FixPublicValue { value, .. } => context.fix_public_value(value),
             QueueCommand::Reveal { secret, .. } => context.reveal_secret(*secret),
-            QueueCommand::Step { .. } => context.step_queue(),
+            QueueCommand::Step { .. } => context.step_waiting_room(),
         }
     }
 
@@ -259,14 +261,14 @@ impl State {
                 context.reverse_chargeback(principal, key, *booking, reference)
             }
             MoneyCommand::KeepPaper { booking, paper } => {
-                context.keep_paper(principal, *booking, paper)
+                context.store_document(principal, *booking, paper)
             }
         }
     }
 
     fn risk_command(&mut self, command: &Command, risk: &RiskCommand) -> Answer {
         // Users can't review their own orders. This refusal comes before "not found".
-        let allowed = judge_seller(command.principal);
+        let allowed = check_seller(command.principal);
         match risk {
             RiskCommand::SetLimits { event, limits } => match self.on_event(*event) {
                 Ok(mut context) => {

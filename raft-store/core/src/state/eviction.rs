@@ -66,14 +66,14 @@ impl State {
     }
 
     /// Updates the memory estimates of the events of `keys`.
-    pub(crate) fn reckon(&mut self, keys: &BTreeSet<RecordKey>) {
+    pub(crate) fn update_memory_estimates(&mut self, keys: &BTreeSet<RecordKey>) {
         let events: BTreeSet<EventNo> = keys.iter().filter_map(|key| key.event()).collect();
         for no in events {
-            self.reckon_event(no);
+            self.update_memory_estimate(no);
         }
     }
 
-    fn reckon_event(&mut self, no: EventNo) {
+    fn update_memory_estimate(&mut self, no: EventNo) {
         let used = self.outbox.index;
         let Some(event) = self.by_no.get(&no).and_then(|id| self.events.get_mut(id)) else {
             return;
@@ -142,7 +142,8 @@ impl State {
     /// Evicts the event's seats and bookings. The caller has checked that they are on disk.
     fn evict(&mut self, id: EventId) -> Option<Left> {
         let event = self.events.get(&id).filter(|event| !event.residency.is_cold())?;
-        let kept = event.kept_now(&self.indexes.deadlines, self.outbox.clock, event.areas());
+        let allocated =
+            event.allocated_now(&self.indexes.deadlines, self.outbox.clock, event.areas());
         let presale_ms = event.next_presale(self.outbox.clock.now_ms);
         let event = self.events.get_mut(&id)?;
         assert!(
@@ -153,18 +154,18 @@ impl State {
         self.indexes.booked.remove(&id);
         self.resident_bytes -= event.residency.bytes;
         let evicted = event.leave();
-        event.kept = kept.map(Box::new);
+        event.allocated = allocated.map(Box::new);
         event.residency = Residency { bytes: 0, left: Some(left), presale_ms, ..event.residency };
         if event.retention.is_archived() {
-            self.put_away(id);
+            self.evict_archived(id);
         }
         Some(evicted)
     }
 
     /// Evicts all of an archived event.
-    fn put_away(&mut self, id: EventId) {
+    fn evict_archived(&mut self, id: EventId) {
         let Some(event) = self.events.remove(&id) else { return };
-        let to_do = (event.life.tended_at, event.retention.due_ms);
+        let to_do = (event.lifecycle.due_ms, event.retention.due_ms);
         assert_eq!(to_do, (None, None), "of an event in the archive nothing is to be done");
         self.indexes.archived_here.remove(&id);
         self.archived.insert(id, event.no());
@@ -174,19 +175,19 @@ impl State {
     pub fn put_away_archived(&mut self) {
         let archived = self.events.values().filter(|event| event.retention.is_archived());
         for id in archived.map(|event| event.id).collect::<Vec<_>>() {
-            self.put_away(id);
+            self.evict_archived(id);
         }
     }
 
     /// Checks every invariant of a cold event, which was read separately from this state.
     pub fn audit_cold(&self, mut event: Event) -> Vec<String> {
         // The invariants include the indexes that `take_in` would build.
-        if let Err(error) = event.rebuild_queue().and_then(|()| event.rebuild_waitlist()) {
+        if let Err(error) = event.rebuild_waiting_room().and_then(|()| event.rebuild_waitlist()) {
             return vec![format!("{}: its waiting room or waitlist is damaged: {error}", event.id)];
         }
         let mut found = audit_event(&event);
-        let kept = self.events.get(&event.id);
-        if kept.is_some_and(|kept| !agree(&event, kept)) {
+        let resident = self.events.get(&event.id);
+        if resident.is_some_and(|resident| !agree(&event, resident)) {
             found.push(format!("{}: its records and what is in memory of it disagree", event.id));
         }
         found
@@ -218,33 +219,34 @@ impl State {
     /// have happened since.
     pub fn take_in(&mut self, no: EventNo, mut event: Event) -> Result<(), Error> {
         let id = *self.by_no.get(&no).filter(|&&id| id == event.id).ok_or(Error::Orphan)?;
-        let kept = self.events.remove(&id);
-        if kept.is_none() && self.archived.remove(&id).is_none() {
+        let resident = self.events.remove(&id);
+        if resident.is_none() && self.archived.remove(&id).is_none() {
             return Err(Error::Orphan);
         }
         // If its bookings are read for the first time, memory has nothing to compare them with.
         let is_first =
             |it: &Event| it.residency == Residency::default() && it.bookings().is_empty();
-        if let Some(mut kept) = kept.filter(|kept| !is_first(kept)) {
-            if !agree(&event, &kept) {
+        if let Some(mut resident) = resident.filter(|resident| !is_first(resident)) {
+            if !agree(&event, &resident) {
                 return Err(Error::Meaning);
             }
-            event.state = kept.state;
-            event.revision = kept.revision;
-            event.life = take(&mut kept.life);
-            event.retention.due_ms = kept.retention.due_ms;
-            self.resident_bytes -= kept.residency.bytes;
+            event.state = resident.state;
+            event.revision = resident.revision;
+            event.lifecycle = take(&mut resident.lifecycle);
+            event.retention.due_ms = resident.retention.due_ms;
+            self.resident_bytes -= resident.residency.bytes;
         }
         self.events.insert(id, event);
-        self.enlist_event(no)?;
-        self.reckon_event(no);
+        self.index_event(no)?;
+        self.update_memory_estimate(no);
         Ok(())
     }
 }
 
 /// Returns true if an event that was read matches what is kept in memory of it.
-fn agree(read: &Event, kept: &Event) -> bool {
-    (read.counts(), read.areas(), read.takings) == (kept.counts(), kept.areas(), kept.takings)
+fn agree(read: &Event, resident: &Event) -> bool {
+    (read.counts(), read.areas(), read.revenue)
+        == (resident.counts(), resident.areas(), resident.revenue)
 }
 
 /// Reader for one event, separate from the state that the event belongs to.

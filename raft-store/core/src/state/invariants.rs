@@ -4,12 +4,12 @@
 //! - Counts of seats and areas are the sums of what bookings have, and areas are not overfull.
 //! - Keys and users lead to their bookings, and to nothing else (`audit_keys`). What organisers asked is
 //!   remembered in order (`requests.rs`).
-//! - What a search for the best seats remembers is so (`best.rs`).
+//! - What a search for the best seats remembers is so (`best_available.rs`).
 //! - Deadlines are those of live holds; revisions are dense; event numbers are.
-//! - A waiting room's positions are dense (`queue/audit.rs`); who waits is found by their wish (`waitlist/audit.rs`).
-//! - A ticket was let in once, and doors count what they let in (`door/`).
-//! - What was charged, less what went back, is the price of what is owned (`money/books.rs`).
-//! - Promotions, codes, channels and quotas are used as often as live bookings say (`terms/used.rs`).
+//! - A waiting room's positions are dense (`waiting_room/audit.rs`); who waits is found by their wish (`waitlist/audit.rs`).
+//! - A ticket was admitted once, and doors count what they admitted (`doors.rs`).
+//! - What was charged, less what went back, is the price of what is owned (`events/revenue.rs`).
+//! - Promotions, codes, channels and quotas are used as often as live bookings say (`sales/terms/audit.rs`).
 //! - A user's bookings in memory are found by the user.
 //! - Lists of users, accounts, organisations, consumers: as their own modules say.
 
@@ -23,10 +23,10 @@ use super::State;
 use crate::events::deadlines::Deadline;
 use crate::events::event::{Event, KeyOwner, UserCounts};
 use crate::events::requests;
-use crate::events::terms::window::judge_sale;
+use crate::events::terms::window::check_sale;
 use crate::payments;
 use crate::sales::terms::audit::audit_terms;
-use crate::sales::waiting_room::audit::audit_queue;
+use crate::sales::waiting_room::audit::audit_waiting_room;
 use crate::sales::waitlist::audit::audit_waitlist;
 use crate::sales::waitlist::wish::fits_plainly;
 use crate::sales::{best_available, buyers, risk};
@@ -103,7 +103,7 @@ impl State {
     /// Checks the invariants across events, and those outside of events.
     pub fn audit_shared(&self) -> Vec<String> {
         let mut found = Vec::new();
-        self.audit_lives(&mut found);
+        self.audit_lifecycles(&mut found);
         self.audit_retention(&mut found);
         self.consumers.audit(self.outbox.revision, &mut found);
         self.audit_waiting(&mut found);
@@ -138,20 +138,20 @@ impl State {
         found
     }
 
-    /// Checks the derived life cycle data.
-    fn audit_lives(&self, found: &mut Vec<String>) {
+    /// Checks the derived lifecycle data.
+    fn audit_lifecycles(&self, found: &mut Vec<String>) {
         for (id, event) in &self.events {
-            if event.life.late != event.late_sales() {
+            if event.lifecycle.late != event.late_sales() {
                 found.push(format!("{id}: late sales are not those of its bookings"));
             }
-            let at = event.tend_at();
-            let named = at.is_none_or(|at| self.indexes.tending.contains(&(at, *id)));
-            if event.life.tended_at != at || !named {
+            let at = event.lifecycle_due_at();
+            let named = at.is_none_or(|at| self.indexes.lifecycle_due.contains(&(at, *id)));
+            if event.lifecycle.due_ms != at || !named {
                 found.push(format!("{id}: what is to be done for it is not noted"));
             }
         }
-        let known = self.events.values().filter(|event| event.life.tended_at.is_some()).count();
-        if known != self.indexes.tending.len() {
+        let known = self.events.values().filter(|event| event.lifecycle.due_ms.is_some()).count();
+        if known != self.indexes.lifecycle_due.len() {
             found.push("something is to be done for an event that has nothing".to_owned());
         }
     }
@@ -161,7 +161,7 @@ impl State {
         for (id, event) in &self.events {
             let of = &event.retention;
             let is_counted =
-                event.residency.is_cold() || event.count_litter() == (of.lapsed, of.refused);
+                event.residency.is_cold() || event.count_collectable() == (of.lapsed, of.refused);
             if !is_counted {
                 found.push(format!("{id}: what is to be collected is counted wrong"));
             }
@@ -176,7 +176,7 @@ impl State {
             if of.is_archived() && !self.indexes.archived_here.contains(id) {
                 found.push(format!("{id}: is in the archive, and not noted to be here"));
             }
-            if of.is_archived() && event.takings.owed > 0 {
+            if of.is_archived() && event.revenue.owed > 0 {
                 found.push(format!("{id}: is in the archive, and owes money"));
             }
         }
@@ -200,7 +200,7 @@ impl State {
             }
             let due = |deadline: &Deadline| deadline.at_ms <= now_ms;
             let settled = !list.pending && !self.indexes.deadlines.of(*id).any(|it| due(&it));
-            if !settled || judge_sale(event, now_ms, "").is_err() {
+            if !settled || check_sale(event, now_ms, "").is_err() {
                 continue;
             }
             for wish in list.heads.values().filter(|wish| fits_plainly(wish, event)) {
@@ -220,7 +220,7 @@ pub(crate) fn audit_event(event: &Event) -> Vec<String> {
     audit_keys(event, &mut found);
     best_available::audit(event, &mut found);
     requests::audit(event, &mut found);
-    audit_queue(event, &mut found);
+    audit_waiting_room(event, &mut found);
     doors::audit(event, &mut found);
     payments::audit(event, &mut found);
     buyers::audit(event, &mut found);

@@ -94,7 +94,7 @@ impl State {
     /// The records that changed since they were last taken.
     pub fn take_dirty(&mut self) -> BTreeSet<RecordKey> {
         let dirty = self.outbox.dirty.take();
-        self.reckon(&dirty);
+        self.update_memory_estimates(&dirty);
         dirty
     }
 

@@ -38,19 +38,19 @@ impl State {
         let (max, now_ms) = (max.min(TEND_MAX), self.outbox.clock.now_ms);
         let mut left = max;
         while left > 0
-            && let Some(id) = first_due(&self.indexes.tending, now_ms)
+            && let Some(id) = first_due(&self.indexes.lifecycle_due, now_ms)
             && let Some(mut context) = self.context(id)
         {
             if context.event.state == EventState::Cancelled {
                 left -= context.refund_some(left);
             } else {
-                context.enter(EventState::Ended, |life| life.pause_reason.clear());
+                context.enter(EventState::Ended, |lifecycle| lifecycle.pause_reason.clear());
                 left -= 1;
             }
         }
         Reply::Tended {
             steps: max - left,
-            more: first_due(&self.indexes.tending, now_ms).is_some(),
+            more: first_due(&self.indexes.lifecycle_due, now_ms).is_some(),
         }
     }
 
@@ -73,7 +73,7 @@ impl State {
         while offers > 0
             && let Some(id) = first_due(&self.indexes.offers_due, now_ms)
             && let Some(mut context) = self.context(id)
-            && context.due_of().next().is_none()
+            && context.due_holds().next().is_none()
         {
             context.serve(&mut offers);
         }

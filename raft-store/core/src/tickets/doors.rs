@@ -1,4 +1,4 @@
-//! Doors: tickets that were voided, how many were let in, and scans that a door made on its own.
+//! Doors: tickets that were voided, how many were admitted, and scans that a door made on its own.
 //!
 //! A door without a network lets in what looks valid and sends its scans later. The code handles these failures:
 //! - The batch arrives twice, or its scans in another batch: each scan has a key of its own, and one
@@ -9,12 +9,12 @@
 //! - A redemption was undone since: its scan, sent again in whichever way, does not bring it back. The request
 //!   that undid it, sent again, does not undo the next one.
 //! - The door's clock is ahead: the time on the ticket is never after the log's.
-//! - A pass was let in on Friday without a network, and on Saturday with one, before Friday's scan arrives: it was
+//! - A pass was admitted on Friday without a network, and on Saturday with one, before Friday's scan arrives: it was
 //!   right, and changes nothing any more.
 //! - The scan is of another event, or of a place that was refunded: each scan is answered apart.
 //!
 //! A voided ticket is dead for good, and its place stays sold until it is refunded. A ticket that was
-//! let in is not voided: the visitor is inside. On the next day of a pass that entry is over, and ends with the void.
+//! admitted is not voided: the visitor is inside. On the next day of a pass that entry is over, and ends with the void.
 
 use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, RequestKey};
@@ -22,7 +22,7 @@ use rowlock_types::doors::{Scan, Void};
 use rowlock_types::{Answer, ChangeKind, DoorChange, EventState, Redeemed, Reply, ScanOutcome};
 
 use crate::events::context::Context;
-use crate::events::door_log::{Book, Merged, Note, Undone};
+use crate::events::door_log::{DoorLog, Merged, Note, Undone};
 use crate::events::event::Event;
 use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
@@ -116,13 +116,13 @@ impl Context<'_> {
         });
         let merged = Merged { key, seen_ms };
         self.note_at_door(seq, place, |note| note.merged = Some(merged));
-        self.let_in(&scan.door);
+        self.count_admission(&scan.door);
         let door = scan.door.clone();
         self.outbox.note(ChangeKind::TicketRedeemed { booking: id, place, door });
         ScanOutcome::Taken
     }
 
-    /// Records that somebody was let in with an invalid ticket: another scan had used it before, or it was void or
+    /// Records that somebody was admitted with an invalid ticket: another scan had used it before, or it was void or
     /// replaced. Each scan is recorded once, however often it arrives.
     fn note_conflict(&mut self, scan: &Scan, before: Option<(&str, u64)>) {
         let &Scan { key, booking, place, seen_ms, .. } = scan;
@@ -142,7 +142,7 @@ impl Context<'_> {
     fn note_at_door(&mut self, seq: u32, place: u32, change: impl FnOnce(&mut Note)) {
         change(self.event.doors.note_mut(seq, place));
         let no = self.event.no();
-        self.outbox.touch(RecordKey::Doors(no, Book::block(seq)));
+        self.outbox.touch(RecordKey::Doors(no, DoorLog::block(seq)));
     }
 
     /// Records that a redemption was undone as a mistake.
@@ -151,12 +151,12 @@ impl Context<'_> {
     }
 
     /// Counts one more at a door.
-    pub(crate) fn let_in(&mut self, door: &str) {
+    pub(crate) fn count_admission(&mut self, door: &str) {
         self.event.doors.count_in(door);
     }
 
-    /// Subtracts one at a door: a ticket was let in by mistake.
-    pub(crate) fn let_out(&mut self, door: &str) {
+    /// Subtracts one at a door: a ticket was admitted by mistake.
+    pub(crate) fn uncount_admission(&mut self, door: &str) {
         if !injected(RuleBug::DoorCountKept) {
             self.event.doors.count_out(door);
         }

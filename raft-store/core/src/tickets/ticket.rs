@@ -74,11 +74,11 @@ impl Context<'_> {
         place: u32,
     ) -> Result<Option<Redeemed>, Refusal> {
         let Valid { ticket, .. } = self.valid_ticket(id, place)?;
-        self.judge_unused(id, place, &ticket)
+        self.check_unused(id, place, &ticket)
     }
 
     /// Refuses a ticket that was used, unless that was on an earlier day, and it has another. Returns that entry.
-    fn judge_unused(
+    fn check_unused(
         &self,
         id: BookingId,
         place: u32,
@@ -116,7 +116,7 @@ impl Context<'_> {
         if ticket.version != version {
             return refuse(ErrorCode::TicketReplaced);
         }
-        self.judge_unused(id, place, &ticket)?;
+        self.check_unused(id, place, &ticket)?;
         let version = version.saturating_add(1);
         self.change_extras(seq, |extras| {
             let ticket = extras.tickets.entry(place).or_default();
@@ -157,7 +157,7 @@ impl Context<'_> {
         self.change_extras(seq, |extras| {
             extras.tickets.entry(place).or_default().redeemed = Some(redeemed);
         });
-        self.let_in(door);
+        self.count_admission(door);
         self.outbox.note(ChangeKind::TicketRedeemed { booking: id, place, door: door.to_owned() });
         self.booking_answer(id)
     }
@@ -188,7 +188,7 @@ impl Context<'_> {
         by: RequestKey,
     ) {
         let seq = id.locator().seq();
-        self.let_out(&entry.door);
+        self.uncount_admission(&entry.door);
         self.change_extras(seq, |extras| {
             extras.tickets.entry(place).or_default().redeemed = None;
         });

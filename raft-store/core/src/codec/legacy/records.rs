@@ -19,7 +19,7 @@ use crate::directory::organisations::Organisation;
 use crate::directory::organisations::shifts::Shift;
 use crate::directory::user_lists::Row;
 use crate::events::door_log::{Note, Noted};
-use crate::events::lifecycle::Life;
+use crate::events::lifecycle::Lifecycle;
 use crate::events::terms::Terms;
 use crate::seats::blocked::Blocked;
 use crate::seats::booking::{Booking, Extras};
@@ -85,22 +85,24 @@ pub struct LifeRecord;
 
 impl LifeRecord {
     /// `None`: there is nothing to store.
-    pub fn encode(life: &Life) -> Option<Vec<u8>> {
-        let value = (life.pause_reason.as_str(), life.sale_ends_ms, life.refunds_seen);
-        let times = Some((life.doors_before_ms, life.lasts_ms)).filter(|times| *times != (0, 0));
+    pub fn encode(lifecycle: &Lifecycle) -> Option<Vec<u8>> {
+        let value =
+            (lifecycle.pause_reason.as_str(), lifecycle.sale_ends_ms, lifecycle.refunds_seen);
+        let times =
+            Some((lifecycle.doors_before_ms, lifecycle.lasts_ms)).filter(|times| *times != (0, 0));
         (value != ("", 0, 0) || times.is_some())
             .then(|| Writer::new(value, 64).list(times.as_slice()).finish())
     }
 
-    pub fn decode(bytes: &[u8]) -> Result<Life, Error> {
+    pub fn decode(bytes: &[u8]) -> Result<Lifecycle, Error> {
         let ((pause_reason, sale_ends_ms, refunds_seen), lists) = Reader::new(bytes, 2)?;
         let (doors_before_ms, lasts_ms) = match *lists.last_list()? {
             [] => (0, 0),
             [times] => times,
             _ => return Err(Error::Meaning),
         };
-        let times = Life { doors_before_ms, lasts_ms, ..Life::default() };
-        Ok(Life { pause_reason, sale_ends_ms, refunds_seen, ..times })
+        let times = Lifecycle { doors_before_ms, lasts_ms, ..Lifecycle::default() };
+        Ok(Lifecycle { pause_reason, sale_ends_ms, refunds_seen, ..times })
     }
 }
 
@@ -207,7 +209,7 @@ impl BlockOfMoney {
             if money.return_fees > 0 {
                 fees.push((position, money.return_fees));
             }
-            receipts.extend(money.papers.iter().map(|receipt| (position, receipt)));
+            receipts.extend(money.documents.iter().map(|receipt| (position, receipt)));
         }
         Writer::new(all, 256).list(&fees).list(&receipts).finish()
     }
@@ -220,7 +222,7 @@ impl BlockOfMoney {
             find(&mut all, position)?.return_fees = fees;
         }
         for (position, receipt) in receipts {
-            find(&mut all, position)?.papers.push(receipt);
+            find(&mut all, position)?.documents.push(receipt);
         }
         Ok(all)
     }
@@ -270,7 +272,7 @@ impl TermsRecord {
     pub fn encode(terms: &Terms) -> Vec<u8> {
         // Allocated seats are stored in runs: first seat, count, channel.
         let mut runs: Vec<(u32, u32, u8)> = Vec::new();
-        for (&seat, &channel) in &terms.kept {
+        for (&seat, &channel) in &terms.allocated {
             match runs.last_mut() {
                 Some((first, count, of)) if *of == channel && *first + *count == seat => {
                     *count += 1
@@ -295,9 +297,17 @@ impl TermsRecord {
         let seats = |(first, count, channel): (u32, u32, u8)| {
             (first..first.saturating_add(count)).map(move |seat| (seat, channel))
         };
-        let kept = Vec::into_iter(runs).flat_map(seats).collect();
-        let mut terms =
-            Terms { limits, fees, promotions, channels, codes, kept, policies, ..Terms::default() };
+        let allocated = Vec::into_iter(runs).flat_map(seats).collect();
+        let mut terms = Terms {
+            limits,
+            fees,
+            promotions,
+            channels,
+            codes,
+            allocated,
+            policies,
+            ..Terms::default()
+        };
         for item in more {
             match item {
                 TermsV3::Type(ticket_type) => terms.types.push(ticket_type),

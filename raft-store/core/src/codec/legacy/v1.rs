@@ -73,7 +73,7 @@ layouts! {
     Refund { key, amount, decided_ms, reason, reference } without { taxes };
     Money {
         receipts, direct, charged, desk_refunds, chargebacks, absorbed, added, exchanges
-    } without { return_fees, papers };
+    } without { return_fees, documents };
     Note { void, merged, conflicts } without { undone };
     Account {
         passwords, verified_ms, sessions as Numbered, links, deleted, api_keys as Numbered

@@ -3,7 +3,7 @@
 //! A key and its secret are derived from the request that asked for them. A key that was revoked because it leaked
 //! must not be issued again by a repeat of that request: its tombstone refuses that.
 //!
-//! Invariant: at most [`API_KEYS_MAX`] keys are valid or expired, and at most [`TAKEN_BACK_MAX`] are tombstones of
+//! Invariant: at most [`API_KEYS_MAX`] keys are valid or expired, and at most [`REVOKED_MAX`] are tombstones of
 //! revoked ones.
 
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ use crate::fault_injection::{RuleBug, injected};
 /// Limit of keys of one user or organisation.
 pub(crate) const API_KEYS_MAX: usize = 16;
 /// Limit of tombstones. Past it the one that was revoked first is dropped.
-pub(crate) const TAKEN_BACK_MAX: usize = 64;
+pub(crate) const REVOKED_MAX: usize = 64;
 
 /// By their numbers.
 pub(crate) type Keys = BTreeMap<u128, ApiKey>;
@@ -46,20 +46,20 @@ pub(crate) fn change(
         Some(grant) => Ok(keys.insert(number, grant.clone()).is_none()),
         None if known.is_none_or(ApiKey::is_taken_back) => Ok(false),
         None => {
-            take_back(keys, now_ms, number);
+            revoke(keys, now_ms, number);
             Ok(true)
         }
     }
 }
 
 /// Revokes all keys: nobody is left for whom programs could act, or the account has another owner than before.
-pub(crate) fn take_all_back(keys: &mut Keys, now_ms: u64) {
+pub(crate) fn revoke_all(keys: &mut Keys, now_ms: u64) {
     for (number, _) in shown(keys) {
-        take_back(keys, now_ms, number);
+        revoke(keys, now_ms, number);
     }
 }
 
-fn take_back(keys: &mut Keys, now_ms: u64, number: u128) {
+fn revoke(keys: &mut Keys, now_ms: u64, number: u128) {
     if injected(RuleBug::KeyComesBack) {
         keys.remove(&number);
         return;
@@ -67,7 +67,7 @@ fn take_back(keys: &mut Keys, now_ms: u64, number: u128) {
     keys.insert(number, ApiKey::taken_back(now_ms));
     let left = keys.iter().filter(|(_, key)| key.is_taken_back());
     let first = left.clone().map(|(&number, key)| (key.until_ms, number)).min();
-    if let Some((_, first)) = first.filter(|_| left.count() > TAKEN_BACK_MAX) {
+    if let Some((_, first)) = first.filter(|_| left.count() > REVOKED_MAX) {
         keys.remove(&first);
     }
 }
@@ -75,5 +75,5 @@ fn take_back(keys: &mut Keys, now_ms: u64, number: u128) {
 /// Returns true if there are more keys than allowed.
 pub(crate) fn too_many(keys: &Keys) -> bool {
     let here = shown(keys).len();
-    here > API_KEYS_MAX || keys.len() - here > TAKEN_BACK_MAX
+    here > API_KEYS_MAX || keys.len() - here > REVOKED_MAX
 }

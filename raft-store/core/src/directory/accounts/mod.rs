@@ -18,7 +18,7 @@
 //! - The request that started a session comes again after it has ended, by whatever way: refused. Sessions that ended
 //!   with their password need no mark, since nothing is started with that any more.
 //! - A link is used twice: the same request again is answered as the first was, another is refused.
-//! - Somebody opened the account with another's address, or stole it: who sets a password by a letter has it
+//! - Somebody opened the account with another's address, or stole it: who sets a password by an email has it
 //!   for themselves, without the keys of programs and the telephone number that were there before.
 //! - A deleted id is registered again by a request that was held up: refused.
 //!
@@ -272,7 +272,7 @@ impl Directory {
                     Some(link) if is_good(link, now_ms) => link.used = true,
                     Some(_) | None => return refuse(ErrorCode::LinkUnknown),
                 }
-                // Reading the letter proves that the address is the user's.
+                // Reading the email proves that the address is the user's.
                 if account.verified_ms == 0 {
                     account.verified_ms = now_ms;
                 }
@@ -285,7 +285,7 @@ impl Directory {
         }
         account.ended.clear();
         if matches!(proof, Proof::Link(_)) && !injected(RuleBug::FormerHolderStays) {
-            keys::take_all_back(&mut account.api_keys, now_ms);
+            keys::revoke_all(&mut account.api_keys, now_ms);
             account.texts = false;
             doc.phone.clear();
         }

@@ -11,7 +11,7 @@
 //! - Nobody is left who may ask others in: the last owner can't leave, nor become something else. Only a user
 //!   who is alone in it, and whose account ends, may be taken out; nobody is left whom it could lock out, and
 //!   the first to come in again must be an owner.
-//! - A letter is read twice, or by somebody who was removed since: an invitation is good once. It stays
+//! - An email is read twice, or by somebody who was removed since: an invitation is good once. It stays
 //!   until its time is over, so that the same request again is answered as the first was.
 //! - A user looks for their organisations, which are in other shards: their own shard keeps a note of each. It
 //!   says where to look, not who is a member, so that a note which comes late does no harm.
@@ -66,7 +66,7 @@ pub struct Organisation {
     pub api_keys: Keys,
     pub webhooks: Webhooks,
     pub legal: Legal,
-    /// Tag of the language that letters and papers are in, or empty.
+    /// Tag of the language that emails and receipts are in, or empty.
     pub language: String,
 }
 
@@ -162,7 +162,7 @@ impl Organisation {
     ) -> Changed {
         let live = |known: &&Invitation| known.until_ms > now_ms;
         if let Some(known) = self.invitations.get(&invitation).filter(live) {
-            // A repeated request must not make a used letter valid again.
+            // A repeated request must not make a used email valid again.
             let same = known.secret == invite.secret;
             return if same { Ok(None) } else { Err(Refusal::of(ErrorCode::IdempotencyKeyReused)) };
         }
@@ -249,8 +249,8 @@ impl Organisation {
         }
         let gone = self.members.remove(&user).is_some();
         if gone && self.members.is_empty() && !injected(RuleBug::KeysOutliveMembers) {
-            keys::take_all_back(&mut self.api_keys, now_ms);
-            webhooks::take_all_away(&mut self.webhooks, now_ms);
+            keys::revoke_all(&mut self.api_keys, now_ms);
+            webhooks::remove_all(&mut self.webhooks, now_ms);
         }
         Ok(gone.then_some(OrganisationChange::MemberSet { organisation, user, role: None }))
     }
@@ -278,10 +278,10 @@ impl Directory {
                 return self.note_membership(outbox, principal, note);
             }
             OrganisationCommand::ReportWebhook { organisation, webhook, report } => {
-                return self.hear_of_webhook(outbox, principal, *organisation, *webhook, report);
+                return self.report_webhook(outbox, principal, *organisation, *webhook, report);
             }
             OrganisationCommand::NumberPaper { organisation, booking, paper, year } => {
-                return self.number_paper(
+                return self.number_receipt(
                     outbox,
                     principal,
                     *organisation,

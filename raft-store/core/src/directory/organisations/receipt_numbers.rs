@@ -1,11 +1,11 @@
 //! Running numbers of receipts and credit notes, by seller and year, without gaps.
 //!
-//! A number belongs to a paper for good. It is given to papers that are kept already (`money/papers.rs`). The code
+//! A number belongs to a receipt for good. It is given to receipts that are kept already (`payments/receipts.rs`). The code
 //! handles these failures:
-//! - The answer is lost, or two servers ask for the same paper: it has its number, and gets no other.
-//! - A paper of last year gets its number in January: it is the next one of last year.
+//! - The answer is lost, or two servers ask for the same receipt: it has its number, and gets no other.
+//! - A receipt of last year gets its number in January: it is the next one of last year.
 //!
-//! Numbers are in the shard of the seller's id. Papers that belong to no organisation have a series of their own,
+//! Numbers are in the shard of the seller's id. Receipts that belong to no organisation have a series of their own,
 //! under the id 0.
 //!
 //! Invariant: of each year all numbers from 1 to the last are given, each once.
@@ -21,7 +21,7 @@ use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
 use crate::request::refuse;
 
-/// A paper that has a number, by its booking and its place there.
+/// A receipt that has a number, by its booking and its place there.
 pub type Numbered = (BookingId, u32);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, bincode::Encode, bincode::Decode)]
@@ -33,37 +33,37 @@ pub struct RunningNumber {
 /// The numbers of one seller.
 #[derive(Clone, Debug, Default)]
 pub struct Series {
-    papers: BTreeMap<Numbered, RunningNumber>,
+    receipts: BTreeMap<Numbered, RunningNumber>,
     /// By year.
     last: BTreeMap<u16, u32>,
 }
 
 impl Series {
-    pub(crate) fn put(&mut self, paper: Numbered, given: RunningNumber) {
-        self.papers.insert(paper, given);
+    pub(crate) fn put(&mut self, receipt: Numbered, given: RunningNumber) {
+        self.receipts.insert(receipt, given);
         let last = self.last.entry(given.year).or_default();
         *last = given.number.max(*last);
     }
 
-    pub(crate) fn get(&self, paper: Numbered) -> Option<RunningNumber> {
-        self.papers.get(&paper).copied()
+    pub(crate) fn get(&self, receipt: Numbered) -> Option<RunningNumber> {
+        self.receipts.get(&receipt).copied()
     }
 
-    pub(crate) fn papers(&self) -> impl Iterator<Item = Numbered> + '_ {
-        self.papers.keys().copied()
+    pub(crate) fn receipts(&self) -> impl Iterator<Item = Numbered> + '_ {
+        self.receipts.keys().copied()
     }
 
     fn has_gaps(&self) -> bool {
-        let given: BTreeSet<RunningNumber> = self.papers.values().copied().collect();
+        let given: BTreeSet<RunningNumber> = self.receipts.values().copied().collect();
         let counted = self.last.iter().flat_map(|(&year, &last)| {
             (1..=last).map(move |number| RunningNumber { year, number })
         });
-        given.len() != self.papers.len() || !given.into_iter().eq(counted)
+        given.len() != self.receipts.len() || !given.into_iter().eq(counted)
     }
 }
 
 impl Directory {
-    pub(super) fn number_paper(
+    pub(super) fn number_receipt(
         &mut self,
         outbox: &mut Outbox,
         principal: UserId,
@@ -83,14 +83,15 @@ impl Directory {
         Ok(Reply::Done)
     }
 
-    /// Numbers of the papers of one booking, by their places.
+    /// Numbers of the receipts of one booking, by their places.
     pub(crate) fn paper_numbers(
         &self,
         seller: OrganisationId,
         id: BookingId,
     ) -> Vec<(u32, RunningNumber)> {
-        let papers = self.series.get(&seller).map(|series| &series.papers);
-        let its = papers.into_iter().flat_map(|papers| papers.range((id, 0)..=(id, u32::MAX)));
+        let receipts = self.series.get(&seller).map(|series| &series.receipts);
+        let its =
+            receipts.into_iter().flat_map(|receipts| receipts.range((id, 0)..=(id, u32::MAX)));
         its.map(|(&(_, place), &given)| (place, given)).collect()
     }
 }

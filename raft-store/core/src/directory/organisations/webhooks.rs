@@ -52,13 +52,13 @@ pub(super) fn too_many(webhooks: &Webhooks) -> bool {
 }
 
 /// Removes all endpoints, since nobody is left who could be told anything.
-pub(super) fn take_all_away(webhooks: &mut Webhooks, now_ms: u64) {
+pub(super) fn remove_all(webhooks: &mut Webhooks, now_ms: u64) {
     for (number, _) in shown(webhooks) {
-        take_away(webhooks, now_ms, number);
+        remove(webhooks, now_ms, number);
     }
 }
 
-fn take_away(webhooks: &mut Webhooks, now_ms: u64, number: u128) {
+fn remove(webhooks: &mut Webhooks, now_ms: u64, number: u128) {
     webhooks.insert(number, Webhook::gone(now_ms));
     let gone = webhooks.iter().filter(|(_, webhook)| webhook.is_gone());
     let first = gone.clone().map(|(&number, webhook)| (webhook.taken_ms, number)).min();
@@ -77,7 +77,7 @@ pub(super) fn change(
     let Some(endpoint) = endpoint else {
         let is_here = webhooks.get(&number).is_some_and(|known| !known.is_gone());
         if is_here {
-            take_away(webhooks, now_ms, number);
+            remove(webhooks, now_ms, number);
         }
         return Ok(is_here);
     };
@@ -104,7 +104,7 @@ pub(super) fn change(
 impl Directory {
     /// Takes in a report on deliveries. Adds no change to the feed unless the endpoint is disabled: the process that
     /// follows the feed to call endpoints would otherwise make work for itself.
-    pub(super) fn hear_of_webhook(
+    pub(super) fn report_webhook(
         &mut self,
         outbox: &mut Outbox,
         principal: UserId,

@@ -16,7 +16,7 @@ pub(crate) const fn is_over_limit(max: u32, count: u32) -> bool {
     max != 0 && count > max
 }
 
-pub(crate) fn judge_order_size(limits: Limits, places: u32) -> Result<(), Refusal> {
+pub(crate) fn check_order_size(limits: Limits, places: u32) -> Result<(), Refusal> {
     let max = limits.places_per_order_max;
     if is_over_limit(max, places) {
         Err(refusal_with_limit(ErrorCode::OrderLimitExceeded, max.into()))
@@ -25,7 +25,7 @@ pub(crate) fn judge_order_size(limits: Limits, places: u32) -> Result<(), Refusa
     }
 }
 
-pub(crate) fn judge_held(limits: Limits, places: u32) -> Result<(), Refusal> {
+pub(crate) fn check_held(limits: Limits, places: u32) -> Result<(), Refusal> {
     let max = limits.held_places_max;
     if is_over_limit(max, places) {
         Err(refusal_with_limit(ErrorCode::HeldLimitExceeded, max.into()))
@@ -34,7 +34,7 @@ pub(crate) fn judge_held(limits: Limits, places: u32) -> Result<(), Refusal> {
     }
 }
 
-pub(crate) fn judge_lapsed(limits: Limits, lapsed: u32) -> Result<(), Refusal> {
+pub(crate) fn check_lapsed(limits: Limits, lapsed: u32) -> Result<(), Refusal> {
     let max = limits.lapsed_holds_max;
     if max != 0 && lapsed >= max && !injected(RuleBug::LapsedUncounted) {
         return Err(refusal_with_limit(ErrorCode::TooManyLapsedHolds, max.into()));
@@ -45,11 +45,11 @@ pub(crate) fn judge_lapsed(limits: Limits, lapsed: u32) -> Result<(), Refusal> {
 impl Event {
     /// Refuses `user` if they may never hold so many places at once, whatever they hold now: then there is nothing to
     /// wait for.
-    pub(crate) fn judge_waiting(&self, user: UserId, count: u32) -> Result<(), Refusal> {
+    pub(crate) fn check_waiting(&self, user: UserId, count: u32) -> Result<(), Refusal> {
         let Some(terms) = self.terms.as_deref() else { return Ok(()) };
         let counts = self.per_user.get(user).unwrap_or_default();
-        judge_order_size(terms.limits, count)?;
-        judge_held(terms.limits, count)?;
-        judge_lapsed(terms.limits, counts.lapsed)
+        check_order_size(terms.limits, count)?;
+        check_held(terms.limits, count)?;
+        check_lapsed(terms.limits, counts.lapsed)
     }
 }

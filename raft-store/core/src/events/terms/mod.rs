@@ -1,4 +1,4 @@
-//! Terms of sale of an event: limits, fees, promotion codes, refund policies, and channels with the places kept for
+//! Terms of sale of an event: limits, fees, promotion codes, refund policies, and channels with the places allocated to
 //! them.
 //!
 //! All terms are data of the event. The terms of an existing booking never change: fees, taxes, ticket types and
@@ -8,7 +8,7 @@
 //! Invariants (checked by `sales/terms/audit.rs`):
 //! - A promotion, an access code, a channel or a capacity has no more live bookings or places than it allows.
 //! - Derived values (uses, places taken, free seats by category) follow from the bookings alone.
-//! - A place that is kept for a channel is sold through no other: seats by name, places by number.
+//! - A place that is allocated to a channel is sold through no other: seats by name, places by number.
 //!
 //! The code handles these failures:
 //! - Two buyers, one use left of a code: uses are counted where seats are given, so the second is refused.
@@ -16,7 +16,7 @@
 //!   they are too many for one log entry, nobody is refused for what they use: the answer is to try again.
 //! - Prices or fees change under a cart: a booking keeps its prices and the fees it was made under.
 //! - A late success comes back when its promotion is used up: the money goes back instead.
-//! - A presale is over, and nobody thinks of what was kept for it: it goes back to all by itself (`closing.rs`).
+//! - A presale is over, and nobody thinks of what was allocated to it: it goes back to all by itself (`sales/terms/closing.rs`).
 
 pub(crate) mod days;
 pub(crate) mod limits;
@@ -44,8 +44,8 @@ pub struct Terms {
     pub promotions: Vec<Promotion>,
     pub channels: Vec<Channel>,
     pub codes: Vec<AccessCode>,
-    /// Number of the channel that a seat is kept for.
-    pub kept: BTreeMap<u32, u8>,
+    /// Number of the channel that a seat is allocated to.
+    pub allocated: BTreeMap<u32, u8>,
     /// In the order in which they were set; the last one is in force.
     pub policies: Vec<PolicySet>,
     /// All ticket types there ever were; bookings name theirs, counted from 1.

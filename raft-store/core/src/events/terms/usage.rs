@@ -23,11 +23,11 @@ pub struct Used {
     pub tickets: Tickets,
     /// Places by channel.
     pub places: BTreeMap<u8, u32>,
-    /// Places by channel and category that count against a quota: those not kept by name.
+    /// Places by channel and category that count against a quota: those not allocated by name.
     pub quotas: BTreeMap<(u8, u8), u32>,
-    /// Seats that are kept by name, by channel.
-    pub kept: BTreeMap<u8, u32>,
-    /// Free seats that are kept by name, by channel and category.
+    /// Seats that are allocated by name, by channel.
+    pub allocated: BTreeMap<u8, u32>,
+    /// Free seats that are allocated by name, by channel and category.
     pub named: BTreeMap<(u8, u8), u32>,
 }
 
@@ -69,7 +69,7 @@ impl Event {
         }
         if by.channel != 0 {
             step(&mut terms.used.places, by.channel, places.count(), take);
-            for (category, count) in unnamed(&self.layout, &terms.kept, places) {
+            for (category, count) in unnamed(&self.layout, &terms.allocated, places) {
                 step(&mut terms.used.quotas, (by.channel, category), count, take);
             }
         }
@@ -79,7 +79,7 @@ impl Event {
     pub(crate) fn count_named_seats(&mut self, seats: &[u32], free: bool) {
         let Some(terms) = self.terms.as_deref_mut() else { return };
         for &seat in seats {
-            if let Some(&by) = terms.kept.get(&seat)
+            if let Some(&by) = terms.allocated.get(&seat)
                 && let Some(category) = self.layout.category(Place::Seat(seat))
             {
                 step(&mut terms.used.named, (by, category), 1, free);
@@ -87,7 +87,7 @@ impl Event {
         }
     }
 
-    /// Returns the free seats of a category that are not kept by name: quotas are met from these.
+    /// Returns the free seats of a category that are not allocated by name: quotas are met from these.
     pub(crate) fn pool(&self, category: u8) -> u32 {
         let count = |counts: &[u32]| counts.get(usize::from(category)).copied().unwrap_or(0);
         let named = self.terms.iter().flat_map(|terms| &terms.used.named);
@@ -96,24 +96,24 @@ impl Event {
         count(&self.layout.seats_of).saturating_sub(gone)
     }
 
-    /// Keeps a seat for a channel by name, or for none. Returns false if nothing changed.
-    pub(crate) fn keep(&mut self, seat: u32, channel: Option<u8>) -> bool {
+    /// Allocates a seat to a channel by name, or to none. Returns false if nothing changed.
+    pub(crate) fn allocate(&mut self, seat: u32, channel: Option<u8>) -> bool {
         let Some(category) = self.category(Place::Seat(seat)) else { return false };
         let owner = self.owner(seat).unwrap_or(0);
         let through = self.booking(owner).map_or(0, |booking| booking.terms.channel);
         let is_free = owner == 0 && !self.blocked().seats.contains_key(&seat);
         let Some(terms) = self.terms.as_deref_mut() else { return false };
-        let was = terms.kept.remove(&seat);
-        terms.kept.extend(channel.map(|channel| (seat, channel)));
+        let was = terms.allocated.remove(&seat);
+        terms.allocated.extend(channel.map(|channel| (seat, channel)));
         if was == channel {
             return false;
         }
         let used = &mut terms.used;
         let (from, to) = (was.map(|by| (by, false)), channel.map(|by| (by, true)));
         for (by, more) in from.into_iter().chain(to) {
-            step(&mut used.kept, by, 1, more);
+            step(&mut used.allocated, by, 1, more);
             step(&mut used.named, (by, category), u32::from(is_free), more);
-            // Only seats that are not kept by name count against quotas.
+            // Only seats that are not allocated by name count against quotas.
             step(&mut used.quotas, (through, category), u32::from(through != 0), !more);
         }
         self.seats.seat_changed(seat);
@@ -142,12 +142,12 @@ impl Event {
                 continue;
             }
             step(&mut fresh.places, by.channel, places.count(), true);
-            for (category, count) in unnamed(&self.layout, &terms.kept, &places) {
+            for (category, count) in unnamed(&self.layout, &terms.allocated, &places) {
                 step(&mut fresh.quotas, (by.channel, category), count, true);
             }
         }
-        for (&seat, &by) in &terms.kept {
-            *fresh.kept.entry(by).or_default() += 1;
+        for (&seat, &by) in &terms.allocated {
+            *fresh.allocated.entry(by).or_default() += 1;
             let is_free = self.owner(seat) == Some(0) && !self.blocked().seats.contains_key(&seat);
             if let Some(category) = self.category(Place::Seat(seat)).filter(|_| is_free) {
                 *fresh.named.entry((by, category)).or_default() += 1;
@@ -170,14 +170,14 @@ impl Event {
     }
 }
 
-/// Places by category, without the seats that are kept by name.
+/// Places by category, without the seats that are allocated by name.
 pub(crate) fn unnamed(
     layout: &Layout,
-    kept: &BTreeMap<u32, u8>,
+    allocated: &BTreeMap<u32, u8>,
     places: &Places,
 ) -> BTreeMap<u8, u32> {
     let mut counts = BTreeMap::new();
-    for seat in places.seats.iter().filter(|seat| !kept.contains_key(seat)) {
+    for seat in places.seats.iter().filter(|seat| !allocated.contains_key(seat)) {
         let place = usize::try_from(*seat).unwrap_or(usize::MAX);
         if let Some(&category) = layout.categories.get(place) {
             *counts.entry(category).or_default() += 1;

@@ -39,7 +39,7 @@ impl Event {
     }
 
     /// Refuses a channel that the organiser closed before its time. After that time, the sale window refuses it.
-    pub(crate) fn judge_channel_open(&self, channel: u8, clock_ms: u64) -> Result<(), Refusal> {
+    pub(crate) fn check_channel_open(&self, channel: u8, clock_ms: u64) -> Result<(), Refusal> {
         let channel = self.terms.as_deref().and_then(|terms| terms.channel(channel));
         match channel.filter(|it| it.released && !it.has_closed(clock_ms)) {
             Some(channel) => Err(about(ErrorCode::ChannelClosed, &channel.name)),
@@ -57,7 +57,7 @@ impl Terms {
     /// Returns the numbers of the channels that keep places and will close.
     pub(crate) fn closing(&self) -> impl Iterator<Item = (u8, &Channel)> {
         (1_u8..).zip(&self.channels).filter(|(no, channel)| {
-            let keeps = !channel.quotas.is_empty() || self.used.kept.contains_key(no);
+            let keeps = !channel.quotas.is_empty() || self.used.allocated.contains_key(no);
             channel.closes_ms != 0 && keeps
         })
     }
@@ -70,23 +70,23 @@ fn window(channel: &Channel, event: &Event) -> (u64, u64) {
 }
 
 /// Refuses unless something is on sale now with this access code, or with none. Returns the terms.
-pub(crate) fn judge_sale(
+pub(crate) fn check_sale(
     event: &Event,
     clock_ms: u64,
     code: &str,
 ) -> Result<BookingTerms, Refusal> {
-    judge_state(event, clock_ms, false)?;
-    judge_window(event, clock_ms, code)
+    check_state(event, clock_ms, false)?;
+    check_window(event, clock_ms, code)
 }
 
 /// Refuses unless the event is in a state in which anything is sold. A pause is for those who buy on their own: the
 /// desk goes on.
-pub(crate) fn judge_state(event: &Event, clock_ms: u64, desk: bool) -> Result<(), Refusal> {
+pub(crate) fn check_state(event: &Event, clock_ms: u64, desk: bool) -> Result<(), Refusal> {
     match event.state_at(clock_ms) {
         EventState::Published => Ok(()),
         EventState::Paused if desk || injected(RuleBug::PauseIgnored) => Ok(()),
         EventState::Paused => {
-            let detail = event.life.pause_reason.clone();
+            let detail = event.lifecycle.pause_reason.clone();
             Err(Refusal { detail, ..Refusal::of(ErrorCode::SalePaused) })
         }
         EventState::Draft => Err(Refusal::of(ErrorCode::EventStateConflict)),
@@ -95,21 +95,21 @@ pub(crate) fn judge_state(event: &Event, clock_ms: u64, desk: bool) -> Result<()
 }
 
 /// Refuses outside the sale period for this access code, whatever state the event is in.
-pub(crate) fn judge_window(
+pub(crate) fn check_window(
     event: &Event,
     clock_ms: u64,
     code: &str,
 ) -> Result<BookingTerms, Refusal> {
-    judge_times(event, clock_ms, event.terms_for(code)?)
+    check_times(event, clock_ms, event.terms_for(code)?)
 }
 
 /// Refuses outside the sale period for these terms. The desk may begin before all others.
-pub(crate) fn judge_times(
+pub(crate) fn check_times(
     event: &Event,
     clock_ms: u64,
     under: BookingTerms,
 ) -> Result<BookingTerms, Refusal> {
-    event.judge_channel_open(under.channel, clock_ms)?;
+    event.check_channel_open(under.channel, clock_ms)?;
     let (opens_ms, closes_ms) = event.window_for(under);
     if clock_ms < opens_ms && !under.desk {
         return Err(Refusal { limit: opens_ms, ..Refusal::of(ErrorCode::SaleNotOpen) });

@@ -5,43 +5,46 @@ use rowlock_proto::ids::EventId;
 use rowlock_types::waiting_room::Phase;
 use rowlock_types::{Answer, ChangeKind, QueueChange, Reply};
 
-use super::{ENTRIES_PER_BLOCK, LEFT_PER_BLOCK, PASSES_PER_BLOCK, Queue};
+use super::{ENTRIES_PER_BLOCK, LEFT_PER_BLOCK, PASSES_PER_BLOCK, WaitingRoom};
 use crate::events::context::Context;
 use crate::outbox::Outbox;
 use crate::record_key::{EventNo, RecordKey};
 use crate::request::refuse;
 
 impl Outbox {
-    pub(crate) fn note_queue(&mut self, event: EventId, change: QueueChange) {
+    pub(crate) fn note_waiting_room(&mut self, event: EventId, change: QueueChange) {
         self.note(ChangeKind::Queue { event, change });
     }
 }
 
 impl Context<'_> {
-    pub(crate) fn close_queue(&mut self) -> Answer {
+    pub(crate) fn close_waiting_room(&mut self) -> Answer {
         let no = self.event.no();
-        let Some(queue) = self.event.queue.as_deref_mut() else {
+        let Some(queue) = self.event.waiting_room.as_deref_mut() else {
             return refuse(ErrorCode::QueueNotFound);
         };
         if queue.phase == Phase::Closed {
             return Ok(Reply::Done);
         }
-        for key in queue_keys(no, queue) {
+        for key in waiting_room_keys(no, queue) {
             self.outbox.touch(key);
         }
         let (rules, drawn, admitted) =
             (queue.rules.clone(), queue.drawn.clone(), queue.counters.admitted);
         // Entries are no longer needed here: the feed has them all.
-        *queue = Queue { phase: Phase::Closed, drawn, ..Queue::new(rules) };
+        *queue = WaitingRoom { phase: Phase::Closed, drawn, ..WaitingRoom::new(rules) };
         queue.counters.admitted = admitted;
-        self.indexes.queues.remove(&self.event.id);
-        self.outbox.note_queue(self.event.id, QueueChange::Closed);
+        self.indexes.waiting_rooms.remove(&self.event.id);
+        self.outbox.note_waiting_room(self.event.id, QueueChange::Closed);
         Ok(Reply::Done)
     }
 }
 
-/// Keys of all records of a queue.
-pub(crate) fn queue_keys(no: EventNo, queue: &Queue) -> impl Iterator<Item = RecordKey> {
+/// Keys of all records of a waiting room.
+pub(crate) fn waiting_room_keys(
+    no: EventNo,
+    queue: &WaitingRoom,
+) -> impl Iterator<Item = RecordKey> {
     let total = queue.total();
     let passes: std::collections::BTreeSet<u32> =
         queue.passes.keys().map(|place| place / PASSES_PER_BLOCK).collect();

@@ -53,7 +53,7 @@ pub struct Pass {
     pub until_ms: u64,
 }
 
-/// Counters of a queue, written apart from entries and passes.
+/// Counters of a waiting room, written apart from entries and passes.
 #[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Counters {
     /// Number of entries of the draw that were looked at: of those that left before it, the places are known.
@@ -75,7 +75,7 @@ pub(crate) struct Latest {
 }
 
 #[derive(Clone, Debug)]
-pub struct Queue {
+pub struct WaitingRoom {
     pub rules: QueueRules,
     pub phase: Phase,
     pub drawn: Drawn,
@@ -103,7 +103,7 @@ pub(crate) fn count(len: usize) -> u32 {
     u32::try_from(len).unwrap_or(u32::MAX)
 }
 
-impl Queue {
+impl WaitingRoom {
     pub fn new(rules: QueueRules) -> Self {
         Self {
             rules,
@@ -269,7 +269,7 @@ impl Queue {
         (self.counters.credit + rate * passed_ms).min(most)
     }
 
-    /// Returns how many users may be let in now, by the rate and by how many are shopping.
+    /// Returns how many users may be admitted now, by the rate and by how many are shopping.
     pub(crate) fn room(&self, credit: u64) -> u32 {
         let admission = self.rules.admission;
         if admission.paused {

@@ -12,7 +12,7 @@
 //!
 //! Order of service: of the entries whose wish fits what is free, the one with the least number is first. Entries are
 //! numbered from 0 in the order of the log. A user who could have the places but for what they hold and have not paid
-//! for is *barred*: others are served before them, and they keep their turn until they have paid, or let go.
+//! for is *blocked*: others are served before them, and they keep their turn until they have paid, or let go.
 //!
 //! Nobody can overtake the waitlist: every command first offers it the places that came back by timeout, and at its
 //! end those that the command itself gave back, `OFFERS_MAX` offers at most. If more could be offered, the event is
@@ -30,7 +30,7 @@
 //!
 //! Invariants (`audit`):
 //! - A user has at most one entry that waits or has an open offer: the latest.
-//! - While the event is on sale and not pending, the free places fit no wish of a user who is not barred.
+//! - While the event is on sale and not pending, the free places fit no wish of a user who is not blocked.
 //! - `lines`, `heads`, `holders`, `gone` and `open` follow from the entries, their bookings and the limits.
 
 pub(crate) mod blocked_users;
@@ -52,7 +52,7 @@ pub(crate) const WAITERS_PER_BLOCK: u32 = 128;
 /// Stored status of an entry.
 // The order of the variants and of their fields is the stored format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
-pub enum Kept {
+pub enum WaiterStatus {
     Waiting,
     /// Places were offered: number of the booking, which has the details.
     Offered(u32),
@@ -70,7 +70,7 @@ pub struct Waiter {
     pub key: RequestKey,
     pub wish: Arc<Wish>,
     pub joined_ms: u64,
-    pub kept: Kept,
+    pub status: WaiterStatus,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -87,7 +87,7 @@ pub struct Waitlist {
     pub(crate) lines: BTreeMap<Arc<Wish>, Line>,
     /// First entry in each line that may be served.
     pub(crate) heads: BTreeMap<u32, Arc<Wish>>,
-    /// Waiting entries of users who hold places that they have not paid for: nobody else can be barred.
+    /// Waiting entries of users who hold places that they have not paid for: nobody else can be blocked.
     pub(crate) holders: BTreeSet<u32>,
     /// Entries that no longer wait, for computing positions.
     gone: Holes,
@@ -96,7 +96,7 @@ pub struct Waitlist {
     offers: BTreeMap<u32, u32>,
     /// Numbers of the bookings that are open offers: neither paid nor over.
     pub(crate) open: BTreeSet<u32>,
-    /// Time of the event in `State::offers_due`.
+    /// Time of the event in `Indexes::offers_due`.
     pub(crate) due_at: Option<u64>,
 }
 
@@ -104,7 +104,7 @@ pub struct Waitlist {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Line {
     pub(crate) ready: BTreeSet<u32>,
-    pub(crate) barred: BTreeSet<u32>,
+    pub(crate) blocked: BTreeSet<u32>,
 }
 
 /// The count fits, since every entry is numbered by a u32.
@@ -160,7 +160,7 @@ impl Waitlist {
         let entry = self.total();
         let known = self.lines.get_key_value(&wish).map(|(wish, _)| Arc::clone(wish));
         let wish = known.unwrap_or_else(|| Arc::new(wish));
-        let waiter = Waiter { user, key, wish, joined_ms: now_ms, kept: Kept::Waiting };
+        let waiter = Waiter { user, key, wish, joined_ms: now_ms, status: WaiterStatus::Waiting };
         self.entries.push(waiter);
         self.by_user.insert((user, entry));
         self.wait(entry);
@@ -175,9 +175,9 @@ impl Waitlist {
         self.waiting += 1;
     }
 
-    /// Records whether an entry's user holds unpaid places, and is barred. Returns true if the user was barred and no
+    /// Records whether an entry's user holds unpaid places, and is blocked. Returns true if the user was blocked and no
     /// longer is.
-    fn bar(&mut self, entry: u32, holds: bool, barred: bool) -> bool {
+    fn set_blocked(&mut self, entry: u32, holds: bool, blocked: bool) -> bool {
         if holds {
             self.holders.insert(entry);
         } else {
@@ -185,17 +185,17 @@ impl Waitlist {
         }
         let mut moved = false;
         self.in_line(entry, |line| {
-            let (from, to) = if barred {
-                (&mut line.ready, &mut line.barred)
+            let (from, to) = if blocked {
+                (&mut line.ready, &mut line.blocked)
             } else {
-                (&mut line.barred, &mut line.ready)
+                (&mut line.blocked, &mut line.ready)
             };
             moved = from.remove(&entry);
             if moved {
                 to.insert(entry);
             }
         });
-        moved && !barred
+        moved && !blocked
     }
 
     /// Changes the line of an entry, and updates the line's first entry.
@@ -205,7 +205,7 @@ impl Waitlist {
         let before = line.ready.first().copied();
         change(line);
         let first = line.ready.first().copied();
-        if line.ready.is_empty() && line.barred.is_empty() {
+        if line.ready.is_empty() && line.blocked.is_empty() {
             self.lines.remove(&wish);
         }
         if before != first {
@@ -216,14 +216,14 @@ impl Waitlist {
 
     /// Returns the user's waiting entry, if there is one.
     fn waiting_of(&self, user: UserId) -> Option<(u32, &Waiter)> {
-        self.entries_of(user).next().filter(|(_, waiter)| waiter.kept == Kept::Waiting)
+        self.entries_of(user).next().filter(|(_, waiter)| waiter.status == WaiterStatus::Waiting)
     }
 
     /// Ends the waiting of an entry.
-    pub(crate) fn end(&mut self, entry: u32, kept: Kept) {
+    pub(crate) fn end(&mut self, entry: u32, status: WaiterStatus) {
         let Some(waiter) = self.entries.get_mut(entry as usize) else { return };
-        waiter.kept = kept;
-        if let Kept::Offered(seq) = kept {
+        waiter.status = status;
+        if let WaiterStatus::Offered(seq) = status {
             self.offers.insert(seq, entry);
             self.open.insert(seq);
         }
@@ -232,7 +232,7 @@ impl Waitlist {
         self.waiting -= 1;
         self.in_line(entry, |line| {
             line.ready.remove(&entry);
-            line.barred.remove(&entry);
+            line.blocked.remove(&entry);
         });
     }
 
@@ -248,18 +248,18 @@ impl Waitlist {
         self.gone = Holes::default();
         self.waiting = 0;
         for entry in 0..self.total() {
-            match self.entry(entry).map(|waiter| waiter.kept) {
-                Some(Kept::Waiting) => {
+            match self.entry(entry).map(|waiter| waiter.status) {
+                Some(WaiterStatus::Waiting) => {
                     self.wait(entry);
                     continue;
                 }
-                Some(Kept::Offered(seq)) => {
+                Some(WaiterStatus::Offered(seq)) => {
                     self.offers.insert(seq, entry);
                     if is_open(seq) {
                         self.open.insert(seq);
                     }
                 }
-                Some(Kept::Left | Kept::PassedOver) | None => {}
+                Some(WaiterStatus::Left | WaiterStatus::PassedOver) | None => {}
             }
             self.gone.insert(entry);
         }

@@ -4,7 +4,7 @@ use rowlock_types::EventState;
 
 use crate::events::context::Context;
 use crate::events::event::Event;
-use crate::events::terms::window::judge_sale;
+use crate::events::terms::window::check_sale;
 use crate::record_key::RecordKey;
 
 impl Event {
@@ -18,7 +18,7 @@ impl Event {
     /// Returns true if places that come back are for those who wait.
     pub(crate) fn keeps_for_waitlist(&self, now_ms: u64) -> bool {
         let waits = self.waitlist.as_deref().is_some_and(|list| list.waits());
-        waits && judge_sale(self, now_ms, "").is_ok()
+        waits && check_sale(self, now_ms, "").is_ok()
     }
 
     /// Returns true if the waitlist must be served before any free place may be sold.
@@ -29,7 +29,7 @@ impl Event {
 
 impl Context<'_> {
     /// Marks the event for serving its waitlist: places came back, or the event was changed.
-    pub(crate) fn stir(&mut self) {
+    pub(crate) fn mark_waitlist_dirty(&mut self) {
         let now_ms = self.outbox.clock.now_ms;
         let (no, over) = (self.event.no(), self.event.is_over(now_ms));
         let Some(list) = self.event.waitlist.as_deref_mut() else { return };
@@ -37,7 +37,7 @@ impl Context<'_> {
             list.pending = true;
             self.outbox.touch(RecordKey::Waitlist(no));
         }
-        self.retime();
+        self.schedule_waitlist();
     }
 
     /// Notes that an offer's booking is paid or over.
@@ -48,7 +48,7 @@ impl Context<'_> {
     }
 
     /// Updates the time at which the event's waitlist is to be served.
-    pub(crate) fn retime(&mut self) {
+    pub(crate) fn schedule_waitlist(&mut self) {
         let now_ms = self.outbox.clock.now_ms;
         let at = self.event.serve_at(now_ms);
         let Some(list) = self.event.waitlist.as_deref_mut() else { return };

@@ -1,7 +1,7 @@
-//! Counts the free places that are kept for channels, which need an access code, and those that nobody can have, since
+//! Counts the free places that are allocated to channels, which need an access code, and those that nobody can have, since
 //! no tickets are left for them.
 //!
-//! Seats that are kept by name, and places that quotas ask for, are counted as they change hands (`used.rs`). The rest
+//! Seats that are allocated by name, and places that quotas ask for, are counted as they change hands (`events/terms/usage.rs`). The rest
 //! is computed here on each read: its cost grows with the event's quotas and areas, not with its seats.
 
 use std::collections::BTreeMap;
@@ -17,8 +17,8 @@ use crate::events::terms::days::{Tickets, counted_as};
 use crate::events::terms::usage::{step, unnamed};
 use crate::seats::booking::{Booking, Places};
 
-/// Also counts free places as kept if no tickets are left for them.
-fn keep_without_tickets(
+/// Also counts free places as allocated if no tickets are left for them.
+fn allocate_without_tickets(
     places: &mut KeptPlaces,
     (event, tickets): (&Event, &Tickets),
     seats: u32,
@@ -27,10 +27,10 @@ fn keep_without_tickets(
     let left = event.tickets_left(tickets);
     let (mut free, mut open) = (seats, seats);
     places.areas.resize(areas.len(), 0);
-    for (area, (counts, kept)) in (0..).zip(areas.iter().zip(&mut places.areas)) {
+    for (area, (counts, allocated)) in (0..).zip(areas.iter().zip(&mut places.areas)) {
         let all = counts.available();
         let some = event.tickets_left_in((area, counts), tickets).min(all);
-        *kept = (all - some.min(left)).max(*kept);
+        *allocated = (all - some.min(left)).max(*allocated);
         free = free.saturating_add(all);
         open = open.saturating_add(some);
     }
@@ -40,7 +40,7 @@ fn keep_without_tickets(
 /// Free places and those still promised. Begins with the event's own counts.
 struct Free<'a> {
     terms: &'a Terms,
-    /// Free seats that are kept by name.
+    /// Free seats that are allocated by name.
     named: u32,
     /// Other free seats, by category. Like `filled`, empty without quotas.
     others: Vec<u32>,
@@ -62,20 +62,20 @@ impl<'a> Free<'a> {
 
     /// Counts the places of a due hold as free, since it was not retired yet.
     fn give_back(&mut self, event: &Event, booking: &Booking) {
-        let (kept, places) = (&self.terms.kept, booking.places());
-        let named = places.seats.iter().filter(|seat| kept.contains_key(seat)).count();
+        let (allocated, places) = (&self.terms.allocated, booking.places());
+        let named = places.seats.iter().filter(|seat| allocated.contains_key(seat)).count();
         self.named += u32::try_from(named).unwrap_or(u32::MAX);
         places.typed.iter().for_each(|&it| step(&mut self.tickets, counted_as(it), 1, false));
         if self.others.is_empty() {
             return;
         }
-        for (category, count) in unnamed(&event.layout, kept, &places) {
+        for (category, count) in unnamed(&event.layout, allocated, &places) {
             if let Some(filled) = self.filled.get_mut(&(booking.terms.channel, category)) {
                 *filled -= count;
             }
         }
         let seats = Places { areas: Vec::new(), ..places };
-        for (category, count) in unnamed(&event.layout, kept, &seats) {
+        for (category, count) in unnamed(&event.layout, allocated, &seats) {
             if let Some(free) = self.others.get_mut(usize::from(category)) {
                 *free += count;
             }
@@ -96,7 +96,7 @@ impl<'a> Free<'a> {
         promised
     }
 
-    fn kept(&self, event: &Event, areas: &[AreaCounts]) -> KeptPlaces {
+    fn allocated(&self, event: &Event, areas: &[AreaCounts]) -> KeptPlaces {
         let promised = self.promised();
         if promised.is_empty() {
             return KeptPlaces { total: self.named, areas: Vec::new() };
@@ -108,27 +108,27 @@ impl<'a> Free<'a> {
             *sum = sum.saturating_add(counts.available());
         }
         let free_of = |category: u8| free.get(&category).copied().unwrap_or(0);
-        let kept = promised.iter().map(|(&category, &count)| count.min(free_of(category)));
+        let allocated = promised.iter().map(|(&category, &count)| count.min(free_of(category)));
         let of_area = |(category, counts): (u8, &AreaCounts)| {
             let promised = promised.get(&category).copied().unwrap_or(0);
             counts.available().saturating_sub(free_of(category).saturating_sub(promised))
         };
-        let total = kept.fold(self.named, u32::saturating_add);
+        let total = allocated.fold(self.named, u32::saturating_add);
         KeptPlaces { total, areas: areas.map(of_area).collect() }
     }
 }
 
 impl Event {
-    /// Returns how many of the free places that readers see are kept; `areas` are as they see them. `None`: none of
-    /// the event's places is kept, free or not.
-    pub(crate) fn kept_now(
+    /// Returns how many of the free places that readers see are allocated; `areas` are as they see them. `None`: none of
+    /// the event's places is allocated, free or not.
+    pub(crate) fn allocated_now(
         &self,
         deadlines: &Deadlines,
         clock: Clock,
         areas: &[AreaCounts],
     ) -> Option<KeptPlaces> {
-        let Some(terms) = self.terms.as_deref() else { return self.kept.as_deref().cloned() };
-        if terms.kept.is_empty() && !terms.has_quotas() && terms.capacities.is_empty() {
+        let Some(terms) = self.terms.as_deref() else { return self.allocated.as_deref().cloned() };
+        if terms.allocated.is_empty() && !terms.has_quotas() && terms.capacities.is_empty() {
             return None;
         }
         let mut free = Free::of(self, terms);
@@ -143,11 +143,11 @@ impl Event {
                 .filter_map(|deadline| self.booking(deadline.seq));
             due.for_each(|booking| free.give_back(self, booking));
         }
-        let mut kept = free.kept(self, areas);
+        let mut allocated = free.allocated(self, areas);
         if !terms.capacities.is_empty() {
             let seats = self.counts_now(deadlines, clock).available;
-            keep_without_tickets(&mut kept, (self, &free.tickets), seats, areas);
+            allocate_without_tickets(&mut allocated, (self, &free.tickets), seats, areas);
         }
-        Some(kept)
+        Some(allocated)
     }
 }

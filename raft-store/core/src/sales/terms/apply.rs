@@ -30,11 +30,11 @@ impl Context<'_> {
         }
     }
 
-    /// Does the same before a hold is judged. Due holds that could turn a refusal into a grant are retired in any
+    /// Does the same before a hold is checked. Due holds that could turn a refusal into a grant are retired in any
     /// case: the user's own, and those beside the named seats.
     pub(crate) fn retire_for_buyer(&mut self, user: UserId, seats: &[u32]) -> Result<(), Refusal> {
         self.retire_for_terms();
-        if !self.is_any_due() || self.due_of().next().is_none() {
+        if !self.is_any_due() || self.due_holds().next().is_none() {
             return Ok(());
         }
         let Some(limits) = self.event.terms.as_deref().map(|terms| terms.limits) else {
@@ -85,7 +85,7 @@ impl Context<'_> {
             self.outbox.touch(RecordKey::Terms(self.event.no()));
         }
         self.outbox.note(ChangeKind::Terms { event: self.event.id, change });
-        self.stir();
+        self.mark_waitlist_dirty();
         Ok(Reply::Done)
     }
 
@@ -96,7 +96,7 @@ impl Context<'_> {
             return Ok(Reply::Done);
         }
         terms.limits = limits;
-        event.rebar_holders();
+        event.refresh_blocked_users();
         self.terms_changed(TermsChange::LimitsSet { limits })
     }
 
@@ -163,7 +163,7 @@ impl Context<'_> {
         self.terms_changed(TermsChange::ChannelPut { channel })
     }
 
-    pub(crate) fn keep_seats(&mut self, channel: &str, seats: &[u32]) -> Answer {
+    pub(crate) fn allocate_seats(&mut self, channel: &str, seats: &[u32]) -> Answer {
         self.retire_due_owners(seats);
         let clock_ms = self.outbox.clock.now_ms;
         let event = self.open_terms()?;
@@ -179,11 +179,13 @@ impl Context<'_> {
         if !unknown.is_empty() {
             return Err(Refusal { seats: unknown, ..Refusal::of(ErrorCode::SeatUnknown) });
         }
-        let kept = named(&|seat| event.terms.iter().any(|terms| terms.is_kept_from(seat, no)));
-        if !kept.is_empty() {
-            return Err(Refusal { seats: kept, ..Refusal::of(ErrorCode::SeatKept) });
+        let allocated =
+            named(&|seat| event.terms.iter().any(|terms| terms.is_allocated_to_other(seat, no)));
+        if !allocated.is_empty() {
+            return Err(Refusal { seats: allocated, ..Refusal::of(ErrorCode::SeatKept) });
         }
-        let fresh = |seat: u32| !event.terms.iter().any(|terms| terms.kept.contains_key(&seat));
+        let fresh =
+            |seat: u32| !event.terms.iter().any(|terms| terms.allocated.contains_key(&seat));
         let taken = named(&|seat| fresh(seat) && event.owner(seat) != Some(0));
         if !taken.is_empty() {
             return Err(Refusal { seats: taken, ..Refusal::of(ErrorCode::SeatTaken) });
@@ -193,7 +195,7 @@ impl Context<'_> {
             return Ok(Reply::Done);
         }
         for &seat in &seats {
-            event.keep(seat, Some(no));
+            event.allocate(seat, Some(no));
         }
         let channel = channel.to_owned();
         self.terms_changed(TermsChange::SeatsKept { channel, seats })
@@ -206,7 +208,8 @@ impl Context<'_> {
         if !unknown.is_empty() {
             return Err(Refusal { seats: unknown, ..Refusal::of(ErrorCode::SeatUnknown) });
         }
-        let seats: Vec<u32> = seats.iter().copied().filter(|&it| event.keep(it, None)).collect();
+        let seats: Vec<u32> =
+            seats.iter().copied().filter(|&it| event.allocate(it, None)).collect();
         if seats.is_empty() {
             return Ok(Reply::Done);
         }
@@ -306,7 +309,7 @@ impl Context<'_> {
         code: &str,
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
-        self.judge_live(booking)?;
+        self.check_live(booking)?;
         self.retire_for_terms();
         let clock_ms = self.outbox.clock.now_ms;
         let booking = self.event.find_booking(id)?;
@@ -318,7 +321,7 @@ impl Context<'_> {
                 let no = no.ok_or_else(|| about(ErrorCode::PromotionUnknown, code))?;
                 if booking.terms.promotion != no {
                     self.event
-                        .judge_new_promotion(terms, no, booking, clock_ms)
+                        .check_new_promotion(terms, no, booking, clock_ms)
                         .map_err(|refusal| self.unless_more_is_due(refusal))?;
                 }
                 no
@@ -379,7 +382,7 @@ impl Event {
     }
 
     /// Refuses a customer's change of a paid booking to `after` if that has too few places for its promotion.
-    pub(crate) fn judge_promoted(&self, before: &Booking, after: &Booking) -> Result<(), Refusal> {
+    pub(crate) fn check_promoted(&self, before: &Booking, after: &Booking) -> Result<(), Refusal> {
         let Some(promotion) = self.promotion_of(before) else { return Ok(()) };
         let least = promotion.least();
         let had_enough = self.promoted(promotion, before) >= least;
@@ -394,7 +397,7 @@ impl Event {
     }
 
     /// Refuses a promotion that may not be put on a hold now.
-    fn judge_new_promotion(
+    fn check_new_promotion(
         &self,
         terms: &Terms,
         no: u16,
@@ -412,7 +415,7 @@ impl Event {
             let limit = promotion.least().into();
             return Err(Refusal { limit, ..about(ErrorCode::PromotionDoesNotFit, code) });
         }
-        self.judge_promotion(terms, no, booking)
+        self.check_promotion(terms, no, booking)
     }
 }
 

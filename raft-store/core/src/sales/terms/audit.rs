@@ -38,10 +38,10 @@ pub(crate) fn audit_terms(event: &Event, found: &mut Vec<String>) {
             found.push(format!("{}: {count} places through channel {no}", event.id));
         }
     }
-    if let Err(over) = event.judge_tickets(&terms.capacities) {
+    if let Err(over) = event.check_capacities_fit(&terms.capacities) {
         found.push(format!("{}: {} tickets for {:?}", event.id, over.limit, over.detail));
     }
-    for (&seat, &channel) in &terms.kept {
+    for (&seat, &channel) in &terms.allocated {
         let owner = event.owner(seat).filter(|&owner| owner != 0);
         let by = owner.and_then(|seq| event.booking(seq)).map(|booking| booking.terms.channel);
         if by.is_some_and(|by| by != channel) {

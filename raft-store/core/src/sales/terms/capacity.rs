@@ -7,7 +7,7 @@
 //! Standing areas have all their places on each of these days, since the limit is on people there at one time. So each
 //! area has one more capacity for each day, derived from the others.
 //!
-//! Tickets are counted where places are taken and given back (`Event::take`, `Event::give_back`), so no ticket can
+//! Tickets are counted where places are taken and given back (`Event::count_moved`), so no ticket can
 //! bypass a capacity, or stay counted after it ends. The counts are derived from the bookings alone, and not stored.
 //!
 //! The code handles these failures:
@@ -68,7 +68,7 @@ impl Room<'_> {
         u32::try_from(by_type.min(by_capacity)).unwrap_or(u32::MAX)
     }
 
-    fn judge(self, wanted: &[u8]) -> Result<(), Refusal> {
+    fn check(self, wanted: &[u8]) -> Result<(), Refusal> {
         for it in self.0 {
             let count = wanted.iter().filter(|no| it.types.contains(no)).count();
             let left = unfilled(it, self.1);
@@ -81,7 +81,7 @@ impl Room<'_> {
     }
 
     /// Refuses if more tickets are held or sold than one of the capacities allows.
-    fn judge_filled(self) -> Result<(), Refusal> {
+    fn check_filled(self) -> Result<(), Refusal> {
         match self.0.iter().find(|it| filled(it, self.1) > it.places) {
             None => Ok(()),
             Some(it) => {
@@ -141,34 +141,34 @@ impl Event {
     }
 
     /// Refuses tickets that exceed a capacity, together with those held or sold.
-    pub(crate) fn judge_capacities(&self, wanted: &[Typed]) -> Result<(), Refusal> {
+    pub(crate) fn check_capacities(&self, wanted: &[Typed]) -> Result<(), Refusal> {
         let terms = self.terms.as_deref().filter(|terms| !terms.capacities.is_empty());
         let Some(terms) = terms.filter(|_| !injected(RuleBug::CapacityPassed)) else {
             return Ok(());
         };
         let all: Vec<u8> = wanted.iter().map(|it| it.1).collect();
-        Room(&terms.capacities, &terms.used.tickets).judge(&all)?;
+        Room(&terms.capacities, &terms.used.tickets).check(&all)?;
         for area in (0..).zip(self.areas()).filter(|_| !injected(RuleBug::DayCrowded)) {
             let its = wanted.iter().filter(|it| it.0 == Place::Area(area.0)).map(|it| it.1);
             let its: Vec<u8> = its.collect();
             if !its.is_empty() {
                 let (days, tickets) = self.area_by_day(terms, &terms.used.tickets, area);
-                Room(&days, &tickets).judge(&its)?;
+                Room(&days, &tickets).check(&its)?;
             }
         }
         Ok(())
     }
 
     /// Refuses capacities that are too small for the tickets held or sold.
-    pub(crate) fn judge_tickets(&self, capacities: &[Capacity<u8>]) -> Result<(), Refusal> {
+    pub(crate) fn check_capacities_fit(&self, capacities: &[Capacity<u8>]) -> Result<(), Refusal> {
         let Some(terms) = self.terms.as_deref() else { return Ok(()) };
-        Room(capacities, &terms.used.tickets).judge_filled()?;
+        Room(capacities, &terms.used.tickets).check_filled()?;
         let days = day_count(capacities);
         let areas = self.layout.areas.iter().zip(self.areas());
         for (area, (&(_, places), counts)) in (0..).zip(areas) {
             let tickets = in_area(&terms.used.tickets, area, counts);
             let each = days_of_area(capacities, terms.types.len(), places);
-            Room(&each, &tickets).judge_filled()?;
+            Room(&each, &tickets).check_filled()?;
             let taken = counts.capacity - counts.available();
             if taken > places.saturating_mul(days) {
                 let limit = taken.into();
@@ -248,7 +248,7 @@ impl Context<'_> {
             Ok(Capacity { name, places, types, day })
         };
         let capacities = new.iter().map(numbered).collect::<Result<Vec<_>, Refusal>>()?;
-        if let Err(refusal) = event.judge_tickets(&capacities) {
+        if let Err(refusal) = event.check_capacities_fit(&capacities) {
             return Err(self.unless_more_is_due(refusal));
         }
         if event.terms_mut().capacities != capacities {

@@ -8,9 +8,9 @@ use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::{Place, Places};
 
 impl Terms {
-    /// Returns true if a seat is kept for another channel.
-    pub fn is_kept_from(&self, seat: u32, channel: u8) -> bool {
-        self.kept.get(&seat).is_some_and(|&by| by != channel)
+    /// Returns true if a seat is allocated to another channel.
+    pub fn is_allocated_to_other(&self, seat: u32, channel: u8) -> bool {
+        self.allocated.get(&seat).is_some_and(|&by| by != channel)
     }
 
     /// Returns the places of a category that are still promised to other channels.
@@ -26,17 +26,18 @@ impl Terms {
 }
 
 impl Event {
-    pub(crate) fn is_kept_from(&self, seat: u32, channel: u8) -> bool {
+    pub(crate) fn is_allocated_to_other(&self, seat: u32, channel: u8) -> bool {
         let terms = self.terms.as_deref();
-        terms.is_some_and(|terms| terms.is_kept_from(seat, channel)) && !injected(RuleBug::KeptSold)
+        terms.is_some_and(|terms| terms.is_allocated_to_other(seat, channel))
+            && !injected(RuleBug::KeptSold)
     }
 
     /// Returns true if a buyer through `channel` may have the seat now.
     pub(crate) fn is_free_for(&self, seat: u32, channel: u8) -> bool {
-        self.is_free(seat) && !self.is_kept_from(seat, channel)
+        self.is_free(seat) && !self.is_allocated_to_other(seat, channel)
     }
 
-    /// Places of a category that a buyer through `channel` may have, besides the seats that are kept for
+    /// Places of a category that a buyer through `channel` may have, besides the seats that are allocated to
     /// that channel by name; `None`: as many as are free.
     pub(super) fn headroom(&self, category: u8, channel: u8) -> Option<u32> {
         let terms = self.terms.as_deref().filter(|terms| terms.has_quotas())?;
@@ -58,13 +59,13 @@ impl Event {
             || self.terms.as_deref().is_some_and(named)
     }
 
-    /// Returns true if a seat is free that is kept for `channel` by name.
+    /// Returns true if a seat is free that is allocated to `channel` by name.
     pub(super) fn has_named(&self, channel: u8) -> bool {
         let named = |terms: &Terms| terms.used.named.keys().any(|&(by, _)| by == channel);
         self.terms.as_deref().is_some_and(named)
     }
 
-    /// Returns the free seats of a category, without those kept for other channels by name.
+    /// Returns the free seats of a category, without those allocated to other channels by name.
     pub(super) fn open_seats(&self, category: u8, channel: u8) -> u32 {
         let named = self.terms.iter().flat_map(|terms| &terms.used.named);
         let own = named.filter(|(of, _)| **of == (channel, category)).map(|(_, count)| *count);
@@ -74,12 +75,12 @@ impl Event {
     /// Places of a category that `channel` may have besides `places`; `None`: as many as are free.
     pub(super) fn left_beside(&self, places: &Places, category: u8, channel: u8) -> Option<u32> {
         let left = self.headroom(category, channel)?;
-        let kept = &self.terms.as_deref()?.kept;
-        let own = usage::unnamed(&self.layout, kept, places).get(&category).copied();
+        let allocated = &self.terms.as_deref()?.allocated;
+        let own = usage::unnamed(&self.layout, allocated, places).get(&category).copied();
         Some(left.saturating_sub(own.unwrap_or(0)))
     }
 
-    /// Returns the categories with fewer than `count` places left for `channel`, besides the seats kept for it by
+    /// Returns the categories with fewer than `count` places left for `channel`, besides the seats allocated to it by
     /// name.
     pub(crate) fn full_for(&self, channel: u8, count: u32) -> Vec<u8> {
         let categories = (0..=u8::MAX).take(self.spec.prices.len());
@@ -89,15 +90,15 @@ impl Event {
 
     /// Returns true if `channel` may have the seat although the categories `full` have no more to give.
     pub(crate) fn is_given(&self, seat: u32, channel: u8, full: &[u8]) -> bool {
-        let kept = self.terms.as_deref().and_then(|terms| terms.kept.get(&seat));
-        kept == Some(&channel)
+        let allocated = self.terms.as_deref().and_then(|terms| terms.allocated.get(&seat));
+        allocated == Some(&channel)
             || self.category(Place::Seat(seat)).is_some_and(|category| !full.contains(&category))
     }
 
     /// Returns the first category in which `channel` may not have as many places as `places` has, and how many it may.
     pub(super) fn over_quota(&self, places: &Places, channel: u8) -> Option<(u8, u32)> {
         let terms = self.terms.as_deref().filter(|terms| terms.has_quotas())?;
-        let wanted = usage::unnamed(&self.layout, &terms.kept, places);
+        let wanted = usage::unnamed(&self.layout, &terms.allocated, places);
         wanted.into_iter().find_map(|(category, count)| {
             let headroom = self.headroom(category, channel)?;
             (count > headroom).then_some((category, headroom))

@@ -1,7 +1,7 @@
-//! Closing of channels, which frees the places that were kept for them.
+//! Closing of channels, which frees the places that were allocated to them.
 //!
 //! No sweeper is needed: commands about the event after the channel's closing time, and the waitlist, find the places
-//! free. For readers, leaders propose `Collect`, since `State::collecting` lists every event with such a channel.
+//! free. For readers, leaders propose `Collect`, since `Indexes::collecting` lists every event with such a channel.
 //!
 //! The code handles these failures:
 //! - A hundred channels close at once: they are gone through together.
@@ -24,7 +24,7 @@ impl Event {
         BookingTerms { channel: if is_closed { 0 } else { under.channel }, ..under }
     }
 
-    /// Closes these channels for good, and opens the places kept for them to all buyers.
+    /// Closes these channels for good, and opens the places allocated to them to all buyers.
     pub(super) fn release(&mut self, channels: &[u8]) {
         let terms = self.terms_mut();
         for &no in channels {
@@ -34,9 +34,9 @@ impl Event {
                 channel.quotas.clear();
             }
         }
-        let kept = terms.kept.iter().filter(|(_, by)| channels.contains(by));
-        for seat in kept.map(|(&seat, _)| seat).collect::<Vec<u32>>() {
-            self.keep(seat, None);
+        let allocated = terms.allocated.iter().filter(|(_, by)| channels.contains(by));
+        for seat in allocated.map(|(&seat, _)| seat).collect::<Vec<u32>>() {
+            self.allocate(seat, None);
         }
         // Nothing is searched through these channels any more.
         self.free_indexes_mut().retain(|no, _| !channels.contains(no));
@@ -65,13 +65,13 @@ impl Context<'_> {
                 context.outbox.note(ChangeKind::Terms { event: context.event.id, change });
             }
         });
-        self.stir();
+        self.mark_waitlist_dirty();
     }
 
     /// Notes a change of the places that each channel may have.
     pub(super) fn shares_changed(&mut self) {
         self.event.retention.closes_ms = self.event.channel_closes_at();
         self.outbox.touch(RecordKey::Terms(self.event.no()));
-        self.recollect();
+        self.schedule_collection();
     }
 }

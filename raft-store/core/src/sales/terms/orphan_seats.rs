@@ -46,7 +46,7 @@ pub(super) fn left_over(event: &Event, seats: &[u32], channel: u8, own: &[u32]) 
 impl Context<'_> {
     /// Refuses to give back these places of a hold if what stays could not have been chosen by name. Else whoever
     /// wants nobody beside them holds four seats, and gives the outer two back.
-    pub(crate) fn judge_rest(&mut self, seq: u32, going: &[u32]) -> Result<(), Refusal> {
+    pub(crate) fn check_remaining_seats(&mut self, seq: u32, going: &[u32]) -> Result<(), Refusal> {
         let applies = self.event.terms.as_deref().is_some_and(|terms| terms.limits.no_single_seats);
         let Some(booking) = self.event.booking(seq).filter(|_| applies) else { return Ok(()) };
         let own: Vec<u32> = booking.seats_here().collect();

@@ -2,16 +2,16 @@
 //!
 //! The first search is for the whole party at once, and skips categories with too few places left for it. If it finds
 //! nothing, or seats that are promised to others, the search goes on:
-//! 1. among the seats that are kept for this buyer by name;
+//! 1. among the seats that are allocated to this buyer by name;
 //! 2. category by category, the nearest first, taking as many as are left in each. This does not find seats that are
-//!    kept for this buyer by name in a category that is promised to others as a whole.
+//!    allocated to this buyer by name in a category that is promised to others as a whole.
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_types::{Refusal, Together, Wanted};
 
 use crate::events::event::Event;
 use crate::events::terms::Terms;
-use crate::sales::best_available::{search, search_kept};
+use crate::sales::best_available::{search, search_allocated};
 use crate::seats::booking::Places;
 
 /// Other places in the same cart: seats by name, and places in areas.
@@ -29,16 +29,16 @@ pub(crate) fn search_within(
     if !event.terms.as_deref().is_some_and(Terms::has_quotas) {
         return found;
     }
-    let judge =
-        |event: &Event, found: &[u32]| event.judge_quotas(&[named, found].concat(), areas, channel);
-    let refusal = match found.and_then(|found| judge(event, &found).map(|()| found)) {
+    let check =
+        |event: &Event, found: &[u32]| event.check_quotas(&[named, found].concat(), areas, channel);
+    let refusal = match found.and_then(|found| check(event, &found).map(|()| found)) {
         Ok(found) => return Ok(found),
         Err(refusal) => refusal,
     };
     if refusal.code == ErrorCode::QuotaKept
         && event.has_named(channel)
-        && let Ok(found) = search_kept(event, wanted, named, channel)
-        && judge(event, &found).is_ok()
+        && let Ok(found) = search_allocated(event, wanted, named, channel)
+        && check(event, &found).is_ok()
     {
         return Ok(found);
     }

@@ -105,7 +105,7 @@ impl Event {
     }
 
     /// Returns the ticket types of a new booking's places. Refuses types that it may not have together.
-    pub(crate) fn judge_new_types(
+    pub(crate) fn check_new_types(
         &self,
         names: &[String],
         seats: &[u32],
@@ -116,15 +116,15 @@ impl Event {
         let limits = |terms: &Terms| !terms.types.is_empty() || !terms.capacities.is_empty();
         if self.terms.as_deref().is_some_and(limits) {
             let typed = typed(seats, areas, &types);
-            self.judge_types(&[], &typed)?;
-            self.judge_capacities(&typed)?;
+            self.check_types(&[], &typed)?;
+            self.check_capacities(&typed)?;
         }
         Ok(types)
     }
 
     /// Refuses a customer's change of a booking to `after` if that has more of a type than allowed, unless they had as
     /// many.
-    pub(crate) fn judge_types(&self, before: &[Typed], after: &[Typed]) -> Result<(), Refusal> {
+    pub(crate) fn check_types(&self, before: &[Typed], after: &[Typed]) -> Result<(), Refusal> {
         let Some(terms) = self.terms.as_deref().filter(|_| !injected(RuleBug::TypesUnlimited))
         else {
             return Ok(());

@@ -8,7 +8,7 @@ use super::orphan_seats::left_over;
 use crate::events::event::Event;
 use crate::events::terms::Terms;
 use crate::events::terms::limits::{
-    is_over_limit, judge_held, judge_lapsed, judge_order_size, refusal_with_limit,
+    check_held, check_lapsed, check_order_size, is_over_limit, refusal_with_limit,
 };
 use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::{Booking, Places};
@@ -40,17 +40,18 @@ pub(crate) struct Stays {
 
 impl Event {
     /// Refuses places, asked for by name or by count, that the terms forbid.
-    pub(crate) fn judge_terms(&self, asked: &Asked<'_>) -> Result<(), Refusal> {
+    pub(crate) fn check_terms(&self, asked: &Asked<'_>) -> Result<(), Refusal> {
         let Some(terms) = self.terms.as_deref() else { return Ok(()) };
         let channel = asked.under.channel;
-        let kept = asked.seats.iter().copied().filter(|&seat| self.is_kept_from(seat, channel));
-        let kept: Vec<u32> = kept.collect();
-        if !kept.is_empty() {
-            return Err(Refusal { seats: kept, ..Refusal::of(ErrorCode::SeatKept) });
+        let allocated =
+            asked.seats.iter().copied().filter(|&seat| self.is_allocated_to_other(seat, channel));
+        let allocated: Vec<u32> = allocated.collect();
+        if !allocated.is_empty() {
+            return Err(Refusal { seats: allocated, ..Refusal::of(ErrorCode::SeatKept) });
         }
-        self.judge_limits(terms, asked)?;
-        self.judge_channel(terms, asked)?;
-        self.judge_quotas(asked.seats, asked.areas, channel)?;
+        self.check_limits(terms, asked)?;
+        self.check_channel(terms, asked)?;
+        self.check_quotas(asked.seats, asked.areas, channel)?;
         if terms.limits.no_single_seats {
             let seats = left_over(self, asked.seats, channel, &[]);
             if !seats.is_empty() && !injected(RuleBug::SingleLeft) {
@@ -60,33 +61,33 @@ impl Event {
         Ok(())
     }
 
-    fn judge_limits(&self, terms: &Terms, asked: &Asked<'_>) -> Result<(), Refusal> {
+    fn check_limits(&self, terms: &Terms, asked: &Asked<'_>) -> Result<(), Refusal> {
         let limits = terms.limits;
         if asked.stays.is_some_and(|stays| asked.count <= stays.given) {
             return Ok(());
         }
         let keeps = asked.stays.map_or(0, |stays| stays.places);
-        judge_order_size(limits, keeps.saturating_add(asked.count))?;
+        check_order_size(limits, keeps.saturating_add(asked.count))?;
         if asked.under.desk || asked.stays.is_some_and(|stays| stays.sold) {
             return Ok(());
         }
         let counts = self.per_user.get(asked.user).unwrap_or_default();
-        judge_held(limits, counts.held.saturating_add(asked.count))?;
+        check_held(limits, counts.held.saturating_add(asked.count))?;
         // An existing hold has passed this check.
-        if asked.stays.is_none() { judge_lapsed(limits, counts.lapsed) } else { Ok(()) }
+        if asked.stays.is_none() { check_lapsed(limits, counts.lapsed) } else { Ok(()) }
     }
 
     /// Returns the terms of an offer of so many places to `user`, or refuses it: an offer is a hold.
-    pub(crate) fn judge_offer(&self, user: UserId, count: u32) -> Result<BookingTerms, Refusal> {
+    pub(crate) fn check_offer(&self, user: UserId, count: u32) -> Result<BookingTerms, Refusal> {
         let under = self.terms_for("")?;
         if let Some(terms) = self.terms.as_deref().filter(|_| !injected(RuleBug::OfferUnlimited)) {
             let asked = Asked { user, under, seats: &[], areas: &[], count, stays: None };
-            self.judge_limits(terms, &asked)?;
+            self.check_limits(terms, &asked)?;
         }
         Ok(under)
     }
 
-    fn judge_channel(&self, terms: &Terms, asked: &Asked<'_>) -> Result<(), Refusal> {
+    fn check_channel(&self, terms: &Terms, asked: &Asked<'_>) -> Result<(), Refusal> {
         let under = asked.under;
         // An existing booking is already counted among the code's uses.
         if let Some(code) = terms.code(under.code).filter(|_| asked.stays.is_none()) {
@@ -105,7 +106,7 @@ impl Event {
     }
 
     /// Refuses places that quotas keep for other channels.
-    pub(crate) fn judge_quotas(
+    pub(crate) fn check_quotas(
         &self,
         seats: &[u32],
         areas: &[(u16, u32)],
@@ -123,7 +124,7 @@ impl Event {
     }
 
     /// Returns true if a booking that was gone may have its places again: nothing of what it used is used up, and
-    /// nothing that it had is kept for others.
+    /// nothing that it had is allocated to others.
     pub(crate) fn may_retake(&self, booking: &Booking, places: &Places) -> bool {
         let Some(terms) = self.terms.as_deref() else { return true };
         let under = booking.terms;
@@ -135,16 +136,17 @@ impl Event {
             count: places.count(),
             stays: None,
         };
-        let kept = places.seats.iter().any(|&seat| self.is_kept_from(seat, under.channel));
-        !kept
-            && self.judge_channel(terms, &asked).is_ok()
-            && self.judge_quotas(&places.seats, &places.areas, under.channel).is_ok()
-            && self.judge_capacities(&places.with_types()).is_ok()
-            && self.judge_promotion(terms, under.promotion, booking).is_ok()
+        let allocated =
+            places.seats.iter().any(|&seat| self.is_allocated_to_other(seat, under.channel));
+        !allocated
+            && self.check_channel(terms, &asked).is_ok()
+            && self.check_quotas(&places.seats, &places.areas, under.channel).is_ok()
+            && self.check_capacities(&places.with_types()).is_ok()
+            && self.check_promotion(terms, under.promotion, booking).is_ok()
     }
 
     /// Refuses a promotion that has no use left for this booking.
-    pub(super) fn judge_promotion(
+    pub(super) fn check_promotion(
         &self,
         terms: &Terms,
         no: u16,

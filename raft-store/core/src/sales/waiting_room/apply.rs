@@ -12,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 use crate::events::context::Context;
 use crate::events::waiting_room;
 use crate::events::waiting_room::{
-    ENTRIES_PER_BLOCK, LEFT_PER_BLOCK, PASSES_PER_BLOCK, Pass, Queue, draw,
+    ENTRIES_PER_BLOCK, LEFT_PER_BLOCK, PASSES_PER_BLOCK, Pass, WaitingRoom, draw,
 };
 use crate::fault_injection::{RuleBug, injected};
 use crate::outbox::Outbox;
@@ -30,20 +30,20 @@ impl Outbox {
     }
 }
 
-/// The event's queue, with the outbox: they are changed together.
+/// The event's waiting room, with the outbox: they are changed together.
 struct Open<'a> {
     event: EventId,
     no: EventNo,
-    queue: &'a mut Queue,
+    queue: &'a mut WaitingRoom,
     outbox: &'a mut Outbox,
     /// Time by which a pass outlasts the end that its user was told.
     grace_ms: u64,
 }
 
 impl Context<'_> {
-    pub(crate) fn open_queue(&mut self, rules: &QueueRules) -> Answer {
+    pub(crate) fn open_waiting_room(&mut self, rules: &QueueRules) -> Answer {
         let now_ms = self.outbox.clock.now_ms;
-        if let Some(queue) = &self.event.queue {
+        if let Some(queue) = &self.event.waiting_room {
             // The admission may have been changed since then, so it is not compared.
             let admission = queue.rules.admission;
             if queue.rules == (QueueRules { admission, ..rules.clone() }) {
@@ -61,19 +61,19 @@ impl Context<'_> {
             let (limit, detail) = (now_ms, "the draw would be open already".to_owned());
             return Err(Refusal { limit, detail, ..Refusal::of(ErrorCode::QueueStateConflict) });
         }
-        self.event.queue = Some(Box::new(Queue::new(rules.clone())));
+        self.event.waiting_room = Some(Box::new(WaitingRoom::new(rules.clone())));
         self.outbox.touch(RecordKey::Queue(self.event.no()));
-        self.indexes.queues.insert(self.event.id);
+        self.indexes.waiting_rooms.insert(self.event.id);
         let rules = Box::new(rules.clone());
-        self.outbox.note_queue(self.event.id, QueueChange::Opened { rules });
+        self.outbox.note_waiting_room(self.event.id, QueueChange::Opened { rules });
         Ok(Reply::Done)
     }
 
-    /// Runs `work` on the queue of an event, unless it is closed.
-    fn in_queue(&mut self, work: impl FnOnce(&mut Open<'_>) -> Answer) -> Answer {
+    /// Runs `work` on the waiting room of an event, unless it is closed.
+    fn in_waiting_room(&mut self, work: impl FnOnce(&mut Open<'_>) -> Answer) -> Answer {
         let grace_ms = self.outbox.clock.grace_ms();
         let no = self.event.no();
-        let Some(queue) = self.event.queue.as_deref_mut() else {
+        let Some(queue) = self.event.waiting_room.as_deref_mut() else {
             return refuse(ErrorCode::QueueNotFound);
         };
         if queue.phase == Phase::Closed {
@@ -85,42 +85,43 @@ impl Context<'_> {
     }
 
     pub(crate) fn set_admission(&mut self, admission: Admission) -> Answer {
-        self.in_queue(|open| open.set_admission(admission))
+        self.in_waiting_room(|open| open.set_admission(admission))
     }
 
-    pub(crate) fn leave_queue(&mut self, user: UserId) -> Answer {
-        self.in_queue(|open| open.leave(user))?;
+    pub(crate) fn leave_waiting_room(&mut self, user: UserId) -> Answer {
+        self.in_waiting_room(|open| open.leave(user))?;
         self.place_answer(user)
     }
 
     pub(crate) fn fix_public_value(&mut self, value: &[u8]) -> Answer {
-        self.in_queue(|open| open.fix(value))
+        self.in_waiting_room(|open| open.fix(value))
     }
 
     pub(crate) fn reveal_secret(&mut self, secret: [u8; 32]) -> Answer {
-        self.in_queue(|open| open.reveal(secret))
+        self.in_waiting_room(|open| open.reveal(secret))
     }
 
     /// Admits the next users, or closes the waiting room if the sale is over.
-    pub(crate) fn step_queue(&mut self) -> Answer {
+    pub(crate) fn step_waiting_room(&mut self) -> Answer {
         if self.event.is_over(self.outbox.clock.now_ms) {
-            return self.close_queue();
+            return self.close_waiting_room();
         }
-        self.in_queue(|open| open.step())
+        self.in_waiting_room(|open| open.step())
     }
 
-    pub(crate) fn join_queue(&mut self, user: UserId) -> Answer {
+    pub(crate) fn join_waiting_room(&mut self, user: UserId) -> Answer {
         let now_ms = self.outbox.clock.now_ms;
         if self.event.is_over(now_ms) {
             return refuse(ErrorCode::SaleClosed);
         }
-        self.in_queue(|open| open.join(user))?;
+        self.in_waiting_room(|open| open.join(user))?;
         self.place_answer(user)
     }
 
     /// Refuses unless `user` may hold in the event: an open waiting room asks for a pass. Staff need none.
-    pub(crate) fn judge_pass(&self, user: UserId) -> Result<(), Refusal> {
-        let Some(queue) = self.event.queue.as_deref().filter(|queue| queue.phase != Phase::Closed)
+    pub(crate) fn check_pass(&self, user: UserId) -> Result<(), Refusal> {
+        let Some(queue) =
+            self.event.waiting_room.as_deref().filter(|queue| queue.phase != Phase::Closed)
         else {
             return Ok(());
         };
@@ -138,10 +139,10 @@ impl Context<'_> {
 
     /// Ends the pass of a user who has paid for a booking, to make room for the next. To buy more, users enter again;
     /// otherwise those who are in first could go on buying while others wait.
-    pub(crate) fn shopping_done(&mut self, user: UserId) {
+    pub(crate) fn end_pass_after_purchase(&mut self, user: UserId) {
         let grace_ms = self.outbox.clock.grace_ms();
         let no = self.event.no();
-        let Some(queue) = self.event.queue.as_deref_mut() else { return };
+        let Some(queue) = self.event.waiting_room.as_deref_mut() else { return };
         let entry = queue.by_user.get(&user).map(|latest| latest.entry);
         let Some((place, _)) = entry.and_then(|entry| queue.pass_of(entry)) else { return };
         if injected(RuleBug::PassKept) {
@@ -152,7 +153,7 @@ impl Context<'_> {
     }
 
     pub(crate) fn place_answer(&self, user: UserId) -> Answer {
-        let (clock, queue) = (self.outbox.clock, self.event.queue.as_deref());
+        let (clock, queue) = (self.outbox.clock, self.event.waiting_room.as_deref());
         match queue
             .and_then(|queue| queue.place_view(self.event.id, user, clock.now_ms, clock.grace_ms()))
         {
@@ -164,7 +165,7 @@ impl Context<'_> {
 
 impl Open<'_> {
     fn note(&mut self, change: QueueChange) {
-        self.outbox.note_queue(self.event, change);
+        self.outbox.note_waiting_room(self.event, change);
     }
     fn touch(&mut self) {
         self.outbox.touch(RecordKey::Queue(self.no));

@@ -1,16 +1,16 @@
-//! Invariants of a queue.
+//! Invariants of a waiting room.
 
 use rowlock_types::waiting_room::Phase;
 
 use crate::events::event::Event;
 use crate::events::waiting_room;
-use crate::events::waiting_room::Queue;
+use crate::events::waiting_room::WaitingRoom;
 
 /// Limit of places that are checked one by one; of a longer line only samples are.
 const LOOKED_AT_MAX: u32 = 4_096;
 
-pub(crate) fn audit_queue(event: &Event, found: &mut Vec<String>) {
-    let Some(queue) = event.queue.as_deref() else { return };
+pub(crate) fn audit_waiting_room(event: &Event, found: &mut Vec<String>) {
+    let Some(queue) = event.waiting_room.as_deref() else { return };
     let mut say = |what: String| found.push(format!("queue of {}: {what}", event.id));
     let total = queue.total();
     let waiting = (0..total).filter(|&entry| !queue.has_left(entry)).count();
@@ -41,7 +41,7 @@ pub(crate) fn audit_queue(event: &Event, found: &mut Vec<String>) {
 }
 
 /// P8: entries and places belong to one another one to one; positions are dense.
-fn audit_positions(queue: &Queue, say: &mut impl FnMut(String)) {
+fn audit_positions(queue: &WaitingRoom, say: &mut impl FnMut(String)) {
     let total = queue.total();
     let stride = total.div_ceil(LOOKED_AT_MAX).max(1);
     for place in (0..total).step_by(stride as usize) {

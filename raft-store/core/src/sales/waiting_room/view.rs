@@ -1,12 +1,12 @@
-//! Queues as readers see them. A pass that is over reads as ended, whether or not a step has ended it.
+//! Waiting rooms as readers see them. A pass that is over reads as ended, whether or not a step has ended it.
 
 use rowlock_proto::ids::{EventId, UserId};
 use rowlock_types::waiting_room::{Phase, PlaceView, Standing};
 
 use crate::events::waiting_room;
-use crate::events::waiting_room::{MINUTE_MS, Queue};
+use crate::events::waiting_room::{MINUTE_MS, WaitingRoom};
 
-impl Queue {
+impl WaitingRoom {
     /// Returns true if the entry is neither given up nor admitted.
     pub(crate) fn waits(&self, entry: u32) -> bool {
         let passed = || {

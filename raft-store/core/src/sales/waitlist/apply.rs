@@ -9,13 +9,13 @@ use rowlock_types::{Answer, ChangeKind, EventState, Refusal, Reply, SYSTEM, Wait
 use super::wish;
 use crate::events::context::Context;
 use crate::events::event::Event;
-use crate::events::terms::window::{judge_sale, judge_window};
-use crate::events::waitlist::{Kept, WAITERS_PER_BLOCK};
+use crate::events::terms::window::{check_sale, check_window};
+use crate::events::waitlist::{WAITERS_PER_BLOCK, WaiterStatus};
 use crate::fault_injection::{RuleBug, injected};
 use crate::outbox::Outbox;
 use crate::record_key::{EventNo, RecordKey};
 use crate::request::refuse;
-use crate::sales::hold::judge_limit;
+use crate::sales::hold::check_user_limit;
 
 impl Outbox {
     pub(super) fn note_waitlist(&mut self, change: WaitlistChange) {
@@ -29,11 +29,11 @@ impl Outbox {
 }
 
 /// Refuses an entry unless places of the event may still come back to be sold.
-fn judge_joining(event: &Event, now_ms: u64) -> Result<(), Refusal> {
+fn check_joining(event: &Event, now_ms: u64) -> Result<(), Refusal> {
     match event.state_at(now_ms) {
-        EventState::Published | EventState::Paused => judge_window(event, now_ms, "").map(|_| ()),
+        EventState::Published | EventState::Paused => check_window(event, now_ms, "").map(|_| ()),
         EventState::Draft | EventState::Cancelled | EventState::Ended => {
-            judge_sale(event, now_ms, "").map(|_| ())
+            check_sale(event, now_ms, "").map(|_| ())
         }
     }
 }
@@ -73,21 +73,21 @@ impl Context<'_> {
                 return if same { Ok(entry) } else { other() };
             }
         }
-        // Otherwise users on the waitlist would get returned places before users who were let in.
-        self.judge_pass(user)?;
-        judge_joining(self.event, now_ms)?;
-        judge_room(self.event, user, &wish)?;
+        // Otherwise users on the waitlist would get returned places before users who were admitted.
+        self.check_pass(user)?;
+        check_joining(self.event, now_ms)?;
+        check_waitlist_has_room(self.event, user, &wish)?;
         self.retire_due_over_limit(user, wish.quantity)?;
         self.retire_for_buyer(user, &[])?;
-        judge_limit(self.event, user, wish.quantity)?;
-        self.event.judge_waiting(user, wish.quantity)?;
+        check_user_limit(self.event, user, wish.quantity)?;
+        self.event.check_waiting(user, wish.quantity)?;
         if self.could_have(&wish)? {
             return Err(Refusal::of(ErrorCode::WaitlistNotNeeded));
         }
         let no = self.event.no();
         let list = self.event.waitlist.get_or_insert_default();
         let entry = list.enter(user, key, wish.clone(), now_ms);
-        self.event.rebar(user);
+        self.event.refresh_blocked_user(user);
         self.outbox.touch(RecordKey::Waitlist(no));
         self.outbox.touch_waiter(no, entry);
         self.outbox.note_waitlist(WaitlistChange::Joined {
@@ -96,14 +96,14 @@ impl Context<'_> {
             entry,
             wish,
         });
-        self.stir();
+        self.mark_waitlist_dirty();
         Ok(entry)
     }
 
     /// Returns true if anybody might hold it now: then there is nothing to wait for. Due holds hide free places. Users
     /// who wait already come first.
     fn could_have(&mut self, wish: &Wish) -> Result<bool, Refusal> {
-        if self.serve_before().is_err() {
+        if self.serve_waitlist_first().is_err() {
             return Ok(false);
         }
         loop {
@@ -111,23 +111,23 @@ impl Context<'_> {
                 return Ok(true);
             }
             if !self.retire_some_due() {
-                return self.judge_retired().map(|()| false);
+                return self.check_retired().map(|()| false);
             }
         }
     }
 
     pub(crate) fn leave_waitlist(&mut self, by: UserId, entry: u32) -> Result<(), Refusal> {
-        let (user, kept) = self.own_waiter(by, entry)?;
-        match kept {
-            Kept::Waiting => {
-                self.end_waiting(entry, Kept::Left);
+        let (user, status) = self.own_waiter(by, entry)?;
+        match status {
+            WaiterStatus::Waiting => {
+                self.end_waiting(entry, WaiterStatus::Left);
                 self.outbox.note_waitlist(WaitlistChange::Left {
                     event: self.event.id,
                     user,
                     entry,
                 });
             }
-            Kept::Offered(seq) => {
+            WaiterStatus::Offered(seq) => {
                 let booking = self.event.booking(seq);
                 let pays = |state| matches!(state, BookingState::Paying | BookingState::Capturing);
                 let paying = booking.is_some_and(|it| pays(it.state()));
@@ -141,15 +141,15 @@ impl Context<'_> {
                     self.end_hold_alone(seq, BookingState::Released);
                 }
             }
-            Kept::Left | Kept::PassedOver => {}
+            WaiterStatus::Left | WaiterStatus::PassedOver => {}
         }
         Ok(())
     }
 
     pub(crate) fn accept_offer(&mut self, by: UserId, entry: u32) -> Answer {
-        let (_, kept) = self.own_waiter(by, entry)?;
+        let (_, status) = self.own_waiter(by, entry)?;
         let no_offer = refuse(ErrorCode::NoOffer);
-        let Kept::Offered(seq) = kept else { return no_offer };
+        let WaiterStatus::Offered(seq) = status else { return no_offer };
         let booking = self.event.booking(seq);
         let Some(booking) = booking else { return no_offer };
         let extended = booking.extras.as_ref().is_some_and(|it| it.extended_from_ms != 0);
@@ -169,22 +169,22 @@ impl Context<'_> {
     }
 
     /// Returns the owner and the status of an entry that `by` may act on.
-    fn own_waiter(&self, by: UserId, entry: u32) -> Result<(UserId, Kept), Refusal> {
+    fn own_waiter(&self, by: UserId, entry: u32) -> Result<(UserId, WaiterStatus), Refusal> {
         let waiter = self.event.waitlist.as_deref().and_then(|list| list.entry(entry));
         match waiter.filter(|waiter| by == waiter.user || by == SYSTEM) {
-            Some(waiter) => Ok((waiter.user, waiter.kept)),
+            Some(waiter) => Ok((waiter.user, waiter.status)),
             None => Err(Refusal::of(ErrorCode::WaitlistNotJoined)),
         }
     }
 
     /// Ends the waiting of an entry.
-    pub(super) fn end_waiting(&mut self, entry: u32, kept: Kept) {
+    pub(super) fn end_waiting(&mut self, entry: u32, status: WaiterStatus) {
         let no = self.event.no();
         if let Some(list) = self.event.waitlist.as_deref_mut() {
-            list.end(entry, kept);
+            list.end(entry, status);
             self.outbox.touch_waiter(no, entry);
         }
-        self.retime();
+        self.schedule_waitlist();
     }
 
     pub(crate) fn waiter_answer(&self, entry: u32) -> Answer {
@@ -200,7 +200,7 @@ fn reused() -> Result<u32, Refusal> {
 }
 
 /// Refuses one more entry of `user` if the list can't take it.
-fn judge_room(event: &Event, user: UserId, wish: &Wish) -> Result<(), Refusal> {
+fn check_waitlist_has_room(event: &Event, user: UserId, wish: &Wish) -> Result<(), Refusal> {
     let Some(list) = event.waitlist.as_deref() else { return Ok(()) };
     if list.rules.closed {
         return Err(Refusal::of(ErrorCode::WaitlistClosed));

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::events::event::Event;
-use crate::events::waitlist::{Kept, Waitlist, is_open_offer};
+use crate::events::waitlist::{WaiterStatus, Waitlist, is_open_offer};
 
 /// Longest list in which every entry's position is checked; in a longer one, every nth is.
 const LOOKED_AT_MAX: u32 = 1_024;
@@ -14,7 +14,7 @@ pub(crate) fn audit_waitlist(event: &Event, found: &mut Vec<String>) {
     audit_entries(event, list, &mut say);
     let (mut waiting, mut led) = (0, 0);
     for (wish, line) in &list.lines {
-        waiting += line.ready.len() + line.barred.len();
+        waiting += line.ready.len() + line.blocked.len();
         let first = line.ready.first();
         led += usize::from(first.is_some());
         if first.is_some_and(|first| list.heads.get(first) != Some(wish)) {
@@ -22,19 +22,19 @@ pub(crate) fn audit_waitlist(event: &Event, found: &mut Vec<String>) {
         }
         let own = |entry: &&u32| {
             let waiter = list.entry(**entry);
-            waiter.is_some_and(|it| it.kept == Kept::Waiting && it.wish == *wish)
+            waiter.is_some_and(|it| it.status == WaiterStatus::Waiting && it.wish == *wish)
         };
-        if !line.ready.iter().chain(&line.barred).all(|entry| own(&entry)) {
+        if !line.ready.iter().chain(&line.blocked).all(|entry| own(&entry)) {
             say(format!("{wish:?} has a line of others"));
         }
-        let barred = |entry: &&u32| {
-            list.entry(**entry).is_some_and(|it| event.is_barred(it.user, it.wish.quantity))
+        let blocked = |entry: &&u32| {
+            list.entry(**entry).is_some_and(|it| event.is_user_blocked(it.user, it.wish.quantity))
         };
-        if line.ready.iter().any(|it| barred(&it)) || !line.barred.iter().all(|it| barred(&it)) {
+        if line.ready.iter().any(|it| blocked(&it)) || !line.blocked.iter().all(|it| blocked(&it)) {
             say(format!("others of {wish:?} are barred than should be"));
         }
     }
-    let holders = (0..).zip(&list.entries).filter(|(_, it)| it.kept == Kept::Waiting);
+    let holders = (0..).zip(&list.entries).filter(|(_, it)| it.status == WaiterStatus::Waiting);
     let holders = holders.filter(|(_, it)| event.holds_unpaid(it.user)).map(|(entry, _)| entry);
     if !holders.eq(list.holders.iter().copied()) {
         say("others are known to wait and hold something than do".to_owned());
@@ -49,10 +49,10 @@ fn audit_entries(event: &Event, list: &Waitlist, say: &mut impl FnMut(String)) {
     let mut live = BTreeSet::new();
     let mut open = 0;
     for (entry, waiter) in (0_u32..).zip(&list.entries) {
-        let lives = match waiter.kept {
-            Kept::Waiting => true,
-            Kept::Left | Kept::PassedOver => false,
-            Kept::Offered(seq) => {
+        let lives = match waiter.status {
+            WaiterStatus::Waiting => true,
+            WaiterStatus::Left | WaiterStatus::PassedOver => false,
+            WaiterStatus::Offered(seq) => {
                 let booking = event.booking(seq).filter(|it| it.user == waiter.user);
                 if booking.is_none() || list.offer(seq) != Some(entry) {
                     say(format!("entry {entry} was not offered booking {seq}"));
@@ -81,6 +81,6 @@ fn audit_positions(list: &Waitlist, say: &mut impl FnMut(String)) {
         if entry.is_multiple_of(stride) && list.ahead(entry) != ahead {
             say(format!("{} are said to be ahead of entry {entry}", list.ahead(entry)));
         }
-        ahead += u32::from(waiter.kept == Kept::Waiting);
+        ahead += u32::from(waiter.status == WaiterStatus::Waiting);
     }
 }

@@ -12,12 +12,12 @@ use super::wish;
 use super::wish::Fit;
 use crate::events::context::Context;
 use crate::events::event::{Event, KeyOwner};
-use crate::events::terms::window::judge_sale;
-use crate::events::waitlist::Kept;
+use crate::events::terms::window::check_sale;
+use crate::events::waitlist::WaiterStatus;
 use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
 use crate::request::fingerprint;
-use crate::sales::hold::judge_limit;
+use crate::sales::hold::check_user_limit;
 
 impl Event {
     /// Returns the end of a hold made by `kind`. An offer may last for days, but ends with the sale as it was when the
@@ -25,19 +25,20 @@ impl Event {
     pub(crate) fn holds_until(&self, kind: &CommandKind, now_ms: u64) -> u64 {
         let list = self.waitlist.as_deref().filter(|_| matches!(kind, CommandKind::Waitlist(_)));
         let Some(list) = list else { return now_ms.saturating_add(self.spec.hold_ttl_ms) };
-        let ends = [self.spec.date_ms, self.life.sale_ends_ms].into_iter().filter(|&end| end != 0);
+        let ends =
+            [self.spec.date_ms, self.lifecycle.sale_ends_ms].into_iter().filter(|&end| end != 0);
         ends.fold(now_ms.saturating_add(list.rules.offer_ms), u64::min)
     }
 }
 
 impl Context<'_> {
     /// Serves the waitlist before anybody else gets places of the event. Refuses if one command can't serve all of it.
-    pub(crate) fn serve_before(&mut self) -> Result<(), Refusal> {
+    pub(crate) fn serve_waitlist_first(&mut self) -> Result<(), Refusal> {
         if !self.is_waitlist_behind() || injected(RuleBug::BuyerFirst) {
             return Ok(());
         }
         self.retire_some_due();
-        if self.due_of().next().is_none() {
+        if self.due_holds().next().is_none() {
             self.serve(&mut { OFFERS_MAX });
         }
         if self.is_waitlist_behind() { Err(Refusal::of(ErrorCode::WaitlistFirst)) } else { Ok(()) }
@@ -46,7 +47,7 @@ impl Context<'_> {
     /// Returns true if free places, or those of due holds, may have to be offered to the waitlist.
     fn is_waitlist_behind(&self) -> bool {
         let now_ms = self.outbox.clock.now_ms;
-        let due = self.event.keeps_for_waitlist(now_ms) && self.due_of().next().is_some();
+        let due = self.event.keeps_for_waitlist(now_ms) && self.due_holds().next().is_some();
         due || self.event.is_pending(now_ms)
     }
 
@@ -56,7 +57,7 @@ impl Context<'_> {
         let now_ms = self.outbox.clock.now_ms;
         // Places only become fewer in this loop, so an entry that did not fit won't fit later.
         let mut from = 0;
-        while judge_sale(self.event, now_ms, "").is_ok() {
+        while check_sale(self.event, now_ms, "").is_ok() {
             let Some(list) = self.event.waitlist.as_deref() else { break };
             let next = if injected(RuleBug::LastFirst) {
                 list.heads.range(from..).next_back()
@@ -64,7 +65,7 @@ impl Context<'_> {
                 list.heads.range(from..).next()
             };
             let Some((&entry, wish)) = next else {
-                self.through();
+                self.finish_serving();
                 break;
             };
             let wish = wish.clone();
@@ -80,11 +81,11 @@ impl Context<'_> {
                 }
             }
         }
-        self.retime();
+        self.schedule_waitlist();
     }
 
     /// Ends the pending state: the free places fit no waiting user.
-    fn through(&mut self) {
+    fn finish_serving(&mut self) {
         let no = self.event.no();
         if let Some(list) = self.event.waitlist.as_deref_mut().filter(|list| list.pending) {
             list.pending = false;
@@ -99,8 +100,8 @@ impl Context<'_> {
         };
         let (user, wish) = (waiter.user, waiter.wish.as_ref().clone());
         let key = offer_key(self.event, user, waiter.key);
-        let under = judge_limit(self.event, user, wish.quantity)
-            .and_then(|()| self.event.judge_offer(user, wish.quantity));
+        let under = check_user_limit(self.event, user, wish.quantity)
+            .and_then(|()| self.event.check_offer(user, wish.quantity));
         let granted = under.and_then(|under| {
             // The hold counts as the result of the join.
             let kind = CommandKind::Waitlist(WaitlistCommand::Join { event: self.event.id, wish });
@@ -109,7 +110,7 @@ impl Context<'_> {
             self.give(&command, print, (&fit.seats, &fit.areas, &fit.types), under)
         });
         let Ok(Reply::Booking(view)) = granted else {
-            self.end_waiting(entry, Kept::PassedOver);
+            self.end_waiting(entry, WaiterStatus::PassedOver);
             self.outbox.note_waitlist(WaitlistChange::PassedOver {
                 event: self.event.id,
                 user,
@@ -118,7 +119,7 @@ impl Context<'_> {
             return;
         };
         let booking = view.booking;
-        self.end_waiting(entry, Kept::Offered(booking.locator().seq()));
+        self.end_waiting(entry, WaiterStatus::Offered(booking.locator().seq()));
         let until_ms = view.expires_ms;
         self.outbox.note_waitlist(WaitlistChange::Offered {
             event: self.event.id,

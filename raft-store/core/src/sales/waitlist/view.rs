@@ -5,7 +5,7 @@ use rowlock_types::waitlist::{WaitStanding, WaiterView};
 
 use crate::clock::Clock;
 use crate::events::event::Event;
-use crate::events::waitlist::{Kept, Waiter};
+use crate::events::waitlist::{Waiter, WaiterStatus};
 
 impl Event {
     pub(crate) fn is_live(&self, clock: Clock, waiter: &Waiter) -> bool {
@@ -21,12 +21,12 @@ impl Event {
     }
 
     fn standing(&self, clock: Clock, waiter: &Waiter) -> WaitStanding {
-        let seq = match waiter.kept {
-            Kept::Waiting if self.is_over(clock.now_ms) => return WaitStanding::Closed,
-            Kept::Waiting => return WaitStanding::Waiting,
-            Kept::Left => return WaitStanding::Left,
-            Kept::PassedOver => return WaitStanding::PassedOver,
-            Kept::Offered(seq) => seq,
+        let seq = match waiter.status {
+            WaiterStatus::Waiting if self.is_over(clock.now_ms) => return WaitStanding::Closed,
+            WaiterStatus::Waiting => return WaitStanding::Waiting,
+            WaiterStatus::Left => return WaitStanding::Left,
+            WaiterStatus::PassedOver => return WaitStanding::PassedOver,
+            WaiterStatus::Offered(seq) => seq,
         };
         let Some(booking) = self.booking(seq) else { return WaitStanding::RanOut };
         match booking.state() {
@@ -44,9 +44,9 @@ impl Event {
         let list = self.waitlist.as_deref()?;
         let waiter = list.entry(entry)?;
         let standing = self.standing(clock, waiter);
-        let booking = match waiter.kept {
-            Kept::Offered(seq) => self.booking(seq),
-            Kept::Waiting | Kept::Left | Kept::PassedOver => None,
+        let booking = match waiter.status {
+            WaiterStatus::Offered(seq) => self.booking(seq),
+            WaiterStatus::Waiting | WaiterStatus::Left | WaiterStatus::PassedOver => None,
         };
         let waits = standing == WaitStanding::Waiting;
         Some(WaiterView {

@@ -4,7 +4,7 @@ use rowlock_types::waitlist::Wish;
 use rowlock_types::{AreaLine, Together, Wanted};
 
 use crate::events::event::Event;
-use crate::sales::cart::judge_areas;
+use crate::sales::cart::check_areas;
 use crate::sales::terms::search::search_within;
 use crate::sales::terms::ticket_type::typed;
 
@@ -51,11 +51,11 @@ fn fitting_area(wish: &Wish, event: &Event, types: &[u8]) -> Option<Fit> {
     let mut areas = areas.filter(|(_, (category, _))| wish.may_be_of(*category));
     areas.find_map(|(area, _)| {
         let wanted = [(area, wish.quantity)];
-        event.judge_quotas(&[], &wanted, 0).ok()?;
-        let areas = judge_areas(event, &wanted).ok()?;
+        event.check_quotas(&[], &wanted, 0).ok()?;
+        let areas = check_areas(event, &wanted).ok()?;
         let fits = |no: &&u8| {
             let all = typed(&[], &areas, &all_as(wish, **no));
-            event.judge_capacities(&all).is_ok()
+            event.check_capacities(&all).is_ok()
         };
         let types = all_as(wish, *types.iter().find(fits)?);
         Some(Fit { seats: Vec::new(), areas, types })

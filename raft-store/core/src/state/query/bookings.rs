@@ -9,7 +9,7 @@ use rowlock_types::risk::RiskView;
 use rowlock_types::{BookingView, DoorCounts};
 
 use crate::events::event::Event;
-use crate::events::revenue::Takings;
+use crate::events::revenue::Revenue;
 use crate::payments::cancellation::{RefundLine, lines_of};
 use crate::request::PAGE_MAX;
 use crate::seats::booking::Booking;
@@ -96,15 +96,15 @@ impl State {
         Ok((lines, if last { 0 } else { next }))
     }
 
-    /// Returns the papers of a booking, in the order in which they were issued.
+    /// Returns the receipts of a booking, in the order in which they were issued.
     pub fn papers(&self, id: BookingId) -> Option<Vec<Paper>> {
         let (_, booking) = self.find_booking(id)?;
-        Some(booking.money.as_ref().map(|money| money.papers.clone()).unwrap_or_default())
+        Some(booking.money.as_ref().map(|money| money.documents.clone()).unwrap_or_default())
     }
 
     /// The sums of an event.
-    pub fn takings(&self, id: EventId) -> Option<Takings> {
-        self.events.get(&id).map(|event| event.takings)
+    pub fn revenue(&self, id: EventId) -> Option<Revenue> {
+        self.events.get(&id).map(|event| event.revenue)
     }
 
     /// Notes on the bookings of an event after `after_seq`.
@@ -121,7 +121,7 @@ impl State {
         Some(view)
     }
 
-    /// Returns how many tickets were let in, in all and at each door.
+    /// Returns how many tickets were admitted, in all and at each door.
     pub fn doors(&self, id: EventId) -> Option<DoorCounts> {
         let event = self.events.get(&id)?;
         let listed = event.doors.counts().take(DOORS_LISTED_MAX);

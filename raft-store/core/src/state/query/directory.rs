@@ -45,7 +45,7 @@ impl State {
         self.directory.memberships(user)
     }
 
-    /// Numbers of the papers of one booking, by their places.
+    /// Numbers of the receipts of one booking, by their places.
     pub fn paper_numbers(
         &self,
         seller: OrganisationId,

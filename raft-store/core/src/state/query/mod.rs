@@ -30,17 +30,17 @@ impl State {
         let (deadlines, clock) = (&self.indexes.deadlines, self.outbox.clock);
         let (counts, areas) =
             (event.counts_now(deadlines, clock), event.areas_now(deadlines, clock));
-        let kept = event.kept_now(deadlines, clock, &areas);
+        let kept = event.allocated_now(deadlines, clock, &areas);
         let state = event.state_at(clock.now_ms);
         let in_areas = areas.iter().map(|area| u64::from(area.available())).sum::<u64>();
         let free = u64::from(counts.available) + in_areas;
         // Places that are allocated to channels don't count as free: few can buy them.
         let full = free <= kept.as_ref().map_or(0, |kept| kept.total.into());
-        let life = LifeView {
-            pause_reason: event.life.pause_reason.clone(),
-            sale_ends_ms: event.life.sale_ends_ms,
-            doors_before_ms: event.life.doors_before_ms,
-            lasts_ms: event.life.lasts_ms,
+        let lifecycle = LifeView {
+            pause_reason: event.lifecycle.pause_reason.clone(),
+            sale_ends_ms: event.lifecycle.sale_ends_ms,
+            doors_before_ms: event.lifecycle.doors_before_ms,
+            lasts_ms: event.lifecycle.lasts_ms,
             sold_out: state == EventState::Published && full,
             refunding: event.refunds_left(),
             archived_ms: event.retention.archived_ms,
@@ -56,7 +56,7 @@ impl State {
             event_no: event.event_no,
             created_ms: event.created_ms,
             revision: event.revision,
-            life,
+            life: lifecycle,
         }
     }
 
@@ -96,12 +96,13 @@ impl State {
         let state = |(seat, owner): (u32, u32)| match owner {
             0 if event.blocked().seats.contains_key(&seat) => seat_state::BLOCKED,
             0 if pending => seat_state::HELD,
-            0 if event.is_kept_from(seat, 0) => seat_state::KEPT,
+            0 if event.is_allocated_to_other(seat, 0) => seat_state::KEPT,
             0 => seat_state::AVAILABLE,
             seq => match event.booking(seq) {
                 Some(booking) if booking.is_due(self.outbox.clock) && kept => seat_state::HELD,
                 Some(booking)
-                    if booking.is_due(self.outbox.clock) && event.is_kept_from(seat, 0) =>
+                    if booking.is_due(self.outbox.clock)
+                        && event.is_allocated_to_other(seat, 0) =>
                 {
                     seat_state::KEPT
                 }
@@ -152,7 +153,7 @@ impl State {
     /// Returns the next time at which there is work for `Tend`. Includes waitlists to be served, which any command
     /// does.
     pub fn next_tend_ms(&self) -> Option<u64> {
-        let first = [self.indexes.tending.first(), self.indexes.offers_due.first()];
+        let first = [self.indexes.lifecycle_due.first(), self.indexes.offers_due.first()];
         first.into_iter().flatten().map(|&(at_ms, _)| at_ms).min()
     }
 

@@ -21,7 +21,7 @@ impl State {
             uses: terms.used.promotions.get(&no).copied().unwrap_or(0),
         };
         let channel = |(no, channel): (u8, &Channel)| {
-            let kept = terms.kept.iter().filter(|&(_, &by)| by == no);
+            let kept = terms.allocated.iter().filter(|&(_, &by)| by == no);
             ChannelView {
                 channel: channel.clone(),
                 places: terms.used.places.get(&no).copied().unwrap_or(0),

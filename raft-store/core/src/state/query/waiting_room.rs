@@ -6,14 +6,14 @@ use rowlock_types::waiting_room::{Phase, PlaceView, QueueView};
 use crate::state::State;
 
 impl State {
-    /// A user's place in the queue of an event.
+    /// A user's place in the waiting room of an event.
     pub fn queue_place(&self, id: EventId, user: UserId) -> Option<PlaceView> {
-        let queue = self.events.get(&id)?.queue.as_deref()?;
+        let queue = self.events.get(&id)?.waiting_room.as_deref()?;
         queue.place_view(id, user, self.outbox.clock.now_ms, self.outbox.clock.grace_ms())
     }
 
     pub fn queue(&self, id: EventId) -> Option<QueueView> {
-        let queue = self.events.get(&id)?.queue.as_deref()?;
+        let queue = self.events.get(&id)?.waiting_room.as_deref()?;
         let now_ms = self.outbox.clock.now_ms;
         let phase = queue.phase_at(now_ms);
         let mut drawn = queue.drawn.clone();
@@ -32,18 +32,23 @@ impl State {
         })
     }
 
-    /// Returns at most `max` events whose queue has something to do at `now_ms`, the least recently served first, so
-    /// that no queue starves another.
+    /// Returns at most `max` events whose waiting room has something to do at `now_ms`, the least recently served first, so
+    /// that no waiting room starves another.
     pub fn queue_steps_due(&self, now_ms: u64, max: usize) -> Vec<EventId> {
         let now_ms = now_ms.max(self.outbox.clock.now_ms);
         let grace_ms = self.outbox.clock.grace_ms();
-        let due = self.indexes.queues.iter().filter(|&id| {
+        let due = self.indexes.waiting_rooms.iter().filter(|&id| {
             let Some(event) = self.events.get(id) else { return false };
             let over = event.is_over(now_ms);
-            over || event.queue.as_ref().is_some_and(|queue| queue.is_step_due(now_ms, grace_ms))
+            over || event
+                .waiting_room
+                .as_ref()
+                .is_some_and(|queue| queue.is_step_due(now_ms, grace_ms))
         });
         let mut due: Vec<EventId> = due.copied().collect();
-        due.sort_by_key(|id| Some(self.events.get(id)?.queue.as_ref()?.counters.credited_ms));
+        due.sort_by_key(|id| {
+            Some(self.events.get(id)?.waiting_room.as_ref()?.counters.credited_ms)
+        });
         due.truncate(max);
         due
     }

@@ -27,10 +27,10 @@ use crate::codec::{
 use crate::directory::accounts::Account;
 use crate::directory::user_lists::UserList;
 use crate::events::deadlines::Deadline;
-use crate::events::door_log::Book;
+use crate::events::door_log::DoorLog;
 use crate::events::event::{Event, REFUSALS_PER_BLOCK};
 use crate::events::risk::LIMITS_BLOCK;
-use crate::events::waiting_room::close::queue_keys;
+use crate::events::waiting_room::close::waiting_room_keys;
 use crate::events::{buyers, risk};
 use crate::feed::consumers::Consumers;
 use crate::record_key::{BOOKINGS_PER_BLOCK, EventNo, RecordKey, SEATS_PER_BLOCK};
@@ -145,7 +145,7 @@ impl State {
                 }
                 BlockedRecord::encode(blocked)
             }
-            RecordKey::Life(no) => LifeRecord::encode(&self.event_at(no)?.life)?,
+            RecordKey::Life(no) => LifeRecord::encode(&self.event_at(no)?.lifecycle)?,
             RecordKey::Retention(no) => RetentionRecord::encode(&self.event_at(no)?.retention)?,
             RecordKey::Requests(no) => RequestsRecord::encode(&self.whole_at(no)?.requests)?,
             RecordKey::Terms(no) => TermsRecord::encode(self.whole_at(no)?.terms.as_deref()?),
@@ -192,7 +192,7 @@ impl State {
             RecordKey::Queue(_)
             | RecordKey::QueueEntries(..)
             | RecordKey::QueueLeft(..)
-            | RecordKey::QueuePasses(..) => return self.encode_queue(key),
+            | RecordKey::QueuePasses(..) => return self.encode_waiting_room(key),
             RecordKey::Waitlist(_) | RecordKey::Waiters(..) => return self.encode_waitlist(key),
             RecordKey::Refusals(no, block) => {
                 let event = self.whole_at(no)?;
@@ -294,12 +294,12 @@ impl State {
             RecordKey::Queue(_)
             | RecordKey::QueueEntries(..)
             | RecordKey::QueueLeft(..)
-            | RecordKey::QueuePasses(..) => self.load_queue(key, bytes)?,
+            | RecordKey::QueuePasses(..) => self.load_waiting_room(key, bytes)?,
             RecordKey::Waitlist(_) | RecordKey::Waiters(..) => self.load_waitlist(key, bytes)?,
             RecordKey::Blocked(no) => {
                 self.loading_seats(no)?.blocked = BlockedRecord::decode(bytes)?
             }
-            RecordKey::Life(no) => self.loading(no)?.life = LifeRecord::decode(bytes)?,
+            RecordKey::Life(no) => self.loading(no)?.lifecycle = LifeRecord::decode(bytes)?,
             RecordKey::Retention(no) => {
                 self.loading(no)?.retention = RetentionRecord::decode(bytes)?;
             }
@@ -368,20 +368,20 @@ impl State {
     }
 
     /// Adds an event to the indexes by which the state finds work that is due.
-    pub(crate) fn enlist_event(&mut self, no: EventNo) -> Result<(), Error> {
+    pub(crate) fn index_event(&mut self, no: EventNo) -> Result<(), Error> {
         let id = *self.by_no.get(&no).ok_or(Error::Orphan)?;
         let mut context = self.context(id).ok_or(Error::Orphan)?;
         if !context.event.bookings().is_empty() {
             context.indexes.booked.insert(id);
         }
-        context.finish_life();
-        context.event.rebuild_queue()?;
-        if context.event.queue.as_deref().is_some_and(|queue| queue.phase != Phase::Closed) {
-            context.indexes.queues.insert(id);
+        context.rebuild_lifecycle();
+        context.event.rebuild_waiting_room()?;
+        if context.event.waiting_room.as_deref().is_some_and(|queue| queue.phase != Phase::Closed) {
+            context.indexes.waiting_rooms.insert(id);
         }
         context.event.rebuild_waitlist()?;
-        context.retime();
-        context.finish_retention();
+        context.schedule_waitlist();
+        context.rebuild_retention();
         Ok(())
     }
 
@@ -407,7 +407,7 @@ impl State {
             .collect();
         self.indexes.deadlines = deadlines;
         for no in whole {
-            self.enlist_event(no)?;
+            self.index_event(no)?;
         }
         drop(self.outbox.dirty.take());
         self.outbox.changes.clear();
@@ -429,8 +429,8 @@ impl State {
         keys.extend(self.directory.organisations.keys().map(|&id| RecordKey::Organisation(id)));
         keys.extend(self.directory.memberships.keys().map(|&user| RecordKey::Memberships(user)));
         for (&seller, series) in &self.directory.series {
-            let papers = series.papers();
-            keys.extend(papers.map(|(id, place)| RecordKey::PaperNumber(seller, id, place)));
+            let receipts = series.receipts();
+            keys.extend(receipts.map(|(id, place)| RecordKey::PaperNumber(seller, id, place)));
         }
         keys.extend(
             self.directory
@@ -454,14 +454,14 @@ impl State {
             keys.extend((0..bookings).map(|block| RecordKey::Extras(no, block)));
             keys.extend((0..bookings).map(|block| RecordKey::Money(no, block)));
             keys.insert(RecordKey::Blocked(no));
-            keys.extend(event.queue.iter().flat_map(|queue| queue_keys(no, queue)));
+            keys.extend(event.waiting_room.iter().flat_map(|queue| waiting_room_keys(no, queue)));
             keys.insert(RecordKey::Life(no));
             keys.insert(RecordKey::Retention(no));
             keys.insert(RecordKey::Requests(no));
             keys.extend(waitlist_keys(event));
             keys.insert(RecordKey::Terms(no));
             keys.extend((0..bookings).map(|block| RecordKey::BookingTerms(no, block)));
-            let noted = event.doors.notes().map(|(&(seq, _), _)| Book::block(seq));
+            let noted = event.doors.notes().map(|(&(seq, _), _)| DoorLog::block(seq));
             keys.extend(noted.map(|block| RecordKey::Doors(no, block)));
             let named = event.buyers.keys().map(|&seq| buyers::block(seq));
             keys.extend(named.map(|block| RecordKey::Buyers(no, block)));

@@ -1,8 +1,10 @@
-//! A queue as records, and back.
+//! A waiting room as records, and back.
 
 use crate::codec::{BlockOfEntries, BlockOfLeft, BlockOfPasses, Error, QueueRecord};
 use crate::events::event::Event;
-use crate::events::waiting_room::{ENTRIES_PER_BLOCK, LEFT_PER_BLOCK, PASSES_PER_BLOCK, Queue};
+use crate::events::waiting_room::{
+    ENTRIES_PER_BLOCK, LEFT_PER_BLOCK, PASSES_PER_BLOCK, WaitingRoom,
+};
 use crate::record_key::{EventNo, RecordKey};
 use crate::state::State;
 
@@ -16,25 +18,25 @@ fn block_of<T>(items: &[T], block: u32, size: usize) -> &[T] {
 }
 
 impl State {
-    fn queue_at(&self, no: EventNo) -> Option<&Queue> {
-        self.event_at(no)?.queue.as_deref()
+    fn waiting_room_at(&self, no: EventNo) -> Option<&WaitingRoom> {
+        self.event_at(no)?.waiting_room.as_deref()
     }
 
-    fn loading_queue(&mut self, no: EventNo) -> Result<&mut Queue, Error> {
-        self.loading(no)?.queue.as_deref_mut().ok_or(Error::Orphan)
+    fn loading_waiting_room(&mut self, no: EventNo) -> Result<&mut WaitingRoom, Error> {
+        self.loading(no)?.waiting_room.as_deref_mut().ok_or(Error::Orphan)
     }
 
-    pub(crate) fn encode_queue(&self, key: RecordKey) -> Option<Vec<u8>> {
+    pub(crate) fn encode_waiting_room(&self, key: RecordKey) -> Option<Vec<u8>> {
         #[expect(clippy::wildcard_enum_match_arm, reason = "the keys of a queue, and no others")]
         match key {
-            RecordKey::Queue(no) => Some(QueueRecord::encode(self.queue_at(no)?)),
+            RecordKey::Queue(no) => Some(QueueRecord::encode(self.waiting_room_at(no)?)),
             RecordKey::QueueEntries(no, block) => {
                 let entries =
-                    block_of(&self.queue_at(no)?.entries, block, ENTRIES_PER_BLOCK as usize);
+                    block_of(&self.waiting_room_at(no)?.entries, block, ENTRIES_PER_BLOCK as usize);
                 (!entries.is_empty()).then(|| BlockOfEntries::encode(entries))
             }
             RecordKey::QueueLeft(no, block) => {
-                let left = block_of(&self.queue_at(no)?.left, block, WORDS_PER_BLOCK);
+                let left = block_of(&self.waiting_room_at(no)?.left, block, WORDS_PER_BLOCK);
                 // Without trailing zeros, of which there may be more or fewer.
                 let used = left.iter().rposition(|&word| word != 0)? + 1;
                 Some(BlockOfLeft::encode(left.get(..used)?))
@@ -42,7 +44,7 @@ impl State {
             RecordKey::QueuePasses(no, block) => {
                 let first = block.checked_mul(PASSES_PER_BLOCK)?;
                 let last = first.saturating_add(PASSES_PER_BLOCK - 1);
-                let mut passes = self.queue_at(no)?.passes.range(first..=last).peekable();
+                let mut passes = self.waiting_room_at(no)?.passes.range(first..=last).peekable();
                 passes.peek()?;
                 Some(BlockOfPasses::encode(passes))
             }
@@ -50,22 +52,22 @@ impl State {
         }
     }
 
-    pub(crate) fn load_queue(&mut self, key: RecordKey, bytes: &[u8]) -> Result<(), Error> {
+    pub(crate) fn load_waiting_room(&mut self, key: RecordKey, bytes: &[u8]) -> Result<(), Error> {
         #[expect(clippy::wildcard_enum_match_arm, reason = "the keys of a queue, and no others")]
         match key {
             RecordKey::Queue(no) => {
                 let loaded = QueueRecord::decode(bytes)?;
-                self.loading(no)?.queue = Some(Box::new(loaded));
+                self.loading(no)?.waiting_room = Some(Box::new(loaded));
             }
             RecordKey::QueueEntries(no, block) => {
-                let queue = self.loading_queue(no)?;
+                let queue = self.loading_waiting_room(no)?;
                 if queue.entries.len() != block as usize * ENTRIES_PER_BLOCK as usize {
                     return Err(Error::Orphan);
                 }
                 queue.entries.extend(BlockOfEntries::decode(bytes)?);
             }
             RecordKey::QueueLeft(no, block) => {
-                let queue = self.loading_queue(no)?;
+                let queue = self.loading_waiting_room(no)?;
                 let first = block as usize * WORDS_PER_BLOCK;
                 if first < queue.left.len() || first / 2 > queue.entries.len() {
                     return Err(Error::Orphan);
@@ -74,7 +76,7 @@ impl State {
                 queue.left.extend(BlockOfLeft::decode(bytes)?);
             }
             RecordKey::QueuePasses(no, _) => {
-                self.loading_queue(no)?.passes.extend(BlockOfPasses::decode(bytes)?);
+                self.loading_waiting_room(no)?.passes.extend(BlockOfPasses::decode(bytes)?);
             }
             _ => return Err(Error::Meaning),
         }
@@ -84,8 +86,8 @@ impl State {
 
 impl Event {
     /// Rebuilds the derived fields of the waiting room, once its records are loaded.
-    pub(crate) fn rebuild_queue(&mut self) -> Result<(), Error> {
-        let is_sound = self.queue.as_deref_mut().is_none_or(|queue| queue.rebuild());
+    pub(crate) fn rebuild_waiting_room(&mut self) -> Result<(), Error> {
+        let is_sound = self.waiting_room.as_deref_mut().is_none_or(|queue| queue.rebuild());
         if is_sound { Ok(()) } else { Err(Error::Meaning) }
     }
 }

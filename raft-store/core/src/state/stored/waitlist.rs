@@ -2,7 +2,7 @@
 
 use crate::codec::{BlockOfWaiters, Error, WaitlistRecord};
 use crate::events::event::Event;
-use crate::events::waitlist::{Kept, WAITERS_PER_BLOCK};
+use crate::events::waitlist::{WAITERS_PER_BLOCK, WaiterStatus};
 use crate::record_key::RecordKey;
 use crate::state::State;
 
@@ -59,7 +59,7 @@ impl Event {
     pub(crate) fn rebuild_waitlist(&mut self) -> Result<(), Error> {
         let Some(mut list) = self.waitlist.take() else { return Ok(()) };
         for waiter in &list.entries {
-            if let Kept::Offered(seq) = waiter.kept {
+            if let WaiterStatus::Offered(seq) = waiter.status {
                 let booking = self.booking(seq).ok_or(Error::Orphan)?;
                 if booking.user != waiter.user {
                     return Err(Error::Meaning);
@@ -68,7 +68,7 @@ impl Event {
         }
         list.rebuild(|seq| self.booking(seq).is_some_and(is_open_offer));
         self.waitlist = Some(list);
-        self.rebar_all();
+        self.rebuild_blocked_users();
         Ok(())
     }
 }

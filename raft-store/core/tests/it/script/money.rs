@@ -159,7 +159,7 @@ pub(super) fn change(change: &MoneyChange) -> String {
 
 impl Script {
     pub(super) fn show_revenue(&mut self) {
-        let sums = self.world.state.takings(self.event).unwrap();
+        let sums = self.world.state.revenue(self.event).unwrap();
         let parts = [
             ("by provider", sums.provider),
             ("in cash", sums.cash),

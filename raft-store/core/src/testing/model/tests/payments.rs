@@ -7,7 +7,7 @@ use super::exchanges;
 use super::exchanges::{ExchangeOp, random_exchange};
 use super::ops::{intent, off_by, seats, with_time_steps};
 use super::*;
-use crate::Takings;
+use crate::Revenue;
 
 /// A payment operation whose booking is chosen later.
 #[derive(Clone, Debug)]
@@ -217,8 +217,8 @@ pub(super) fn compare(state: &State, event_no: usize, event: &Event) {
         assert!(booking.is_balanced(), "booking {number}: {booking:?}");
     }
     let id = event_id(event_no);
-    let found = state.takings(id).unwrap();
-    let Takings { provider, cash, card, invoice, refunded, owed, charged_back, .. } = found;
+    let found = state.revenue(id).unwrap();
+    let Revenue { provider, cash, card, invoice, refunded, owed, charged_back, .. } = found;
     let sums = [provider, cash, card, invoice, refunded, owed, charged_back];
     let sums = sums.map(|sum| u64::try_from(sum).unwrap());
     let counts = [found.sold, found.complimentary, found.chargebacks];
