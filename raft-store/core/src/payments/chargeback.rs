@@ -18,7 +18,7 @@ use crate::request::{check_seller, refuse};
 use crate::seats::booking::Booking;
 
 /// Chargebacks of one booking.
-pub(crate) const CHARGEBACKS_MAX: usize = 8;
+const CHARGEBACKS_MAX: usize = 8;
 /// Reason of a refund that a chargeback had held back.
 const WON_REASON: &str = "chargeback won";
 

@@ -39,9 +39,9 @@ use crate::seats::booking::{Booking, Place, Places};
 use crate::seats::ledger::Exchanged;
 
 /// Exchanges of one booking.
-pub(crate) const EXCHANGES_MAX: usize = 32;
+const EXCHANGES_MAX: usize = 32;
 /// Places that one booking ever has: a ticket's id says the number of its place in eight bits.
-pub(crate) const PLACES_EVER_MAX: u32 = 256;
+const PLACES_EVER_MAX: u32 = 256;
 const EXCHANGED_REASON: &str = "exchanged";
 
 /// An exchange before its new places are known.

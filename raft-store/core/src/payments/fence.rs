@@ -29,7 +29,7 @@ use crate::request::refuse;
 use crate::seats::booking::{Booking, Payment, Places, Request};
 
 /// Time that a booking in payment keeps its seats after its hold, before someone must ask the provider.
-pub(crate) const PAYMENT_GRACE_MS: u64 = 5 * 60 * 1_000;
+const PAYMENT_GRACE_MS: u64 = 5 * 60 * 1_000;
 
 /// Status of a payment attempt in its booking.
 enum Standing {

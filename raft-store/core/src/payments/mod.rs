@@ -1,9 +1,8 @@
-//! Money besides payments through the fence: sales at the desk and without money, payments that are
-//! captured apart, chargebacks, exchanges, places that customers give back, and the sums of an event.
+//! Payments: the fence around a charge (P6, `fence.rs`), sales at the desk and without money, payments that are
+//! captured apart, refunds, chargebacks, exchanges, and places that customers give back.
 //!
-//! Owns `Money`, a booking's part of it, kept in records of its own; and `Revenue`, the sums of an
-//! event, which follow from its bookings alone. Every place that changes what was charged, refunded or
-//! charged back does so between `revenue` and `update_revenue`.
+//! Changes a booking's `Money` (`seats/ledger.rs`) and its event's `Revenue` (`events/revenue.rs`). Every rule that
+//! changes what was charged, refunded or charged back does so between `revenue_of` and `update_revenue`.
 //!
 //! The code handles these failures:
 //! - A hold is sold at the desk while its customer pays at home: whoever comes first wins, the other is

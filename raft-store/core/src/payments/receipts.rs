@@ -17,7 +17,7 @@ use crate::events::context::Context;
 use crate::request::{check_seller, refuse};
 
 /// Receipts of one booking: there are fewer payments and refunds.
-pub(crate) const DOCUMENTS_MAX: usize = 512;
+const DOCUMENTS_MAX: usize = 512;
 
 impl Context<'_> {
     pub(crate) fn store_document(

@@ -198,7 +198,7 @@ fn over_limit(event: &Event, user: UserId, more: u32) -> bool {
 pub(crate) type Granted<'a> = (&'a [u32], &'a [AreaLine], &'a [u8]);
 
 /// P2: all that was asked for, or nothing.
-pub(crate) fn wanted<'a>(event: &Event, seats: &'a [u32]) -> Cow<'a, [u32]> {
+fn wanted<'a>(event: &Event, seats: &'a [u32]) -> Cow<'a, [u32]> {
     if injected(RuleBug::GrantedInPart) && seats.iter().any(|&seat| event.is_free(seat)) {
         return seats.iter().copied().filter(|&seat| event.is_free(seat)).collect();
     }

@@ -479,3 +479,93 @@ impl Seats {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use rowlock_proto::ids::{BookingId, BookingLocator, EventId, RequestKey};
+    use rowlock_proto::seat_map::{Category, Row, Seat, SeatMap, Section, Shape};
+
+    use super::*;
+    use crate::seats::booking::Grant;
+
+    /// Returns a row of four seats, of which booking 1 holds the first two.
+    fn two_held() -> Seats {
+        let seat =
+            |x_mm: i32| Seat { label: x_mm.to_string(), x_mm, y_mm: 0, category: 0, flags: 0 };
+        let row = Row {
+            label: "1".to_owned(),
+            shape: Shape::Line,
+            seats: [0, 500, 1_000, 1_500].map(seat).into(),
+        };
+        let map = SeatMap {
+            categories: vec![Category { name: "A".to_owned(), colour: 0 }],
+            sections: vec![Section { name: "S".to_owned(), rows: vec![row] }],
+            ..SeatMap::default()
+        };
+        let mut seats = Seats::new(Arc::new(Layout::of(&map)));
+        drop(seats.hold(booking(1, &[0, 1])));
+        seats
+    }
+
+    fn booking(seq: u32, seats: &[u32]) -> Booking {
+        let locator = BookingLocator::new(EventId(1).slot(), 1, seq).unwrap();
+        Booking::new(Grant {
+            id: BookingId::new(locator, 7),
+            user: UserId(1),
+            seats: seats.into(),
+            prices: vec![0; seats.len()].into(),
+            key: RequestKey(seq.into()),
+            fingerprint: 0,
+            index: 1,
+            created_ms: 0,
+            expires_ms: 1,
+        })
+    }
+
+    #[test]
+    fn p2_transitions_move_all_places_of_a_booking() {
+        let mut seats = two_held();
+        for (state, owners, held, sold) in [
+            (Paying, [1, 1, 0, 0], 2, 0),
+            (Held, [1, 1, 0, 0], 2, 0),
+            (Expired, [0, 0, 0, 0], 0, 0),
+            (Confirmed, [1, 1, 0, 0], 0, 2),
+            (Refunded, [0, 0, 0, 0], 0, 0),
+        ] {
+            drop(seats.transition(1, state));
+            assert_eq!(seats.owners().collect::<Vec<_>>(), owners, "{state:?}");
+            let counts = seats.counts();
+            assert_eq!((counts.held, counts.sold, counts.available), (held, sold, 4 - held - sold));
+        }
+    }
+
+    #[test]
+    #[should_panic(expected = "illegal transition")]
+    fn transition_outside_the_table_panics() {
+        drop(two_held().transition(1, Refunded));
+    }
+
+    #[test]
+    #[should_panic(expected = "a seat is given only while it is available")]
+    fn p1_late_sale_of_a_seat_with_another_owner_panics() {
+        let mut seats = two_held();
+        drop(seats.transition(1, Expired));
+        drop(seats.hold(booking(2, &[1, 2])));
+        drop(seats.transition(1, Confirmed));
+    }
+
+    #[test]
+    fn load_refuses_owners_that_disagree_with_bookings() {
+        let mut seats = two_held();
+        let (layout, counts, stored) = (Arc::clone(&seats.layout), seats.counts(), seats.evict());
+        assert_eq!(Seats::load(Arc::clone(&layout), stored.clone()).unwrap().counts(), counts);
+        for (seat, owner) in [(0, 0), (0, 2), (3, 1)] {
+            let mut damaged = stored.clone();
+            damaged.owners.set(seat, owner);
+            assert!(
+                Seats::load(Arc::clone(&layout), damaged).is_none(),
+                "seat {seat}, owner {owner}"
+            );
+        }
+    }
+}

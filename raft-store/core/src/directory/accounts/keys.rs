@@ -17,7 +17,7 @@ use crate::fault_injection::{RuleBug, injected};
 /// Limit of keys of one user or organisation.
 pub(crate) const API_KEYS_MAX: usize = 16;
 /// Limit of tombstones. Past it the one that was revoked first is dropped.
-pub(crate) const REVOKED_MAX: usize = 64;
+const REVOKED_MAX: usize = 64;
 
 /// By their numbers.
 pub(crate) type Keys = BTreeMap<u128, ApiKey>;

@@ -30,7 +30,7 @@ impl Event {
     }
 
     /// Returns the start and end of sale for this buyer.
-    pub(crate) fn window_for(&self, under: BookingTerms) -> (u64, u64) {
+    fn window_for(&self, under: BookingTerms) -> (u64, u64) {
         let channel = self.terms.as_deref().and_then(|terms| terms.channel(under.channel));
         match channel {
             Some(channel) => window(channel, self),
@@ -39,7 +39,7 @@ impl Event {
     }
 
     /// Refuses a channel that the organiser closed before its time. After that time, the sale window refuses it.
-    pub(crate) fn check_channel_open(&self, channel: u8, clock_ms: u64) -> Result<(), Refusal> {
+    fn check_channel_open(&self, channel: u8, clock_ms: u64) -> Result<(), Refusal> {
         let channel = self.terms.as_deref().and_then(|terms| terms.channel(channel));
         match channel.filter(|it| it.released && !it.has_closed(clock_ms)) {
             Some(channel) => Err(about(ErrorCode::ChannelClosed, &channel.name)),

@@ -63,7 +63,7 @@ impl Context<'_> {
     }
 
     /// Records a change of the terms. Most changes let other buyers than before have places, or change the codes.
-    pub(crate) fn terms_changed(&mut self, change: TermsChange) -> Answer {
+    fn terms_changed(&mut self, change: TermsChange) -> Answer {
         let shares_change = match change {
             TermsChange::LimitsSet { .. }
             | TermsChange::FeesSet { .. }
@@ -420,7 +420,7 @@ impl Event {
 }
 
 /// Categories that the event's map has.
-pub(crate) fn known_categories<'a>(
+fn known_categories<'a>(
     event: &Event,
     mut categories: impl Iterator<Item = &'a u8>,
 ) -> Result<(), Refusal> {

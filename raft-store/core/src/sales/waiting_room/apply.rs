@@ -152,7 +152,7 @@ impl Context<'_> {
         open.end_passes(&[place], PassEnd::Bought);
     }
 
-    pub(crate) fn place_answer(&self, user: UserId) -> Answer {
+    fn place_answer(&self, user: UserId) -> Answer {
         let (clock, queue) = (self.outbox.clock, self.event.waiting_room.as_deref());
         match queue
             .and_then(|queue| queue.place_view(self.event.id, user, clock.now_ms, clock.grace_ms()))

@@ -21,7 +21,7 @@ impl Outbox {
     pub(super) fn note_waitlist(&mut self, change: WaitlistChange) {
         self.note(ChangeKind::Waitlist(change));
     }
-    pub(super) fn touch_waiter(&mut self, no: EventNo, entry: u32) {
+    fn touch_waiter(&mut self, no: EventNo, entry: u32) {
         if !injected(RuleBug::WaiterNotWritten) {
             self.touch(RecordKey::Waiters(no, entry / WAITERS_PER_BLOCK));
         }
