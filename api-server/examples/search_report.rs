@@ -239,7 +239,7 @@ fn main() -> anyhow::Result<()> {
     let rebuilt = began.elapsed();
     // Servers tidy their index once they have read all shards. That fails until the running merges have ended.
     let began = Instant::now();
-    while index.tidy().is_err() {
+    while index.merge_segments().is_err() {
         std::thread::yield_now();
     }
     let tidied = began.elapsed();

@@ -19,10 +19,10 @@ pub(crate) async fn readyz(State(app): State<App>) -> Result<String, Problem> {
     if app.is_stopping() {
         return Err(Problem::new(ErrorCode::Unavailable, "this server is stopping"));
     }
-    if !app.index.is_whole() {
+    if !app.index.is_ready() {
         return Err(Problem::new(ErrorCode::Unavailable, "this server is still reading events"));
     }
-    let silent = app.quorums.silent(&app.inventory).await;
+    let silent = app.quorum_check.unavailable_shards(&app.inventory).await;
     if silent.len() >= usize::try_from(app.inventory.shard_count()).unwrap_or(usize::MAX) {
         return Err(Problem::new(ErrorCode::Unavailable, "no shard of the cluster answers"));
     }
@@ -32,20 +32,21 @@ pub(crate) async fn readyz(State(app): State<App>) -> Result<String, Problem> {
 
 /// Serves /metrics at the shop's own address, which is public: to this machine alone, and not at all if metrics have
 /// another address. How well events sell, and how much is refused, is the organisers' business.
-pub(crate) async fn metrics_here(State(app): State<App>, request: Request) -> Response {
-    if app.metrics_apart || !address::is_this_machine(&request) {
-        return Problem::nothing_here().into_response();
+pub(crate) async fn local_metrics(State(app): State<App>, request: Request) -> Response {
+    if app.has_metrics_listener || !address::is_local_request(&request) {
+        return Problem::page_not_found().into_response();
     }
     metrics(State(app)).await
 }
 
 pub(crate) async fn metrics(State(app): State<App>) -> Response {
-    for (provider, is_up) in app.provider.up() {
+    for (provider, is_up) in app.provider.health() {
         app.metrics.provider(provider, is_up);
     }
     app.metrics.certificates(app.inventory.certificate_expiry());
-    app.metrics.streams(app.boards.open());
-    let mut response = app.metrics.text(&app.index.hot(), &app.index.lag()).into_response();
+    app.metrics.streams(app.broadcasters.open_streams());
+    let mut response =
+        app.metrics.render(&app.index.hot_events(), &app.index.lag()).into_response();
     response.headers_mut().insert(
         header::CONTENT_TYPE,
         HeaderValue::from_static("application/openmetrics-text; version=1.0.0; charset=utf-8"),

@@ -26,4 +26,4 @@ mod providers;
 mod router;
 pub mod run;
 
-pub use router::{machines_router, router};
+pub use router::{monitoring_router, router};

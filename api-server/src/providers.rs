@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use api_base::secret::Secret;
-use api_payments::circuit_breaker::Guarded;
+use api_payments::circuit_breaker::CircuitBreaker;
 use api_payments::paypal::{self, PayPal};
 use api_payments::provider::Provider;
 use api_payments::routed::Routed;
 use api_payments::sandbox::Sandbox;
 use api_payments::stripe::signature::SECRETS_MAX;
 use api_payments::stripe::{self, Stripe};
-use api_payments::test_mode::told_apart;
+use api_payments::test_mode::wrap_if_test;
 use api_shop::RETURN_PATH;
 
 use crate::config::{Config, PaymentProvider, StripeCapture};
@@ -26,7 +26,9 @@ pub(crate) fn provider(config: &Config, public_url: &str) -> anyhow::Result<Arc<
     named.dedup();
     anyhow::ensure!(named.len() == count, "--payment and --payment-former name a provider twice");
     let make = |all: &[PaymentProvider]| {
-        all.iter().map(|&it| one(config, it, public_url)).collect::<anyhow::Result<Vec<_>>>()
+        all.iter()
+            .map(|&it| build_provider(config, it, public_url))
+            .collect::<anyhow::Result<Vec<_>>>()
     };
     let (mut current, former) = (make(current)?, make(former)?);
     let tests = current.iter().chain(&former).filter(|it| it.is_test()).count();
@@ -43,7 +45,7 @@ pub(crate) fn provider(config: &Config, public_url: &str) -> anyhow::Result<Arc<
     Ok(Arc::new(Routed::new(current, former)))
 }
 
-fn one(
+fn build_provider(
     config: &Config,
     provider: PaymentProvider,
     public_url: &str,
@@ -60,13 +62,13 @@ fn one(
                 url: config.stripe_url.clone(),
                 publishable_key: publishable_key(config, &key)?,
                 key,
-                capture_apart: config.stripe_capture == StripeCapture::Apart,
+                manual_capture: config.stripe_capture == StripeCapture::Apart,
                 return_url: config.stripe_return_url.clone(),
                 call_time_max: stripe::CALL_TIME_MAX,
                 webhook_secrets: webhook_secrets(config)?,
             };
             let stripe = Stripe::new(stripe).context("prepare calls to Stripe")?;
-            told_apart(Arc::new(Guarded::new(Arc::new(stripe))))
+            wrap_if_test(Arc::new(CircuitBreaker::new(Arc::new(stripe))))
         }
         PaymentProvider::Paypal => {
             let file = config.paypal_secret_file.as_ref().context("read --paypal-secret-file")?;
@@ -80,7 +82,7 @@ fn one(
                 webhook_id: config.paypal_webhook_id.clone().unwrap_or_default(),
             };
             let paypal = PayPal::new(paypal).context("prepare calls to PayPal")?;
-            told_apart(Arc::new(Guarded::new(Arc::new(paypal))))
+            wrap_if_test(Arc::new(CircuitBreaker::new(Arc::new(paypal))))
         }
     })
 }
@@ -119,7 +121,7 @@ mod tests {
     use super::*;
 
     /// Returns the provider for `flags`, which are added to those that every server needs.
-    fn made(flags: &[&str]) -> Result<Arc<dyn Provider>, String> {
+    fn provider_for(flags: &[&str]) -> Result<Arc<dyn Provider>, String> {
         let dir = tempfile::tempdir().unwrap();
         let file = |name: &str, text: &str| {
             let path = dir.path().join(name);
@@ -149,29 +151,33 @@ mod tests {
 
     #[test]
     fn one_provider_is_itself_and_several_are_side_by_side() {
-        let alone = made(&["--payment=sandbox", "--sandbox-ledger=LEDGER"]).unwrap();
+        let alone = provider_for(&["--payment=sandbox", "--sandbox-ledger=LEDGER"]).unwrap();
         assert_eq!(alone.name(), "sandbox");
         let both = ["--payment=stripe,paypal", "--stripe-key-file=STRIPE"];
-        let both = made(&[&both[..], &PAYPAL].concat()).unwrap();
+        let both = provider_for(&[&both[..], &PAYPAL].concat()).unwrap();
         assert!(both.knows_method("paypal") && both.knows_method("pm_card_visa"));
-        assert_eq!(both.up(), [("stripe", true), ("paypal", true)]);
+        assert_eq!(both.health(), [("stripe", true), ("paypal", true)]);
         let takes = |method, amount| both.can_charge(method, amount, "HUF");
         assert!(takes("pm_card_visa", 80_050) && !takes("pm_card_visa", 17_499));
         assert!(takes("paypal", 8_000) && !takes("paypal", 8_050));
-        assert!(both.forgets("test_5O190127TN364715T") && !both.forgets("test_pi_1"));
+        assert!(
+            both.expires_unapproved("test_5O190127TN364715T")
+                && !both.expires_unapproved("test_pi_1")
+        );
         let former = ["--payment=stripe", "--payment-former=paypal", "--stripe-key-file=STRIPE"];
-        let former = made(&[&former[..], &PAYPAL].concat()).unwrap();
+        let former = provider_for(&[&former[..], &PAYPAL].concat()).unwrap();
         assert!(!former.knows_method("paypal") && former.owns("test_5O190127TN364715T"));
     }
 
     #[test]
     fn what_does_not_go_together_is_refused() {
-        let twice = made(&["--payment=stripe,stripe", "--stripe-key-file=STRIPE"]).unwrap_err();
+        let twice =
+            provider_for(&["--payment=stripe,stripe", "--stripe-key-file=STRIPE"]).unwrap_err();
         assert!(twice.contains("twice"), "{twice}");
         let live = ["--payment=stripe", "--payment-former=paypal", "--stripe-key-file=LIVE"];
-        let mixed = made(&[&live[..], &PAYPAL].concat()).unwrap_err();
+        let mixed = provider_for(&[&live[..], &PAYPAL].concat()).unwrap_err();
         assert!(mixed.contains("play money"), "{mixed}");
-        let no_secret = made(&["--payment=stripe", "--payment-former=paypal"]).unwrap_err();
+        let no_secret = provider_for(&["--payment=stripe", "--payment-former=paypal"]).unwrap_err();
         for flag in ["--stripe-key-file", "--paypal-client-id", "--paypal-secret-file"] {
             assert!(no_secret.contains(flag), "{no_secret}");
         }

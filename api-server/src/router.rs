@@ -40,13 +40,13 @@ pub fn router(app: App) -> Router {
         .merge(web::router())
         .route("/healthz", get(health::healthz))
         .route("/readyz", get(health::readyz))
-        .route("/metrics", get(health::metrics_here))
-        .fallback(nothing_here)
+        .route("/metrics", get(health::local_metrics))
+        .fallback(page_not_found)
         .method_not_allowed_fallback(no_such_method);
     let around = (
         from_fn_with_state(app.clone(), layers::outer),
         from_fn(api_shop::problem_as_page),
-        CatchPanicLayer::custom(layers::panicked),
+        CatchPanicLayer::custom(layers::panic_response),
     );
     // CORS is outside of all middleware that may answer instead of a route: browsers hide answers without its headers
     // from scripts.
@@ -54,12 +54,12 @@ pub fn router(app: App) -> Router {
 }
 
 /// Returns the routes of the separate address for machines that look after this server.
-pub fn machines_router(app: App) -> Router {
+pub fn monitoring_router(app: App) -> Router {
     Router::new()
         .route("/healthz", get(health::healthz))
         .route("/readyz", get(health::readyz))
         .route("/metrics", get(health::metrics))
-        .fallback(nothing_here)
+        .fallback(page_not_found)
         .with_state(app)
 }
 
@@ -84,8 +84,8 @@ async fn no_such_path() -> Problem {
     Problem::new(ErrorCode::NotFound, "the API has no such path")
 }
 
-async fn nothing_here() -> Problem {
-    Problem::nothing_here()
+async fn page_not_found() -> Problem {
+    Problem::page_not_found()
 }
 
 async fn no_such_method(method: Method, headers: HeaderMap) -> Response {

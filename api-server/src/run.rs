@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Context;
 use api_app::app::{App, Options};
 use api_app::http::serve::{Limits, serve};
-use api_app::notify::{self, Carrier};
+use api_app::notify::{self, Transport};
 use api_app::payment::reconcile::Reconciler;
 use api_app::supervisor::supervise;
 use api_app::tokens::Tokens;
@@ -16,10 +16,10 @@ use api_app::visits::{self, Visits};
 use api_app::webhook_sender::Sender;
 use api_app::{indexer, user_lists, webhooks};
 use api_base::email::smtp::Smtp;
-use api_base::email::{Mailer, Nowhere, Spool};
+use api_base::email::{Mailer, NullMailer, Spool};
 use api_base::outbound::Outbound;
 use api_base::secret::Secret;
-use api_base::sms::Texter;
+use api_base::sms::SmsSender;
 use api_base::sms::twilio::{self, Twilio};
 use api_base::{signing_keys, time};
 use api_documents::tickets::Signer;
@@ -36,7 +36,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::config::{Config, PaymentProvider};
 use crate::providers;
-use crate::router::{machines_router, router};
+use crate::router::{monitoring_router, router};
 
 /// Timeout of calls to the cluster: shorter than that of a route, so that the call fails first.
 const CALL_TIME_MAX: Duration = Duration::from_secs(6);
@@ -47,7 +47,7 @@ const SEARCH_DIR: &str = "search";
 const COMMIT_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// Limit of open connections to the address for machines.
-const MACHINES_MAX: u32 = 100;
+const MONITORING_CONNECTIONS_MAX: u32 = 100;
 
 /// Timeout for sending the last traces.
 const TRACES_TIME_MAX: Duration = Duration::from_secs(2);
@@ -78,12 +78,12 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let (first, older) = ticket_keys.split_first().context("read --ticket-key")?;
     let tickets = Signer::with_older(first.clone(), older);
     let mailer = mailer(&config)?;
-    let texter = texter(&config)?;
+    let texter = sms_sender(&config)?;
     let mut carriers = Vec::new();
-    if mailer.carries() {
-        carriers.push(Carrier::Letters);
+    if mailer.is_configured() {
+        carriers.push(Transport::Email);
     }
-    carriers.extend(texter.clone().map(Carrier::Texts));
+    carriers.extend(texter.clone().map(Transport::Sms));
     let public_url =
         config.public_url.clone().unwrap_or_else(|| format!("http://{}", config.listen));
     let public_url = public_url.trim_end_matches('/').to_owned();
@@ -111,13 +111,13 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         verified_buyers: config.verified_buyers,
         proof_of_work_from: config.proof_of_work_from,
         mailer,
-        texter,
+        sms_sender: texter,
         public_url,
-        links,
+        link_prefix: links,
         issuers,
         wallet,
         apple_wallet,
-        metrics_apart: config.metrics_listen.is_some(),
+        has_metrics_listener: config.metrics_listen.is_some(),
         traces,
         webhooks: sender,
         visits,
@@ -154,7 +154,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let mut calls = webhooks::start(&app, &background);
     if let Some(visits) = app.visits.clone() {
         let stop = background.clone();
-        let keep = move |_| visits::keep(Arc::clone(&visits), stop.clone()).boxed();
+        let keep = move |_| visits::write_periodically(Arc::clone(&visits), stop.clone()).boxed();
         calls.spawn(supervise(app.clone(), "visits", keep));
     }
 
@@ -184,8 +184,8 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let serving = serve(listener, router(app.clone()), Limits::default(), close.clone());
     let watched = async {
         if let Some(machines) = machines {
-            let limits = Limits { connections: MACHINES_MAX, ..Limits::default() };
-            serve(machines, machines_router(app.clone()), limits, close.clone()).await;
+            let limits = Limits { connections: MONITORING_CONNECTIONS_MAX, ..Limits::default() };
+            serve(machines, monitoring_router(app.clone()), limits, close.clone()).await;
         }
     };
     tokio::join!(serving, watched, told);
@@ -232,7 +232,7 @@ fn webhook_sender(config: &Config) -> anyhow::Result<Option<Arc<Sender>>> {
     let outbound = if anywhere {
         Outbound::new(true).or_else(|_| Outbound::new(false))
     } else {
-        Outbound::to_public(true)
+        Outbound::public_only(true)
     };
     let outbound = outbound.context("read the machine's TLS roots")?;
     Ok(Some(Arc::new(Sender::new(&keys, outbound, anywhere))))
@@ -255,7 +255,7 @@ fn mailer(config: &Config) -> anyhow::Result<Arc<dyn Mailer>> {
         Some(directory) => {
             Arc::new(Spool::open(directory.clone(), from.clone()).context("open --mail-dir")?)
         }
-        None => Arc::new(Nowhere),
+        None => Arc::new(NullMailer),
     })
 }
 
@@ -278,7 +278,7 @@ fn apple_wallet(config: &Config) -> anyhow::Result<Option<AppleWallet>> {
 }
 
 /// Returns the transport for text messages.
-fn texter(config: &Config) -> anyhow::Result<Option<Arc<dyn Texter>>> {
+fn sms_sender(config: &Config) -> anyhow::Result<Option<Arc<dyn SmsSender>>> {
     let Some(account) = &config.sms_account else { return Ok(None) };
     let file = config.sms_token_file.as_ref().context("read --sms-token-file")?;
     let token = std::fs::read_to_string(file).context("read --sms-token-file")?;
@@ -288,5 +288,5 @@ fn texter(config: &Config) -> anyhow::Result<Option<Arc<dyn Texter>>> {
     let (url, account) = (config.sms_url.clone(), account.clone());
     let twilio = Twilio::new(twilio::Config { url, account, token, from });
     let twilio = twilio.context("prepare calls to --sms-url")?;
-    Ok(Some(Arc::new(twilio.only_to(config.sms_countries.clone()))))
+    Ok(Some(Arc::new(twilio.with_countries(config.sms_countries.clone()))))
 }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api_base::problem::Problem;
-use api_search::Share;
+use api_search::EventScope;
 use rowlock_client::organisations::MemberRole;
 use rowlock_client::types::{
     Booking, Event, EventId, EventState, OrganisationId, TicketId, VenueEntry,
@@ -29,11 +29,11 @@ use crate::http::scopes::Scope;
 use crate::tokens::Role;
 
 /// Timeout for reading the caller's other permissions: after it, they are served without them.
-const ASIDE_TIME_MAX: Duration = Duration::from_millis(250);
+const OPTIONAL_CHECK_TIME_MAX: Duration = Duration::from_millis(250);
 
 /// An action in an organiser's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Act {
+pub enum Permission {
     /// Events with their prices and terms, refunds, reports.
     Manage,
     /// Sales at a desk, and exchanges, whoever holds the booking.
@@ -42,16 +42,16 @@ pub enum Act {
     Admit,
 }
 
-impl Act {
+impl Permission {
     /// Returns true if a token with this role is enough for it where there is no organisation.
-    const fn is_for(self, role: Role) -> bool {
+    const fn is_granted_to_role(self, role: Role) -> bool {
         match (self, role) {
             (_, Role::Organiser | Role::Admin) | (Self::Admit, Role::Door) => true,
             (_, Role::Customer | Role::Founder) | (Self::Manage | Self::Sell, Role::Door) => false,
         }
     }
 
-    const fn is_for_member(self, role: MemberRole) -> bool {
+    const fn is_granted_to_member(self, role: MemberRole) -> bool {
         match (self, role) {
             (_, MemberRole::Owner | MemberRole::Manager)
             | (Self::Sell, MemberRole::Seller)
@@ -71,16 +71,16 @@ impl Act {
     }
 
     /// Returns the problem for a caller who may not do this, or who names nothing that exists.
-    fn hidden_from(self, caller: &Caller, missing: Problem) -> Problem {
-        if self.is_for(caller.role) { missing } else { self.not_allowed() }
+    fn denial_for(self, caller: &Caller, missing: Problem) -> Problem {
+        if self.is_granted_to_role(caller.role) { missing } else { self.not_allowed() }
     }
 }
 
 /// Returns true if the caller may do this with things of `organisation`, or of no organisation.
-pub async fn may(
+pub async fn is_allowed(
     app: &App,
     caller: &Caller,
-    act: Act,
+    act: Permission,
     organisation: Option<OrganisationId>,
 ) -> Result<bool, Problem> {
     // A booking sold at the desk belongs to the clerk, but its link doesn't carry the clerk's rights.
@@ -89,72 +89,80 @@ pub async fn may(
     }
     match organisation {
         Some(id) if caller.role != Role::Admin => {
-            if let Some((own, role)) = caller.works_for {
-                return Ok(own == id && act.is_for_member(role));
+            if let Some((own, role)) = caller.organisation_role {
+                return Ok(own == id && act.is_granted_to_member(role));
             }
             if caller.scopes.is_some() {
                 return Ok(false);
             }
-            let organisation = app.members.of(&app.inventory, id).await?;
+            let organisation = app.members.get(&app.inventory, id).await?;
             let role = organisation.and_then(|organisation| organisation.role_of(caller.user));
-            Ok(role.is_some_and(|role| act.is_for_member(role)))
+            Ok(role.is_some_and(|role| act.is_granted_to_member(role)))
         }
-        Some(_) | None => Ok(act.is_for(caller.role)),
+        Some(_) | None => Ok(act.is_granted_to_role(caller.role)),
     }
 }
 
 /// Like `may`, for an event by its id. The cached event will do, since its organisation never changes.
-pub async fn may_with(
+pub async fn is_allowed_for_event(
     app: &App,
     caller: &Caller,
-    act: Act,
+    act: Permission,
     event: EventId,
 ) -> Result<bool, Problem> {
     let event = app.events.get(&app.inventory, event).await?;
-    may(app, caller, act, event.spec.organisation).await
+    is_allowed(app, caller, act, event.spec.organisation).await
 }
 
 /// Like `may_with`, for answers that the caller gets in any case, but that show more to organisers. Returns false if
 /// the permission can't be read, as when the organisation's shard has no leader.
-pub async fn may_besides(app: &App, caller: &Caller, act: Act, event: EventId) -> bool {
-    let asked = tokio::time::timeout(ASIDE_TIME_MAX, may_with(app, caller, act, event));
+pub async fn is_allowed_best_effort(
+    app: &App,
+    caller: &Caller,
+    act: Permission,
+    event: EventId,
+) -> bool {
+    let asked = tokio::time::timeout(
+        OPTIONAL_CHECK_TIME_MAX,
+        is_allowed_for_event(app, caller, act, event),
+    );
     matches!(asked.await, Ok(Ok(true)))
 }
 
 /// Returns what was found, if the caller may do this with its event. `missing` is the problem for things that don't
 /// exist.
-async fn only<T>(
+async fn authorise_found<T>(
     app: &App,
     caller: &Caller,
-    act: Act,
+    act: Permission,
     found: Result<Answered<T>, Problem>,
     event: fn(&T) -> EventId,
     missing: Problem,
 ) -> Result<Answered<T>, Problem> {
     match found {
         Ok(found) => {
-            if may_with(app, caller, act, event(&found.value)).await? {
+            if is_allowed_for_event(app, caller, act, event(&found.value)).await? {
                 return Ok(found);
             }
         }
         Err(problem) if problem.code() == missing.code() => {}
         Err(problem) => return Err(problem),
     }
-    Err(act.hidden_from(caller, missing))
+    Err(act.denial_for(caller, missing))
 }
 
 /// Returns the venue, if the caller may manage things of its organisation, or of no organisation if it has none.
 pub async fn venue(app: &App, id: &str, caller: &Caller) -> Result<Answered<VenueEntry>, Problem> {
     match find::venue(app, id).await {
         Ok(found) => {
-            if may(app, caller, Act::Manage, found.value.venue.organisation).await? {
+            if is_allowed(app, caller, Permission::Manage, found.value.venue.organisation).await? {
                 return Ok(found);
             }
         }
         Err(problem) if problem.code() == ErrorCode::VenueNotFound => {}
         Err(problem) => return Err(problem),
     }
-    Err(Act::Manage.hidden_from(caller, Problem::venue_not_found()))
+    Err(Permission::Manage.denial_for(caller, Problem::venue_not_found()))
 }
 
 /// Returns the event in any state, if the caller may do this with it.
@@ -162,10 +170,10 @@ pub async fn event(
     app: &App,
     id: &str,
     caller: &Caller,
-    act: Act,
+    act: Permission,
 ) -> Result<Answered<Event>, Problem> {
     let found = find::event(app, id).await;
-    only(app, caller, act, found, |event| event.id, Problem::event_not_found()).await
+    authorise_found(app, caller, act, found, |event| event.id, Problem::event_not_found()).await
 }
 
 /// Returns the booking of any user, if the caller may do this with its event.
@@ -173,21 +181,23 @@ pub async fn booking(
     app: &App,
     id: &str,
     caller: &Caller,
-    act: Act,
+    act: Permission,
 ) -> Result<Answered<Booking>, Problem> {
     let found = find::booking(app, id).await;
-    only(app, caller, act, found, |booking| booking.event, Problem::booking_not_found()).await
+    authorise_found(app, caller, act, found, |booking| booking.event, Problem::booking_not_found())
+        .await
 }
 
 /// Returns the booking of a ticket, if the caller may do this with its event.
-pub async fn booking_of(
+pub async fn booking_of_ticket(
     app: &App,
     ticket: TicketId,
     caller: &Caller,
-    act: Act,
+    act: Permission,
 ) -> Result<Answered<Booking>, Problem> {
-    let found = find::booking_of(app, ticket).await;
-    only(app, caller, act, found, |booking| booking.event, Problem::ticket_not_found()).await
+    let found = find::booking_of_ticket(app, ticket).await;
+    authorise_found(app, caller, act, found, |booking| booking.event, Problem::ticket_not_found())
+        .await
 }
 
 /// Returns the caller's booking with this id or reference. Bookings of other users seem not to exist.
@@ -197,20 +207,22 @@ pub async fn own_booking(
     caller: &Caller,
 ) -> Result<Answered<Booking>, Problem> {
     match find::booking(app, id).await {
-        Ok(found) if !caller.has(&found.value) => Err(Problem::booking_not_found()),
+        Ok(found) if !caller.owns(&found.value) => Err(Problem::booking_not_found()),
         found => found,
     }
 }
 
 /// Returns the booking for reading, to its holder and to callers that may do this with its event.
-pub async fn booking_to_see(
+pub async fn visible_booking(
     app: &App,
     id: &str,
     caller: &Caller,
-    act: Act,
+    act: Permission,
 ) -> Result<Answered<Booking>, Problem> {
     let found = find::booking(app, id).await?;
-    if caller.has(&found.value) || may_with(app, caller, act, found.value.event).await? {
+    if caller.owns(&found.value)
+        || is_allowed_for_event(app, caller, act, found.value.event).await?
+    {
         return Ok(found);
     }
     Err(Problem::booking_not_found())
@@ -218,16 +230,16 @@ pub async fn booking_to_see(
 
 /// Returns the booking, and true if the caller may do this with its event. All other callers have to hold the booking.
 /// If the permission can't be read, holders are still served, unless `takes` says that the request depends on it.
-pub async fn own_booking_or(
+pub async fn own_or_managed_booking(
     app: &App,
     id: &str,
     caller: &Caller,
-    act: Act,
+    act: Permission,
     takes: bool,
 ) -> Result<(Answered<Booking>, bool), Problem> {
     let found = find::booking(app, id).await?;
-    let holds = caller.has(&found.value);
-    let may = match may_with(app, caller, act, found.value.event).await {
+    let holds = caller.owns(&found.value);
+    let may = match is_allowed_for_event(app, caller, act, found.value.event).await {
         Err(_) if holds && !takes => false,
         may => may?,
     };
@@ -242,13 +254,17 @@ async fn manages(app: &App, caller: Option<&Caller>, event: &Event) -> Result<bo
             || scopes.any(|scope| matches!(scope, Scope::EventsRead | Scope::EventsWrite))
     };
     match caller.filter(is_about_events) {
-        Some(caller) => may(app, caller, Act::Manage, event.spec.organisation).await,
+        Some(caller) => is_allowed(app, caller, Permission::Manage, event.spec.organisation).await,
         None => Ok(false),
     }
 }
 
 /// Refuses drafts to callers that don't manage them. All other events are public.
-pub async fn must_see(app: &App, caller: Option<&Caller>, event: &Event) -> Result<(), Problem> {
+pub async fn require_visible(
+    app: &App,
+    caller: Option<&Caller>,
+    event: &Event,
+) -> Result<(), Problem> {
     if event.state != EventState::Draft || manages(app, caller, event).await? {
         return Ok(());
     }
@@ -256,37 +272,37 @@ pub async fn must_see(app: &App, caller: Option<&Caller>, event: &Event) -> Resu
 }
 
 /// The event, if `caller` may see it.
-pub async fn event_to_see(
+pub async fn visible_event(
     app: &App,
     id: &str,
     caller: Option<&Caller>,
 ) -> Result<Answered<Event>, Problem> {
     let found = find::event(app, id).await?;
-    must_see(app, caller, &found.value).await?;
+    require_visible(app, caller, &found.value).await?;
     Ok(found)
 }
 
 /// Like `event_to_see`, but returns the cached event if there is one, since waiting clients ask often.
-pub async fn known_event(
+pub async fn cached_visible_event(
     app: &App,
     id: &str,
     caller: Option<&Caller>,
 ) -> Result<Arc<Event>, Problem> {
     if let Ok(known) = app.events.get(&app.inventory, find::event_id(id)?).await
-        && must_see(app, caller, &known).await.is_ok()
+        && require_visible(app, caller, &known).await.is_ok()
     {
         return Ok(known);
     }
-    Ok(Arc::new(event_to_see(app, id, caller).await?.value))
+    Ok(Arc::new(visible_event(app, id, caller).await?.value))
 }
 
 /// Returns the problem for a request that an event refuses. Only callers that manage the event learn that it is a
 /// draft.
-pub async fn refused(app: &App, caller: &Caller, event: EventId, error: Error) -> Problem {
+pub async fn refusal_problem(app: &App, caller: &Caller, event: EventId, error: Error) -> Problem {
     let hidden = match error.code() {
         Some(ErrorCode::EventNotFound) => true,
         Some(ErrorCode::EventStateConflict) => {
-            !may_with(app, caller, Act::Manage, event).await.unwrap_or(false)
+            !is_allowed_for_event(app, caller, Permission::Manage, event).await.unwrap_or(false)
         }
         Some(_) | None => false,
     };
@@ -294,18 +310,23 @@ pub async fn refused(app: &App, caller: &Caller, event: EventId, error: Error) -
 }
 
 /// Returns the events that the caller works with. `None`: all events.
-pub async fn shares(app: &App, caller: &Caller) -> Result<Option<Vec<Share>>, Problem> {
+pub async fn event_scopes(app: &App, caller: &Caller) -> Result<Option<Vec<EventScope>>, Problem> {
     if caller.role == Role::Admin {
         return Ok(None);
     }
     let mut shares = Vec::new();
     // Every role that may do anything may admit.
-    if Act::Admit.is_for(caller.role) {
-        shares.push(Share { organisation: None, drafts: Act::Manage.is_for(caller.role) });
+    if Permission::Admit.is_granted_to_role(caller.role) {
+        shares.push(EventScope {
+            organisation: None,
+            drafts: Permission::Manage.is_granted_to_role(caller.role),
+        });
     }
-    let share =
-        |id, role| Share { organisation: Some(id), drafts: Act::Manage.is_for_member(role) };
-    if let Some((id, role)) = caller.works_for {
+    let share = |id, role| EventScope {
+        organisation: Some(id),
+        drafts: Permission::Manage.is_granted_to_member(role),
+    };
+    if let Some((id, role)) = caller.organisation_role {
         shares.push(share(id, role));
     } else if caller.scopes.is_none() {
         let all = find::organisations_of(app, caller.user).await?;
@@ -316,61 +337,66 @@ pub async fn shares(app: &App, caller: &Caller) -> Result<Option<Vec<Share>>, Pr
 }
 
 /// Returns what the caller may see of an organisation's events. To strangers there is no such organisation.
-pub async fn share(app: &App, caller: &Caller, id: &str) -> Result<Share, Problem> {
+pub async fn organisation_scope(
+    app: &App,
+    caller: &Caller,
+    id: &str,
+) -> Result<EventScope, Problem> {
     let id: OrganisationId = id.parse().map_err(|_| Problem::organisation_not_found())?;
     let organisation = Some(id);
-    let drafts = may(app, caller, Act::Manage, organisation).await?;
+    let drafts = is_allowed(app, caller, Permission::Manage, organisation).await?;
     let works = drafts
-        || may(app, caller, Act::Sell, organisation).await?
-        || may(app, caller, Act::Admit, organisation).await?;
+        || is_allowed(app, caller, Permission::Sell, organisation).await?
+        || is_allowed(app, caller, Permission::Admit, organisation).await?;
     // Administrators may do everything, but the organisation has to exist.
-    if !works || app.members.of(&app.inventory, id).await?.is_none() {
+    if !works || app.members.get(&app.inventory, id).await?.is_none() {
         return Err(Problem::organisation_not_found());
     }
-    Ok(Share { organisation, drafts })
+    Ok(EventScope { organisation, drafts })
 }
 
 /// Returns true if there may be anything that the caller manages: asked before a large body is read from them.
 pub async fn may_manage_any(app: &App, caller: &Caller) -> Result<bool, Problem> {
-    if Act::Manage.is_for(caller.role) || caller.scopes.is_some() {
-        return Ok(Act::Manage.is_for(caller.role) || caller.works_for.is_some());
+    if Permission::Manage.is_granted_to_role(caller.role) || caller.scopes.is_some() {
+        return Ok(Permission::Manage.is_granted_to_role(caller.role)
+            || caller.organisation_role.is_some());
     }
     // The user's own shard lists the user's organisations.
     Ok(!app.inventory.memberships(caller.user).await?.value.is_empty())
 }
 
 /// True if the caller may create organisations.
-pub(crate) fn may_found(caller: &Caller) -> bool {
-    caller.role == Role::Founder || Act::Manage.is_for(caller.role)
+pub(crate) fn may_create_organisation(caller: &Caller) -> bool {
+    caller.role == Role::Founder || Permission::Manage.is_granted_to_role(caller.role)
 }
 
 /// Returns the future owner of something new, if the caller may create it for them.
-pub async fn owner(
+pub async fn authorise_owner(
     app: &App,
     caller: &Caller,
     named: Option<&str>,
 ) -> Result<Option<OrganisationId>, Problem> {
-    owner_as(app, caller, Act::Manage, named).await
+    authorise_organisation(app, caller, Permission::Manage, named).await
 }
 
 /// Returns the organisation that a request names, or none, if the caller may do this for it.
-pub async fn owner_as(
+pub async fn authorise_organisation(
     app: &App,
     caller: &Caller,
-    act: Act,
+    act: Permission,
     named: Option<&str>,
 ) -> Result<Option<OrganisationId>, Problem> {
     const FIELD: &str = "organisationId";
     let organisation: Option<OrganisationId> = named
         .map(|id| id.parse().map_err(|_| Problem::field(FIELD, "is not the id of an organisation")))
         .transpose()?;
-    if !may(app, caller, act, organisation).await? {
+    if !is_allowed(app, caller, act, organisation).await? {
         let problem = act.not_allowed();
         return Err(if named.is_some() { problem.with("field", json!(FIELD)) } else { problem });
     }
     // Administrators may do everything, but the organisation has to exist.
     if let Some(id) = organisation
-        && app.members.of(&app.inventory, id).await?.is_none()
+        && app.members.get(&app.inventory, id).await?.is_none()
     {
         let what = "there is no organisation with this id";
         let problem = Problem::new(ErrorCode::OrganisationNotFound, what);
@@ -381,9 +407,9 @@ pub async fn owner_as(
 
 /// Refuses buyers without a confirmed email address, if the shop requires one: otherwise one person could open many
 /// accounts with invented addresses, and enter a draw with each.
-pub async fn may_buy(app: &App, caller: &Caller) -> Result<(), Problem> {
+pub async fn require_verified_buyer(app: &App, caller: &Caller) -> Result<(), Problem> {
     let is_customer = matches!(caller.role, Role::Customer | Role::Founder);
-    if !app.verified_buyers || !is_customer || caller.works_for.is_some() {
+    if !app.verified_buyers || !is_customer || caller.organisation_role.is_some() {
         return Ok(());
     }
     let is_verified = match &caller.profile {

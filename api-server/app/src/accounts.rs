@@ -63,7 +63,7 @@ pub async fn register(
         Err(error) => return Err(error.into()),
     }
     let user = app.inventory.user(id).await;
-    let user = user.map_err(|error| Problem::from(error).once_done())?.value;
+    let user = user.map_err(|error| Problem::from(error).after_side_effect())?.value;
     let same = user.user.first_name == doc.first_name
         && user.user.last_name == doc.last_name
         && user.user.phone == doc.phone;
@@ -71,7 +71,9 @@ pub async fn register(
         return Err(Problem::key_reused());
     }
     emails::send_verification(app, &user);
-    sessions::open(app, user, 0, seed_of(app, request)).await.map_err(Problem::once_done)
+    sessions::open(app, user, 0, session_seed(app, request))
+        .await
+        .map_err(Problem::after_side_effect)
 }
 
 pub async fn sign_in(
@@ -81,14 +83,14 @@ pub async fn sign_in(
     key: &IdempotencyKey,
 ) -> Result<Session, Problem> {
     let email = key::normal_email(email);
-    rate_limit::of_account(&app.limiter, Policy::SignInAccount, &email)?;
+    rate_limit::check_account(&app.limiter, Policy::SignInAccount, &email)?;
     let known = match app.inventory.user_by_email(&email).await {
         Ok(found) => Some(found.value.id),
         Err(Error::Refused(_)) => None,
         Err(error) => return Err(error.into()),
     };
     if password.len() > BYTES_MAX {
-        return Err(wrong());
+        return Err(wrong_credentials());
     }
     // Unknown addresses get a lookup too, so that the answer takes as long. The number of the password is read before
     // the password: if the password changes in between, the session doesn't start.
@@ -103,16 +105,16 @@ pub async fn sign_in(
     match (app.passwords.verify(password, hash).await?, found) {
         (true, Some(user)) => {
             let request = key.request(&email, "POST /auth/login");
-            let opened = sessions::open(app, user, passwords, seed_of(app, &request)).await;
+            let opened = sessions::open(app, user, passwords, session_seed(app, &request)).await;
             opened.map_err(|problem| {
                 let changed = problem.code() == ErrorCode::CredentialsChanged;
-                if changed { wrong() } else { problem }
+                if changed { wrong_credentials() } else { problem }
             })
         }
         (true | false, _) => {
             // Never log the address: people type their password there.
             tracing::info!(user = known.map(tracing::field::display), "a sign-in is refused");
-            Err(wrong())
+            Err(wrong_credentials())
         }
     }
 }
@@ -138,23 +140,25 @@ pub async fn change_password(
         app.inventory.set_password(user, hash, PasswordProof::Passwords(passwords)).await?;
         passwords += 1;
         let left = if revoke_keys { 0 } else { keys };
-        emails::send_change(app, user, Change::PasswordChanged(left));
+        emails::send_change_alert(app, user, Change::PasswordChanged(left));
     }
     if revoke_keys {
         // Read again: a key may have been created while the password was checked.
         let account = app.inventory.account(user).await;
-        let account = account.map_err(|error| Problem::from(error).once_done())?.value;
+        let account = account.map_err(|error| Problem::from(error).after_side_effect())?.value;
         for (id, _) in account.api_keys {
             let revoked = app.inventory.set_api_key(user, id, None).await;
-            revoked.map_err(|error| Problem::from(error).once_done())?;
+            revoked.map_err(|error| Problem::from(error).after_side_effect())?;
         }
     }
-    sessions::open(app, entry, passwords, seed_of(app, request)).await.map_err(Problem::once_done)
+    sessions::open(app, entry, passwords, session_seed(app, request))
+        .await
+        .map_err(Problem::after_side_effect)
 }
 
 /// Returns the seed of a session: the same for a repeated request, and unknown to all but us.
-fn seed_of(app: &App, request: &Request) -> [u8; 32] {
-    app.tokens.derived("session", &[&request.bytes(3)])
+fn session_seed(app: &App, request: &Request) -> [u8; 32] {
+    app.tokens.derive_secret("session", &[&request.bytes(3)])
 }
 
 /// Deletes a user's personal data; what they bought stays, under an id that says nothing.
@@ -165,19 +169,19 @@ pub async fn delete(app: &App, user: UserId, password: String) -> Result<(), Pro
         check_password(app, &entry, password).await?;
         organisations::leave_all(app, user).await?;
         let deleted = app.inventory.delete_user(user).await;
-        deleted.map_err(|error| Problem::from(error).once_done())?;
+        deleted.map_err(|error| Problem::from(error).after_side_effect())?;
     }
     let forgotten = app.inventory.forget_user_list(user).await;
-    forgotten.map_err(|error| Problem::from(error).once_done())?;
+    forgotten.map_err(|error| Problem::from(error).after_side_effect())?;
     Ok(())
 }
 
 /// Time after signing in during which users aren't asked for their password again.
-const FRESH_MS: u64 = 10 * 60 * 1_000;
+const RECENT_SIGN_IN_MS: u64 = 10 * 60 * 1_000;
 
 /// Asks users who signed in a while ago for their password again, before they do something that outlasts their
 /// session: somebody else may be at their screen.
-pub async fn ask_password(
+pub async fn reauthenticate(
     app: &App,
     caller: &Caller,
     password: Option<String>,
@@ -187,7 +191,7 @@ pub async fn ask_password(
     let account = app.inventory.account(caller.user).await?;
     let session = account.value.sessions.iter().find(|it| it.session == session);
     let Some(session) = session else { return Ok(()) };
-    let is_fresh = account.at.log_time_ms.saturating_sub(session.started_ms) < FRESH_MS;
+    let is_fresh = account.at.log_time_ms.saturating_sub(session.started_ms) < RECENT_SIGN_IN_MS;
     if is_fresh && password.is_none() {
         return Ok(());
     }
@@ -199,6 +203,6 @@ pub async fn ask_password(
     check_password(app, &entry, password).await
 }
 
-fn wrong() -> Problem {
+fn wrong_credentials() -> Problem {
     Problem::new(ErrorCode::WrongCredentials, "the email address or the password is wrong")
 }

@@ -20,13 +20,15 @@ use crate::organisations;
 use crate::tokens::Role;
 
 /// Returns the caller that this API key belongs to; `None` if it is not valid.
-pub(crate) async fn caller(app: &App, text: &str) -> Result<Option<Caller>, Problem> {
+pub(crate) async fn authenticate(app: &App, text: &str) -> Result<Option<Caller>, Problem> {
     if let Some(token) = OrganisationKeyToken::parse(text) {
-        return of_organisation(app, token).await;
+        return authenticate_organisation_key(app, token).await;
     }
     let Some(token) = ApiKeyToken::parse(text) else { return Ok(None) };
     let Answered { value: account, at } = app.inventory.account(token.user).await?;
-    let Some(key) = good(account.api_keys, token.key, &token.secret, at) else { return Ok(None) };
+    let Some(key) = find_valid_key(account.api_keys, token.key, &token.secret, at) else {
+        return Ok(None);
+    };
     let Some(role) = Role::parse(&key.role) else { return Ok(None) };
     Ok(Some(Caller {
         subject: token.user.to_string(),
@@ -35,14 +37,19 @@ pub(crate) async fn caller(app: &App, text: &str) -> Result<Option<Caller>, Prob
         token_issued_s: None,
         session: None,
         scopes: Some(scopes(&key)),
-        works_for: None,
+        organisation_role: None,
         profile: None,
         order: None,
     }))
 }
 
 /// Returns the key with this number, if the secret is right and the key has not expired.
-fn good(keys: Vec<(u128, ApiKey)>, id: u128, secret: &[u8; 32], at: Position) -> Option<ApiKey> {
+fn find_valid_key(
+    keys: Vec<(u128, ApiKey)>,
+    id: u128,
+    secret: &[u8; 32],
+    at: Position,
+) -> Option<ApiKey> {
     let now_ms = at.log_time_ms.max(time::now_ms());
     let (_, key) = keys.into_iter().find(|(known, _)| *known == id)?;
     let lives = key.until_ms == 0 || key.until_ms > now_ms;
@@ -55,7 +62,7 @@ fn scopes(key: &ApiKey) -> Vec<Scope> {
 
 /// Returns the caller for a key of an organisation. Outside the organisation the program is a customer of its own, not
 /// some user's: what it holds is its own.
-async fn of_organisation(
+async fn authenticate_organisation_key(
     app: &App,
     token: OrganisationKeyToken,
 ) -> Result<Option<Caller>, Problem> {
@@ -65,8 +72,10 @@ async fn of_organisation(
         Err(Error::Refused(_)) => return Ok(None),
         Err(error) => return Err(error.into()),
     };
-    let Some(grant) = good(organisation.api_keys, key, &secret, at) else { return Ok(None) };
-    let Ok(role) = organisations::role(&grant.role) else { return Ok(None) };
+    let Some(grant) = find_valid_key(organisation.api_keys, key, &secret, at) else {
+        return Ok(None);
+    };
+    let Ok(role) = organisations::parse_role(&grant.role) else { return Ok(None) };
     let subject = format!("{id}#{key:032x}");
     Ok(Some(Caller {
         user: subject::user_id(&subject),
@@ -75,14 +84,14 @@ async fn of_organisation(
         token_issued_s: None,
         session: None,
         scopes: Some(scopes(&grant)),
-        works_for: Some((id, role)),
+        organisation_role: Some((id, role)),
         profile: None,
         order: None,
     }))
 }
 
 /// Returns true if a caller with `role` may create a key with the role `wanted`.
-fn may_give(role: Role, wanted: Role) -> bool {
+fn may_grant(role: Role, wanted: Role) -> bool {
     match (role, wanted) {
         (_, Role::Founder) => false,
         (Role::Admin, _) | (_, Role::Customer) => true,
@@ -92,20 +101,20 @@ fn may_give(role: Role, wanted: Role) -> bool {
 }
 
 /// Creates an API key for the caller, and returns its text, which has to be shown now: nobody can read it again.
-pub async fn give(
+pub async fn create(
     app: &App,
     caller: &Caller,
     request: &Request,
     wanted: Role,
     grant: ApiKey,
 ) -> Result<(ApiKey, String), Problem> {
-    if !may_give(caller.role, wanted) {
+    if !may_grant(caller.role, wanted) {
         let what = "a key can't have a role with more rights than yours";
         return Err(Problem::new(ErrorCode::NotAllowed, what).with("field", "role".into()));
     }
     // The same request again gets the same secret, which only our servers can derive.
     let (id, user) = (request.id(), caller.user.to_bytes());
-    let secret = app.tokens.derived("api key", &[&user, &request.seed()]);
+    let secret = app.tokens.derive_secret("api key", &[&user, &request.seed()]);
     let grant = ApiKey { secret: hash(&secret), role: wanted.as_str().to_owned(), ..grant };
     let given = app.inventory.set_api_key(caller.user, id, Some(grant.clone())).await;
     given.map_err(|error| match error {
@@ -115,28 +124,28 @@ pub async fn give(
         error => error.into(),
     })?;
     // Checked last: a password that is set from now on revokes this key with the others.
-    if let Err(problem) = sessions::must_live(app, caller).await {
+    if let Err(problem) = sessions::require_active(app, caller).await {
         if problem.code() == ErrorCode::SessionEnded {
             app.inventory.set_api_key(caller.user, id, None).await?;
         }
-        return Err(problem.once_done());
+        return Err(problem.after_side_effect());
     }
-    emails::send_change(app, caller.user, Change::ApiKeyCreated);
+    emails::send_change_alert(app, caller.user, Change::ApiKeyCreated);
     Ok((grant, ApiKeyToken { user: caller.user, key: id, secret }.text()))
 }
 
 /// Creates an API key for an organisation, by one of its owners.
-pub async fn give_for(
+pub async fn create_for_organisation(
     app: &App,
     caller: &Caller,
     organisation: &str,
     request: &Request,
     grant: ApiKey,
 ) -> Result<(ApiKey, String), Problem> {
-    let (found, principal) = organisations::find_to_lead(app, caller, organisation).await?;
+    let (found, principal) = organisations::find_as_owner(app, caller, organisation).await?;
     let (id, organisation) = (request.id(), found.value.id);
     let parts: [&[u8]; 2] = [&organisation.to_bytes(), &request.seed()];
-    let secret = app.tokens.derived("organisation key", &parts);
+    let secret = app.tokens.derive_secret("organisation key", &parts);
     let grant = ApiKey { secret: hash(&secret), ..grant };
     let order = OrganisationOrder::SetApiKey(id, Some(grant.clone()));
     organisations::change(app, organisation, order, principal, key::request_key()).await?;
@@ -144,7 +153,7 @@ pub async fn give_for(
 }
 
 /// Returns the API keys of a user.
-pub async fn all(app: &App, user: UserId) -> Result<Vec<(u128, ApiKey)>, Problem> {
+pub async fn list(app: &App, user: UserId) -> Result<Vec<(u128, ApiKey)>, Problem> {
     Ok(app.inventory.account(user).await?.value.api_keys)
 }
 
@@ -153,7 +162,7 @@ pub async fn revoke(app: &App, user: UserId, id: &str) -> Result<(), Problem> {
     let missing =
         || Problem::new(ErrorCode::ApiKeyNotFound, "the user has no API key with this id");
     let id = u128::from_str_radix(id, 16).map_err(|_| missing())?;
-    if !all(app, user).await?.iter().any(|(known, _)| *known == id) {
+    if !list(app, user).await?.iter().any(|(known, _)| *known == id) {
         return Err(missing());
     }
     app.inventory.set_api_key(user, id, None).await?;

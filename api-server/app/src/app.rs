@@ -4,8 +4,8 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api_base::email::{Mailer, Nowhere};
-use api_base::sms::Texter;
+use api_base::email::{Mailer, NullMailer};
+use api_base::sms::SmsSender;
 use api_documents::tickets::Signer;
 use api_documents::tickets::apple::AppleWallet;
 use api_documents::tickets::wallet::Wallet;
@@ -15,23 +15,23 @@ use rowlock_client::Client;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-use crate::broadcasters::Boards;
-use crate::caches::events::KnownEvents;
-use crate::caches::idempotency::Effects;
-use crate::caches::members::Members;
-use crate::caches::seat_maps::Drawings;
-use crate::caches::seats::Readings;
-use crate::expiry_tracker::Lapses;
+use crate::broadcasters::Broadcasters;
+use crate::caches::events::EventCache;
+use crate::caches::idempotency::IdempotencyCache;
+use crate::caches::members::OrganisationCache;
+use crate::caches::seat_maps::SeatMapCache;
+use crate::caches::seats::SeatCache;
+use crate::expiry_tracker::ExpiryTracker;
 use crate::http::address::Network;
-use crate::http::idempotency::Recent;
+use crate::http::idempotency::RecentRequests;
 use crate::http::rate_limit::Limiter;
 use crate::layout::Layouts;
 use crate::metrics::Metrics;
 use crate::overload::Overload;
 use crate::passwords::Passwords;
-use crate::payment_state::{Running, Waiting};
-use crate::proof_of_work::Gate;
-use crate::quorum::Quorums;
+use crate::payment_state::{PendingRefunds, RunningPayments};
+use crate::proof_of_work::ProofOfWork;
+use crate::quorum::QuorumCheck;
 use crate::risk::Risk;
 use crate::tokens::Tokens;
 use crate::tokens::oidc::Issuers;
@@ -43,11 +43,11 @@ use crate::webhook_sender::Sender;
 /// `overload` refuses requests earlier if the processors don't keep up.
 const IN_FLIGHT_MAX: usize = 4_096;
 /// Limit of letters that are being sent. Beyond it, users who ask for one are told to come back later.
-const LETTERS_MAX: usize = 64;
+const EMAILS_MAX: usize = 64;
 
 /// Limit of unsigned webhooks that are looked into at once; more have to wait. Each makes this server ask the
 /// provider.
-const UNSIGNED_NOTICES_MAX: usize = 4;
+const UNSIGNED_WEBHOOKS_MAX: usize = 4;
 
 /// Optional parts and settings of a server.
 #[derive(Debug)]
@@ -61,10 +61,10 @@ pub struct Options {
     pub proof_of_work_from: Option<u32>,
     pub mailer: Arc<dyn Mailer>,
     /// Carrier of text messages, if they are sent.
-    pub texter: Option<Arc<dyn Texter>>,
+    pub sms_sender: Option<Arc<dyn SmsSender>>,
     pub public_url: String,
     /// Prefix of the paths in answers, for shops at other addresses. Empty: the paths are this server's own.
-    pub links: String,
+    pub link_prefix: String,
     /// Other issuers whose tokens are accepted.
     pub issuers: Option<Issuers>,
     /// Makes links that save tickets in Google Wallet.
@@ -72,7 +72,7 @@ pub struct Options {
     /// Makes passes for Apple Wallet.
     pub apple_wallet: Option<AppleWallet>,
     /// /metrics has an address of its own.
-    pub metrics_apart: bool,
+    pub has_metrics_listener: bool,
     /// Sends traces.
     pub traces: Option<Traces>,
     /// Calls the webhooks of organisations.
@@ -90,14 +90,14 @@ impl Default for Options {
             rate_limit: None,
             verified_buyers: false,
             proof_of_work_from: None,
-            mailer: Arc::new(Nowhere),
-            texter: None,
+            mailer: Arc::new(NullMailer),
+            sms_sender: None,
             public_url,
-            links: String::new(),
+            link_prefix: String::new(),
             issuers: None,
             wallet: None,
             apple_wallet: None,
-            metrics_apart: false,
+            has_metrics_listener: false,
             traces: None,
             webhooks: None,
             visits: None,
@@ -117,9 +117,9 @@ pub struct Parts {
     pub replicas: Client,
     pub provider: Arc<dyn Provider>,
     pub index: Index,
-    pub events: KnownEvents,
-    pub lapses: Lapses,
-    pub members: Members,
+    pub events: EventCache,
+    pub expiry_tracker: ExpiryTracker,
+    pub members: OrganisationCache,
     /// Searches that run at once: as many as there are cores.
     pub searches: Arc<Semaphore>,
     pub tokens: Tokens,
@@ -128,32 +128,32 @@ pub struct Parts {
     pub wallet: Option<Wallet>,
     pub apple_wallet: Option<AppleWallet>,
     pub layouts: Layouts,
-    pub boards: Boards,
-    pub quorums: Quorums,
-    pub readings: Readings,
+    pub broadcasters: Broadcasters,
+    pub quorum_check: QuorumCheck,
+    pub seat_cache: SeatCache,
     /// Readings for callers that accept older ones.
-    pub(crate) old_readings: Readings,
-    pub drawings: Drawings,
+    pub(crate) stale_seat_cache: SeatCache,
+    pub seat_map_cache: SeatMapCache,
     pub(crate) passwords: Passwords,
-    pub recent: Recent,
-    pub effects: Effects,
-    pub running: Running,
-    pub(crate) waiting_refunds: Waiting,
+    pub recent_requests: RecentRequests,
+    pub idempotency_cache: IdempotencyCache,
+    pub running_payments: RunningPayments,
+    pub(crate) pending_refunds: PendingRefunds,
     pub limiter: Arc<Limiter>,
     pub verified_buyers: bool,
-    pub gate: Gate,
+    pub proof_of_work: ProofOfWork,
     pub risk: Risk,
     pub mailer: Arc<dyn Mailer>,
-    pub texter: Option<Arc<dyn Texter>>,
+    pub sms_sender: Option<Arc<dyn SmsSender>>,
     /// Base address of links in letters, without a slash at its end.
     pub public_url: String,
-    links: String,
+    link_prefix: String,
     /// One permit for each letter that is being sent.
-    pub letters: Arc<Semaphore>,
+    pub email_permits: Arc<Semaphore>,
     /// One permit for each unsigned webhook that is being looked into.
-    pub unsigned_notices: Semaphore,
+    pub unsigned_webhook_permits: Semaphore,
     pub metrics: Metrics,
-    pub metrics_apart: bool,
+    pub has_metrics_listener: bool,
     pub traces: Option<Traces>,
     pub webhooks: Option<Arc<Sender>>,
     pub visits: Option<Arc<Visits>>,
@@ -178,9 +178,9 @@ impl App {
             inventory,
             provider,
             index,
-            events: KnownEvents::default(),
-            lapses: Lapses::default(),
-            members: Members::default(),
+            events: EventCache::default(),
+            expiry_tracker: ExpiryTracker::default(),
+            members: OrganisationCache::default(),
             searches: Arc::new(Semaphore::new(
                 std::thread::available_parallelism().map_or(1, usize::from),
             )),
@@ -190,28 +190,28 @@ impl App {
             wallet: options.wallet,
             apple_wallet: options.apple_wallet,
             layouts: Layouts::default(),
-            boards: Boards::default(),
-            quorums: Quorums::default(),
-            readings: Readings::default(),
-            old_readings: Readings::default(),
-            drawings: Drawings::default(),
+            broadcasters: Broadcasters::default(),
+            quorum_check: QuorumCheck::default(),
+            seat_cache: SeatCache::default(),
+            stale_seat_cache: SeatCache::default(),
+            seat_map_cache: SeatMapCache::default(),
             passwords: Passwords::default(),
-            recent: Recent::default(),
-            effects: Effects::default(),
-            running: Running::default(),
-            waiting_refunds: Waiting::default(),
+            recent_requests: RecentRequests::default(),
+            idempotency_cache: IdempotencyCache::default(),
+            running_payments: RunningPayments::default(),
+            pending_refunds: PendingRefunds::default(),
             limiter: Arc::new(Limiter::new(options.rate_limit)),
             verified_buyers: options.verified_buyers,
-            gate: Gate::new(options.proof_of_work_from),
+            proof_of_work: ProofOfWork::new(options.proof_of_work_from),
             risk: Risk::default(),
             mailer: options.mailer,
-            texter: options.texter,
+            sms_sender: options.sms_sender,
             public_url: options.public_url,
-            links: options.links,
-            letters: Arc::new(Semaphore::new(LETTERS_MAX)),
-            unsigned_notices: Semaphore::new(UNSIGNED_NOTICES_MAX),
+            link_prefix: options.link_prefix,
+            email_permits: Arc::new(Semaphore::new(EMAILS_MAX)),
+            unsigned_webhook_permits: Semaphore::new(UNSIGNED_WEBHOOKS_MAX),
             metrics: Metrics::default(),
-            metrics_apart: options.metrics_apart,
+            has_metrics_listener: options.has_metrics_listener,
             traces: options.traces,
             webhooks: options.webhooks,
             visits: options.visits,
@@ -224,7 +224,7 @@ impl App {
 
     /// A path of this server as answers name it.
     pub fn link(&self, path: &str) -> String {
-        format!("{}{path}", self.links)
+        format!("{}{path}", self.link_prefix)
     }
 
     /// Makes this server report from now on that it is not ready for more requests.

@@ -7,47 +7,47 @@ use axum::response::{IntoResponse, Response};
 
 use crate::api_keys;
 use crate::app::App;
-use crate::auth::orders::{self, Visit};
-use crate::auth::secrets::{is_api_key, is_order};
+use crate::auth::orders::{self, GuestAccess};
+use crate::auth::secrets::{is_api_key, is_order_token};
 use crate::auth::sessions;
-use crate::http::caller::Presented;
+use crate::http::caller::Credentials;
 use crate::http::path::BASE;
-use crate::http::scopes::{Need, needed, needs_session};
+use crate::http::scopes::{Requirement, needs_session, requirement};
 use crate::http::{Caller, rate_limit};
 use crate::tokens::Invalid;
 
 /// Reads the bearer token.
 pub async fn layer(State(app): State<App>, mut request: Request, next: Next) -> Response {
     let presented = match bearer(request.headers()) {
-        None => Presented::Nothing,
+        None => Credentials::Missing,
         Some(token) if is_api_key(token) => {
-            if let Err(problem) = rate_limit::of_key(&app.limiter, &request) {
+            if let Err(problem) = rate_limit::check_api_key(&app.limiter, &request) {
                 return problem.into_response();
             }
-            match api_keys::caller(&app, token).await {
-                Ok(Some(caller)) => within_scopes(caller, &request),
-                Ok(None) => Presented::Invalid("the key is not valid here"),
+            match api_keys::authenticate(&app, token).await {
+                Ok(Some(caller)) => check_scopes(caller, &request),
+                Ok(None) => Credentials::Invalid("the key is not valid here"),
                 // The key can't be checked now.
                 Err(problem) => return problem.into_response(),
             }
         }
-        Some(token) if is_order(token) => {
-            if let Err(problem) = rate_limit::of_key(&app.limiter, &request) {
+        Some(token) if is_order_token(token) => {
+            if let Err(problem) = rate_limit::check_api_key(&app.limiter, &request) {
                 return problem.into_response();
             }
-            match orders::visit(&app, token).await {
-                Ok(Some(visit)) => within_order(visit, &request),
-                Ok(None) => Presented::Invalid("the token is not valid, or not any more"),
+            match orders::authenticate(&app, token).await {
+                Ok(Some(visit)) => check_order_token(visit, &request),
+                Ok(None) => Credentials::Invalid("the token is not valid, or not any more"),
                 Err(problem) => return problem.into_response(),
             }
         }
         Some(token) => match (app.tokens.verify(token), &app.issuers) {
-            (Ok(claims), _) => Presented::Valid(Caller::of(claims)),
+            (Ok(claims), _) => Credentials::Valid(Caller::from_claims(claims)),
             (Err(Invalid::Forged), Some(issuers)) => match issuers.verify(token).await {
-                Ok(outsider) => Presented::Valid(Caller::from_outside(outsider)),
-                Err(error) => Presented::Invalid(error.words()),
+                Ok(outsider) => Credentials::Valid(Caller::from_external(outsider)),
+                Err(error) => Credentials::Invalid(error.message()),
             },
-            (Err(error), _) => Presented::Invalid(error.words()),
+            (Err(error), _) => Credentials::Invalid(error.message()),
         },
     };
     request.extensions_mut().insert(presented);
@@ -57,9 +57,9 @@ pub async fn layer(State(app): State<App>, mut request: Request, next: Next) -> 
 /// Refuses callers whose session has ended, where a token is not enough. Runs after the rate limits, since it asks the
 /// cluster.
 pub async fn session_layer(State(app): State<App>, request: Request, next: Next) -> Response {
-    if let Some(Presented::Valid(caller)) = request.extensions().get::<Presented>()
+    if let Some(Credentials::Valid(caller)) = request.extensions().get::<Credentials>()
         && needs_session(request.method(), route_of(&request))
-        && let Err(problem) = sessions::must_live(&app, caller).await
+        && let Err(problem) = sessions::require_active(&app, caller).await
     {
         return problem.into_response();
     }
@@ -72,28 +72,33 @@ fn route_of(request: &Request) -> &str {
     path.strip_prefix(BASE).unwrap_or(path)
 }
 
-fn within_order(Visit { caller, only_reads }: Visit, request: &Request) -> Presented {
+fn check_order_token(
+    GuestAccess { caller, is_read_only: only_reads }: GuestAccess,
+    request: &Request,
+) -> Credentials {
     let path = request.uri().path();
     let path = path.strip_prefix(BASE).unwrap_or(path);
     let reads = matches!(*request.method(), Method::GET | Method::HEAD);
-    if !caller.order.is_some_and(|order| orders::is_about(path, order)) {
-        Presented::Outside("this token is for one booking only".to_owned())
+    if !caller.order.is_some_and(|order| orders::is_path_of_booking(path, order)) {
+        Credentials::OutOfScope("this token is for one booking only".to_owned())
     } else if only_reads && !reads {
-        Presented::Outside("what was bought at the desk is changed there".to_owned())
+        Credentials::OutOfScope("what was bought at the desk is changed there".to_owned())
     } else {
-        Presented::Valid(caller)
+        Credentials::Valid(caller)
     }
 }
 
-fn within_scopes(caller: Caller, request: &Request) -> Presented {
+fn check_scopes(caller: Caller, request: &Request) -> Credentials {
     let has = |scope| caller.scopes.as_ref().is_some_and(|scopes| scopes.contains(&scope));
-    match needed(request.method(), route_of(request)) {
-        Need::Nothing => Presented::Valid(caller),
-        Need::Scope(scope) if has(scope) => Presented::Valid(caller),
-        Need::Scope(scope) => {
-            Presented::Outside(format!("this needs a key with the scope {}", scope.as_str()))
+    match requirement(request.method(), route_of(request)) {
+        Requirement::Nothing => Credentials::Valid(caller),
+        Requirement::Scope(scope) if has(scope) => Credentials::Valid(caller),
+        Requirement::Scope(scope) => {
+            Credentials::OutOfScope(format!("this needs a key with the scope {}", scope.as_str()))
         }
-        Need::Person => Presented::Outside("this is not for keys of programs".to_owned()),
+        Requirement::Person => {
+            Credentials::OutOfScope("this is not for keys of programs".to_owned())
+        }
     }
 }
 

@@ -23,18 +23,18 @@ pub struct Line {
 
 impl Line {
     pub fn amount(&self, currency: &str) -> String {
-        money::for_people(self.minor, currency)
+        money::display(self.minor, currency)
     }
 }
 
 /// Returns the fees that the event has now, or none if they can't be read: the shop sells on without their names.
-async fn fees_now(inventory: &Client, event: EventId) -> Vec<Fee> {
+async fn current_fees(inventory: &Client, event: EventId) -> Vec<Fee> {
     inventory.terms(event, 0, 0).await.map(|found| found.value.fees).unwrap_or_default()
 }
 
 /// Returns the fees whose names a booking's bill needs.
 pub async fn fees_of(inventory: &Client, booking: &Booking) -> Vec<Fee> {
-    if booking.extras.fees == 0 { Vec::new() } else { fees_now(inventory, booking.event).await }
+    if booking.extras.fees == 0 { Vec::new() } else { current_fees(inventory, booking.event).await }
 }
 
 /// Returns the lines that lead from the prices of the booking's places to its total.
@@ -64,7 +64,7 @@ pub(crate) fn tax_name(tax: &TaxLine) -> String {
 }
 
 /// Returns the taxes that the total already includes.
-pub fn included(booking: &Booking) -> Vec<Line> {
+pub fn included_taxes(booking: &Booking) -> Vec<Line> {
     let taxes = booking.extras.taxes.iter().filter(|tax| tax.included);
     let line = |tax: &TaxLine| {
         let name = t!("Includes {0}", tax_name(tax));
@@ -81,7 +81,7 @@ fn fee_lines(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Vec<Line> {
         return Vec::new();
     }
     let line = |fee: &Fee| {
-        let minor = i128::from(charge(fee, booking, layout)?);
+        let minor = i128::from(fee_amount(fee, booking, layout)?);
         Some(Line { name: fee.name.clone(), minor })
     };
     let named: Option<Vec<Line>> = fees.iter().map(line).collect();
@@ -91,7 +91,7 @@ fn fee_lines(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Vec<Line> {
 }
 
 /// Returns what the cluster charges for a fee. `None`: that depends on how a promotion is shared out.
-fn charge(fee: &Fee, booking: &Booking, layout: &Layout) -> Option<u64> {
+fn fee_amount(fee: &Fee, booking: &Booking, layout: &Layout) -> Option<u64> {
     let is_for = |kind: PlaceKind| {
         let category = layout.category_of(kind);
         fee.categories.is_empty() || category.is_some_and(|it| fee.categories.contains(&it))
@@ -118,11 +118,11 @@ fn charge(fee: &Fee, booking: &Booking, layout: &Layout) -> Option<u64> {
 }
 
 /// Returns the note on fees that stands beside prices; empty if there are none.
-pub fn on_top(fees: &[Fee], layout: &Layout, currency: &str) -> String {
+pub fn fee_note(fees: &[Fee], layout: &Layout, currency: &str) -> String {
     let words = |fee: &Fee| {
         let sum = match fee.sum {
-            Sum::PerPlace(minor) => t!("{0} a ticket", money::for_people(minor, currency)),
-            Sum::PerBooking(minor) => t!("{0} an order", money::for_people(minor, currency)),
+            Sum::PerPlace(minor) => t!("{0} a ticket", money::display(minor, currency)),
+            Sum::PerBooking(minor) => t!("{0} an order", money::display(minor, currency)),
             Sum::Share(part) | Sum::RoundedShare(part) => {
                 format!("{} %", decimal(&money::percentage(part)))
             }

@@ -10,12 +10,12 @@ use rowlock_client::types::{Booking, BookingId, BookingState, ChangeKind};
 const HOLDS_MAX: usize = 1 << 19;
 
 #[derive(Debug, Default)]
-pub struct Lapses(Mutex<HashSet<BookingId>>);
+pub struct ExpiryTracker(Mutex<HashSet<BookingId>>);
 
-impl Lapses {
+impl ExpiryTracker {
     /// Remembers a hold that was made here. Not for answers that repeat an earlier one: the end of that hold may have
     /// been reported already.
-    pub fn made(&self, hold: &Booking) {
+    pub fn track(&self, hold: &Booking) {
         let mut holds = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if holds.len() >= HOLDS_MAX {
             holds.clear();
@@ -24,19 +24,21 @@ impl Lapses {
     }
 
     /// Returns how many holds of this server lapsed by this change.
-    pub(crate) fn see(&self, change: &ChangeKind) -> u64 {
+    pub(crate) fn observe(&self, change: &ChangeKind) -> u64 {
         match change {
-            ChangeKind::SeatsSold { booking, .. } => self.ended(*booking, BookingState::Confirmed),
-            ChangeKind::SeatsReturned(back) => self.ended(back.booking, back.state),
-            ChangeKind::PlacesChanged { booking, state, .. } => self.ended(*booking, *state),
+            ChangeKind::SeatsSold { booking, .. } => {
+                self.record_end(*booking, BookingState::Confirmed)
+            }
+            ChangeKind::SeatsReturned(back) => self.record_end(back.booking, back.state),
+            ChangeKind::PlacesChanged { booking, state, .. } => self.record_end(*booking, *state),
             ChangeKind::HoldsExpired(holds) => {
-                holds.iter().map(|hold| self.ended(hold.booking, hold.state)).sum()
+                holds.iter().map(|hold| self.record_end(hold.booking, hold.state)).sum()
             }
             _ => 0,
         }
     }
 
-    fn ended(&self, booking: BookingId, state: BookingState) -> u64 {
+    fn record_end(&self, booking: BookingId, state: BookingState) -> u64 {
         // Only some places were returned or paid for, and the hold goes on.
         if matches!(state, BookingState::Held | BookingState::Paying | BookingState::Capturing) {
             return 0;

@@ -68,7 +68,7 @@ pub async fn booking(app: &App, id: &str) -> Result<Answered<Booking>, Problem> 
 }
 
 /// Returns the booking of the ticket, whoever holds it.
-pub async fn booking_of(app: &App, ticket: TicketId) -> Result<Answered<Booking>, Problem> {
+pub async fn booking_of_ticket(app: &App, ticket: TicketId) -> Result<Answered<Booking>, Problem> {
     match app.inventory.booking_by_locator(ticket.locator()).await {
         // Ticket ids contain a part that can't be guessed from another ticket's id.
         Ok(found) if found.value.id.ticket(ticket.item()) == ticket => Ok(found),

@@ -12,17 +12,17 @@ const CHOICE_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// Returns the language that the event's organisation has chosen. `None`: it has chosen none, or can't be asked now.
 async fn chosen_language(app: &App, event: &Event) -> Option<Language> {
-    let asked = app.members.of(&app.inventory, event.spec.organisation?);
+    let asked = app.members.get(&app.inventory, event.spec.organisation?);
     let found = tokio::time::timeout(CHOICE_TIME_MAX, asked).await;
     Language::parse(&found.ok()?.ok()??.language)
 }
 
 /// Returns the language of letters about an event, since their readers can't be asked.
-pub async fn language_of(app: &App, event: &Event) -> Language {
-    chosen_language(app, event).await.unwrap_or_else(|| Language::of_place(event))
+pub async fn email_language(app: &App, event: &Event) -> Language {
+    chosen_language(app, event).await.unwrap_or_else(|| Language::of_venue(event))
 }
 
 /// Returns the language of tickets to print: that of the user who prints them, unless the organisation has chosen one.
-pub async fn language_on_paper(app: &App, event: &Event) -> Language {
-    chosen_language(app, event).await.unwrap_or_else(Language::now)
+pub async fn print_language(app: &App, event: &Event) -> Language {
+    chosen_language(app, event).await.unwrap_or_else(Language::current)
 }

@@ -25,14 +25,14 @@ const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 const REQUEST_ID_CHARS_MAX: usize = 64;
 /// Default content security policy: scripts and pictures come from here only, and pages may style single elements by
 /// attribute. A page's own policy replaces it.
-pub const POLICY: &str = "default-src 'self'; img-src 'self' https: data:; style-src 'self' \
+pub const CONTENT_SECURITY_POLICY: &str = "default-src 'self'; img-src 'self' https: data:; style-src 'self' \
                       'unsafe-inline'; frame-ancestors 'none'; base-uri 'self'; form-action 'self'";
 
 /// The outermost layer: request id, overload, time, headers, metrics, log.
 pub async fn outer(State(app): State<App>, request: Request, next: Next) -> Response {
     let started = Instant::now();
     let id = request_id(&request);
-    let method = known(request.method());
+    let method = method_label(request.method());
     let route = request
         .extensions()
         .get::<MatchedPath>()
@@ -45,7 +45,7 @@ pub async fn outer(State(app): State<App>, request: Request, next: Next) -> Resp
         .visits
         .as_ref()
         .filter(|_| method == "GET")
-        .and_then(|visits| Some((visits, Visits::of(&route, request.uri())?)));
+        .and_then(|visits| Some((visits, Visits::page_view(&route, request.uri())?)));
     let answering = trace::within(trace.clone(), next.run(request));
     let permit = app.in_flight.try_acquire().ok().filter(|_| !app.overload.refuses(&route));
     let mut response = match permit {
@@ -93,13 +93,13 @@ pub async fn outer(State(app): State<App>, request: Request, next: Next) -> Resp
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
     headers
         .entry(header::CONTENT_SECURITY_POLICY)
-        .or_insert_with(|| HeaderValue::from_static(POLICY));
+        .or_insert_with(|| HeaderValue::from_static(CONTENT_SECURITY_POLICY));
     response
 }
 
 /// Returns the method, if a route can have it. Labels and logs must not repeat what callers invent: there would be no
 /// end of values.
-const fn known(method: &Method) -> &'static str {
+const fn method_label(method: &Method) -> &'static str {
     match *method {
         Method::GET => "GET",
         Method::POST => "POST",
@@ -163,7 +163,7 @@ pub fn cors() -> CorsLayer {
 }
 
 /// Returns the response to a panic in a route.
-pub fn panicked(panic: Box<dyn Any + Send + 'static>) -> Response {
+pub fn panic_response(panic: Box<dyn Any + Send + 'static>) -> Response {
     let words = panic
         .downcast_ref::<String>()
         .map(String::as_str)

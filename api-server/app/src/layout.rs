@@ -32,19 +32,19 @@ pub struct Place<'a> {
 }
 
 impl Place<'_> {
-    pub const fn has(self, mark: u8) -> bool {
+    pub const fn has_flag(self, mark: u8) -> bool {
         self.seat.flags & mark != 0
     }
 
     /// The seat's number and its marks, for people: `12 (restricted view)`.
-    pub fn marked_number(self) -> String {
+    pub fn number_with_notes(self) -> String {
         let words = [
             (flag::WHEELCHAIR, t!("wheelchair space")),
             (flag::COMPANION, t!("wheelchair companion")),
             (flag::RESTRICTED_VIEW, t!("restricted view")),
         ];
         let marks: Vec<_> =
-            words.iter().filter(|(mark, _)| self.has(*mark)).map(|(_, word)| *word).collect();
+            words.iter().filter(|(mark, _)| self.has_flag(*mark)).map(|(_, word)| *word).collect();
         match marks.as_slice() {
             [] => self.seat.label.clone(),
             marks => format!("{} ({})", self.seat.label, marks.join(", ")),
@@ -121,7 +121,7 @@ pub struct SeatLabel {
     restricted_view: bool,
     /// The number with these marks, for people.
     #[serde(skip)]
-    pub marked_number: String,
+    pub number_with_notes: String,
 }
 
 impl SeatLabel {
@@ -137,7 +137,7 @@ impl SeatLabel {
     }
 
     /// For people: `row A, seat 1`, or an area's name.
-    pub fn words(&self) -> String {
+    pub fn display_text(&self) -> String {
         if self.row.is_empty() {
             self.section.clone()
         } else {
@@ -146,8 +146,8 @@ impl SeatLabel {
     }
 
     /// The same with the seat's marks, such as a restricted view.
-    pub(crate) fn marked_words(&self) -> String {
-        t!("row {0}, seat {1}", self.row, self.marked_number)
+    pub(crate) fn display_text_with_notes(&self) -> String {
+        t!("row {0}, seat {1}", self.row, self.number_with_notes)
     }
 
     pub fn of(layout: &Layout, seat: u32) -> Self {
@@ -156,14 +156,14 @@ impl SeatLabel {
                 section: place.section.name.clone(),
                 row: place.row.label.clone(),
                 seat_number: place.seat.label.clone(),
-                wheelchair: place.has(flag::WHEELCHAIR),
-                companion: place.has(flag::COMPANION),
-                restricted_view: place.has(flag::RESTRICTED_VIEW),
-                marked_number: place.marked_number(),
+                wheelchair: place.has_flag(flag::WHEELCHAIR),
+                companion: place.has_flag(flag::COMPANION),
+                restricted_view: place.has_flag(flag::RESTRICTED_VIEW),
+                number_with_notes: place.number_with_notes(),
             },
             None => {
                 let number = seat.to_string();
-                Self { seat_number: number.clone(), marked_number: number, ..Self::default() }
+                Self { seat_number: number.clone(), number_with_notes: number, ..Self::default() }
             }
         }
     }

@@ -20,57 +20,69 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::app::App;
-use crate::broadcasters::full;
-use crate::broadcasters::seats::{self, Board, Looker};
-use crate::broadcasters::waiting_room::{self, Line, RETRY, Waiter};
+use crate::broadcasters::seats::{self, SeatBroadcaster, Viewer};
+use crate::broadcasters::too_many_viewers;
+use crate::broadcasters::waiting_room::{self, RETRY_PAUSE, Waiter, WaitingRoomBroadcaster};
 use crate::supervisor::supervise;
 
 /// Time between two reads without a change. Words such as `ON_SALE` depend on the time, and a change may have been
 /// missed.
-const LOOK_AGAIN: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Starts to follow an event's seats; `seen` is the revision that the viewer has.
-pub fn look(app: &App, event: EventId, seen: Option<u64>) -> Result<Looker, Problem> {
-    let permit = app.boards.permit()?;
-    let look = |board: &Arc<Board>| Board::looker(board, seen, permit);
-    let (looker, new) =
-        app.boards.boards.look(event, || Board::new(event), look).ok_or_else(full)?;
+pub fn subscribe_to_seats(app: &App, event: EventId, seen: Option<u64>) -> Result<Viewer, Problem> {
+    let permit = app.broadcasters.permit()?;
+    let look = |board: &Arc<SeatBroadcaster>| SeatBroadcaster::subscribe(board, seen, permit);
+    let (looker, new) = app
+        .broadcasters
+        .seats
+        .subscribe(event, || SeatBroadcaster::new(event), look)
+        .ok_or_else(too_many_viewers)?;
     if let Some(board) = new {
         let of = app.clone();
         tokio::spawn(supervise(app.clone(), "seats", move |_| {
-            keep_board(of.clone(), Arc::clone(&board)).boxed()
+            refresh_seats(of.clone(), Arc::clone(&board)).boxed()
         }));
     }
     Ok(looker)
 }
 
 /// Starts to follow the place of `user` in the queue of an event.
-pub fn wait(app: &App, event: EventId, user: UserId) -> Result<Waiter, Problem> {
-    let permit = app.boards.permit()?;
-    let wait = |line: &Arc<Line>| Line::waiter(line, user, permit);
-    let (waiter, new) = app.boards.lines.look(event, || Line::new(event), wait).ok_or_else(full)?;
+pub fn subscribe_to_waiting_room(
+    app: &App,
+    event: EventId,
+    user: UserId,
+) -> Result<Waiter, Problem> {
+    let permit = app.broadcasters.permit()?;
+    let wait =
+        |line: &Arc<WaitingRoomBroadcaster>| WaitingRoomBroadcaster::subscribe(line, user, permit);
+    let (waiter, new) = app
+        .broadcasters
+        .waiting_rooms
+        .subscribe(event, || WaitingRoomBroadcaster::new(event), wait)
+        .ok_or_else(too_many_viewers)?;
     if let Some(line) = new {
         let of = app.clone();
         tokio::spawn(supervise(app.clone(), "queue", move |_| {
-            keep_line(of.clone(), Arc::clone(&line)).boxed()
+            refresh_waiting_room(of.clone(), Arc::clone(&line)).boxed()
         }));
     }
     Ok(waiter)
 }
 
 /// Keeps the board up to date until nobody follows it.
-async fn keep_board(app: App, board: Arc<Board>) {
+async fn refresh_seats(app: App, board: Arc<SeatBroadcaster>) {
     loop {
-        let pause = match board.read(&app.replicas).await {
-            Ok(()) => seats::GAP,
+        let pause = match board.refresh(&app.replicas).await {
+            Ok(()) => seats::READ_INTERVAL_MIN,
             Err(error) => {
                 tracing::debug!(event = %board.event, %error, "read seats that are looked at");
-                board.touch();
-                RETRY
+                board.mark_dirty();
+                RETRY_PAUSE
             }
         };
-        if !is_time(&app, &board.touched, pause).await
-            || app.boards.boards.close(board.event, || board.is_idle())
+        if !wait_for_next_read(&app, &board.dirty, pause).await
+            || app.broadcasters.seats.remove_if_idle(board.event, || board.is_idle())
         {
             return;
         }
@@ -78,18 +90,18 @@ async fn keep_board(app: App, board: Arc<Board>) {
 }
 
 /// Keeps the line up to date until nobody waits in it.
-async fn keep_line(app: App, line: Arc<Line>) {
+async fn refresh_waiting_room(app: App, line: Arc<WaitingRoomBroadcaster>) {
     loop {
-        let pause = match line.read(&app.replicas).await {
-            Ok(()) => waiting_room::GAP,
+        let pause = match line.refresh(&app.replicas).await {
+            Ok(()) => waiting_room::READ_INTERVAL_MIN,
             Err(error) => {
                 tracing::debug!(event = %line.event, %error, "read a queue that users wait in");
-                line.touch();
-                RETRY
+                line.mark_dirty();
+                RETRY_PAUSE
             }
         };
-        if !is_time(&app, &line.touched, pause).await
-            || app.boards.lines.close(line.event, || line.is_idle())
+        if !wait_for_next_read(&app, &line.dirty, pause).await
+            || app.broadcasters.waiting_rooms.remove_if_idle(line.event, || line.is_idle())
         {
             return;
         }
@@ -98,11 +110,11 @@ async fn keep_line(app: App, line: Arc<Line>) {
 
 /// Waits until it is time for the next read: once something has happened, but no earlier than `pause` after the last
 /// read. Returns false if the server stops.
-async fn is_time(app: &App, touched: &Notify, pause: Duration) -> bool {
+async fn wait_for_next_read(app: &App, touched: &Notify, pause: Duration) -> bool {
     let earliest = Instant::now() + pause;
     tokio::select! {
         () = touched.notified() => tokio::time::sleep_until(earliest).await,
-        () = tokio::time::sleep(LOOK_AGAIN) => {}
+        () = tokio::time::sleep(POLL_INTERVAL) => {}
         () = app.stopped() => return false,
     }
     true

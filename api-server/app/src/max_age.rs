@@ -23,15 +23,15 @@ use rowlock_client::{Answered, Client, Error};
 
 use crate::access;
 use crate::app::App;
-use crate::caches::seats::Reading;
+use crate::caches::seats::SeatSnapshot;
 use crate::http::Caller;
 
 /// Greatest age of an answer while nothing fails, whatever the caller allows.
-const USUAL: Duration = Duration::from_secs(1);
+const NORMAL_AGE_MAX: Duration = Duration::from_secs(1);
 /// Timeout for such a current answer. After it an older one will do.
-const USUAL_TIME_MAX: Duration = Duration::from_secs(1);
+const NORMAL_READ_TIME_MAX: Duration = Duration::from_secs(1);
 /// Greatest age of an answer for anonymous visitors.
-const BROWSING: Duration = Duration::from_secs(10);
+const ANONYMOUS_AGE_MAX: Duration = Duration::from_secs(10);
 const SECONDS_MAX: u32 = 3_600;
 
 /// The greatest age of an answer.
@@ -44,12 +44,12 @@ impl MaxAge {
 
     /// Returns the greatest age for callers that don't give one. Known callers may look for something that they have
     /// just changed, on any server.
-    pub const fn usual(is_known: bool) -> Self {
-        if is_known { Self::CURRENT } else { Self(BROWSING) }
+    pub const fn default_for(is_known: bool) -> Self {
+        if is_known { Self::CURRENT } else { Self(ANONYMOUS_AGE_MAX) }
     }
 
     /// Returns the caller's `maxAge`, if there is one.
-    pub fn of(query: &Query) -> Result<Option<Self>, Problem> {
+    pub fn from_query(query: &Query) -> Result<Option<Self>, Problem> {
         let Some(seconds) = query.number::<u32>("maxAge")? else { return Ok(None) };
         if seconds > SECONDS_MAX {
             return Err(Problem::field("maxAge", format!("must be 0 to {SECONDS_MAX} seconds")));
@@ -87,16 +87,16 @@ impl Reads<'_> {
             return read(inventory.clone()).await;
         }
         let since_write = inventory.since_write(self.event.slot());
-        let usual = since_write.map_or(USUAL, |since| since.min(USUAL));
-        let usual = inventory.from_replicas(usual).with_call_timeout(USUAL_TIME_MAX);
+        let usual = since_write.map_or(NORMAL_AGE_MAX, |since| since.min(NORMAL_AGE_MAX));
+        let usual = inventory.from_replicas(usual).with_call_timeout(NORMAL_READ_TIME_MAX);
         let mut found = read(usual).await;
-        if self.age_max > USUAL && matches!(found, Err(Error::Unavailable { .. })) {
+        if self.age_max > NORMAL_AGE_MAX && matches!(found, Err(Error::Unavailable { .. })) {
             found = read(inventory.from_replicas(self.age_max)).await;
         }
         match &mut found {
-            Ok(found) => self.note(*found.at.age_ms.get_or_insert(0)),
+            Ok(found) => self.record_age(*found.at.age_ms.get_or_insert(0)),
             Err(Error::Refused(refusal)) => {
-                self.note(refusal.at.as_ref().and_then(|at| at.age_ms).unwrap_or(0));
+                self.record_age(refusal.at.as_ref().and_then(|at| at.age_ms).unwrap_or(0));
             }
             Err(_) => {}
         }
@@ -114,18 +114,18 @@ impl Reads<'_> {
         }
     }
 
-    fn note(&self, age_ms: u32) {
+    fn record_age(&self, age_ms: u32) {
         self.oldest_ms.fetch_max(age_ms, Ordering::Relaxed);
     }
 
     /// Returns the seats, with one read for all concurrent requests.
-    pub async fn seats(&self) -> Result<Arc<Reading>, Error> {
+    pub async fn seats(&self) -> Result<Arc<SeatSnapshot>, Error> {
         if self.are_current() {
-            return self.app.readings.get(&self.app.replicas, self.event).await;
+            return self.app.seat_cache.get(&self.app.replicas, self.event).await;
         }
         let event = self.event;
         let read = || self.read(move |client| async move { client.seats(event).await });
-        let found = self.app.old_readings.shared(event, read).await?;
+        let found = self.app.stale_seat_cache.get_with(event, read).await?;
         let age_ms = found.seats.at.age_ms.unwrap_or(0);
         if Duration::from_millis(age_ms.into()) > self.age_max {
             // These seats were read for callers that accept older ones.
@@ -133,17 +133,17 @@ impl Reads<'_> {
                 reason: "there are only older answers now".to_owned(),
             });
         }
-        self.note(age_ms);
+        self.record_age(age_ms);
         Ok(found)
     }
 
     /// The event, if the caller may see it.
-    pub async fn event_to_see(&self, caller: Option<&Caller>) -> Result<Answered<Event>, Problem> {
+    pub async fn visible_event(&self, caller: Option<&Caller>) -> Result<Answered<Event>, Problem> {
         let id = self.event;
         if !self.are_current() {
             match self.read(|client| async move { client.event(id).await }).await {
                 Ok(found) => {
-                    if access::must_see(self.app, caller, &found.value).await.is_ok() {
+                    if access::require_visible(self.app, caller, &found.value).await.is_ok() {
                         return Ok(found);
                     }
                 }
@@ -152,11 +152,11 @@ impl Reads<'_> {
             }
             // It may have been published since.
         }
-        access::event_to_see(self.app, &id.to_string(), caller).await
+        access::visible_event(self.app, &id.to_string(), caller).await
     }
 
     /// Adds the header that says how old an answer may be.
-    pub fn told(&self, response: Response) -> Response {
+    pub fn with_age_header(&self, response: Response) -> Response {
         if self.are_current() {
             return response;
         }

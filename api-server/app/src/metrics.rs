@@ -3,7 +3,7 @@
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-use api_search::lag::LagNow;
+use api_search::lag::LagSnapshot;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
 use prometheus_client::metrics::counter::Counter;
@@ -182,7 +182,7 @@ impl Metrics {
     }
 
     /// Counts holds that were made here and have lapsed.
-    pub(crate) fn lapsed(&self, holds: u64) {
+    pub(crate) fn holds_expired(&self, holds: u64) {
         if holds > 0 {
             self.bookings
                 .get_or_create(&BookingLabels { status: BookingStatus::expired })
@@ -190,11 +190,11 @@ impl Metrics {
         }
     }
 
-    pub fn booking_took(&self, took: Duration) {
+    pub fn booking_duration(&self, took: Duration) {
         self.booking_seconds.observe(took.as_secs_f64());
     }
 
-    pub fn seats_took(&self, took: Duration) {
+    pub fn hold_duration(&self, took: Duration) {
         self.lock_seconds.observe(took.as_secs_f64());
     }
 
@@ -202,7 +202,7 @@ impl Metrics {
         self.payments.get_or_create(&OutcomeLabels { outcome }).inc();
     }
 
-    pub(crate) fn payment_took(&self, took: Duration) {
+    pub(crate) fn payment_duration(&self, took: Duration) {
         self.payment_seconds.observe(took.as_secs_f64());
     }
 
@@ -247,7 +247,7 @@ impl Metrics {
     }
 
     /// The text that a scrape gets; `hot` are the events to show.
-    pub fn text(&self, hot: &[(EventId, u32)], search: &LagNow) -> String {
+    pub fn render(&self, hot: &[(EventId, u32)], search: &LagSnapshot) -> String {
         self.search.set(search);
         self.available.clear();
         for &(event, available) in hot {
@@ -290,10 +290,10 @@ impl SearchMetrics {
         Self { lag, silence, visible, documents }
     }
 
-    fn set(&self, now: &LagNow) {
+    fn set(&self, now: &LagSnapshot) {
         self.lag.set(now.behind.as_secs_f64());
-        self.silence.set(now.silent.as_secs_f64());
-        for took in &now.took {
+        self.silence.set(now.since_heartbeat.as_secs_f64());
+        for took in &now.delays {
             self.visible.observe(took.as_secs_f64());
         }
         self.documents.set(i64::try_from(now.documents).unwrap_or(i64::MAX));

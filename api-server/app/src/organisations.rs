@@ -23,7 +23,7 @@ use crate::{access, find};
 
 const INVITATION_MS: u64 = 7 * 24 * 60 * 60 * 1_000;
 
-pub const fn word(role: MemberRole) -> &'static str {
+pub const fn role_name(role: MemberRole) -> &'static str {
     match role {
         MemberRole::Owner => "owner",
         MemberRole::Manager => "manager",
@@ -32,9 +32,9 @@ pub const fn word(role: MemberRole) -> &'static str {
     }
 }
 
-pub fn role(text: &str) -> Result<MemberRole, Problem> {
+pub fn parse_role(text: &str) -> Result<MemberRole, Problem> {
     let all = [MemberRole::Owner, MemberRole::Manager, MemberRole::Seller, MemberRole::Door];
-    let known = all.into_iter().find(|role| word(*role) == text);
+    let known = all.into_iter().find(|role| role_name(*role) == text);
     known.ok_or_else(|| Problem::field("role", "must be owner, manager, seller or door"))
 }
 
@@ -47,7 +47,7 @@ pub async fn find(app: &App, caller: &Caller, id: &str) -> Result<Answered<Organ
 }
 
 /// Returns the organisation to callers that may change it, with the principal in whose name they do.
-pub async fn find_to_lead(
+pub async fn find_as_owner(
     app: &App,
     caller: &Caller,
     id: &str,
@@ -62,12 +62,12 @@ pub async fn find_to_lead(
         }
     };
     // Members that they add and keys that they create outlast the session.
-    sessions::must_live(app, caller).await?;
+    sessions::require_active(app, caller).await?;
     Ok((found, principal))
 }
 
 /// Like `find_to_lead`, but for managers too. The core only knows owners, so managers act in the cluster's name.
-pub async fn find_to_manage(
+pub async fn find_as_manager(
     app: &App,
     caller: &Caller,
     id: &str,
@@ -80,7 +80,7 @@ pub async fn find_to_manage(
         return Err(Problem::new(ErrorCode::NotAllowed, what));
     }
     // Webhooks that they set up outlast the session.
-    sessions::must_live(app, caller).await?;
+    sessions::require_active(app, caller).await?;
     Ok((found, Principal::seller(caller.user)))
 }
 
@@ -91,7 +91,7 @@ pub async fn create(
     name: String,
     request: &Request,
 ) -> Result<Answered<Organisation>, Problem> {
-    if !access::may_found(caller) {
+    if !access::may_create_organisation(caller) {
         let what = "this needs the role founder; whoever runs this server lets you in with \
                     `rowctl token --role founder`";
         return Err(Problem::new(ErrorCode::NotAllowed, what));
@@ -118,9 +118,9 @@ pub async fn create(
         error => error.into(),
     })?;
     // It may be cached as missing, if it was asked for before it was created.
-    app.members.forget(id);
-    tell(app, caller.user, id, made.at, true).await;
-    find::organisation(app, id).await.map_err(Problem::once_done)
+    app.members.invalidate(id);
+    record_membership(app, caller.user, id, made.at, true).await;
+    find::organisation(app, id).await.map_err(Problem::after_side_effect)
 }
 
 pub async fn change(
@@ -132,13 +132,19 @@ pub async fn change(
 ) -> Result<Position, Problem> {
     let changed = app.inventory.change_organisation(id, order, principal, key).await;
     // The cached organisation is out of date, whatever is known of the outcome.
-    app.members.forget(id);
+    app.members.invalidate(id);
     Ok(changed?.at)
 }
 
 /// Records the membership in the user's own shard, where the search for it begins. If that fails, the keeper of the
 /// users' lists does it.
-async fn tell(app: &App, user: UserId, id: OrganisationId, at: Position, member: bool) {
+async fn record_membership(
+    app: &App,
+    user: UserId,
+    id: OrganisationId,
+    at: Position,
+    member: bool,
+) {
     if let Err(error) = app.inventory.note_membership(user, id, at.revision, member).await {
         tracing::debug!(%error, "note a membership");
     }
@@ -153,7 +159,7 @@ pub async fn remove(
 ) -> Result<Position, Problem> {
     let order = OrganisationOrder::Remove(user);
     let at = change(app, id, order, principal, key::request_key()).await?;
-    tell(app, user, id, at, false).await;
+    record_membership(app, user, id, at, false).await;
     Ok(at)
 }
 
@@ -165,17 +171,17 @@ pub async fn invite(
     (email, role): (&str, MemberRole),
     request: &Request,
 ) -> Result<(Invitation, Position), Problem> {
-    let (found, principal) = find_to_lead(app, caller, id).await?;
-    emails::must_carry(app)?;
+    let (found, principal) = find_as_owner(app, caller, id).await?;
+    emails::require_mailer(app)?;
     let email = key::normal_email(email);
     check_email(&email)?;
-    rate_limit::of_account(&app.limiter, Policy::MailAccount, &email)?;
+    rate_limit::check_account(&app.limiter, Policy::MailAccount, &email)?;
     let Organisation { id: organisation, name, language, .. } = found.value;
     let invitation = request.id();
     // Derived from the whole request, so that another request with the same key is detected.
     let parts: [&[u8]; 4] =
-        [&organisation.to_bytes(), &request.seed(), email.as_bytes(), word(role).as_bytes()];
-    let secret = app.tokens.derived("invitation", &parts);
+        [&organisation.to_bytes(), &request.seed(), email.as_bytes(), role_name(role).as_bytes()];
+    let secret = app.tokens.derive_secret("invitation", &parts);
     let order = OrganisationOrder::Invite {
         invitation,
         email: email.clone(),
@@ -185,14 +191,14 @@ pub async fn invite(
     };
     let at = change(app, organisation, order, principal, request.key()).await?;
     let token = InvitationToken { organisation, invitation, secret }.text();
-    let language = Language::parse(&language).unwrap_or_else(Language::now);
-    let sent = emails::send_invitation(app, email.clone(), &name, word(role), &token);
-    language.spoken_by(sent).await.map_err(Problem::once_done)?;
+    let language = Language::parse(&language).unwrap_or_else(Language::current);
+    let sent = emails::send_invitation(app, email.clone(), &name, role_name(role), &token);
+    language.scope(sent).await.map_err(Problem::after_side_effect)?;
     let until_ms = at.log_time_ms.saturating_add(INVITATION_MS);
     Ok((Invitation { id: invitation, email, role, until_ms }, at))
 }
 
-fn used_up() -> Problem {
+fn invitation_invalid() -> Problem {
     let what =
         "the invitation was used or withdrawn, has expired, or went to another email address";
     Problem::new(ErrorCode::InvitationUnknown, what)
@@ -204,28 +210,32 @@ pub async fn accept(
     caller: &Caller,
     token: &str,
 ) -> Result<Answered<Organisation>, Problem> {
-    let token = InvitationToken::parse(token.trim()).ok_or_else(used_up)?;
+    let token = InvitationToken::parse(token.trim()).ok_or_else(invitation_invalid)?;
     let InvitationToken { organisation: id, invitation, secret } = token;
     let user = match app.inventory.user(caller.user).await {
         Ok(found) => found.value.user,
-        Err(Error::Refused(_)) => return Err(used_up()),
+        Err(Error::Refused(_)) => return Err(invitation_invalid()),
         Err(error) => return Err(error.into()),
     };
     let found = find::organisation(app, id).await.map_err(|problem| {
-        if problem.code() == ErrorCode::OrganisationNotFound { used_up() } else { problem }
+        if problem.code() == ErrorCode::OrganisationNotFound {
+            invitation_invalid()
+        } else {
+            problem
+        }
     })?;
     let open = found.value.invitations.iter().find(|it| it.id == invitation);
     if open.is_some_and(|open| open.email != user.email) {
-        return Err(used_up());
+        return Err(invitation_invalid());
     }
     // An invitation that is no longer open may have been accepted by this same request.
     let order = OrganisationOrder::Accept { invitation, secret: hash(&secret), user: caller.user };
     let at = change(app, id, order, caller.user.into(), key::request_key()).await;
     let at = at.map_err(|problem| {
-        if problem.code() == ErrorCode::InvitationUnknown { used_up() } else { problem }
+        if problem.code() == ErrorCode::InvitationUnknown { invitation_invalid() } else { problem }
     })?;
-    tell(app, caller.user, id, at, true).await;
-    find::organisation(app, id).await.map_err(Problem::once_done)
+    record_membership(app, caller.user, id, at, true).await;
+    find::organisation(app, id).await.map_err(Problem::after_side_effect)
 }
 
 /// Takes a user out of all organisations when the account ends. Refused if others would be left without an owner: then
@@ -246,7 +256,7 @@ pub(crate) async fn leave_all(app: &App, user: UserId) -> Result<(), Problem> {
             // Another owner may have left since the check.
             let problem = last_owner(id, problem);
             // The user may have left other organisations already.
-            if before == 0 { problem } else { problem.once_done() }
+            if before == 0 { problem } else { problem.after_side_effect() }
         })?;
     }
     Ok(())

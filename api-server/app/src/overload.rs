@@ -16,12 +16,12 @@ use crate::metrics::Metrics;
 const TICK: Duration = Duration::from_millis(10);
 /// Tolerated delay. A request is polled several times before it is answered, and waits about this long each time at
 /// most.
-const LATE_MAX: Duration = Duration::from_millis(30);
+const DELAY_MAX: Duration = Duration::from_millis(30);
 const WINDOW: Duration = Duration::from_millis(200);
 
 /// Routes that are never refused: for users who were promised something, such as held seats or a ticket, and for
 /// health checks, which would otherwise restart this server.
-const FIRST: [&str; 8] =
+const EXEMPT_ROUTES: [&str; 8] =
     ["/payment", "/authenticate", "/pay", "/redeem", "/scans", "/healthz", "/readyz", "/metrics"];
 
 /// True while new requests are refused.
@@ -30,7 +30,7 @@ pub(crate) struct Overload(AtomicBool);
 
 impl Overload {
     pub(crate) fn refuses(&self, route: &str) -> bool {
-        self.0.load(Ordering::Relaxed) && !FIRST.iter().any(|end| route.ends_with(end))
+        self.0.load(Ordering::Relaxed) && !EXEMPT_ROUTES.iter().any(|end| route.ends_with(end))
     }
 
     /// Measures the load until `stopping` is cancelled.
@@ -41,7 +41,7 @@ impl Overload {
             tokio::time::sleep_until(due).await;
             let now = Instant::now();
             let late = now - due;
-            let stands = queue.stands(now, late);
+            let stands = queue.is_standing(now, late);
             if self.0.swap(stands, Ordering::Relaxed) != stands {
                 metrics.overloaded(stands);
             }
@@ -56,8 +56,8 @@ struct Queue {
 }
 
 impl Queue {
-    fn stands(&mut self, now: Instant, late: Duration) -> bool {
-        if late <= LATE_MAX {
+    fn is_standing(&mut self, now: Instant, late: Duration) -> bool {
+        if late <= DELAY_MAX {
             self.late_since = None;
             return false;
         }
@@ -73,7 +73,7 @@ mod tests {
     fn a_standing_queue_is_told_from_a_burst() {
         let (mut queue, began) = (Queue::default(), Instant::now());
         let mut at = |ms, late_ms| {
-            queue.stands(began + Duration::from_millis(ms), Duration::from_millis(late_ms))
+            queue.is_standing(began + Duration::from_millis(ms), Duration::from_millis(late_ms))
         };
         assert!(!at(0, 5_000), "the machine was suspended");
         assert!(!at(10, 0));

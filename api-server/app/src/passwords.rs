@@ -10,7 +10,7 @@ use rowlock_proto::ErrorCode;
 use tokio::sync::Semaphore;
 
 /// Hashes at once: each takes 19 MiB and tens of milliseconds of a core.
-const AT_ONCE: usize = 2;
+const CONCURRENCY_MAX: usize = 2;
 /// Limit of waiting callers; any others are told to come back.
 const WAITING_MAX: usize = 64;
 const CHARS_MIN: usize = 8;
@@ -27,7 +27,7 @@ pub(crate) struct Passwords {
 impl Default for Passwords {
     fn default() -> Self {
         Self {
-            running: Arc::new(Semaphore::new(AT_ONCE)),
+            running: Arc::new(Semaphore::new(CONCURRENCY_MAX)),
             waiting: Arc::new(Semaphore::new(WAITING_MAX)),
             decoy: tokio::sync::OnceCell::new(),
         }
@@ -36,7 +36,7 @@ impl Default for Passwords {
 
 impl Passwords {
     pub(crate) async fn hash(&self, password: String, salt: [u8; 16]) -> Result<String, Problem> {
-        self.work(move || {
+        self.run_blocking(move || {
             let hash: Result<PasswordHash, _> =
                 Argon2::default().hash_password_with_salt(password.as_bytes(), &salt);
             hash.ok().map(|hash| hash.to_string())
@@ -59,7 +59,7 @@ impl Passwords {
             }
         };
         let right = self
-            .work(move || {
+            .run_blocking(move || {
                 PasswordHash::new(&hash).is_ok_and(|parsed| {
                     Argon2::default().verify_password(password.as_bytes(), &parsed).is_ok()
                 })
@@ -68,7 +68,7 @@ impl Passwords {
         Ok(right && known)
     }
 
-    async fn work<T: Send + 'static>(
+    async fn run_blocking<T: Send + 'static>(
         &self,
         job: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Problem> {
@@ -112,7 +112,7 @@ mod tests {
     async fn who_goes_away_makes_no_room_for_another() {
         let passwords = Passwords::default();
         let mut running = Vec::new();
-        for _ in 0..AT_ONCE {
+        for _ in 0..CONCURRENCY_MAX {
             let (begin, begun) = oneshot::channel();
             let (end, ended) = mpsc::channel::<()>();
             let job = move || {
@@ -120,14 +120,14 @@ mod tests {
                 assert!(ended.recv().is_err());
             };
             tokio::select! {
-                _ = passwords.work(job) => panic!("it ended by itself"),
+                _ = passwords.run_blocking(job) => panic!("it ended by itself"),
                 begun = begun => begun.unwrap(),
             }
             running.push(end);
         }
         assert_eq!(passwords.running.available_permits(), 0);
         drop(running);
-        let all = u32::try_from(AT_ONCE).unwrap();
+        let all = u32::try_from(CONCURRENCY_MAX).unwrap();
         drop(passwords.running.acquire_many(all).await.unwrap());
     }
 }

@@ -7,25 +7,25 @@ use rowlock_client::types::BookingId;
 
 /// The bookings whose payment this server is working on, each with the number of tasks that do.
 #[derive(Clone, Debug, Default)]
-pub struct Running(Arc<Mutex<BTreeMap<BookingId, u32>>>);
+pub struct RunningPayments(Arc<Mutex<BTreeMap<BookingId, u32>>>);
 
-impl Running {
-    pub fn enter(&self, booking: BookingId) -> Work {
+impl RunningPayments {
+    pub fn enter(&self, booking: BookingId) -> RunningGuard {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(booking).or_default() += 1;
-        Work { running: self.clone(), booking }
+        RunningGuard { running: self.clone(), booking }
     }
-    pub fn has(&self, booking: BookingId) -> bool {
+    pub fn contains(&self, booking: BookingId) -> bool {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).contains_key(&booking)
     }
 }
 
 #[derive(Debug)]
-pub struct Work {
-    running: Running,
+pub struct RunningGuard {
+    running: RunningPayments,
     booking: BookingId,
 }
 
-impl Drop for Work {
+impl Drop for RunningGuard {
     fn drop(&mut self) {
         let mut running = self.running.0.lock().unwrap_or_else(PoisonError::into_inner);
         match running.get_mut(&self.booking) {
@@ -40,19 +40,19 @@ impl Drop for Work {
 /// Bookings with a refund that the provider had accepted, but not paid, when it was last asked, and none that it had
 /// refused.
 #[derive(Debug, Default)]
-pub(crate) struct Waiting(Mutex<BTreeSet<BookingId>>);
+pub(crate) struct PendingRefunds(Mutex<BTreeSet<BookingId>>);
 
-impl Waiting {
-    fn all(&self) -> MutexGuard<'_, BTreeSet<BookingId>> {
+impl PendingRefunds {
+    fn lock(&self) -> MutexGuard<'_, BTreeSet<BookingId>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn insert(&self, booking: BookingId) {
-        self.all().insert(booking);
+        self.lock().insert(booking);
     }
 
     /// Removes a booking. Returns true if it was there.
-    pub(crate) fn take(&self, booking: BookingId) -> bool {
-        self.all().remove(&booking)
+    pub(crate) fn remove(&self, booking: BookingId) -> bool {
+        self.lock().remove(&booking)
     }
 }

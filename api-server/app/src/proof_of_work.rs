@@ -34,7 +34,7 @@ const ALGORITHM: &str = "SHA-256";
 const NUMBER_MAX: u32 = 100_000;
 const VALID_MS: u64 = 10 * 60 * 1_000;
 /// Waiting time for people whose browsers can't compute a proof.
-pub const PATIENCE_S: u64 = 60;
+pub const WAIT_S: u64 = 60;
 const MINUTE_MS: u64 = 60_000;
 
 /// A challenge for a browser to solve.
@@ -63,7 +63,7 @@ fn hash(salt: &str, number: u32) -> String {
 
 fn sign(tokens: &Tokens, (user, event): (UserId, EventId), what: &str) -> String {
     let parts = [&user.to_bytes()[..], &event.to_bytes()[..], what.as_bytes()];
-    hex::encode(tokens.derived("proof of work", &parts))
+    hex::encode(tokens.derive_secret("proof of work", &parts))
 }
 
 fn challenge(tokens: &Tokens, whose: (UserId, EventId), now_ms: u64) -> Challenge {
@@ -76,16 +76,21 @@ fn challenge(tokens: &Tokens, whose: (UserId, EventId), now_ms: u64) -> Challeng
 
 /// Returns a token for browsers that can't compute a proof. It is accepted instead of one after [`PATIENCE_S`]
 /// seconds.
-pub fn patience(tokens: &Tokens, whose: (UserId, EventId), now_ms: u64) -> String {
+pub fn wait_token(tokens: &Tokens, whose: (UserId, EventId), now_ms: u64) -> String {
     let signature = sign(tokens, whose, &format!("from {now_ms}"));
     // In hexadecimal digits: forms with a number that looks like a card's are refused.
     format!("{now_ms:x}.{signature}")
 }
 
-fn is_patient(tokens: &Tokens, whose: (UserId, EventId), proof: &str, now_ms: u64) -> bool {
+fn is_valid_wait_token(
+    tokens: &Tokens,
+    whose: (UserId, EventId),
+    proof: &str,
+    now_ms: u64,
+) -> bool {
     let Some((from, signature)) = proof.split_once('.') else { return false };
     let Ok(from_ms) = u64::from_str_radix(from, 16) else { return false };
-    let good = from_ms + PATIENCE_S * 1_000..=from_ms + VALID_MS;
+    let good = from_ms + WAIT_S * 1_000..=from_ms + VALID_MS;
     good.contains(&now_ms) && sign(tokens, whose, &format!("from {from_ms}")) == signature
 }
 
@@ -102,20 +107,20 @@ fn is_solved(tokens: &Tokens, whose: (UserId, EventId), proof: &str, now_ms: u64
 
 /// Decides when a proof is required.
 #[derive(Debug)]
-pub struct Gate {
+pub struct ProofOfWork {
     /// Entries per minute above which a proof is required; `None`: never.
-    from: Option<u32>,
+    threshold: Option<u32>,
     /// The latest minute with entries, and their number.
     minute: Mutex<(u64, u32)>,
 }
 
-impl Gate {
+impl ProofOfWork {
     pub fn new(from: Option<u32>) -> Self {
-        Self { from, minute: Mutex::default() }
+        Self { threshold: from, minute: Mutex::default() }
     }
 
     fn is_peak(&self, now_ms: u64) -> bool {
-        let Some(from) = self.from else { return false };
+        let Some(from) = self.threshold else { return false };
         let mut minute = self.minute.lock().unwrap_or_else(PoisonError::into_inner);
         if minute.0 != now_ms / MINUTE_MS {
             *minute = (now_ms / MINUTE_MS, 0);
@@ -125,7 +130,7 @@ impl Gate {
     }
 
     /// Lets a user into a waiting room with a valid proof, or without one if none is required.
-    pub fn pass(
+    pub fn check(
         &self,
         tokens: &Tokens,
         whose: (UserId, EventId),
@@ -133,7 +138,8 @@ impl Gate {
     ) -> Result<(), Problem> {
         let now_ms = time::now_ms();
         let is_good = |proof: &str| {
-            is_solved(tokens, whose, proof, now_ms) || is_patient(tokens, whose, proof, now_ms)
+            is_solved(tokens, whose, proof, now_ms)
+                || is_valid_wait_token(tokens, whose, proof, now_ms)
         };
         if !self.is_peak(now_ms) || proof.is_some_and(is_good) {
             return Ok(());
@@ -178,19 +184,19 @@ mod tests {
     #[test]
     fn people_without_scripts_wait_instead() {
         let tokens = Tokens::with_older(&SigningKey::from_bytes(&[1; 32]), &[]);
-        let proof = patience(&tokens, WHOSE, 5_000);
-        let good = |now_ms| is_patient(&tokens, WHOSE, &proof, now_ms);
-        assert!(!good(5_000 + PATIENCE_S * 1_000 - 1));
-        assert!(good(5_000 + PATIENCE_S * 1_000) && !good(5_001 + VALID_MS));
-        assert!(!is_patient(&tokens, (UserId(3), EventId(2)), &proof, 100_000));
+        let proof = wait_token(&tokens, WHOSE, 5_000);
+        let good = |now_ms| is_valid_wait_token(&tokens, WHOSE, &proof, now_ms);
+        assert!(!good(5_000 + WAIT_S * 1_000 - 1));
+        assert!(good(5_000 + WAIT_S * 1_000) && !good(5_001 + VALID_MS));
+        assert!(!is_valid_wait_token(&tokens, (UserId(3), EventId(2)), &proof, 100_000));
     }
 
     #[test]
     fn only_a_crowd_is_asked() {
         let tokens = Tokens::with_older(&SigningKey::from_bytes(&[1; 32]), &[]);
-        assert!((0..9).all(|_| Gate::new(None).pass(&tokens, WHOSE, None).is_ok()));
-        let gate = Gate::new(Some(0));
-        let problem = gate.pass(&tokens, WHOSE, None).unwrap_err();
+        assert!((0..9).all(|_| ProofOfWork::new(None).check(&tokens, WHOSE, None).is_ok()));
+        let gate = ProofOfWork::new(Some(0));
+        let problem = gate.check(&tokens, WHOSE, None).unwrap_err();
         assert_eq!(problem.code(), ErrorCode::ProofNeeded);
     }
 }

@@ -9,25 +9,25 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 /// Time for which the result is cached: anybody may ask, any number of times.
-const KNOWN_FOR: Duration = Duration::from_secs(1);
+const CACHE_TTL: Duration = Duration::from_secs(1);
 /// Timeout of the check: an election takes about a second.
-const ANSWER_WAIT: Duration = Duration::from_secs(2);
+const CHECK_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// Time and result of the last check.
 #[derive(Debug, Default)]
-pub struct Quorums(Mutex<Option<(Instant, Vec<ShardId>)>>);
+pub struct QuorumCheck(Mutex<Option<(Instant, Vec<ShardId>)>>);
 
-impl Quorums {
+impl QuorumCheck {
     /// Returns the shards that can't serve current data: no majority of their replicas is up, or this server can't
     /// reach it.
-    pub async fn silent(&self, inventory: &Client) -> Vec<ShardId> {
+    pub async fn unavailable_shards(&self, inventory: &Client) -> Vec<ShardId> {
         let mut known = self.0.lock().await;
         if let Some((asked, silent)) = &*known
-            && asked.elapsed() < KNOWN_FOR
+            && asked.elapsed() < CACHE_TTL
         {
             return silent.clone();
         }
-        let client = inventory.with_call_timeout(ANSWER_WAIT);
+        let client = inventory.with_call_timeout(CHECK_TIME_MAX);
         let ask = async |shard| client.event_ids_of(shard, None, 1).await.is_err().then_some(shard);
         let asked = (0..client.shard_count()).map(ShardId).map(ask);
         let silent: Vec<_> = join_all(asked).await.into_iter().flatten().collect();

@@ -15,7 +15,7 @@
 
 use api_base::problem::Problem;
 use api_base::time;
-use api_payments::provider::in_time;
+use api_payments::provider::with_timeout;
 use axum::extract::{Request, State};
 use axum::http::Method;
 use axum::middleware::Next;
@@ -30,7 +30,7 @@ use crate::auth::orders;
 use crate::risk::rules::{self, Signals, is_throwaway, reasons};
 
 /// Fewest points with which an order is worth a note.
-const NOTED_FROM: u32 = 20;
+const RECORDED_SCORE_MIN: u32 = 20;
 
 fn score(reasons: &[Reason]) -> u32 {
     reasons.iter().fold(0, |sum, reason| sum.saturating_add(reason.points))
@@ -54,7 +54,7 @@ tokio::task_local! {
 /// Makes the household of a request available while it is answered.
 pub async fn layer(State(app): State<App>, request: Request, next: Next) -> Response {
     let from = match *request.method() {
-        Method::POST => app.limiter.household(&request),
+        Method::POST => app.limiter.client_prefix(&request),
         _ => None,
     };
     FROM.scope(from, next.run(request)).await
@@ -63,9 +63,9 @@ pub async fn layer(State(app): State<App>, request: Request, next: Next) -> Resp
 /// Refuses a hold by a user who holds places again and again. Costs nothing for users without any points.
 pub async fn before_hold(app: &App, user: UserId, event: EventId) -> Result<(), Problem> {
     if let Ok(Some(household)) = FROM.try_with(|from| *from) {
-        app.risk.watch.met(user, household);
+        app.risk.tracker.record_address(user, household);
     }
-    let score = score(&reasons(&app.risk.watch.signals(user, event)));
+    let score = score(&reasons(&app.risk.tracker.signals(user, event)));
     if score == 0 {
         return Ok(());
     }
@@ -75,7 +75,7 @@ pub async fn before_hold(app: &App, user: UserId, event: EventId) -> Result<(), 
 }
 
 async fn signals(app: &App, booking: &Booking, limits: RiskLimits) -> Signals {
-    let email = match orders::address(booking) {
+    let email = match orders::buyer_email(booking) {
         Some(email) => Some(email.to_owned()),
         // The email address alone decides nothing, so it is only looked up if the event has limits.
         None if limits == RiskLimits::default() => None,
@@ -84,7 +84,7 @@ async fn signals(app: &App, booking: &Booking, limits: RiskLimits) -> Signals {
     Signals {
         paid_after_ms: Some(time::now_ms().saturating_sub(booking.created_ms)),
         throwaway_email: email.is_some_and(|email| is_throwaway(&email)),
-        ..app.risk.watch.signals(booking.user, booking.event)
+        ..app.risk.tracker.signals(booking.user, booking.event)
     }
 }
 
@@ -96,7 +96,7 @@ pub(crate) async fn before_payment(app: &App, booking: &Booking) -> Result<(), P
     let limits = app.risk.limits(&app.inventory, booking.event).await?;
     let reasons = reasons(&signals(app, booking, limits).await);
     let score = score(&reasons);
-    if score < NOTED_FROM && booking.extras.risk.is_none() {
+    if score < RECORDED_SCORE_MIN && booking.extras.risk.is_none() {
         return Ok(());
     }
     if reaches(score, limits.refuse_from) {
@@ -120,7 +120,7 @@ pub(crate) async fn before_payment(app: &App, booking: &Booking) -> Result<(), P
 pub(crate) async fn after_payment(app: &App, paid: Answered<Booking>) -> Answered<Booking> {
     let booking = &paid.value;
     let known = booking.extras.risk.as_deref().cloned().unwrap_or_default();
-    let is_asked = known.reasons.iter().any(|reason| rules::is_of_provider(&reason.rule));
+    let is_asked = known.reasons.iter().any(|reason| rules::uses_provider_data(&reason.rule));
     if booking.intent.is_empty() || known.judged.is_some() || is_asked {
         return paid;
     }
@@ -128,8 +128,10 @@ pub(crate) async fn after_payment(app: &App, paid: Answered<Booking>) -> Answere
     if limits.look_from == 0 {
         return paid;
     }
-    let Ok(facts) = in_time(app.provider.facts(&booking.intent)).await else { return paid };
-    let same_card = facts.card.map_or(0, |card| app.risk.watch.paid(booking.user, &card));
+    let Ok(facts) = with_timeout(app.provider.fraud_signals(&booking.intent)).await else {
+        return paid;
+    };
+    let same_card = facts.card.map_or(0, |card| app.risk.tracker.record_card(booking.user, &card));
     let said = Signals { provider: facts.risk, same_card, ..Signals::default() };
     let reasons: Vec<Reason> = known.reasons.into_iter().chain(reasons(&said)).collect();
     if reasons.len() == booking.extras.risk.as_ref().map_or(0, |known| known.reasons.len()) {

@@ -20,7 +20,7 @@ use crate::layout::Layout;
 
 /// Grouping of a report's rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum By {
+pub enum GroupBy {
     Event,
     Day,
     Category,
@@ -85,33 +85,33 @@ pub struct Report {
 
 /// Adds up bookings as they come.
 #[derive(Debug)]
-pub struct Counter<'a> {
+pub struct ReportBuilder<'a> {
     event: &'a Event,
     layout: &'a Layout,
-    by: By,
+    by: GroupBy,
     rows: BTreeMap<String, Sums>,
     total: Sums,
     taxes: BTreeMap<Rate, Taxed>,
 }
 
-impl<'a> Counter<'a> {
-    pub fn new(event: &'a Event, layout: &'a Layout, by: By) -> Self {
+impl<'a> ReportBuilder<'a> {
+    pub fn new(event: &'a Event, layout: &'a Layout, by: GroupBy) -> Self {
         let (rows, taxes) = (BTreeMap::new(), BTreeMap::new());
         Self { event, layout, by, rows, total: Sums::default(), taxes }
     }
 
-    pub fn take(&mut self, booking: &Booking) {
+    pub fn add(&mut self, booking: &Booking) {
         let its = sums(booking);
         if its == Sums::default() {
             return;
         }
         self.total.add(its);
-        self.take_taxes(booking, its);
+        self.add_taxes(booking, its);
         match self.by {
-            By::Event | By::Tax => {}
+            GroupBy::Event | GroupBy::Tax => {}
             // The booking was charged but never sold: its income and refund count on the same day, and cancel out.
-            By::Day if its.bookings == 0 => self.row(self.day(booking.created_ms)).add(its),
-            By::Day => {
+            GroupBy::Day if its.bookings == 0 => self.row(self.day(booking.created_ms)).add(its),
+            GroupBy::Day => {
                 let sold = Sums { refunded: 0, charged_back: 0, ..its };
                 self.row(self.day(booking.confirmed_ms)).add(sold);
                 for refund in &booking.extras.refunds {
@@ -121,11 +121,11 @@ impl<'a> Counter<'a> {
                     self.row(self.day(taken.at_ms)).charged_back += taken.order.amount;
                 }
             }
-            By::Category | By::TicketType if booking.state == BookingState::Confirmed => {
+            GroupBy::Category | GroupBy::TicketType if booking.state == BookingState::Confirmed => {
                 for place in places(booking) {
                     // Nobody paid for the place, whatever it costs others.
                     let price = if its.gross == 0 { 0 } else { place.price };
-                    let name = if self.by == By::Category {
+                    let name = if self.by == GroupBy::Category {
                         self.category(place.kind)
                     } else {
                         place.ticket_type.to_owned()
@@ -134,12 +134,12 @@ impl<'a> Counter<'a> {
                     (row.tickets, row.gross) = (row.tickets + 1, row.gross + price);
                 }
             }
-            By::Category | By::TicketType => {}
+            GroupBy::Category | GroupBy::TicketType => {}
         }
     }
 
     /// Adds the amounts at each rate that the booking pays for the places it still has.
-    fn take_taxes(&mut self, booking: &Booking, its: Sums) {
+    fn add_taxes(&mut self, booking: &Booking, its: Sums) {
         let mut rest = i128::from(its.return_fees);
         if booking.state == BookingState::Confirmed {
             rest += i128::from(booking.total);
@@ -176,11 +176,13 @@ impl<'a> Counter<'a> {
         category.map_or("", |it| self.layout.category_name(u32::from(it))).to_owned()
     }
 
-    pub fn report(self) -> Report {
+    pub fn build(self) -> Report {
         let (event, spec) = (self.event.id.to_string(), &self.event.spec);
         let rows = match self.by {
-            By::Event | By::Tax => vec![(event.clone(), self.total)],
-            By::Day | By::Category | By::TicketType => self.rows.into_iter().collect(),
+            GroupBy::Event | GroupBy::Tax => vec![(event.clone(), self.total)],
+            GroupBy::Day | GroupBy::Category | GroupBy::TicketType => {
+                self.rows.into_iter().collect()
+            }
         };
         let (name, currency) = (spec.name.clone(), spec.currency.clone());
         let taxes = self.taxes.into_iter().collect();
@@ -227,9 +229,9 @@ fn chargebacks(booking: &Booking) -> impl Iterator<Item = &Chargeback> {
 }
 
 /// Returns a table with a line for each rate of tax.
-fn taxes_as_table(csv: Csv, reports: &[Report]) -> String {
-    let mut out =
-        csv.head(&["event", "name", "tax_name", "percent", "included", "currency", "gross", "tax"]);
+fn taxes_to_csv(csv: Csv, reports: &[Report]) -> String {
+    let mut out = csv
+        .header(&["event", "name", "tax_name", "percent", "included", "currency", "gross", "tax"]);
     for report in reports {
         for ((name, rate, included), sums) in &report.taxes {
             let money = |minor| csv.amount(signed(minor, &report.currency));
@@ -249,30 +251,30 @@ fn taxes_as_table(csv: Csv, reports: &[Report]) -> String {
 }
 
 /// Returns all reports as one table, with a header line.
-pub fn as_table(csv: Csv, reports: &[Report], by: By) -> String {
-    let by_place = matches!(by, By::Category | By::TicketType);
+pub fn to_csv(csv: Csv, reports: &[Report], by: GroupBy) -> String {
+    let by_place = matches!(by, GroupBy::Category | GroupBy::TicketType);
     let mut names = vec!["event", "name"];
     match by {
-        By::Event => {}
-        By::Day => names.push("day"),
-        By::Category => names.push("category"),
-        By::TicketType => names.push("ticket_type"),
-        By::Tax => return taxes_as_table(csv, reports),
+        GroupBy::Event => {}
+        GroupBy::Day => names.push("day"),
+        GroupBy::Category => names.push("category"),
+        GroupBy::TicketType => names.push("ticket_type"),
+        GroupBy::Tax => return taxes_to_csv(csv, reports),
     }
     names.push("currency");
     match by {
-        By::Category | By::TicketType => names.extend(["tickets", "gross"]),
-        By::Event | By::Day | By::Tax => {
+        GroupBy::Category | GroupBy::TicketType => names.extend(["tickets", "gross"]),
+        GroupBy::Event | GroupBy::Day | GroupBy::Tax => {
             names.extend(["bookings", "complimentary", "tickets", "gross", "refunded"]);
             names.extend(["charged_back", "net", "return_fees"]);
         }
     }
-    let mut out = csv.head(&names);
+    let mut out = csv.header(&names);
     for report in reports {
         for (name, sums) in &report.rows {
             let money = |minor| csv.amount(decimal(minor, &report.currency));
             let mut cells = vec![csv.text(&report.event), csv.text(&report.name)];
-            if by != By::Event {
+            if by != GroupBy::Event {
                 cells.push(csv.text(name));
             }
             cells.push(report.currency.clone());

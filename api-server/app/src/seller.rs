@@ -20,7 +20,7 @@ impl Seller {
     pub async fn of(app: &App, event: &Event) -> Option<Self> {
         let seller = match event.spec.organisation {
             Some(id) => {
-                let organisation = app.members.of(&app.inventory, id).await.ok()??;
+                let organisation = app.members.get(&app.inventory, id).await.ok()??;
                 let legal = &organisation.legal;
                 let name =
                     if legal.name.is_empty() { &organisation.name } else { &legal.name }.clone();

@@ -59,7 +59,7 @@ impl Visits {
     }
 
     /// Returns the visit that a request to `route` counts as, before it is answered.
-    pub fn of(route: &str, uri: &Uri) -> Option<Looked> {
+    pub fn page_view(route: &str, uri: &Uri) -> Option<PageView> {
         let (what, event) = match route {
             "/" | "/api/v1/events/search" => ("searched", None),
             "/events/{eventId}" | "/api/v1/events/{eventId}" => {
@@ -71,15 +71,15 @@ impl Visits {
         let query = Query::parse(uri.query().unwrap_or("")).unwrap_or_default();
         let campaign = query.get("utm_campaign").unwrap_or("");
         let campaign = campaign.chars().filter(|it| !it.is_control()).take(CAMPAIGN_CHARS_MAX);
-        Some(Looked { what, event, campaign: campaign.collect() })
+        Some(PageView { what, event, campaign: campaign.collect() })
     }
 
     /// Counts a request that was answered with `status` at `now_ms`.
-    pub fn count(&self, looked: Looked, status: StatusCode, now_ms: u64) {
+    pub fn count(&self, looked: PageView, status: StatusCode, now_ms: u64) {
         if status != StatusCode::OK && status != StatusCode::NOT_MODIFIED {
             return;
         }
-        let Looked { what, event, campaign } = looked;
+        let PageView { what, event, campaign } = looked;
         let (hour_ms, event) = (now_ms - now_ms % HOUR_MS, event.map(|id| id.to_string()));
         let mut visit = Visit { hour_ms, what, event, campaign };
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
@@ -112,14 +112,14 @@ impl Visits {
 
 /// A search, or a look at an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Looked {
+pub struct PageView {
     what: &'static str,
     event: Option<EventId>,
     campaign: String,
 }
 
 /// Writes every minute, and once more at the end.
-pub async fn keep(visits: Arc<Visits>, stop: CancellationToken) {
+pub async fn write_periodically(visits: Arc<Visits>, stop: CancellationToken) {
     loop {
         let stopped = tokio::time::timeout(WRITE_EVERY, stop.cancelled()).await.is_ok();
         if let Err(error) = visits.write() {
@@ -141,7 +141,7 @@ mod tests {
         let visits = Visits::open(dir.path().to_owned()).unwrap();
         let event = EventId(7);
         let look = |route: &str, uri: String, status, hour: u64| {
-            let looked = Visits::of(route, &uri.parse().unwrap()).unwrap();
+            let looked = Visits::page_view(route, &uri.parse().unwrap()).unwrap();
             visits.count(looked, status, hour * HOUR_MS + 5);
         };
         let page = format!("/events/{event}?utm_campaign=spring%20sale");
@@ -150,7 +150,10 @@ mod tests {
         look("/events/{eventId}", page.clone(), StatusCode::NOT_FOUND, 1);
         look("/events/{eventId}", page, StatusCode::OK, 25);
         look("/api/v1/events/search", "/api/v1/events/search?q=x".to_owned(), StatusCode::OK, 1);
-        assert_eq!(Visits::of("/events/{eventId}", &"/events/nothing".parse().unwrap()), None);
+        assert_eq!(
+            Visits::page_view("/events/{eventId}", &"/events/nothing".parse().unwrap()),
+            None
+        );
         visits.write().unwrap();
         visits.write().unwrap();
         let read = |day| fs::read_to_string(dir.path().join(day).join(&visits.name)).unwrap();

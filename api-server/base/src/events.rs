@@ -39,7 +39,7 @@ pub const fn status_of(
 }
 
 /// Returns the status with this name.
-pub fn known_status(word: &str) -> Result<&'static str, Problem> {
+pub fn parse_status(word: &str) -> Result<&'static str, Problem> {
     let known = STATUSES.into_iter().find(|status| status.eq_ignore_ascii_case(word));
     known.ok_or_else(|| Problem::field("status", format!("must be one of {}", STATUSES.join(", "))))
 }

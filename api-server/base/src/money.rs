@@ -28,7 +28,7 @@ const HUNDREDTHS: &[&str] = &[
 ];
 
 /// Decimal places of the currency, if there is such a currency.
-pub fn places(currency: &str) -> Option<u32> {
+pub fn decimal_places(currency: &str) -> Option<u32> {
     let among = |list: &[&str]| list.binary_search(&currency).is_ok();
     if among(HUNDREDTHS) {
         Some(2)
@@ -43,7 +43,7 @@ pub fn places(currency: &str) -> Option<u32> {
 
 /// `1234` in a currency of two places is `12.34`.
 pub fn decimal(minor: u64, currency: &str) -> String {
-    let places = places(currency).unwrap_or(2);
+    let places = decimal_places(currency).unwrap_or(2);
     let unit = 10_u64.pow(places);
     match places {
         0 => minor.to_string(),
@@ -61,7 +61,7 @@ pub fn signed(minor: i128, currency: &str) -> String {
 }
 
 /// Signs that English and German readers both know. All other currencies are named by their code.
-const SIGNS: &[(&str, &str)] = &[
+const SYMBOLS: &[(&str, &str)] = &[
     ("BRL", "R$"),
     ("CAD", "CA$"),
     ("EUR", "€"),
@@ -80,13 +80,13 @@ const SIGNS: &[(&str, &str)] = &[
 ];
 
 /// `€1,234.50` for English readers, `1.234,50 €` for German ones. Scripts write it in the same way.
-pub fn for_people(minor: impl Into<i128>, currency: &str) -> String {
+pub fn display(minor: impl Into<i128>, currency: &str) -> String {
     const SPACE: char = '\u{a0}';
     let minor = minor.into();
     let digits = decimal(u64::try_from(minor.unsigned_abs()).unwrap_or(u64::MAX), currency);
     let (whole, fraction) = digits.split_once('.').unwrap_or((&digits, ""));
     let whole = i18n::number(whole.parse::<u64>().unwrap_or(u64::MAX));
-    let sign = SIGNS.iter().find(|(code, _)| *code == currency).map(|(_, sign)| *sign);
+    let sign = SYMBOLS.iter().find(|(code, _)| *code == currency).map(|(_, sign)| *sign);
     let less = if minor < 0 { "-" } else { "" };
     let after = |point: &str| match fraction {
         "" => String::new(),
@@ -94,7 +94,7 @@ pub fn for_people(minor: impl Into<i128>, currency: &str) -> String {
         "00" if steps(currency.as_bytes()).counted > 1 => String::new(),
         fraction => format!("{point}{fraction}"),
     };
-    match (Language::now(), sign) {
+    match (Language::current(), sign) {
         (Language::English, Some(sign)) => format!("{less}{sign}{whole}{}", after(".")),
         (Language::English, None) => format!("{less}{currency}{SPACE}{whole}{}", after(".")),
         (Language::German, sign) => {
@@ -104,10 +104,10 @@ pub fn for_people(minor: impl Into<i128>, currency: &str) -> String {
 }
 
 /// Like `for_people`, without cents if there are none: `€62`, `€62.50`. For prices in lists, where space is short.
-pub fn brief(minor: u64, currency: &str) -> String {
-    let whole = for_people(minor, currency);
-    let point = if Language::now() == Language::German { "," } else { "." };
-    match places(currency).unwrap_or(2) {
+pub fn display_short(minor: u64, currency: &str) -> String {
+    let whole = display(minor, currency);
+    let point = if Language::current() == Language::German { "," } else { "." };
+    match decimal_places(currency).unwrap_or(2) {
         0 => whole,
         3 => whole.replacen(&format!("{point}000"), "", 1),
         _ => whole.replacen(&format!("{point}00"), "", 1),
@@ -179,7 +179,7 @@ pub enum Error {
     #[error("is not a number")]
     NotANumber,
     #[error("is too large")]
-    TooGreat,
+    TooLarge,
 }
 
 impl Decimal {
@@ -188,28 +188,28 @@ impl Decimal {
     }
 
     pub fn minor(&self, currency: &str) -> Result<u64, Error> {
-        self.scaled(places(currency).unwrap_or(2))
+        self.scaled(decimal_places(currency).unwrap_or(2))
     }
 
     /// A percentage in hundredths of a percent, 100 at most.
     pub fn percent(&self) -> Result<u32, Error> {
-        let hundredths = u32::try_from(self.scaled(2)?).map_err(|_| Error::TooGreat)?;
-        if hundredths > 10_000 { Err(Error::TooGreat) } else { Ok(hundredths) }
+        let hundredths = u32::try_from(self.scaled(2)?).map_err(|_| Error::TooLarge)?;
+        if hundredths > 10_000 { Err(Error::TooLarge) } else { Ok(hundredths) }
     }
 
     /// A percentage in thousandths of a percent, 100 at most.
     pub fn rate(&self) -> Result<u32, Error> {
-        let thousandths = u32::try_from(self.scaled(3)?).map_err(|_| Error::TooGreat)?;
-        if thousandths > 100_000 { Err(Error::TooGreat) } else { Ok(thousandths) }
+        let thousandths = u32::try_from(self.scaled(3)?).map_err(|_| Error::TooLarge)?;
+        if thousandths > 100_000 { Err(Error::TooLarge) } else { Ok(thousandths) }
     }
 
     /// Returns the number without its point, with so many decimal places.
     fn scaled(&self, places: u32) -> Result<u64, Error> {
         let text = self.0.as_str();
         if let Some(rest) = text.strip_prefix('-') {
-            return Err(if digits(rest) { Error::Negative } else { Error::NotANumber });
+            return Err(if is_decimal(rest) { Error::Negative } else { Error::NotANumber });
         }
-        if !digits(text) {
+        if !is_decimal(text) {
             return Err(Error::NotANumber);
         }
         let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
@@ -219,11 +219,11 @@ impl Decimal {
             return Err(Error::TooPrecise);
         }
         let minor = format!("{whole}{fraction:0<width$}");
-        minor.parse().map_err(|_| Error::TooGreat)
+        minor.parse().map_err(|_| Error::TooLarge)
     }
 }
 
-fn digits(text: &str) -> bool {
+fn is_decimal(text: &str) -> bool {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
     let all = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
     all(whole) && all(fraction)
@@ -263,7 +263,7 @@ mod tests {
 
     #[test]
     fn amounts_are_written_as_their_reader_expects() {
-        let of = |minor: i128, currency| for_people(minor, currency).replace('\u{a0}', " ");
+        let of = |minor: i128, currency| display(minor, currency).replace('\u{a0}', " ");
         assert_eq!(of(123_450, "EUR"), "€1,234.50");
         assert_eq!(of(-50, "USD"), "-$0.50");
         assert_eq!(
@@ -271,19 +271,22 @@ mod tests {
             ("¥4,500".to_owned(), "CHF 45.00".to_owned())
         );
         let briefly = [(100_000, "EUR"), (6_250, "EUR"), (4_500, "JPY")];
-        assert_eq!(briefly.map(|(minor, of)| brief(minor, of)), ["€1,000", "€62.50", "¥4,500"]);
+        assert_eq!(
+            briefly.map(|(minor, of)| display_short(minor, of)),
+            ["€1,000", "€62.50", "¥4,500"]
+        );
         assert_eq!((of(899_000, "HUF"), of(45_000, "TWD")), ("HUF 8,990".into(), "NT$450".into()));
         assert_eq!(
             (of(899_050, "HUF"), of(12_345, "KWD")),
             ("HUF 8,990.50".into(), "KWD 12.345".into())
         );
-        Language::German.say(|| {
+        Language::German.sync_scope(|| {
             assert_eq!(
                 (of(899_000, "HUF"), of(12_000, "KWD")),
                 ("8.990 HUF".into(), "12,000 KWD".into())
             );
             assert_eq!(of(123_450, "EUR"), "1.234,50 €");
-            assert_eq!(brief(100_000, "EUR"), "1.000\u{a0}€");
+            assert_eq!(display_short(100_000, "EUR"), "1.000\u{a0}€");
             assert_eq!(
                 (of(4_500, "JPY"), of(4_500, "CHF")),
                 ("4.500 ¥".to_owned(), "45,00 CHF".to_owned())
@@ -302,7 +305,7 @@ mod tests {
         let read = |json: &str| serde_json::from_str::<Decimal>(json).unwrap().percent();
         assert_eq!(read("12.5"), Ok(1_250));
         assert_eq!(read("100"), Ok(10_000));
-        assert_eq!(read("100.01"), Err(Error::TooGreat));
+        assert_eq!(read("100.01"), Err(Error::TooLarge));
         assert_eq!(read("0.001"), Err(Error::TooPrecise));
         assert_eq!(serde_json::to_string(&Amount::percent(1_205)).unwrap(), "12.05");
     }

@@ -27,10 +27,10 @@ const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("no answer in {0:?}")]
-    Late(Duration),
+    Timeout(Duration),
     /// Nothing was sent.
     #[error("no connection: {0}")]
-    Unreached(String),
+    Unreachable(String),
     #[error("the connection broke: {0}")]
     Broken(String),
 }
@@ -49,7 +49,7 @@ impl Outbound {
     }
 
     /// Returns a client that calls no address of an internal network, whatever names resolve to one.
-    pub fn to_public(tls: bool) -> std::io::Result<Self> {
+    pub fn public_only(tls: bool) -> std::io::Result<Self> {
         Self::build(tls, true)
     }
 
@@ -102,29 +102,29 @@ impl Outbound {
         time: Duration,
     ) -> Result<Response<Bytes>, Error> {
         if !self.may_call(request.uri().host().unwrap_or("")) {
-            return Err(Error::Unreached("the address is not public".to_owned()));
+            return Err(Error::Unreachable("the address is not public".to_owned()));
         }
         // Without path and query, since they may contain secrets.
         let whom = format!("{} {}", request.method(), request.uri().host().unwrap_or(""));
         let asking = async {
             let answer = self.client.request(request).await;
             let answer = answer.map_err(|error| match error.is_connect() {
-                true => Error::Unreached(words(&error)),
-                false => Error::Broken(words(&error)),
+                true => Error::Unreachable(error_chain(&error)),
+                false => Error::Broken(error_chain(&error)),
             })?;
             let (head, body) = answer.into_parts();
             let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await;
-            let body = body.map_err(|error| Error::Broken(words(error.as_ref())))?;
+            let body = body.map_err(|error| Error::Broken(error_chain(error.as_ref())))?;
             Ok(Response::from_parts(head, body.to_bytes()))
         };
         let asking =
-            async { tokio::time::timeout(time, asking).await.unwrap_or(Err(Error::Late(time))) };
-        trace::asking(|| whom.into(), asking).await
+            async { tokio::time::timeout(time, asking).await.unwrap_or(Err(Error::Timeout(time))) };
+        trace::client_span(|| whom.into(), asking).await
     }
 }
 
 /// Returns an error's text with those of its causes.
-fn words(error: &(dyn std::error::Error + 'static)) -> String {
+fn error_chain(error: &(dyn std::error::Error + 'static)) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {

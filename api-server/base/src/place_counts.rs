@@ -3,43 +3,43 @@
 use rowlock_client::types::Event;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Places {
+pub struct PlaceCounts {
     pub total: u32,
     /// Places that are neither held, sold nor out of sale.
     pub free: u32,
     pub held: u32,
     pub sold: u32,
     /// Free places that are reserved for channels; `None`: no place is reserved, free or not.
-    pub kept: Option<u32>,
+    pub allocated: Option<u32>,
 }
 
-impl Places {
+impl PlaceCounts {
     /// Returns the number of free places on public sale.
-    pub fn for_all(&self) -> u32 {
-        self.free.saturating_sub(self.kept.unwrap_or(0))
+    pub fn on_public_sale(&self) -> u32 {
+        self.free.saturating_sub(self.allocated.unwrap_or(0))
     }
 
     /// Returns the number of places left, as it is shown for an event whose sale opens at `sale_start_ms`. Before the
     /// opening, nobody can buy without an access code, and reserved places may be released by then: so they are only
     /// left out from the opening on.
     pub fn left(&self, sale_start_ms: u64, now_ms: u64) -> u32 {
-        if now_ms < sale_start_ms { self.free } else { self.for_all() }
+        if now_ms < sale_start_ms { self.free } else { self.on_public_sale() }
     }
 }
 
 /// Returns the number of places left for everybody, as it is shown now.
 pub fn places_left(event: &Event, now_ms: u64) -> u32 {
-    places(event).left(event.spec.sale_start_ms, now_ms)
+    count_places(event).left(event.spec.sale_start_ms, now_ms)
 }
 
-pub fn places(event: &Event) -> Places {
+pub fn count_places(event: &Event) -> PlaceCounts {
     let seats = event.counts;
-    let mut places = Places {
+    let mut places = PlaceCounts {
         total: seats.total,
         free: seats.available,
         held: seats.held,
         sold: seats.sold,
-        kept: event.kept,
+        allocated: event.kept,
     };
     for area in &event.areas {
         places.total = places.total.saturating_add(area.capacity);
@@ -56,8 +56,8 @@ mod tests {
 
     #[test]
     fn what_is_kept_is_left_to_all_only_until_the_sale_opens() {
-        let places = Places { total: 9, free: 5, held: 1, sold: 3, kept: Some(4) };
+        let places = PlaceCounts { total: 9, free: 5, held: 1, sold: 3, allocated: Some(4) };
         assert_eq!([9, 10].map(|now_ms| places.left(10, now_ms)), [5, 1]);
-        assert_eq!(Places { kept: None, ..places }.left(10, 10), 5);
+        assert_eq!(PlaceCounts { allocated: None, ..places }.left(10, 10), 5);
     }
 }

@@ -19,7 +19,7 @@ pub(crate) const NO_SEAT: u32 = u32::MAX;
 const WAITER_PREFIX: &str = "wl-";
 
 /// Returns the id of a seat, with another prefix.
-fn named(prefix: &str, seat: SeatId) -> String {
+fn with_prefix(prefix: &str, seat: SeatId) -> String {
     let seat = seat.to_string();
     let (_, number) = seat.split_once('-').unwrap_or(("", &seat));
     format!("{prefix}{number}")
@@ -27,7 +27,7 @@ fn named(prefix: &str, seat: SeatId) -> String {
 
 /// Returns the id of an entry of the waitlist of `event`, as the API names it.
 pub fn waitlist_id(event: EventId, entry: u32) -> String {
-    named(WAITER_PREFIX, SeatId::new(event, entry))
+    with_prefix(WAITER_PREFIX, SeatId::new(event, entry))
 }
 
 /// An area without seats, as the API names it.
@@ -47,7 +47,7 @@ impl AreaId {
 
 impl fmt::Display for AreaId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&named(AREA_PREFIX, self.0))
+        f.write_str(&with_prefix(AREA_PREFIX, self.0))
     }
 }
 
@@ -102,17 +102,17 @@ impl BookedPlace<'_> {
 }
 
 /// A ticket type as the API shows it; none if the event had none.
-pub fn shown_type(name: &str) -> Option<String> {
+pub fn ticket_type_name(name: &str) -> Option<String> {
     Some(name.to_owned()).filter(|name| !name.is_empty())
 }
 
 /// The number of a place in a ticket's id. A booking has at most 100 places.
-pub fn item(place: u32) -> u8 {
+pub fn ticket_item(place: u32) -> u8 {
     u8::try_from(place).unwrap_or(u8::MAX)
 }
 
 /// True if the tickets have to wait for the organiser's review of the order, or never become valid.
-pub fn is_barred(booking: &Booking) -> bool {
+pub fn are_tickets_withheld(booking: &Booking) -> bool {
     booking.extras.risk.as_ref().is_some_and(|note| note.bars_tickets())
 }
 

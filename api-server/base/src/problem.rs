@@ -57,7 +57,7 @@ impl Problem {
         Self::new(ErrorCode::Malformed, detail)
     }
 
-    pub fn nothing_here() -> Self {
+    pub fn page_not_found() -> Self {
         Self::new(ErrorCode::NotFound, "page not found")
     }
 
@@ -113,7 +113,7 @@ impl Problem {
     /// Turns "not now" into "outcome unknown" after something was done: callers who are told "not now" would do it
     /// once more.
     #[must_use]
-    pub fn once_done(self) -> Self {
+    pub fn after_side_effect(self) -> Self {
         match self.code {
             ErrorCode::Unavailable | ErrorCode::Overloaded => Self::new(
                 ErrorCode::UnknownOutcome,
@@ -153,7 +153,7 @@ impl Problem {
             }
             // Here `limit` is the number of the place, not the time of the redemption.
             ErrorCode::TicketRedeemed => {
-                Self::new(code, sentence(code, limit)).with("place", json!(limit))
+                Self::new(code, default_detail(code, limit)).with("place", json!(limit))
             }
             ErrorCode::TicketVoid | ErrorCode::TicketPassedOn => {
                 Self::refused(refusal, Some(booking.event)).with("place", json!(limit))
@@ -165,10 +165,10 @@ impl Problem {
 
     fn refused(mut refusal: Refusal, event: Option<EventId>) -> Self {
         let at = refusal.at.take();
-        Self { at, ..Self::told(refusal, event) }
+        Self { at, ..Self::describe_refusal(refusal, event) }
     }
 
-    fn told(refusal: Refusal, event: Option<EventId>) -> Self {
+    fn describe_refusal(refusal: Refusal, event: Option<EventId>) -> Self {
         let Refusal { code, seats, limit, detail, .. } = refusal;
         if code == ErrorCode::TicketRedeemed {
             // `detail` is the name of the door.
@@ -176,8 +176,8 @@ impl Problem {
             let told = format!("the ticket was used at {at}, at the door {detail:?}");
             return Self::new(code, told).with("redeemedAt", json!(at)).with("door", json!(detail));
         }
-        if names(code) && !detail.is_empty() {
-            let told = format!("{}: {detail:?}", sentence(code, limit));
+        if detail_is_name(code) && !detail.is_empty() {
+            let told = format!("{}: {detail:?}", default_detail(code, limit));
             let problem = Self::new(code, told).with("name", json!(detail));
             return match code {
                 ErrorCode::PromotionDoesNotFit => problem.with("minPlaces", json!(limit)),
@@ -187,7 +187,7 @@ impl Problem {
                 _ => problem,
             };
         }
-        let shown = if detail.is_empty() { sentence(code, limit) } else { detail };
+        let shown = if detail.is_empty() { default_detail(code, limit) } else { detail };
         let mut problem = Self::new(code, shown);
         if let (Some(event), false) = (event, seats.is_empty()) {
             let named = seats.iter().take(SEATS_NAMED_MAX);
@@ -230,7 +230,7 @@ impl Problem {
 }
 
 /// True if the text of a refusal is just a name, such as that of a channel or a code.
-const fn names(code: ErrorCode) -> bool {
+const fn detail_is_name(code: ErrorCode) -> bool {
     matches!(
         code,
         ErrorCode::ChannelNotFound
@@ -249,7 +249,7 @@ const fn names(code: ErrorCode) -> bool {
 }
 
 /// Returns the text for a refusal that came without words.
-fn sentence(code: ErrorCode, limit: u64) -> String {
+fn default_detail(code: ErrorCode, limit: u64) -> String {
     match code {
         ErrorCode::SeatTaken => "the seats named in seatIds are held or sold".to_owned(),
         ErrorCode::SeatUnknown => "the event has no seats with the ids in seatIds".to_owned(),

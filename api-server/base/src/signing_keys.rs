@@ -13,7 +13,7 @@ pub enum Error {
     #[error("read key file {path}")]
     Read { path: String, source: std::io::Error },
     #[error("{path} is not an Ed25519 seed of 64 hexadecimal digits")]
-    Form { path: String },
+    Format { path: String },
 }
 
 pub fn load(path: &Path) -> Result<SigningKey, Error> {
@@ -21,23 +21,23 @@ pub fn load(path: &Path) -> Result<SigningKey, Error> {
     let text =
         std::fs::read_to_string(path).map_err(|source| Error::Read { path: shown(), source })?;
     let mut seed = [0; 32];
-    if is_open(path) {
+    if is_readable_by_others(path) {
         let path = shown();
         tracing::warn!(path, "other users of this machine can read a key; set its mode to 0600");
     }
-    hex::decode_to_slice(text.trim(), &mut seed).map_err(|_| Error::Form { path: shown() })?;
+    hex::decode_to_slice(text.trim(), &mut seed).map_err(|_| Error::Format { path: shown() })?;
     Ok(SigningKey::from_bytes(&seed))
 }
 
 /// True if others than the file's owner may read it.
 #[cfg(unix)]
-fn is_open(path: &Path) -> bool {
+fn is_readable_by_others(path: &Path) -> bool {
     use std::os::unix::fs::PermissionsExt as _;
     std::fs::metadata(path).is_ok_and(|file| file.permissions().mode() & 0o077 != 0)
 }
 
 #[cfg(not(unix))]
-const fn is_open(_path: &Path) -> bool {
+const fn is_readable_by_others(_path: &Path) -> bool {
     false
 }
 
@@ -49,7 +49,7 @@ pub fn id(key: &SigningKey) -> [u8; 8] {
 }
 
 /// Returns the id of a key in hexadecimal.
-pub fn name(key: &SigningKey) -> String {
+pub fn id_hex(key: &SigningKey) -> String {
     hex::encode(id(key))
 }
 
@@ -74,7 +74,7 @@ mod tests {
         std::fs::write(&path, "7".repeat(64)).unwrap();
         for (mode, open) in [(0o600, false), (0o640, true), (0o604, true), (0o400, false)] {
             std::fs::set_permissions(&path, std::fs::Permissions::from_mode(mode)).unwrap();
-            assert_eq!(is_open(&path), open, "{mode:o}");
+            assert_eq!(is_readable_by_others(&path), open, "{mode:o}");
         }
         assert!(load(&path).is_ok());
     }

@@ -40,12 +40,12 @@ pub fn rfc3339(ms: u64) -> String {
 }
 
 /// The time zone's name as the IANA database writes it; `None`: there is no such zone.
-pub fn zone(name: &str) -> Option<String> {
+pub fn canonical_zone(name: &str) -> Option<String> {
     TimeZone::get(name).ok()?.iana_name().map(str::to_owned)
 }
 
 /// Converts `ms` to a time zone; to UTC if its name is empty, or not known to this machine yet.
-fn there(ms: u64, zone: &str) -> ZonedDateTime {
+fn in_zone(ms: u64, zone: &str) -> ZonedDateTime {
     timestamp(ms).to_zoned_datetime(TimeZone::get(zone).unwrap_or(TimeZone::UTC))
 }
 
@@ -55,9 +55,9 @@ pub fn zone_name(zone: &str) -> String {
 }
 
 /// Formats a time in the current language.
-fn written(ms: u64, zone: &str, english: &str, german: &str) -> String {
-    let there = there(ms, zone);
-    if Language::now() == Language::English {
+fn format_localised(ms: u64, zone: &str, english: &str, german: &str) -> String {
+    let there = in_zone(ms, zone);
+    if Language::current() == Language::English {
         return there.strftime(english).to_string();
     }
     let at = |place: i8| usize::try_from(place).unwrap_or(0);
@@ -72,56 +72,56 @@ fn written(ms: u64, zone: &str, english: &str, german: &str) -> String {
 }
 
 /// `Tue 24 Nov 2026, 19:30 CET`.
-pub fn for_people(ms: u64, zone: &str) -> String {
-    written(ms, zone, "%a %-d %b %Y, %H:%M %Z", "%a, %-d. %b %Y, %H:%M Uhr %Z")
+pub fn display(ms: u64, zone: &str) -> String {
+    format_localised(ms, zone, "%a %-d %b %Y, %H:%M %Z", "%a, %-d. %b %Y, %H:%M Uhr %Z")
 }
 
 /// `Tue 24 Nov 2026, 19:30`, for what happens at the venue itself: visitors go by its local time.
-pub fn at_hall(ms: u64, zone: &str) -> String {
+pub fn display_at_venue(ms: u64, zone: &str) -> String {
     if zone.is_empty() {
-        return for_people(ms, zone);
+        return display(ms, zone);
     }
-    written(ms, zone, "%a %-d %b %Y, %H:%M", "%a, %-d. %b %Y, %H:%M Uhr")
+    format_localised(ms, zone, "%a %-d %b %Y, %H:%M", "%a, %-d. %b %Y, %H:%M Uhr")
 }
 
 /// `19:30 CET`, for a time today or tonight.
-pub fn soon(ms: u64, zone: &str) -> String {
-    written(ms, zone, "%H:%M %Z", "%H:%M Uhr %Z")
+pub fn display_time(ms: u64, zone: &str) -> String {
+    format_localised(ms, zone, "%H:%M %Z", "%H:%M Uhr %Z")
 }
 
 /// `Tuesday, 24 November 2026, 19:30 CET`.
-pub fn in_words(ms: u64, zone: &str) -> String {
-    written(ms, zone, "%A, %-d %B %Y, %H:%M %Z", "%A, %-d. %B %Y, %H:%M Uhr %Z")
+pub fn display_long(ms: u64, zone: &str) -> String {
+    format_localised(ms, zone, "%A, %-d %B %Y, %H:%M %Z", "%A, %-d. %B %Y, %H:%M Uhr %Z")
 }
 
 /// `24 November 2026`.
-pub fn date_in_words(ms: u64, zone: &str) -> String {
-    written(ms, zone, "%-d %B %Y", "%-d. %B %Y")
+pub fn display_date(ms: u64, zone: &str) -> String {
+    format_localised(ms, zone, "%-d %B %Y", "%-d. %B %Y")
 }
 
 /// RFC 3339 by the clock of a time zone: `2026-11-24T19:30:00+01:00`.
-pub fn local(ms: u64, zone: &str) -> String {
-    there(ms, zone).strftime("%Y-%m-%dT%H:%M:%S%:z").to_string()
+pub fn local_rfc3339(ms: u64, zone: &str) -> String {
+    in_zone(ms, zone).strftime("%Y-%m-%dT%H:%M:%S%:z").to_string()
 }
 
 /// `24 Nov`.
 pub fn short_day(ms: u64, zone: &str) -> String {
-    written(ms, zone, "%-d %b", "%-d. %b")
+    format_localised(ms, zone, "%-d %b", "%-d. %b")
 }
 
 /// Weekday, day and month, as a calendar shows them: `Tue`, `24`, `Nov`.
-pub fn leaf(ms: u64, zone: &str) -> [String; 3] {
-    ["%a", "%-d", "%b"].map(|part| written(ms, zone, part, part))
+pub fn calendar_parts(ms: u64, zone: &str) -> [String; 3] {
+    ["%a", "%-d", "%b"].map(|part| format_localised(ms, zone, part, part))
 }
 
 /// Returns the day in a time zone: `2026-11-24`.
 pub fn day(ms: u64, zone: &str) -> String {
-    there(ms, zone).date().to_string()
+    in_zone(ms, zone).date().to_string()
 }
 
 /// Returns when the ticket for a day starts and stops being valid: from six in the morning to six the next, since
 /// nights are long. `None`: `day` is not a date.
-pub fn door_day(day: &str, zone: &str) -> Option<(u64, u64)> {
+pub fn admission_window(day: &str, zone: &str) -> Option<(u64, u64)> {
     let day: Date = day.parse().ok().filter(|_| is_day(day))?;
     let zone = TimeZone::get(zone).unwrap_or(TimeZone::UTC);
     let opens = |day: Date| {
@@ -132,8 +132,8 @@ pub fn door_day(day: &str, zone: &str) -> Option<(u64, u64)> {
 }
 
 /// Returns the UTC offset of a time zone then, in minutes.
-pub fn ahead_min(ms: u64, zone: &str) -> i32 {
-    if zone.is_empty() { 0 } else { there(ms, zone).offset().seconds() / 60 }
+pub fn utc_offset_min(ms: u64, zone: &str) -> i32 {
+    if zone.is_empty() { 0 } else { in_zone(ms, zone).offset().seconds() / 60 }
 }
 
 fn timestamp(ms: u64) -> Timestamp {
@@ -182,7 +182,7 @@ mod tests {
         assert_eq!(parse_bound("1970-01-02", true), Some(2 * DAY_MS - 1));
         assert_eq!(parse_bound("1970-13-02", true), None);
         assert_eq!(rfc3339(DAY_MS), "1970-01-02T00:00:00Z");
-        assert_eq!(in_words(DAY_MS, ""), "Friday, 2 January 1970, 00:00 UTC");
+        assert_eq!(display_long(DAY_MS, ""), "Friday, 2 January 1970, 00:00 UTC");
         assert_eq!(parse_rfc2822("Fri, 02 Jan 1970 00:00:00 +0000"), Some(DAY_MS));
         assert_eq!(parse_rfc2822("yesterday"), None);
     }
@@ -191,37 +191,43 @@ mod tests {
     fn a_night_at_the_door_belongs_to_the_day_before() {
         let at = |text| parse(text).unwrap();
         // The clocks change that night.
-        let (from_ms, until_ms) = door_day("2027-03-27", "Europe/Vienna").unwrap();
+        let (from_ms, until_ms) = admission_window("2027-03-27", "Europe/Vienna").unwrap();
         assert_eq!(from_ms, at("2027-03-27T06:00:00+01:00"));
         assert_eq!(until_ms, at("2027-03-28T06:00:00+02:00"));
         assert_eq!(day(from_ms, "Europe/Vienna"), "2027-03-27");
-        assert_eq!(door_day("2027-03-27T10:00:00Z", ""), None);
-        assert_eq!(door_day("2027-02-29", ""), None);
+        assert_eq!(admission_window("2027-03-27T10:00:00Z", ""), None);
+        assert_eq!(admission_window("2027-02-29", ""), None);
     }
 
     #[test]
     fn people_are_told_the_time_of_the_place() {
         let summer_ms = parse("2027-06-15T17:00:00Z").unwrap();
-        assert_eq!(for_people(summer_ms, "Europe/Stockholm"), "Tue 15 Jun 2027, 19:00 CEST");
-        assert_eq!(at_hall(summer_ms, "Europe/Stockholm"), "Tue 15 Jun 2027, 19:00");
-        assert_eq!(at_hall(summer_ms, ""), "Tue 15 Jun 2027, 17:00 UTC");
-        assert_eq!(soon(summer_ms, "Europe/Stockholm"), "19:00 CEST");
-        assert_eq!(local(summer_ms, "Europe/Stockholm"), "2027-06-15T19:00:00+02:00");
-        assert_eq!(local(summer_ms, ""), "2027-06-15T17:00:00+00:00");
+        assert_eq!(display(summer_ms, "Europe/Stockholm"), "Tue 15 Jun 2027, 19:00 CEST");
+        assert_eq!(display_at_venue(summer_ms, "Europe/Stockholm"), "Tue 15 Jun 2027, 19:00");
+        assert_eq!(display_at_venue(summer_ms, ""), "Tue 15 Jun 2027, 17:00 UTC");
+        assert_eq!(display_time(summer_ms, "Europe/Stockholm"), "19:00 CEST");
+        assert_eq!(local_rfc3339(summer_ms, "Europe/Stockholm"), "2027-06-15T19:00:00+02:00");
+        assert_eq!(local_rfc3339(summer_ms, ""), "2027-06-15T17:00:00+00:00");
         let winter_ms = parse("2027-01-08T00:30:00Z").unwrap();
         assert_eq!(day(winter_ms, "America/New_York"), "2027-01-07");
         assert_eq!(day(winter_ms, ""), "2027-01-08");
-        assert_eq!(in_words(winter_ms, "America/New_York"), "Thursday, 7 January 2027, 19:30 EST");
-        assert_eq!(ahead_min(winter_ms, "America/New_York"), -5 * 60);
-        assert_eq!(ahead_min(winter_ms, "Asia/Kathmandu"), 5 * 60 + 45);
-        assert_eq!(for_people(winter_ms, "Atlantis/Centre"), "Fri 8 Jan 2027, 00:30 UTC");
-        assert_eq!(zone("europe/berlin").as_deref(), Some("Europe/Berlin"));
-        Language::German.say(|| {
-            assert_eq!(for_people(summer_ms, "Europe/Berlin"), "Di, 15. Juni 2027, 19:00 Uhr");
-            assert_eq!(for_people(winter_ms, ""), "Fr, 8. Jan. 2027, 00:30 Uhr UTC");
-            assert_eq!(in_words(summer_ms, "Europe/Vienna"), "Dienstag, 15. Juni 2027, 19:00 Uhr");
-            assert_eq!(leaf(winter_ms, "Europe/Berlin"), ["Fr", "8", "Jan."]);
+        assert_eq!(
+            display_long(winter_ms, "America/New_York"),
+            "Thursday, 7 January 2027, 19:30 EST"
+        );
+        assert_eq!(utc_offset_min(winter_ms, "America/New_York"), -5 * 60);
+        assert_eq!(utc_offset_min(winter_ms, "Asia/Kathmandu"), 5 * 60 + 45);
+        assert_eq!(display(winter_ms, "Atlantis/Centre"), "Fri 8 Jan 2027, 00:30 UTC");
+        assert_eq!(canonical_zone("europe/berlin").as_deref(), Some("Europe/Berlin"));
+        Language::German.sync_scope(|| {
+            assert_eq!(display(summer_ms, "Europe/Berlin"), "Di, 15. Juni 2027, 19:00 Uhr");
+            assert_eq!(display(winter_ms, ""), "Fr, 8. Jan. 2027, 00:30 Uhr UTC");
+            assert_eq!(
+                display_long(summer_ms, "Europe/Vienna"),
+                "Dienstag, 15. Juni 2027, 19:00 Uhr"
+            );
+            assert_eq!(calendar_parts(winter_ms, "Europe/Berlin"), ["Fr", "8", "Jan."]);
         });
-        assert_eq!(zone("Atlantis/Centre"), None);
+        assert_eq!(canonical_zone("Atlantis/Centre"), None);
     }
 }

@@ -56,7 +56,7 @@ impl Trace {
     }
 
     /// Returns the parent of further spans in the format of W3C Trace Context.
-    fn parent_of_more(&self) -> String {
+    fn traceparent(&self) -> String {
         let span = self.context.span();
         let of = span.span_context();
         format!("00-{}-{}-{:02x}", of.trace_id(), of.span_id(), of.trace_flags())
@@ -113,7 +113,7 @@ pub fn current() -> Option<Arc<Trace>> {
 pub async fn within<T>(trace: Option<Arc<Trace>>, work: impl Future<Output = T>) -> T {
     let Some(trace) = trace else { return work.await };
     let span = tracing::info_span!("request", trace = %trace.id(), id = &*trace.request);
-    let (parent, request) = (trace.parent_of_more(), String::from(&*trace.request));
+    let (parent, request) = (trace.traceparent(), String::from(&*trace.request));
     let followed = Followed::new(parent, request, Arc::clone(&trace) as _);
     // Boxed, so that it takes no room in the futures of requests without a trace.
     let work = Box::pin(followed.scope(work));
@@ -121,7 +121,7 @@ pub async fn within<T>(trace: Option<Arc<Trace>>, work: impl Future<Output = T>)
 }
 
 /// Runs `work`, a call to another service, in a span of its own.
-pub async fn asking<T, E>(
+pub async fn client_span<T, E>(
     whom: impl FnOnce() -> Cow<'static, str>,
     work: impl Future<Output = Result<T, E>>,
 ) -> Result<T, E> {

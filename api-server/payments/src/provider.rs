@@ -89,11 +89,11 @@ pub struct NewIntent {
 
 /// The intents of a request as far as one provider knows them.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Trail {
+pub struct IntentChain {
     /// Oldest first.
     pub intents: Vec<Intent>,
     /// Intent at another provider from which the way back goes on; empty: none.
-    pub rest: String,
+    pub continues_at: String,
 }
 
 /// Dispute of a charge: a bank takes money back because the customer objects.
@@ -112,14 +112,14 @@ pub enum DisputeState {
     /// No money has moved.
     Inquiry,
     /// The bank has taken the money back, perhaps not for good.
-    Taken,
+    Withdrawn,
     /// The money was returned to the shop.
     Won,
 }
 
 /// Money that went back of an intent after it was charged.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct PaidBack {
+pub struct RefundSummary {
     /// Minor units.
     pub amount: u64,
     /// True if `amount` contains chargebacks too.
@@ -130,7 +130,7 @@ pub struct PaidBack {
 
 /// A provider's own signs that a payment may be fraud.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Facts {
+pub struct FraudSignals {
     /// The provider's own estimate, 0 to 100.
     pub risk: Option<u32>,
     /// Identifies the card, whoever pays with it. Not its number.
@@ -145,12 +145,12 @@ pub struct NewRefund {
     pub intent: String,
     /// Minor units; none: all that is left of the charge.
     pub amount: Option<u64>,
-    pub before: Before,
+    pub before: PriorRefunds,
 }
 
 /// Amounts that were to go back of a charge before a refund was decided, in minor units.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub struct Before {
+pub struct PriorRefunds {
     /// In refunds, paid or not.
     pub refunded: u64,
     /// In chargebacks that are final as things stand.
@@ -159,22 +159,22 @@ pub struct Before {
 
 /// A provider's hint that there is something to see. Nothing of it is believed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Notice {
+pub enum ProviderWebhook {
     /// At an intent, and at the booking that it is said to be for; empty: none is named.
     Intent { id: String, booking: String },
     /// At a dispute.
     Dispute(String),
     /// At the refunds of an intent.
-    PaidBack(String),
+    Refunds(String),
     /// Nothing of ours.
     Other,
 }
 
 /// Reason why a message is not accepted as a notice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NoticeRefused {
+pub enum WebhookError {
     /// This provider sends no notices in that way.
-    NotTaken,
+    Unsupported,
     Unreadable(&'static str),
     NotSigned(&'static str),
 }
@@ -183,7 +183,7 @@ pub enum NoticeRefused {
 pub enum Error {
     /// The provider did not answer, or the answer made no sense. The request may have been carried out.
     #[error("the payment provider does not answer: {0}")]
-    Silent(String),
+    NoResponse(String),
     #[error("the payment provider knows no intent {0}")]
     NoIntent(String),
     /// The provider was silent too often, and is not called for a while.
@@ -201,12 +201,12 @@ pub enum Error {
 pub type Answer<'a, T> = BoxFuture<'a, Result<T, Error>>;
 
 /// Waits for an answer, but no longer than the timeout of a provider.
-pub async fn in_time<T>(answer: Answer<'_, T>) -> Result<T, Error> {
+pub async fn with_timeout<T>(answer: Answer<'_, T>) -> Result<T, Error> {
     let answer = async {
         let answer = tokio::time::timeout(PROVIDER_TIME_MAX, answer).await;
-        answer.unwrap_or_else(|_| Err(Error::Silent("no answer in time".to_owned())))
+        answer.unwrap_or_else(|_| Err(Error::NoResponse("no answer in time".to_owned())))
     };
-    trace::asking(|| "payment provider".into(), answer).await
+    trace::client_span(|| "payment provider".into(), answer).await
 }
 
 /// A payment provider. Every call can be repeated.
@@ -220,7 +220,7 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
         true
     }
     /// Returns the smallest amount that can be charged, in minor units.
-    fn least_charge(&self, _method: &str, _currency: &str) -> u64 {
+    fn minimum_charge(&self, _method: &str, _currency: &str) -> u64 {
         0
     }
     /// Returns true if this id, of an intent or a dispute, is of its making. A provider that is alone is asked about
@@ -230,14 +230,14 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     }
     /// Returns the methods that a page may offer, with their names. Cards that are entered elsewhere are not among
     /// them.
-    fn offered(&self) -> &[(&'static str, &'static str)];
+    fn offered_methods(&self) -> &[(&'static str, &'static str)];
     /// The provider's own form for cards, where there is one.
     fn card_form(&self, _amount: u64, _currency: &str) -> Option<CardForm> {
         None
     }
     /// Returns true if it forgets such an intent unless a customer agreed to it: then one that it does not know was
     /// never authorised.
-    fn forgets(&self, _intent: &str) -> bool {
+    fn expires_unapproved(&self, _intent: &str) -> bool {
         false
     }
     fn create(&self, new: NewIntent) -> Answer<'_, Intent>;
@@ -253,9 +253,12 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     /// or empty. If a provider can't search by request, the search goes back from there.
     fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>>;
     /// Like `find`, for one of several providers: returns what this one knows, and where to go on searching.
-    fn trail<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Trail> {
+    fn find_chain<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, IntentChain> {
         Box::pin(async move {
-            Ok(Trail { intents: self.find(request, last).await?, rest: String::new() })
+            Ok(IntentChain {
+                intents: self.find(request, last).await?,
+                continues_at: String::new(),
+            })
         })
     }
     /// Refunds money of a charge, and returns the provider's name for the refund. Never pays more than was charged,
@@ -267,7 +270,7 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
         None
     }
     /// Returns the name of each provider behind this one, and whether it can be called now.
-    fn up(&self) -> Vec<(&'static str, bool)> {
+    fn health(&self) -> Vec<(&'static str, bool)> {
         vec![(self.name(), self.down_for("").is_none())]
     }
     /// Says for the customer that an action was done, or refused. Only for providers without a real bank.
@@ -280,28 +283,28 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
         Box::pin(async move { Err(Error::NoIntent(intent.to_owned())) })
     }
     /// Fetches the key that signs a notice of the provider `of`, if it is not known yet.
-    fn learn<'a>(&'a self, _of: &'a str, _signature: &'a str) -> Answer<'a, ()> {
+    fn fetch_webhook_key<'a>(&'a self, _of: &'a str, _signature: &'a str) -> Answer<'a, ()> {
         Box::pin(async { Ok(()) })
     }
     /// Reads a message as a notice of the provider `of`, if its signature is valid at `now_s`.
-    fn notice(
+    fn parse_webhook(
         &self,
         _of: &str,
         _signature: &str,
         _body: &[u8],
         _now_s: u64,
-    ) -> Result<Notice, NoticeRefused> {
-        Err(NoticeRefused::NotTaken)
+    ) -> Result<ProviderWebhook, WebhookError> {
+        Err(WebhookError::Unsupported)
     }
     fn dispute<'a>(&'a self, dispute: &'a str) -> Answer<'a, Dispute> {
         Box::pin(async move { Err(Error::Refused(format!("there is no dispute {dispute}"))) })
     }
     /// Returns the provider's signs of fraud, if it has any.
-    fn facts<'a>(&'a self, _intent: &'a str) -> Answer<'a, Facts> {
-        Box::pin(async { Ok(Facts::default()) })
+    fn fraud_signals<'a>(&'a self, _intent: &'a str) -> Answer<'a, FraudSignals> {
+        Box::pin(async { Ok(FraudSignals::default()) })
     }
     /// Returns the money that went back of an intent, by the provider's own books.
-    fn paid_back<'a>(&'a self, intent: &'a str) -> Answer<'a, PaidBack> {
+    fn refund_summary<'a>(&'a self, intent: &'a str) -> Answer<'a, RefundSummary> {
         Box::pin(async move { Err(Error::NoIntent(intent.to_owned())) })
     }
 }

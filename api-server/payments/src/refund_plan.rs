@@ -36,9 +36,9 @@ pub(crate) struct Entry {
     /// Minor units.
     pub(crate) amount: u64,
     /// Paid, or on its way; otherwise it has failed.
-    pub(crate) stands: bool,
+    pub(crate) is_effective: bool,
     /// On its way, and may still fail.
-    pub(crate) waits: bool,
+    pub(crate) is_pending: bool,
 }
 
 /// A charge in a provider's books, with all its refunds.
@@ -48,7 +48,7 @@ pub(crate) struct Charge {
     pub(crate) amount: u64,
     pub(crate) currency: String,
     /// The smallest amount that the provider pays in this currency; all others are multiples of it.
-    pub(crate) least: u64,
+    pub(crate) amount_step: u64,
     pub(crate) refunds: Vec<Entry>,
     /// True if `refunds` contains chargebacks too.
     pub(crate) lists_chargebacks: bool,
@@ -60,36 +60,36 @@ pub(crate) enum Next {
     Settle(String),
     /// The refund was accepted under this name, but is not paid yet.
     Wait(String),
-    Ask(Ask),
+    Request(RefundRequest),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Ask {
+pub(crate) struct RefundRequest {
     /// Minor units; none: all that is left of the charge.
     pub(crate) amount: Option<u64>,
     /// Idempotency key: the same key pays once.
     pub(crate) key: String,
     /// The other part was refunded elsewhere.
-    pub(crate) is_rest: bool,
+    pub(crate) is_remainder: bool,
 }
 
 impl Charge {
     /// Returns the next step to pay `new`. `refused`: it was asked for just now, and refused.
     pub(crate) fn next(&self, new: &NewRefund, refused: bool) -> Next {
         let named = |refund: &&Entry| refund.name == new.key;
-        if let Some(paid) = self.refunds.iter().filter(named).find(|refund| refund.stands) {
-            return match paid.waits {
+        if let Some(paid) = self.refunds.iter().filter(named).find(|refund| refund.is_effective) {
+            return match paid.is_pending {
                 true => Next::Wait(paid.id.clone()),
                 false => Next::Settle(self.reference(new, paid)),
             };
         }
-        let mut key = again(&new.key, self.refunds.iter().filter(named).count());
-        let Some((before, after)) = self.decided(new) else {
+        let mut key = retry_key(&new.key, self.refunds.iter().filter(named).count());
+        let Some((before, after)) = self.decided_totals(new) else {
             let gone = sum(self.refunds.iter());
             return if gone > 0 && gone >= self.amount {
                 Next::Settle(ELSEWHERE.to_owned())
             } else {
-                Next::Ask(Ask { amount: None, key, is_rest: false })
+                Next::Request(RefundRequest { amount: None, key, is_remainder: false })
             };
         };
         if before == after {
@@ -104,33 +104,37 @@ impl Charge {
         if is_rest && refused {
             key = format!("{key}:rest:{due}");
         }
-        Next::Ask(Ask { amount: Some(due), key, is_rest })
+        Next::Request(RefundRequest { amount: Some(due), key, is_remainder: is_rest })
     }
 
     /// The name under which `new` is settled once the provider has answered with `made`.
-    pub(crate) fn answered(&self, new: &NewRefund, made: &Entry) -> Result<String, Error> {
+    pub(crate) fn settlement_reference(
+        &self,
+        new: &NewRefund,
+        made: &Entry,
+    ) -> Result<String, Error> {
         match made {
-            Entry { stands: false, .. } => Err(Error::Refused(format!("{} failed", made.id))),
-            Entry { waits: true, .. } => Err(Error::Pending(made.id.clone())),
+            Entry { is_effective: false, .. } => Err(Error::Refused(format!("{} failed", made.id))),
+            Entry { is_pending: true, .. } => Err(Error::Pending(made.id.clone())),
             Entry { .. } => Ok(self.reference(new, made)),
         }
     }
 
     /// Returns the totals that were to go back before `new`, and with it, as the provider can pay them; `None`: all
     /// there is.
-    fn decided(&self, new: &NewRefund) -> Option<(u64, u64)> {
+    fn decided_totals(&self, new: &NewRefund) -> Option<(u64, u64)> {
         let amount = new.amount?;
         let mut before = new.before.refunded;
         if self.lists_chargebacks {
             before = before.saturating_add(new.before.charged_back);
         }
-        let payable = |sum: u64| sum - sum % self.least;
+        let payable = |sum: u64| sum - sum % self.amount_step;
         Some((payable(before), payable(before.saturating_add(amount))))
     }
 
     /// Returns the same name whoever asks: the refund can be settled under one name only.
     fn reference(&self, new: &NewRefund, paid: &Entry) -> String {
-        match self.decided(new) {
+        match self.decided_totals(new) {
             Some((before, after)) if paid.amount < after - before => {
                 format!("{}, the rest {ELSEWHERE}", paid.id)
             }
@@ -140,24 +144,24 @@ impl Charge {
 }
 
 fn sum<'a>(refunds: impl Iterator<Item = &'a Entry>) -> u64 {
-    refunds.filter(|refund| refund.stands).map(|refund| refund.amount).sum()
+    refunds.filter(|refund| refund.is_effective).map(|refund| refund.amount).sum()
 }
 
 /// Returns true if `name` is of a refund of the same booking that was decided after that of `key`.
 fn is_later(name: &str, key: &str) -> bool {
-    let both = numbered(name).zip(numbered(key));
+    let both = split_key(name).zip(split_key(key));
     both.is_some_and(|((of, number), (ours, this))| of == ours && number > this)
 }
 
 /// Splits a key into the part before its refund's number, and the number.
-fn numbered(key: &str) -> Option<(&str, u32)> {
+fn split_key(key: &str) -> Option<(&str, u32)> {
     let (of, number) = key.rsplit_once(':')?;
     Some((of, number.parse().ok()?))
 }
 
 /// Returns the key of a refund that has failed so often. It has to be a new one, since a provider that remembers its
 /// answers would only repeat the failure. All servers count the same failures, so the refund is paid once.
-fn again(key: &str, failed: usize) -> String {
+fn retry_key(key: &str, failed: usize) -> String {
     if failed == 0 { key.to_owned() } else { format!("{key}:{failed}") }
 }
 

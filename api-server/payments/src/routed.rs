@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::provider::{
-    Answer, CardForm, Dispute, Error, Facts, Intent, NewIntent, NewRefund, Notice, NoticeRefused,
-    PaidBack, Provider,
+    Answer, CardForm, Dispute, Error, FraudSignals, Intent, NewIntent, NewRefund, Provider,
+    ProviderWebhook, RefundSummary, WebhookError,
 };
 use crate::saga::METHOD_UNKNOWN;
 
@@ -26,7 +26,7 @@ pub struct Routed {
 impl Routed {
     /// If two providers know a method, the first of them takes it. `former` take no new payments.
     pub fn new(current: Vec<Arc<dyn Provider>>, former: Vec<Arc<dyn Provider>>) -> Self {
-        let offered = current.iter().flat_map(|it| it.offered().iter().copied()).collect();
+        let offered = current.iter().flat_map(|it| it.offered_methods().iter().copied()).collect();
         let count = current.len();
         Self { all: current.into_iter().chain(former).collect(), current: count, offered }
     }
@@ -45,7 +45,7 @@ impl Routed {
 
     /// Asks the provider that made `id`. An id without one is unknown: what depends on it waits until that provider is
     /// configured.
-    fn ask<'a, T: Send + 'a>(
+    fn call_owner<'a, T: Send + 'a>(
         &'a self,
         id: &str,
         call: impl FnOnce(&'a dyn Provider) -> Answer<'a, T>,
@@ -71,9 +71,9 @@ impl Routed {
         let mut next = last.to_owned();
         for _ in 0..CHANGES_MAX {
             let Some(owner) = self.owner(&next) else { break };
-            let trail = owner.trail(request, &next).await?;
+            let trail = owner.find_chain(request, &next).await?;
             found.splice(0..0, trail.intents);
-            next = trail.rest;
+            next = trail.continues_at;
             if next.is_empty() {
                 break;
             }
@@ -95,21 +95,21 @@ impl Provider for Routed {
     fn can_charge(&self, method: &str, amount: u64, currency: &str) -> bool {
         self.of_method(method).is_some_and(|it| it.can_charge(method, amount, currency))
     }
-    fn least_charge(&self, method: &str, currency: &str) -> u64 {
-        self.of_method(method).map_or(0, |it| it.least_charge(method, currency))
+    fn minimum_charge(&self, method: &str, currency: &str) -> u64 {
+        self.of_method(method).map_or(0, |it| it.minimum_charge(method, currency))
     }
     fn owns(&self, id: &str) -> bool {
         self.owner(id).is_some()
     }
-    fn offered(&self) -> &[(&'static str, &'static str)] {
+    fn offered_methods(&self) -> &[(&'static str, &'static str)] {
         &self.offered
     }
     fn card_form(&self, amount: u64, currency: &str) -> Option<CardForm> {
         self.current().find_map(|it| it.card_form(amount, currency))
     }
     /// An id without a provider is not forgotten, only not asked about.
-    fn forgets(&self, intent: &str) -> bool {
-        self.owner(intent).is_some_and(|it| it.forgets(intent))
+    fn expires_unapproved(&self, intent: &str) -> bool {
+        self.owner(intent).is_some_and(|it| it.expires_unapproved(intent))
     }
     fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
         match self.of_method(&new.method) {
@@ -118,29 +118,29 @@ impl Provider for Routed {
         }
     }
     fn confirm<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        self.ask(intent, |it| it.confirm(intent))
+        self.call_owner(intent, |it| it.confirm(intent))
     }
     fn capture<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        self.ask(intent, |it| it.capture(intent))
+        self.call_owner(intent, |it| it.capture(intent))
     }
     fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        self.ask(intent, |it| it.cancel(intent))
+        self.call_owner(intent, |it| it.cancel(intent))
     }
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        self.ask(intent, |it| it.retrieve(intent))
+        self.call_owner(intent, |it| it.retrieve(intent))
     }
     fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
         Box::pin(self.walk_back(request, last))
     }
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
         let intent = new.intent.clone();
-        self.ask(&intent, |it| it.refund(new))
+        self.call_owner(&intent, |it| it.refund(new))
     }
     fn down_for(&self, method: &str) -> Option<Duration> {
         self.of_method(method)?.down_for(method)
     }
-    fn up(&self) -> Vec<(&'static str, bool)> {
-        self.all.iter().flat_map(|it| it.up()).collect()
+    fn health(&self) -> Vec<(&'static str, bool)> {
+        self.all.iter().flat_map(|it| it.health()).collect()
     }
     fn authenticate<'a>(
         &'a self,
@@ -148,31 +148,33 @@ impl Provider for Routed {
         client_secret: &'a str,
         done: bool,
     ) -> Answer<'a, Intent> {
-        self.ask(intent, |it| it.authenticate(intent, client_secret, done))
+        self.call_owner(intent, |it| it.authenticate(intent, client_secret, done))
     }
-    fn learn<'a>(&'a self, of: &'a str, signature: &'a str) -> Answer<'a, ()> {
+    fn fetch_webhook_key<'a>(&'a self, of: &'a str, signature: &'a str) -> Answer<'a, ()> {
         match self.all.iter().find(|it| it.name() == of) {
-            Some(told) => told.learn(of, signature),
+            Some(told) => told.fetch_webhook_key(of, signature),
             None => Box::pin(async { Ok(()) }),
         }
     }
-    fn notice(
+    fn parse_webhook(
         &self,
         of: &str,
         signature: &str,
         body: &[u8],
         now_s: u64,
-    ) -> Result<Notice, NoticeRefused> {
+    ) -> Result<ProviderWebhook, WebhookError> {
         let told = self.all.iter().find(|it| it.name() == of);
-        told.map_or(Err(NoticeRefused::NotTaken), |it| it.notice(of, signature, body, now_s))
+        told.map_or(Err(WebhookError::Unsupported), |it| {
+            it.parse_webhook(of, signature, body, now_s)
+        })
     }
     fn dispute<'a>(&'a self, dispute: &'a str) -> Answer<'a, Dispute> {
-        self.ask(dispute, |it| it.dispute(dispute))
+        self.call_owner(dispute, |it| it.dispute(dispute))
     }
-    fn facts<'a>(&'a self, intent: &'a str) -> Answer<'a, Facts> {
-        self.ask(intent, |it| it.facts(intent))
+    fn fraud_signals<'a>(&'a self, intent: &'a str) -> Answer<'a, FraudSignals> {
+        self.call_owner(intent, |it| it.fraud_signals(intent))
     }
-    fn paid_back<'a>(&'a self, intent: &'a str) -> Answer<'a, PaidBack> {
-        self.ask(intent, |it| it.paid_back(intent))
+    fn refund_summary<'a>(&'a self, intent: &'a str) -> Answer<'a, RefundSummary> {
+        self.call_owner(intent, |it| it.refund_summary(intent))
     }
 }

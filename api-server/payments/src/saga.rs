@@ -65,7 +65,7 @@ pub enum Step {
 
 /// Result of a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Seen {
+pub enum StepResult {
     /// The provider's answer about the intent.
     Intent(Intent),
     /// The intent is in the log.
@@ -79,7 +79,7 @@ pub enum Seen {
     /// The charge came too late for its seats.
     SeatsGone,
     /// The attempt is over in the log; the booking is held, or has expired.
-    LetGo,
+    Failed,
     Refunded,
     /// The provider will not do it, for this reason.
     Refused(String),
@@ -110,9 +110,9 @@ pub enum Outcome {
 
 /// Reason to look at a payment that somebody else began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Look {
+pub enum ResumeReason {
     /// There may be news: what is not decided is left alone.
-    News,
+    Poll,
     /// Nobody works on it any more.
     Stale,
     /// The customer's time is over as well.
@@ -138,10 +138,10 @@ pub const NOT_CHARGEABLE: &str = "amount_not_chargeable";
 pub const OVERTAKEN: &str = "overtaken";
 
 /// Returns the step after `step`, which had the result `seen`.
-pub fn next(step: Step, seen: Seen) -> Step {
+pub fn next(step: Step, seen: StepResult) -> Step {
     let open = Step::End(Outcome::Open);
     match (step, seen) {
-        (Step::Create, Seen::Intent(made)) => match made.state {
+        (Step::Create, StepResult::Intent(made)) => match made.state {
             IntentState::RequiresConfirmation
             | IntentState::RequiresAction(_)
             | IntentState::Approved
@@ -152,18 +152,18 @@ pub fn next(step: Step, seen: Seen) -> Step {
             IntentState::Declined(reason) => Step::Fail { reason },
             IntentState::Canceled => fail(CANCELED),
         },
-        (Step::Create, Seen::Refused(reason)) => Step::Fail { reason },
+        (Step::Create, StepResult::Refused(reason)) => Step::Fail { reason },
         // An intent may have been created, but its id is not in the log, so it is never confirmed.
-        (Step::Create, Seen::NoProvider) => fail(PROVIDER_DOWN),
+        (Step::Create, StepResult::NoProvider) => fail(PROVIDER_DOWN),
 
-        (Step::Attach { intent }, Seen::Attached) => Step::Charge { intent },
-        (Step::Attach { .. }, Seen::Fenced) => Step::End(Outcome::Overtaken),
+        (Step::Attach { intent }, StepResult::Attached) => Step::Charge { intent },
+        (Step::Attach { .. }, StepResult::Fenced) => Step::End(Outcome::Overtaken),
 
-        (Step::Close, Seen::Attached) => fail(ABANDONED),
+        (Step::Close, StepResult::Attached) => fail(ABANDONED),
         // The server was only slow: the next look asks about the intent that it has attached.
-        (Step::Close, Seen::Fenced) => open,
+        (Step::Close, StepResult::Fenced) => open,
 
-        (Step::Charge { .. }, Seen::Intent(now)) => match now.state {
+        (Step::Charge { .. }, StepResult::Intent(now)) => match now.state {
             // The confirmation was not carried out: the next look cancels it.
             IntentState::RequiresConfirmation | IntentState::Approved => open,
             IntentState::RequiresAction(_)
@@ -172,16 +172,16 @@ pub fn next(step: Step, seen: Seen) -> Step {
             | IntentState::Authorized
             | IntentState::Succeeded
             | IntentState::Declined(_)
-            | IntentState::Canceled => resume(Some(now), Look::News),
+            | IntentState::Canceled => resume(Some(now), ResumeReason::Poll),
         },
 
-        (Step::Commit { intent }, Seen::Committed) => Step::Capture { intent },
+        (Step::Commit { intent }, StepResult::Committed) => Step::Capture { intent },
         // Another attempt pays, or the event is cancelled: the authorised money is released.
-        (Step::Commit { intent }, Seen::Fenced) => {
+        (Step::Commit { intent }, StepResult::Fenced) => {
             Step::Cancel { intent, reason: OVERTAKEN.to_owned() }
         }
 
-        (Step::Capture { intent }, Seen::Intent(now)) => match now.state {
+        (Step::Capture { intent }, StepResult::Intent(now)) => match now.state {
             IntentState::Succeeded => Step::Record { intent },
             IntentState::Refused(reason) => Step::Cancel { intent, reason },
             IntentState::Declined(reason) => Step::Fail { reason },
@@ -193,7 +193,7 @@ pub fn next(step: Step, seen: Seen) -> Step {
             | IntentState::Authorized => open,
         },
 
-        (Step::Cancel { intent, reason }, Seen::Intent(now)) => match now.state {
+        (Step::Cancel { intent, reason }, StepResult::Intent(now)) => match now.state {
             IntentState::Succeeded => Step::Record { intent },
             IntentState::Declined(reason) => Step::Fail { reason },
             IntentState::Canceled => Step::Fail { reason },
@@ -205,13 +205,15 @@ pub fn next(step: Step, seen: Seen) -> Step {
             | IntentState::Authorized => open,
         },
 
-        (Step::Record { .. }, Seen::Sold) => Step::End(Outcome::Paid),
-        (Step::Record { intent }, Seen::SeatsGone | Seen::Fenced) => Step::Refund { intent },
+        (Step::Record { .. }, StepResult::Sold) => Step::End(Outcome::Paid),
+        (Step::Record { intent }, StepResult::SeatsGone | StepResult::Fenced) => {
+            Step::Refund { intent }
+        }
 
-        (Step::Fail { reason }, Seen::LetGo) => Step::End(Outcome::Declined { reason }),
-        (Step::Fail { .. }, Seen::Fenced) => Step::End(Outcome::Overtaken),
+        (Step::Fail { reason }, StepResult::Failed) => Step::End(Outcome::Declined { reason }),
+        (Step::Fail { .. }, StepResult::Fenced) => Step::End(Outcome::Overtaken),
 
-        (Step::Refund { .. }, Seen::Refunded) => Step::End(Outcome::Refunded),
+        (Step::Refund { .. }, StepResult::Refunded) => Step::End(Outcome::Refunded),
 
         (Step::End(outcome), _) => Step::End(outcome),
 
@@ -227,17 +229,17 @@ pub fn next(step: Step, seen: Seen) -> Step {
             | Step::Record { .. }
             | Step::Fail { .. }
             | Step::Refund { .. },
-            Seen::Intent(_)
-            | Seen::Attached
-            | Seen::Committed
-            | Seen::Fenced
-            | Seen::Sold
-            | Seen::SeatsGone
-            | Seen::LetGo
-            | Seen::Refunded
-            | Seen::Refused(_)
-            | Seen::NoProvider
-            | Seen::NoCluster,
+            StepResult::Intent(_)
+            | StepResult::Attached
+            | StepResult::Committed
+            | StepResult::Fenced
+            | StepResult::Sold
+            | StepResult::SeatsGone
+            | StepResult::Failed
+            | StepResult::Refunded
+            | StepResult::Refused(_)
+            | StepResult::NoProvider
+            | StepResult::NoCluster,
         ) => open,
     }
 }
@@ -253,25 +255,27 @@ pub fn attached(intent: &str) -> Option<&str> {
 
 /// Returns the step at which an attempt goes on that another one began. `attached` is the provider's word on the
 /// intent in the log, if there is one.
-pub fn resume(attached: Option<Intent>, look: Look) -> Step {
+pub fn resume(attached: Option<Intent>, look: ResumeReason) -> Step {
     let open = Step::End(Outcome::Open);
     let Some(Intent { id: intent, state, .. }) = attached else {
         return match look {
-            Look::News => open,
+            ResumeReason::Poll => open,
             // Not in the log, so not charged; but the server that began it may continue at any moment.
-            Look::Stale | Look::Overdue => Step::Close,
+            ResumeReason::Stale | ResumeReason::Overdue => Step::Close,
         };
     };
     let cancel = |intent, reason: &str| Step::Cancel { intent, reason: reason.to_owned() };
     match (state, look) {
-        (IntentState::RequiresConfirmation, Look::News) => open,
-        (IntentState::RequiresConfirmation, Look::Stale | Look::Overdue) => {
+        (IntentState::RequiresConfirmation, ResumeReason::Poll) => open,
+        (IntentState::RequiresConfirmation, ResumeReason::Stale | ResumeReason::Overdue) => {
             cancel(intent, CANCELED)
         }
-        (IntentState::RequiresAction(action), Look::News | Look::Stale) => {
+        (IntentState::RequiresAction(action), ResumeReason::Poll | ResumeReason::Stale) => {
             Step::End(Outcome::Action { intent, action })
         }
-        (IntentState::RequiresAction(_), Look::Overdue) => cancel(intent, NOT_AUTHENTICATED),
+        (IntentState::RequiresAction(_), ResumeReason::Overdue) => {
+            cancel(intent, NOT_AUTHENTICATED)
+        }
         // The intent is in the log, and the customer has agreed to it.
         (IntentState::Approved, _) => Step::Charge { intent },
         // Nothing can be done but wait.
@@ -290,10 +294,10 @@ pub fn resume(attached: Option<Intent>, look: Look) -> Step {
 ///
 /// P6: a server that has not committed the seats has not captured the money, and will not once the attempt has failed.
 /// If the seats are committed, the money was authorised, and may be charged: a missing intent is then an alarm.
-pub fn forgotten(is_committed: bool, look: Look) -> Option<Step> {
+pub fn resume_expired(is_committed: bool, look: ResumeReason) -> Option<Step> {
     match look {
-        Look::Overdue if !is_committed => Some(fail(NOT_AUTHENTICATED)),
-        Look::News | Look::Stale | Look::Overdue => None,
+        ResumeReason::Overdue if !is_committed => Some(fail(NOT_AUTHENTICATED)),
+        ResumeReason::Poll | ResumeReason::Stale | ResumeReason::Overdue => None,
     }
 }
 

@@ -14,17 +14,17 @@ use api_base::secret::Secret;
 use serde::{Deserialize, Serialize};
 
 use crate::provider::{
-    Action, Answer, Error, Facts, Intent, IntentState, NewIntent, NewRefund, Provider,
+    Action, Answer, Error, FraudSignals, Intent, IntentState, NewIntent, NewRefund, Provider,
 };
 
 /// Prefix of the ids of its intents, and of nobody else's.
 pub(crate) const INTENT: &str = "pi_sandbox_";
 
 #[derive(Clone, Debug)]
-pub struct Sandbox(Arc<Mutex<Books>>);
+pub struct Sandbox(Arc<Mutex<Ledger>>);
 
 #[derive(Debug)]
-struct Books {
+struct Ledger {
     file: File,
     /// Offset up to which the file was read.
     read: u64,
@@ -87,7 +87,7 @@ enum Line {
 impl Sandbox {
     pub fn open(path: &Path) -> std::io::Result<Self> {
         let file = OpenOptions::new().read(true).append(true).create(true).open(path)?;
-        Ok(Self(Arc::new(Mutex::new(Books {
+        Ok(Self(Arc::new(Mutex::new(Ledger {
             file,
             read: 0,
             intents: HashMap::new(),
@@ -100,7 +100,7 @@ impl Sandbox {
 
     fn with<T: Send + 'static>(
         &self,
-        job: impl FnOnce(&mut Books) -> Result<T, Error> + Send + 'static,
+        job: impl FnOnce(&mut Ledger) -> Result<T, Error> + Send + 'static,
     ) -> Answer<'_, T> {
         let books = Arc::clone(&self.0);
         Box::pin(async move {
@@ -108,14 +108,14 @@ impl Sandbox {
                 let mut books = books.lock().unwrap_or_else(PoisonError::into_inner);
                 books.locked(job)
             });
-            work.await.map_err(|error| Error::Silent(error.to_string()))?
+            work.await.map_err(|error| Error::NoResponse(error.to_string()))?
         })
     }
 }
 
-impl Books {
+impl Ledger {
     fn locked<T>(&mut self, job: impl FnOnce(&mut Self) -> Result<T, Error>) -> Result<T, Error> {
-        let silent = |error: std::io::Error| Error::Silent(format!("sandbox ledger: {error}"));
+        let silent = |error: std::io::Error| Error::NoResponse(format!("sandbox ledger: {error}"));
         self.file.lock().map_err(silent)?;
         let done = self.catch_up().map_err(silent).and_then(|()| job(self));
         self.file.unlock().map_err(silent)?;
@@ -135,7 +135,7 @@ impl Books {
         self.read += text.len() as u64;
         for line in text.split(|&byte| byte == b'\n').filter(|line| !line.is_empty()) {
             match serde_json::from_slice(line) {
-                Ok(line) => self.take(line),
+                Ok(line) => self.apply(line),
                 Err(error) => tracing::warn!(%error, "skips a line of the sandbox ledger"),
             }
         }
@@ -143,16 +143,16 @@ impl Books {
     }
 
     fn write(&mut self, line: Line) -> Result<(), Error> {
-        let silent = |error: String| Error::Silent(format!("sandbox ledger: {error}"));
+        let silent = |error: String| Error::NoResponse(format!("sandbox ledger: {error}"));
         let mut text = serde_json::to_vec(&line).map_err(|error| silent(error.to_string()))?;
         text.push(b'\n');
         self.file.write_all(&text).map_err(|error| silent(error.to_string()))?;
         self.read += text.len() as u64;
-        self.take(line);
+        self.apply(line);
         Ok(())
     }
 
-    fn take(&mut self, line: Line) {
+    fn apply(&mut self, line: Line) {
         match line {
             Line::Create {
                 intent,
@@ -233,7 +233,7 @@ impl Books {
         if known.state != IntentState::RequiresConfirmation {
             return Ok(known);
         }
-        if wants_customer(&known.method) {
+        if requires_authentication(&known.method) {
             let secret = hex::encode(rand::random::<[u8; 16]>());
             self.write(Line::Challenge { intent: known.id, secret, at: now() })?;
         } else {
@@ -323,12 +323,12 @@ impl Provider for Sandbox {
         true
     }
     fn knows_method(&self, method: &str) -> bool {
-        knows(method)
+        is_known_method(method)
     }
     fn owns(&self, id: &str) -> bool {
         id.starts_with(INTENT)
     }
-    fn offered(&self) -> &[(&'static str, &'static str)] {
+    fn offered_methods(&self) -> &[(&'static str, &'static str)] {
         &[
             ("pm_card_visa", "Test Visa card: succeeds"),
             ("pm_card_mastercard", "Test Mastercard: succeeds"),
@@ -363,11 +363,11 @@ impl Provider for Sandbox {
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
         self.with(move |books| books.refund(new))
     }
-    fn facts<'a>(&'a self, intent: &'a str) -> Answer<'a, Facts> {
+    fn fraud_signals<'a>(&'a self, intent: &'a str) -> Answer<'a, FraudSignals> {
         let intent = intent.to_owned();
         self.with(move |books| {
             let is_elevated = books.get(&intent)?.method == "pm_card_riskLevelElevated";
-            Ok(Facts { risk: is_elevated.then_some(70), card: None })
+            Ok(FraudSignals { risk: is_elevated.then_some(70), card: None })
         })
     }
     fn authenticate<'a>(
@@ -382,7 +382,7 @@ impl Provider for Sandbox {
 }
 
 /// Cards of the published list that are charged without a question.
-const GOOD: &[&str] = &[
+const ACCEPTED: &[&str] = &[
     "visa",
     "visa_debit",
     "mastercard",
@@ -436,10 +436,12 @@ const GOOD: &[&str] = &[
 ];
 
 /// True for a method of the sandbox: `pm_card_…` of the published list, or `pm_` and then only letters and digits.
-fn knows(method: &str) -> bool {
+fn is_known_method(method: &str) -> bool {
     match method.strip_prefix("pm_card_") {
         Some(card) => {
-            GOOD.contains(&card) || reason_of(card).is_some() || CHALLENGED.contains(&bare(card))
+            ACCEPTED.contains(&card)
+                || reason_of(card).is_some()
+                || CHALLENGED.contains(&without_brand(card))
         }
         None => method.strip_prefix("pm_").is_some_and(|rest| {
             !rest.is_empty()
@@ -464,16 +466,16 @@ const CHALLENGED: &[&str] = &[
     "threeDSecureRequiredChargeDeclined",
 ];
 
-fn wants_customer(method: &str) -> bool {
-    method.strip_prefix("pm_card_").is_some_and(|card| CHALLENGED.contains(&bare(card)))
+fn requires_authentication(method: &str) -> bool {
+    method.strip_prefix("pm_card_").is_some_and(|card| CHALLENGED.contains(&without_brand(card)))
 }
 
-fn bare(card: &str) -> &str {
+fn without_brand(card: &str) -> &str {
     card.strip_prefix("visa_").unwrap_or(card)
 }
 
 fn reason_of(card: &str) -> Option<&'static str> {
-    Some(match bare(card) {
+    Some(match without_brand(card) {
         "chargeDeclined" | "chargeCustomerFail" | "threeDSecureRequiredChargeDeclined" => {
             "generic_decline"
         }

@@ -7,49 +7,49 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::provider::{
-    Answer, CardForm, Dispute, Error, Facts, Intent, NewIntent, NewRefund, Notice, NoticeRefused,
-    PaidBack, Provider, Trail,
+    Answer, CardForm, Dispute, Error, FraudSignals, Intent, IntentChain, NewIntent, NewRefund,
+    Provider, ProviderWebhook, RefundSummary, WebhookError,
 };
 use crate::sandbox;
 
 /// Prefix of the ids of test payments. The sandbox's own ids need none: they are recognisable.
-const MARK: &str = "test_";
+const TEST_PREFIX: &str = "test_";
 
 /// Returns true if the payment with this intent was made with play money.
-pub fn is_play_money(intent: &str) -> bool {
-    intent.starts_with(MARK) || intent.starts_with(sandbox::INTENT)
+pub fn is_test_payment(intent: &str) -> bool {
+    intent.starts_with(TEST_PREFIX) || intent.starts_with(sandbox::INTENT)
 }
 
 /// An id as the provider's own pages show it.
-pub fn plain(id: &str) -> &str {
-    id.strip_prefix(MARK).unwrap_or(id)
+pub fn strip_test_prefix(id: &str) -> &str {
+    id.strip_prefix(TEST_PREFIX).unwrap_or(id)
 }
 
-pub fn marked(id: String) -> String {
-    if id.is_empty() || is_play_money(&id) { id } else { format!("{MARK}{id}") }
+pub fn add_test_prefix(id: String) -> String {
+    if id.is_empty() || is_test_payment(&id) { id } else { format!("{TEST_PREFIX}{id}") }
 }
 
-fn marked_intent(intent: Intent) -> Intent {
-    Intent { id: marked(intent.id), ..intent }
+fn prefix_intent(intent: Intent) -> Intent {
+    Intent { id: add_test_prefix(intent.id), ..intent }
 }
 
 /// Wraps a provider that takes play money, so that the ids of its payments say so.
-pub fn told_apart(provider: Arc<dyn Provider>) -> Arc<dyn Provider> {
-    if provider.is_test() { Arc::new(Marked { inner: provider }) } else { provider }
+pub fn wrap_if_test(provider: Arc<dyn Provider>) -> Arc<dyn Provider> {
+    if provider.is_test() { Arc::new(TestMode { inner: provider }) } else { provider }
 }
 
 #[derive(Debug)]
-struct Marked {
+struct TestMode {
     inner: Arc<dyn Provider>,
 }
 
-impl Marked {
+impl TestMode {
     fn intent<'a>(&'a self, answer: Answer<'a, Intent>) -> Answer<'a, Intent> {
-        Box::pin(async move { answer.await.map(marked_intent) })
+        Box::pin(async move { answer.await.map(prefix_intent) })
     }
 }
 
-impl Provider for Marked {
+impl Provider for TestMode {
     fn name(&self) -> &'static str {
         self.inner.name()
     }
@@ -62,58 +62,58 @@ impl Provider for Marked {
     fn can_charge(&self, method: &str, amount: u64, currency: &str) -> bool {
         self.inner.can_charge(method, amount, currency)
     }
-    fn least_charge(&self, method: &str, currency: &str) -> u64 {
-        self.inner.least_charge(method, currency)
+    fn minimum_charge(&self, method: &str, currency: &str) -> u64 {
+        self.inner.minimum_charge(method, currency)
     }
     fn owns(&self, id: &str) -> bool {
-        id.strip_prefix(MARK).is_some_and(|id| self.inner.owns(id))
+        id.strip_prefix(TEST_PREFIX).is_some_and(|id| self.inner.owns(id))
     }
-    fn offered(&self) -> &[(&'static str, &'static str)] {
-        self.inner.offered()
+    fn offered_methods(&self) -> &[(&'static str, &'static str)] {
+        self.inner.offered_methods()
     }
     fn card_form(&self, amount: u64, currency: &str) -> Option<CardForm> {
         self.inner.card_form(amount, currency)
     }
-    fn forgets(&self, intent: &str) -> bool {
-        self.inner.forgets(plain(intent))
+    fn expires_unapproved(&self, intent: &str) -> bool {
+        self.inner.expires_unapproved(strip_test_prefix(intent))
     }
     fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
-        let previous = plain(&new.previous).to_owned();
+        let previous = strip_test_prefix(&new.previous).to_owned();
         self.intent(self.inner.create(NewIntent { previous, ..new }))
     }
     fn confirm<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        self.intent(self.inner.confirm(plain(intent)))
+        self.intent(self.inner.confirm(strip_test_prefix(intent)))
     }
     fn capture<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        self.intent(self.inner.capture(plain(intent)))
+        self.intent(self.inner.capture(strip_test_prefix(intent)))
     }
     fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        self.intent(self.inner.cancel(plain(intent)))
+        self.intent(self.inner.cancel(strip_test_prefix(intent)))
     }
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        self.intent(self.inner.retrieve(plain(intent)))
+        self.intent(self.inner.retrieve(strip_test_prefix(intent)))
     }
     fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
-        let found = self.inner.find(request, plain(last));
-        Box::pin(async move { Ok(found.await?.into_iter().map(marked_intent).collect()) })
+        let found = self.inner.find(request, strip_test_prefix(last));
+        Box::pin(async move { Ok(found.await?.into_iter().map(prefix_intent).collect()) })
     }
-    fn trail<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Trail> {
-        let found = self.inner.trail(request, plain(last));
+    fn find_chain<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, IntentChain> {
+        let found = self.inner.find_chain(request, strip_test_prefix(last));
         Box::pin(async move {
-            let Trail { intents, rest } = found.await?;
-            let intents = intents.into_iter().map(marked_intent).collect();
-            Ok(Trail { intents, rest: marked(rest) })
+            let IntentChain { intents, continues_at: rest } = found.await?;
+            let intents = intents.into_iter().map(prefix_intent).collect();
+            Ok(IntentChain { intents, continues_at: add_test_prefix(rest) })
         })
     }
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
-        let intent = plain(&new.intent).to_owned();
+        let intent = strip_test_prefix(&new.intent).to_owned();
         self.inner.refund(NewRefund { intent, ..new })
     }
     fn down_for(&self, method: &str) -> Option<Duration> {
         self.inner.down_for(method)
     }
-    fn up(&self) -> Vec<(&'static str, bool)> {
-        self.inner.up()
+    fn health(&self) -> Vec<(&'static str, bool)> {
+        self.inner.health()
     }
     fn authenticate<'a>(
         &'a self,
@@ -121,37 +121,43 @@ impl Provider for Marked {
         client_secret: &'a str,
         done: bool,
     ) -> Answer<'a, Intent> {
-        self.intent(self.inner.authenticate(plain(intent), client_secret, done))
+        self.intent(self.inner.authenticate(strip_test_prefix(intent), client_secret, done))
     }
-    fn learn<'a>(&'a self, of: &'a str, signature: &'a str) -> Answer<'a, ()> {
-        self.inner.learn(of, signature)
+    fn fetch_webhook_key<'a>(&'a self, of: &'a str, signature: &'a str) -> Answer<'a, ()> {
+        self.inner.fetch_webhook_key(of, signature)
     }
-    fn notice(
+    fn parse_webhook(
         &self,
         of: &str,
         signature: &str,
         body: &[u8],
         now_s: u64,
-    ) -> Result<Notice, NoticeRefused> {
-        self.inner.notice(of, signature, body, now_s).map(|notice| match notice {
-            Notice::Intent { id, booking } => Notice::Intent { id: marked(id), booking },
-            Notice::Dispute(id) => Notice::Dispute(marked(id)),
-            Notice::PaidBack(id) => Notice::PaidBack(marked(id)),
-            Notice::Other => Notice::Other,
+    ) -> Result<ProviderWebhook, WebhookError> {
+        self.inner.parse_webhook(of, signature, body, now_s).map(|notice| match notice {
+            ProviderWebhook::Intent { id, booking } => {
+                ProviderWebhook::Intent { id: add_test_prefix(id), booking }
+            }
+            ProviderWebhook::Dispute(id) => ProviderWebhook::Dispute(add_test_prefix(id)),
+            ProviderWebhook::Refunds(id) => ProviderWebhook::Refunds(add_test_prefix(id)),
+            ProviderWebhook::Other => ProviderWebhook::Other,
         })
     }
     fn dispute<'a>(&'a self, dispute: &'a str) -> Answer<'a, Dispute> {
-        let found = self.inner.dispute(plain(dispute));
+        let found = self.inner.dispute(strip_test_prefix(dispute));
         Box::pin(async move {
             let dispute: Result<Dispute, Error> = found.await;
-            dispute.map(|it| Dispute { id: marked(it.id), intent: marked(it.intent), ..it })
+            dispute.map(|it| Dispute {
+                id: add_test_prefix(it.id),
+                intent: add_test_prefix(it.intent),
+                ..it
+            })
         })
     }
-    fn facts<'a>(&'a self, intent: &'a str) -> Answer<'a, Facts> {
-        self.inner.facts(plain(intent))
+    fn fraud_signals<'a>(&'a self, intent: &'a str) -> Answer<'a, FraudSignals> {
+        self.inner.fraud_signals(strip_test_prefix(intent))
     }
-    fn paid_back<'a>(&'a self, intent: &'a str) -> Answer<'a, PaidBack> {
-        self.inner.paid_back(plain(intent))
+    fn refund_summary<'a>(&'a self, intent: &'a str) -> Answer<'a, RefundSummary> {
+        self.inner.refund_summary(strip_test_prefix(intent))
     }
 }
 
@@ -161,12 +167,12 @@ mod tests {
 
     #[test]
     fn only_play_money_is_marked_and_only_once() {
-        assert_eq!(marked("pi_1".to_owned()), "test_pi_1");
-        assert_eq!(marked("test_pi_1".to_owned()), "test_pi_1");
-        assert_eq!(marked("pi_sandbox_1".to_owned()), "pi_sandbox_1");
-        assert_eq!(marked(String::new()), "");
-        assert!(is_play_money("test_pi_1") && is_play_money("pi_sandbox_1"));
-        assert!(!is_play_money("pi_1") && !is_play_money(""));
-        assert_eq!((plain("test_5O19"), plain("pi_1")), ("5O19", "pi_1"));
+        assert_eq!(add_test_prefix("pi_1".to_owned()), "test_pi_1");
+        assert_eq!(add_test_prefix("test_pi_1".to_owned()), "test_pi_1");
+        assert_eq!(add_test_prefix("pi_sandbox_1".to_owned()), "pi_sandbox_1");
+        assert_eq!(add_test_prefix(String::new()), "");
+        assert!(is_test_payment("test_pi_1") && is_test_payment("pi_sandbox_1"));
+        assert!(!is_test_payment("pi_1") && !is_test_payment(""));
+        assert_eq!((strip_test_prefix("test_5O19"), strip_test_prefix("pi_1")), ("5O19", "pi_1"));
     }
 }

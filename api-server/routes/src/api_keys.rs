@@ -110,7 +110,7 @@ pub(crate) async fn create(
     mut body: Json<NewApiKey>,
 ) -> Result<Response, Problem> {
     let request = key.request(&caller.subject, "POST /users/me/api-keys");
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let role = match body.value.role.as_deref() {
         None if caller.role == Role::Founder => Role::Customer,
         None => caller.role,
@@ -119,8 +119,8 @@ pub(crate) async fn create(
     };
     let password = body.value.password.take();
     let grant = body.value.read(role.as_str())?;
-    accounts::ask_password(&app, &caller, password).await?;
-    let (grant, key) = api_keys::give(&app, &caller, &request, role, grant).await?;
+    accounts::reauthenticate(&app, &caller, password).await?;
+    let (grant, key) = api_keys::create(&app, &caller, &request, role, grant).await?;
     let view = ApiKeyView::of(request.id(), grant, Some(key));
     Ok(reply::json(StatusCode::CREATED, &view))
 }
@@ -131,7 +131,7 @@ pub(crate) async fn create(
 #[utoipa::path(get, path = "/users/me/api-keys", tag = "accounts", security(("bearer" = [])),
     responses((status = 200, description = "All of them", body = ApiKeysView)))]
 pub(crate) async fn list(State(app): State<App>, caller: Caller) -> Result<Response, Problem> {
-    let all = api_keys::all(&app, caller.user).await?.into_iter();
+    let all = api_keys::list(&app, caller.user).await?.into_iter();
     let api_keys = all.map(|(id, key)| ApiKeyView::of(id, key, None)).collect();
     Ok(reply::json(StatusCode::OK, &ApiKeysView { api_keys }))
 }
@@ -163,7 +163,7 @@ pub(crate) async fn list_of_user(
     Path(user): Path<String>,
 ) -> Result<Response, Problem> {
     must_administer(&caller)?;
-    let all = api_keys::all(&app, subject::user_id(&user)).await?.into_iter();
+    let all = api_keys::list(&app, subject::user_id(&user)).await?.into_iter();
     let api_keys = all.map(|(id, key)| ApiKeyView::of(id, key, None)).collect();
     Ok(reply::json(StatusCode::OK, &ApiKeysView { api_keys }))
 }

@@ -2,7 +2,7 @@
 
 use api_app::layout::Layout;
 use api_base::money::Amount;
-use api_base::places::{AreaId, PlaceKind, places, shown_type};
+use api_base::places::{AreaId, PlaceKind, places, ticket_type_name};
 use api_base::problem::Problem;
 use rowlock_client::types::{Booking, Event, EventId};
 use rowlock_proto::ErrorCode;
@@ -156,7 +156,7 @@ pub(crate) fn of_booking(booking: &Booking, layout: &Layout) -> Vec<BookedAreaVi
                     name: layout.area_name(area).to_owned(),
                     quantity: 1,
                     price: Amount::new(place.price, &booking.currency),
-                    ticket_type: shown_type(place.ticket_type),
+                    ticket_type: ticket_type_name(place.ticket_type),
                     places: vec![place.number],
                 };
                 views.push((as_others, view));

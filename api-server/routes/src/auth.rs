@@ -84,7 +84,7 @@ pub(crate) async fn register(
     body: Json<Register>,
 ) -> Result<Response, Problem> {
     let request = key.request("", "POST /auth/register");
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let Register { email, password, first_name, last_name, phone } = body.value;
     let registration = Registration {
         email,
@@ -172,7 +172,7 @@ pub(crate) async fn verify_email(
     key: IdempotencyKey,
     body: Json<EmailVerification>,
 ) -> Result<Response, Problem> {
-    app.recent.check(&key.request("", "POST /auth/verify-email"), body.fingerprint)?;
+    app.recent_requests.check(&key.request("", "POST /auth/verify-email"), body.fingerprint)?;
     emails::verify(&app, &body.value.token).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
@@ -195,7 +195,7 @@ pub(crate) async fn forgotten(
     key: IdempotencyKey,
     body: Json<PasswordResetRequest>,
 ) -> Result<Response, Problem> {
-    app.recent.check(&key.request("", "POST /auth/password-reset"), body.fingerprint)?;
+    app.recent_requests.check(&key.request("", "POST /auth/password-reset"), body.fingerprint)?;
     emails::send_reset(&app, &body.value.email, "/")?;
     Ok(StatusCode::ACCEPTED.into_response())
 }
@@ -221,7 +221,7 @@ pub(crate) async fn reset(
     body: Json<PasswordReset>,
 ) -> Result<Response, Problem> {
     let request = key.request("", "POST /auth/password-reset/confirm");
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let PasswordReset { token, password } = body.value;
     emails::reset(&app, &token, password, &request).await?;
     Ok(StatusCode::NO_CONTENT.into_response())

@@ -5,7 +5,7 @@ use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
 use api_app::payment::reconcile;
 use api_base::problem::Problem;
 use api_payments::provider::{Error, IntentState};
-use api_payments::saga::Look;
+use api_payments::saga::ResumeReason;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -54,7 +54,7 @@ pub(crate) async fn authenticate(
     body: Json<PaymentAuthentication>,
 ) -> Result<Response, Problem> {
     let request = key.request(&caller.subject, &format!("POST /payments/{id}/authenticate"));
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let PaymentAuthentication { client_secret, success } = body.value;
     let (state, _) = answered(&app, &id, &client_secret, success).await?;
     let status = match state {
@@ -80,7 +80,7 @@ pub async fn answered(
 ) -> Result<(IntentState, String), Problem> {
     let intent =
         app.provider.authenticate(intent, secret, done).await.map_err(|error| match error {
-            Error::Silent(_) | Error::Down(_) => Problem::new(
+            Error::NoResponse(_) | Error::Down(_) => Problem::new(
                 ErrorCode::PaymentProviderDown,
                 "the payment provider does not answer; send it again",
             ),
@@ -88,7 +88,7 @@ pub async fn answered(
         })?;
     if let Ok(booking) = intent.booking.parse() {
         // The reconciler does it otherwise.
-        reconcile::settle(app, booking, |_| Look::News).await;
+        reconcile::settle(app, booking, |_| ResumeReason::Poll).await;
     }
     Ok((intent.state, intent.booking))
 }

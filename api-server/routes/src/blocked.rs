@@ -1,6 +1,6 @@
 //! Places that organisers take out of sale: seats by name, and places of areas by number, each with a reason.
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::http::body::BOOKING_BYTES_MAX;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
@@ -56,9 +56,9 @@ pub(crate) async fn block(
     Path(id): Path<String>,
     body: Json<SeatsToBlock, BOOKING_BYTES_MAX>,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Manage).await?.value.id;
+    let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let request = key.request(&caller.subject, &format!("POST /events/{event}/block-seats"));
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let SeatsToBlock { seat_ids, reason } = body.value;
     text("reason", &reason, REASON_BYTES_MAX)?;
     let (seats, key) = (named_seats::read(event, &seat_ids)?, request.key());
@@ -85,9 +85,9 @@ pub(crate) async fn unblock(
     Path(id): Path<String>,
     body: Json<SeatSelection, BOOKING_BYTES_MAX>,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Manage).await?.value.id;
+    let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let request = key.request(&caller.subject, &format!("POST /events/{event}/unblock-seats"));
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let (seats, key) = (body.value.read(event)?, request.key());
     done(event, app.inventory.unblock_seats(event, &seats, caller.user, key).await)
 }
@@ -121,7 +121,7 @@ pub(crate) async fn block_places(
     Path(id): Path<String>,
     body: Json<PlacesToBlock>,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Manage).await?.value.id;
+    let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let PlacesToBlock { area_id, quantity: count, reason } = body.value;
     text("reason", &reason, REASON_BYTES_MAX)?;
     let (area, key) = (areas::index(event, "areaId", &area_id)?, key::request_key());
@@ -183,5 +183,5 @@ pub(crate) async fn list(
         seats: found.value.seats.into_iter().map(seats).collect(),
         places: found.value.places.into_iter().map(places).collect(),
     };
-    Ok(reply::at(StatusCode::OK, found.at, &view))
+    Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }

@@ -1,15 +1,15 @@
 //! A booking as the API shows it, to its buyer and to those who sell for its event.
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::find;
 use api_app::http::{Caller, reply};
 use api_app::layout::{Layout, SeatLabel};
 use api_base::money::Amount;
-use api_base::places::{PlaceKind, places, shown_type};
+use api_base::places::{PlaceKind, places, ticket_type_name};
 use api_base::problem::Problem;
 use api_base::time;
-use api_payments::test_mode::plain;
+use api_payments::test_mode::strip_test_prefix;
 use axum::http::StatusCode;
 use axum::response::Response;
 use rowlock_client::Answered;
@@ -135,7 +135,7 @@ impl BookedSeatView {
             let SeatLabel { section, row, seat_number, .. } = SeatLabel::of(layout, seat);
             let id = SeatId::new(booking.event, seat).to_string();
             let price = Amount::new(place.price, &booking.currency);
-            let (place, ticket_type) = (place.number, shown_type(place.ticket_type));
+            let (place, ticket_type) = (place.number, ticket_type_name(place.ticket_type));
             Some(Self { id, place, section, row, seat_number, price, ticket_type })
         });
         seats.collect()
@@ -216,7 +216,7 @@ impl BookingView {
             created_at: time::rfc3339(booking.created_ms),
             expires_at: time::rfc3339(booking.expires_ms),
             time_remaining: remaining_s(booking, now_ms),
-            payment_id: word(&plain(&booking.intent).to_owned()).filter(|_| paid),
+            payment_id: word(&strip_test_prefix(&booking.intent).to_owned()).filter(|_| paid),
             confirmed_at: (paid && booking.confirmed_ms != 0)
                 .then(|| time::rfc3339(booking.confirmed_ms)),
             decline_reason: (!paid && !declined.is_empty()).then_some(declined),
@@ -252,8 +252,8 @@ pub(crate) async fn shown(
     caller: &Caller,
     booking: Answered<Booking>,
 ) -> Result<Response, Problem> {
-    let view = view_of(app, caller, &booking).await.map_err(Problem::once_done)?;
-    Ok(reply::at(StatusCode::OK, booking.at, &view))
+    let view = view_of(app, caller, &booking).await.map_err(Problem::after_side_effect)?;
+    Ok(reply::json_at(StatusCode::OK, booking.at, &view))
 }
 
 pub(crate) async fn view_of(
@@ -281,5 +281,5 @@ pub(crate) async fn view_of(
 /// Returns true if the booking has details for managers of the event, and the caller is one. Most have none.
 pub(crate) async fn organises(app: &App, caller: &Caller, booking: &Booking) -> bool {
     (booking.extras.money.is_some() || booking.extras.risk.is_some())
-        && access::may_besides(app, caller, Act::Manage, booking.event).await
+        && access::is_allowed_best_effort(app, caller, Permission::Manage, booking.event).await
 }

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::auth::orders;
 use api_app::http::body::BOOKING_BYTES_MAX;
@@ -68,7 +68,7 @@ pub async fn hold(
     code: Option<&str>,
     request: &Request,
 ) -> Result<Answered<Booking>, Problem> {
-    access::may_buy(app, caller).await?;
+    access::require_verified_buyer(app, caller).await?;
     risk_checks::before_hold(app, caller.user, event).await?;
     let asked = async {
         let (inventory, user, key) = (&app.inventory, caller.user, request.key());
@@ -88,7 +88,7 @@ pub async fn hold(
     };
     let held = counted(app, caller, event, asked);
     match code {
-        Some(_) => rate_limit::with_code(&app.limiter, caller.user, held).await,
+        Some(_) => rate_limit::limit_code_guesses(&app.limiter, caller.user, held).await,
         None => held.await,
     }
 }
@@ -103,9 +103,9 @@ pub(crate) async fn counted(
     let started = Instant::now();
     app.metrics.booking(BookingStatus::attempt);
     let held = asked.await;
-    app.metrics.booking_took(started.elapsed());
+    app.metrics.booking_duration(started.elapsed());
     if held.is_ok() {
-        app.metrics.seats_took(started.elapsed());
+        app.metrics.hold_duration(started.elapsed());
     }
     app.metrics.booking(match &held {
         Ok(_) => BookingStatus::success,
@@ -115,11 +115,11 @@ pub(crate) async fn counted(
     match held {
         Ok(held) => {
             if held.at.first_index == 0 {
-                app.lapses.made(&held.value);
+                app.expiry_tracker.track(&held.value);
             }
             Ok(held)
         }
-        Err(error) => Err(access::refused(app, caller, event, error).await),
+        Err(error) => Err(access::refusal_problem(app, caller, event, error).await),
     }
 }
 
@@ -160,17 +160,17 @@ pub(crate) async fn create(
             (caller, request)
         }
         (None, Some(buyer)) if !buyer.email.is_empty() => {
-            orders::welcome(&app, &buyer.email, &key, ROUTE)?
+            orders::guest_caller(&app, &buyer.email, &key, ROUTE)?
         }
         (None, _) => {
             let what = "send a token as Authorization: Bearer, or a buyer with an email address";
             return Err(Problem::new(ErrorCode::NotSignedIn, what));
         }
     };
-    caller.must_be(new.user_id.as_deref())?;
-    app.recent.check(&request, body.fingerprint)?;
+    caller.require_user_id(new.user_id.as_deref())?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     // First of all: refusals name sections and categories, and those of a draft must stay private.
-    let sold = access::known_event(&app, &new.event_id, Some(&caller)).await?;
+    let sold = access::cached_visible_event(&app, &new.event_id, Some(&caller)).await?;
     let event = sold.id;
     let pass = new.session_token.as_deref();
     if pass.is_some_and(|pass| !app.tokens.is_pass_of(caller.user, event, pass)) {
@@ -188,23 +188,23 @@ pub(crate) async fn create(
     let email = buyer.as_ref().map(|buyer| buyer.email.clone()).filter(|_| is_guest);
     // Also before the hold: if it were refused and released afterwards, a repeat would still be told that it is held.
     if let Some(email) = &email {
-        rate_limit::of_account(&app.limiter, Policy::GuestAccount, email)?;
+        rate_limit::check_account(&app.limiter, Policy::GuestAccount, email)?;
     }
     let held = hold(&app, &caller, event, cart, code, &request).await;
     if let (Some(email), Err(_)) = (&email, &held) {
         // Only holds count: on the day of a sale, others often take the seats first.
-        rate_limit::give_back(&app.limiter, Policy::GuestAccount, email);
+        rate_limit::refund(&app.limiter, Policy::GuestAccount, email);
     }
     let held = held?;
     if let Some(email) = &email
-        && let Err(problem) = orders::within_limit(&app, email, &sold, &held.value).await
+        && let Err(problem) = orders::check_purchase_limit(&app, email, &sold, &held.value).await
     {
         // Keeps the places only for a guest who can repeat the request. If the release fails, they expire.
         if problem.code() == ErrorCode::LimitExceeded || !request.repeatable {
             drop(give_back(&app, held.value.id, caller.user).await);
             return Err(problem);
         }
-        return Err(problem.once_done());
+        return Err(problem.after_side_effect());
     }
     if let Some(buyer) = buyer {
         buyers::name(&app, &held, buyer).await?;
@@ -226,9 +226,9 @@ pub(crate) async fn get(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let found = access::booking_to_see(&app, &id, &caller, Act::Sell).await?;
+    let found = access::visible_booking(&app, &id, &caller, Permission::Sell).await?;
     let view = view_of(&app, &caller, &found).await?;
-    Ok(reply::at(StatusCode::OK, found.at, &view))
+    Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }
 
 /// Release a hold.

@@ -1,7 +1,7 @@
 //! Buyers of bookings that belong to somebody else: to the clerk who sells at the desk or by telephone, or to a guest
 //! without an account.
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::auth::person::{check_email, check_name, check_phone};
 use api_app::auth::{emails, orders};
@@ -102,7 +102,7 @@ pub(crate) async fn name(app: &App, held: &Answered<Booking>, buyer: Buyer) -> R
         }
         Ok::<_, Error>(())
     };
-    naming.await.map_err(|error| Problem::from(error).once_done())
+    naming.await.map_err(|error| Problem::from(error).after_side_effect())
 }
 
 /// Sets the buyer of a guest's hold.
@@ -116,8 +116,8 @@ pub async fn introduce(
         return Err(Problem::new(ErrorCode::NotAllowed, what));
     }
     let event = app.events.get(&app.inventory, booking.event).await?;
-    rate_limit::of_account(&app.limiter, Policy::GuestAccount, &buyer.email)?;
-    orders::within_limit(app, &buyer.email, &event, booking).await?;
+    rate_limit::check_account(&app.limiter, Policy::GuestAccount, &buyer.email)?;
+    orders::check_purchase_limit(app, &buyer.email, &event, booking).await?;
     Ok(app.inventory.set_buyer(booking.id, Some(buyer), booking.user).await?)
 }
 
@@ -142,31 +142,33 @@ pub(crate) async fn set(
     Path(id): Path<String>,
     body: Json<NewBuyer>,
 ) -> Result<Response, Problem> {
-    let (found, sells) = access::own_booking_or(&app, &id, &caller, Act::Sell, false).await?;
+    let (found, sells) =
+        access::own_or_managed_booking(&app, &id, &caller, Permission::Sell, false).await?;
     let (buyer, before) = (body.value.read()?, found.value);
     if caller.order.is_some() {
         must_have_address(&buyer)?;
         let known = introduce(&app, &before, buyer).await?;
-        let token = orders::token(&app, before.id, orders::address(&known.value).unwrap_or(""));
-        let mut view = view_of(&app, &caller, &known).await.map_err(Problem::once_done)?;
+        let token = orders::token(&app, before.id, orders::buyer_email(&known.value).unwrap_or(""));
+        let mut view = view_of(&app, &caller, &known).await.map_err(Problem::after_side_effect)?;
         view.order_token = Some(token);
-        return Ok(reply::at(StatusCode::OK, known.at, &view));
+        return Ok(reply::json_at(StatusCode::OK, known.at, &view));
     }
-    let is_new = !buyer.email.is_empty() && orders::address(&before) != Some(buyer.email.as_str());
+    let is_new =
+        !buyer.email.is_empty() && orders::buyer_email(&before) != Some(buyer.email.as_str());
     if !sells && is_new && before.state == BookingState::Confirmed {
         // Each new address gets a letter, so the limit is not by address.
-        rate_limit::of_account(&app.limiter, Policy::MailAccount, &before.id.to_string())?;
+        rate_limit::check_account(&app.limiter, Policy::MailAccount, &before.id.to_string())?;
     }
     let sells = sells && before.user != caller.user;
     let set = app.inventory.set_buyer(before.id, Some(buyer), caller.principal(sells)).await?;
-    let (old, new) = (orders::address(&before), orders::address(&set.value));
+    let (old, new) = (orders::buyer_email(&before), orders::buyer_email(&set.value));
     if set.value.state == BookingState::Confirmed && new.is_some() {
         if old != new {
             emails::send_booking_link(&app, &set.value, old);
         }
         // Also if the address is the same: this may be a repeat of a request that failed here.
         let listed = Box::pin(app.inventory.list_again(before.id)).await;
-        listed.map_err(|error| Problem::from(error).once_done())?;
+        listed.map_err(|error| Problem::from(error).after_side_effect())?;
     }
     shown(&app, &caller, set).await
 }
@@ -187,12 +189,13 @@ pub(crate) async fn resend(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<StatusCode, Problem> {
-    let (found, sells) = access::own_booking_or(&app, &id, &caller, Act::Sell, false).await?;
-    emails::must_carry(&app)?;
+    let (found, sells) =
+        access::own_or_managed_booking(&app, &id, &caller, Permission::Sell, false).await?;
+    emails::require_mailer(&app)?;
     if !sells {
         let user = found.value.user.to_string();
-        let to = orders::address(&found.value).unwrap_or(&user);
-        rate_limit::of_account(&app.limiter, Policy::MailAccount, to)?;
+        let to = orders::buyer_email(&found.value).unwrap_or(&user);
+        rate_limit::check_account(&app.limiter, Policy::MailAccount, to)?;
     }
     emails::send_tickets(&app, &found.value).await?;
     Ok(StatusCode::ACCEPTED)
@@ -211,7 +214,8 @@ pub(crate) async fn forget(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let (found, sells) = access::own_booking_or(&app, &id, &caller, Act::Sell, false).await?;
+    let (found, sells) =
+        access::own_or_managed_booking(&app, &id, &caller, Permission::Sell, false).await?;
     if found.value.extras.buyer.is_none() {
         return Ok(reply::no_content(found.at));
     }
@@ -242,7 +246,7 @@ pub(crate) async fn send_links(
     key: IdempotencyKey,
     body: Json<BookingLinksRequest>,
 ) -> Result<StatusCode, Problem> {
-    app.recent.check(&key.request("", "POST /auth/booking-links"), body.fingerprint)?;
+    app.recent_requests.check(&key.request("", "POST /auth/booking-links"), body.fingerprint)?;
     let email = key::normal_email(&body.value.email);
     check_email(&email)?;
     emails::send_booking_links(&app, &email)?;
@@ -272,10 +276,10 @@ struct GuestBookingView {
 #[utoipa::path(get, path = "/users/me/guest-bookings", tag = "accounts", security(("bearer" = [])),
     responses((status = 200, description = "The bookings", body = GuestBookingsView)))]
 pub(crate) async fn of_guest(State(app): State<App>, caller: Caller) -> Result<Response, Problem> {
-    let Answered { value, at } = orders::of_account(&app, &caller, LISTED).await?;
+    let Answered { value, at } = orders::guest_bookings_of_account(&app, &caller, LISTED).await?;
     let bookings = value.iter().map(|(listing, token)| GuestBookingView {
         booking: ListedView::of(listing),
         order_token: token.clone(),
     });
-    Ok(reply::at(StatusCode::OK, at, &GuestBookingsView { bookings: bookings.collect() }))
+    Ok(reply::json_at(StatusCode::OK, at, &GuestBookingsView { bookings: bookings.collect() }))
 }

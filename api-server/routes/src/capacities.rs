@@ -49,7 +49,7 @@ impl NewCapacity {
             return Err(Problem::field(&format!("{types}[{twin}]"), "is there twice"));
         }
         let day = |date: &String| {
-            let day = time::door_day(date, zone);
+            let day = time::admission_window(date, zone);
             let day = day.map(|(from_ms, until_ms)| Day { from_ms, until_ms });
             let what = "must be a day such as 2030-05-17";
             day.ok_or_else(|| Problem::field(&format!("{field}.date"), what))
@@ -130,7 +130,7 @@ pub(crate) async fn set(
     let changed = app.inventory.set_capacities(event, new, caller.user, key::request_key()).await;
     subject.changed(changed)?;
     let found = app.inventory.terms(event, 0, 0).await;
-    let found = found.map_err(|error| Problem::from(error).once_done())?;
+    let found = found.map_err(|error| Problem::from(error).after_side_effect())?;
     let view = CapacitiesView { capacities: CapacityView::all(&found.value, zone) };
-    Ok(reply::at(StatusCode::OK, found.at, &view))
+    Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }

@@ -133,7 +133,7 @@ pub(crate) async fn put(
     let event = subject.event.id;
     let changed = app.inventory.put_channel(event, channel, caller.user, key::request_key()).await;
     let at = subject.changed(changed)?;
-    Ok(reply::at(StatusCode::OK, at, &view))
+    Ok(reply::json_at(StatusCode::OK, at, &view))
 }
 
 /// Close a channel.
@@ -181,7 +181,7 @@ pub(crate) async fn keep(
     let event = subject.event.id;
     let route = format!("POST /events/{event}/channels/{channel}/seats");
     let request = key.request(&caller.subject, &route);
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let seats = body.value.read(event)?;
     let changed =
         app.inventory.keep_seats(event, &channel, &seats, caller.user, request.key()).await;
@@ -211,7 +211,7 @@ pub(crate) async fn free(
     let subject = Subject::find(&app, &id, &caller).await?;
     let event = subject.event.id;
     let request = key.request(&caller.subject, &format!("POST /events/{event}/free-seats"));
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let seats = body.value.read(event)?;
     let changed = app.inventory.free_seats(event, &seats, caller.user, request.key()).await;
     Ok(reply::no_content(subject.changed(changed)?))
@@ -267,7 +267,7 @@ pub(crate) async fn add_codes(
     let subject = Subject::find(&app, &id, &caller).await?;
     let route = format!("POST /events/{}/channels/{channel}/codes", subject.event.id);
     let request = key.request(&caller.subject, &route);
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let NewAccessCodes { codes, count, max_uses } = body.value;
     let codes = match count {
         None => codes,
@@ -292,7 +292,7 @@ pub(crate) async fn add_codes(
         app.inventory.add_codes(event, &channel, uses_max, codes, caller.user, request.key()).await;
     let at = subject.changed(changed)?;
     Ok(match made {
-        Some(made) => reply::at(StatusCode::OK, at, &made),
+        Some(made) => reply::json_at(StatusCode::OK, at, &made),
         None => reply::no_content(at),
     })
 }
@@ -326,7 +326,7 @@ pub(crate) async fn revoke_codes(
     let subject = Subject::find(&app, &id, &caller).await?;
     let route = format!("POST /events/{}/revoke-codes", subject.event.id);
     let request = key.request(&caller.subject, &route);
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     check_codes(&body.value.codes)?;
     let event = subject.event.id;
     let codes = codes::as_made(&app, event, body.value.codes).await?;

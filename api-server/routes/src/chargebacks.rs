@@ -1,7 +1,7 @@
 //! Chargebacks that the organiser records, from a bank statement or if the payment provider reports none. Those that
 //! providers report are recorded without the organiser (`api_app::payment::provider_webhooks`).
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::http::{Caller, IdempotencyKey, Json, Path};
 use api_base::money::Decimal;
@@ -52,10 +52,10 @@ pub(crate) async fn mark(
     Path(id): Path<String>,
     body: Json<NewChargeback>,
 ) -> Result<Response, Problem> {
-    let booking = access::booking(&app, &id, &caller, Act::Manage).await?.value;
+    let booking = access::booking(&app, &id, &caller, Permission::Manage).await?.value;
     let route = format!("POST /bookings/{}/chargebacks", booking.id);
     let request = key.request(&caller.subject, &route);
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let NewChargeback { reference, amount, reason, void_tickets: void } = body.value;
     text("reference", &reference, NAME_BYTES_MAX)?;
     text("reason", &reason, NAME_BYTES_MAX)?;
@@ -87,7 +87,7 @@ pub(crate) async fn reverse(
     key: IdempotencyKey,
     Path((id, reference)): Path<(String, String)>,
 ) -> Result<Response, Problem> {
-    let booking = access::booking(&app, &id, &caller, Act::Manage).await?.value;
+    let booking = access::booking(&app, &id, &caller, Permission::Manage).await?.value;
     let route = format!("POST /bookings/{}/chargebacks/{reference}/reverse", booking.id);
     let key = key.request(&caller.subject, &route).key();
     let seller = Principal::seller(caller.user);

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api_app::app::App;
 use api_app::http::idempotency::Request;
-use api_base::invisible::is_unseen;
+use api_base::invisible::is_invisible;
 use api_base::problem::Problem;
 use rowlock_client::Error;
 use rowlock_client::terms::AccessCode;
@@ -27,7 +27,7 @@ fn plain(code: &str) -> String {
 
 /// Removes whitespace and invisible characters around a code: copied text often has some.
 fn trimmed(code: &str) -> &str {
-    code.trim_matches(|letter: char| letter.is_whitespace() || is_unseen(letter))
+    code.trim_matches(|letter: char| letter.is_whitespace() || is_invisible(letter))
 }
 
 /// Finds the code that matches `typed`. If several do, one that still works comes first.
@@ -69,7 +69,7 @@ const LETTERS_EACH: usize = 10;
 pub(crate) fn make(app: &App, request: &Request, count: usize) -> Vec<String> {
     let code = |number: usize| {
         let parts: [&[u8]; 2] = [&request.seed(), &number.to_be_bytes()];
-        let random = app.tokens.derived("codes", &parts);
+        let random = app.tokens.derive_secret("codes", &parts);
         let letter = |byte: &u8| char::from(LETTERS[usize::from(byte % 32)]);
         random.iter().take(LETTERS_EACH).map(letter).collect()
     };

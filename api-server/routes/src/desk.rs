@@ -1,6 +1,6 @@
 //! Sales without a payment provider: free bookings, tickets that are given away, and payments at the desk.
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::find;
 use api_app::http::body::BOOKING_BYTES_MAX;
@@ -131,9 +131,9 @@ pub(crate) async fn hold(
     Path(id): Path<String>,
     body: Json<DeskBooking, BOOKING_BYTES_MAX>,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Sell).await?.value.id;
+    let event = access::event(&app, &id, &caller, Permission::Sell).await?.value.id;
     let request = key.request(&caller.subject, &format!("POST /events/{event}/bookings"));
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let new = body.value;
     let buyer = new.buyer.map(NewBuyer::read).transpose()?;
     let (seats, areas) = (new.seat_ids.as_deref(), new.areas.as_deref());
@@ -182,13 +182,14 @@ pub(crate) async fn confirm(
     body: Json<NewSale>,
 ) -> Result<Response, Problem> {
     let takes = body.value.tender != Paid::Free;
-    let (found, sells) = access::own_booking_or(&app, &id, &caller, Act::Sell, takes).await?;
+    let (found, sells) =
+        access::own_or_managed_booking(&app, &id, &caller, Permission::Sell, takes).await?;
     let booking = found.value;
     let route = format!("POST /bookings/{}/confirm-direct", booking.id);
     let request = key.request(&caller.subject, &route);
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     if takes && !sells {
-        return Err(Act::Sell.not_allowed());
+        return Err(Permission::Sell.not_allowed());
     }
     let sale = body.value.read(&booking)?;
     let principal = caller.principal(sells);
@@ -264,7 +265,7 @@ pub(crate) async fn money(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Manage).await?.value;
+    let event = access::event(&app, &id, &caller, Permission::Manage).await?.value;
     let found = app.inventory.event_money(event.id).await?;
-    Ok(reply::at(StatusCode::OK, found.at, &MoneyView::of(&event, &found.value)))
+    Ok(reply::json_at(StatusCode::OK, found.at, &MoneyView::of(&event, &found.value)))
 }

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::find;
 use api_app::http::{Caller, Path, reply};
 use api_app::layout::{Layout, SeatLabel};
-use api_base::places::{BookedPlace, item, places};
+use api_base::places::{BookedPlace, places, ticket_item};
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
@@ -87,7 +87,7 @@ impl VisitorView {
         let holder = place.holder(booking);
         let (redeemed_at, door) = place.ticket.and_then(|ticket| ticket.redeemed.clone()).unzip();
         Self {
-            ticket_id: booking.id.ticket(item(place.number)).to_string(),
+            ticket_id: booking.id.ticket(ticket_item(place.number)).to_string(),
             booking_reference: booking.id.reference().to_string(),
             name: name_of(booking, holder, people),
             seat: SeatLabel::of_place(layout, place.kind),
@@ -153,7 +153,7 @@ pub(crate) async fn list(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Admit).await?.value.id;
+    let event = access::event(&app, &id, &caller, Permission::Admit).await?.value.id;
     let limit = query.limit(LISTED, LISTED_MAX)?;
     let unknown = |_| Problem::field("cursor", "must be the nextCursor of an earlier answer");
     let after: u32 = query.get("cursor").map_or(Ok(0), |cursor| cursor.parse().map_err(unknown))?;

@@ -1,15 +1,15 @@
 //! Admission at the door: redeems each ticket once, and undoes mistakes.
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::find;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
 use api_app::layout::SeatLabel;
-use api_base::places::{BookedPlace, item, places, shown_type};
+use api_base::places::{BookedPlace, places, ticket_item, ticket_type_name};
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
-use api_documents::tickets::{self, Stub};
+use api_documents::tickets::{self, Payload};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -85,7 +85,7 @@ pub(crate) async fn redeem(
     body: Json<Scan>,
 ) -> Result<Response, Problem> {
     let request = key.request(&caller.subject, REDEEM);
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let (stub, booking) = scanned(&app, &caller, &body.value).await?;
     let (door, place) = (&body.value.door, u32::from(stub.ticket.item()));
     let let_in = app
@@ -114,7 +114,7 @@ pub(crate) async fn leave(
     body: Json<Scan>,
 ) -> Result<Response, Problem> {
     let request = key.request(&caller.subject, "POST /tickets/leave");
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let (stub, booking) = scanned(&app, &caller, &body.value).await?;
     if place_of(&booking, stub.ticket).is_some_and(|place| place.version() != stub.version) {
         return Err(Problem::new(ErrorCode::TicketReplaced, "the ticket was passed on"));
@@ -125,7 +125,7 @@ pub(crate) async fn leave(
 }
 
 /// Returns the scanned ticket with its booking. Refuses tickets of events other than the door's.
-async fn scanned(app: &App, caller: &Caller, scan: &Scan) -> Result<(Stub, Booking), Problem> {
+async fn scanned(app: &App, caller: &Caller, scan: &Scan) -> Result<(Payload, Booking), Problem> {
     let Scan { code, ticket_id, booking_reference, door, event_id } = scan;
     text("door", door, DOOR_BYTES_MAX)?;
     let event_id = event_id.as_deref();
@@ -145,7 +145,8 @@ async fn scanned(app: &App, caller: &Caller, scan: &Scan) -> Result<(Stub, Booki
     if let Some(id) = event_id {
         must_be_of(app, caller, stub.event, id).await?;
     }
-    let booking = access::booking_of(app, stub.ticket, caller, Act::Admit).await?.value;
+    let booking =
+        access::booking_of_ticket(app, stub.ticket, caller, Permission::Admit).await?.value;
     if is_only_play(app, &stub, &booking) {
         let what = "the ticket was paid with play money";
         return Err(Problem::new(ErrorCode::TicketVoid, what));
@@ -169,9 +170,9 @@ fn unreadable(code: &str) -> Problem {
 }
 
 /// Finds a ticket by its id.
-async fn named_ticket(app: &App, caller: &Caller, id: &str) -> Result<Stub, Problem> {
+async fn named_ticket(app: &App, caller: &Caller, id: &str) -> Result<Payload, Problem> {
     let ticket: TicketId = id.trim().parse().map_err(|_| no_such_ticket())?;
-    let booking = access::booking_of(app, ticket, caller, Act::Admit).await?.value;
+    let booking = access::booking_of_ticket(app, ticket, caller, Permission::Admit).await?.value;
     let place = place_of(&booking, ticket);
     let place = place.ok_or_else(|| Problem::new(ErrorCode::TicketVoid, "the ticket is void"))?;
     Ok(stub_of(&booking, place))
@@ -184,8 +185,8 @@ async fn only_ticket(
     caller: &Caller,
     reference: &str,
     event: Option<&str>,
-) -> Result<Stub, Problem> {
-    let booking = access::booking(app, reference.trim(), caller, Act::Admit).await?.value;
+) -> Result<Payload, Problem> {
+    let booking = access::booking(app, reference.trim(), caller, Permission::Admit).await?.value;
     if let Some(id) = event {
         must_be_of(app, caller, booking.event, id).await?;
     }
@@ -199,9 +200,9 @@ async fn only_ticket(
             let layout = find::layout_of(app, booking.event).await?;
             let ticket = |place: &BookedPlace<'_>| {
                 json!({
-                    "ticketId": booking.id.ticket(item(place.number)).to_string(),
+                    "ticketId": booking.id.ticket(ticket_item(place.number)).to_string(),
                     "seat": SeatLabel::of_place(&layout, place.kind),
-                    "ticketType": shown_type(place.ticket_type),
+                    "ticketType": ticket_type_name(place.ticket_type),
                     "status": status(&booking, *place, booking.user),
                 })
             };
@@ -227,7 +228,7 @@ async fn must_be_of(
         return Ok(());
     }
     // Only callers who may admit to the event that they name are told about another one.
-    access::event(app, wanted, caller, Act::Admit).await?;
+    access::event(app, wanted, caller, Permission::Admit).await?;
     let what = "the ticket is for another event; nothing was changed";
     let problem = Problem::new(ErrorCode::TicketOfAnotherEvent, what);
     let problem = problem.with("eventId", json!(event.to_string()));
@@ -260,11 +261,12 @@ pub(crate) async fn unredeem(
 ) -> Result<Response, Problem> {
     let ticket: TicketId = id.parse().map_err(|_| no_such_ticket())?;
     let request = key.request(&caller.subject, &format!("POST /tickets/{ticket}/unredeem"));
-    let found = access::booking_of(&app, ticket, &caller, Act::Admit).await?;
+    let found = access::booking_of_ticket(&app, ticket, &caller, Permission::Admit).await?;
     let place = place_of(&found.value, ticket).and_then(|place| place.ticket);
     if let Some((at_ms, _)) = place.and_then(|ticket| ticket.redeemed.as_ref())
         && found.at.log_time_ms.max(time::now_ms()) > at_ms.saturating_add(DOOR_UNDOES_MS)
-        && !access::may_with(&app, &caller, Act::Manage, found.value.event).await?
+        && !access::is_allowed_for_event(&app, &caller, Permission::Manage, found.value.event)
+            .await?
     {
         let what = "a door can undo this for ten minutes; now it needs the role organiser";
         return Err(Problem::new(ErrorCode::NotAllowed, what));
@@ -273,7 +275,7 @@ pub(crate) async fn unredeem(
         must_be_of(&app, &caller, found.value.event, id).await?;
     }
     // This request was carried out before: it must not undo a later admission.
-    if request.repeatable && app.effects.has(request.key(), found.at).await? {
+    if request.repeatable && app.idempotency_cache.was_applied(request.key(), found.at).await? {
         return answer(&app, ticket, found).await;
     }
     let (booking, place) = (found.value.id, u32::from(ticket.item()));
@@ -282,8 +284,8 @@ pub(crate) async fn unredeem(
         Ok(undone) => undone,
         // The same request may have come to two servers at once.
         Err(refused) => {
-            let now = access::booking_of(&app, ticket, &caller, Act::Admit);
-            Box::pin(app.effects.answer(&request, refused, now)).await?
+            let now = access::booking_of_ticket(&app, ticket, &caller, Permission::Admit);
+            Box::pin(app.idempotency_cache.replay_or_refuse(&request, refused, now)).await?
         }
     };
     answer(&app, ticket, undone).await
@@ -295,7 +297,7 @@ async fn answer(
     booking: Answered<Booking>,
 ) -> Result<Response, Problem> {
     let Answered { value: booking, at } = booking;
-    let layout = find::layout_of(app, booking.event).await.map_err(Problem::once_done)?;
+    let layout = find::layout_of(app, booking.event).await.map_err(Problem::after_side_effect)?;
     let place = place_of(&booking, ticket);
     let place = place.ok_or_else(|| Problem::new(ErrorCode::TicketVoid, "the ticket is void"))?;
     let redeemed = place.ticket.and_then(|ticket| ticket.redeemed.clone());
@@ -304,10 +306,10 @@ async fn answer(
         event_id: booking.event.to_string(),
         booking_reference: booking.id.reference().to_string(),
         seat: SeatLabel::of_place(&layout, place.kind),
-        ticket_type: shown_type(place.ticket_type),
+        ticket_type: ticket_type_name(place.ticket_type),
         status: if redeemed.is_some() { "REDEEMED" } else { "VALID" },
         redeemed_at: redeemed.as_ref().map(|(at_ms, _)| time::rfc3339(*at_ms)),
         door: redeemed.map(|(_, door)| door),
     };
-    Ok(reply::at(StatusCode::OK, at, &view))
+    Ok(reply::json_at(StatusCode::OK, at, &view))
 }

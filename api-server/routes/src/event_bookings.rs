@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::find;
 use api_app::http::table::{self, Csv};
@@ -106,7 +106,7 @@ fn line(csv: Csv, (booking, buyer): &(Booking, PersonView), layout: &Layout) -> 
         if label.row.is_empty() {
             label.section
         } else {
-            format!("{} {}", label.section, label.words())
+            format!("{} {}", label.section, label.display_text())
         }
     });
     let seats: Vec<String> = seats.collect();
@@ -248,7 +248,7 @@ impl Table {
         // An error at the start gets the usual error response. Later the transfer is aborted, or a part would pass for
         // all.
         let (first, next) = self.part(after).await?;
-        let head = self.csv.head(&COLUMNS);
+        let head = self.csv.header(&COLUMNS);
         let rest = stream::try_unfold((self, next), |(table, next)| async move {
             let Some(after) = next else { return Ok(None) };
             let part = table.part(after).await;
@@ -262,7 +262,7 @@ impl Table {
             }
         });
         let parts = stream::iter([Ok(head + &first)]).chain(rest);
-        Ok(table::as_file(Body::from_stream(parts), FILE))
+        Ok(table::download(Body::from_stream(parts), FILE))
     }
 }
 
@@ -293,9 +293,9 @@ pub(crate) async fn list(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Sell).await?.value.id;
+    let event = access::event(&app, &id, &caller, Permission::Sell).await?.value.id;
     let wanted = query.get("status").map(known_status).transpose()?;
-    let csv = Csv::wanted(&query)?;
+    let csv = Csv::from_query(&query)?;
     let limit = query.limit(LISTED, LISTED_MAX)?;
     let unknown = |_| Problem::field("cursor", "must be the nextCursor of an earlier answer");
     let after: u32 = query.get("cursor").map_or(Ok(0), |cursor| cursor.parse().map_err(unknown))?;
@@ -315,7 +315,7 @@ pub(crate) async fn list(
     let bookings = with_buyers(&app, found.bookings).await?;
     if let Some(csv) = csv {
         let lines: String = bookings.iter().map(|it| line(csv, it, &layout)).collect();
-        return Ok(table::as_file(csv.head(&COLUMNS) + &lines, FILE));
+        return Ok(table::download(csv.header(&COLUMNS) + &lines, FILE));
     }
     Ok(listed((bookings, found.next), &layout))
 }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::find;
-use api_app::http::cache::Keep;
+use api_app::http::cache::CachePolicy;
 use api_app::http::caller::MaybeCaller;
 use api_app::http::idempotency::Request;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
@@ -162,7 +162,7 @@ impl EventView {
     fn of(app: &App, event: &Event, now_ms: u64) -> Self {
         let spec = &event.spec;
         let max = spec.max_seats_per_user;
-        let places = place_counts::places(event);
+        let places = place_counts::count_places(event);
         let left = match event.state {
             // The event is not on sale any more.
             EventState::Cancelled | EventState::Ended => 0,
@@ -184,7 +184,7 @@ impl EventView {
             city: spec.city.clone(),
             country: spec.country.clone(),
             date: time::rfc3339(spec.date_ms),
-            local_date: time::local(spec.date_ms, &spec.time_zone),
+            local_date: time::local_rfc3339(spec.date_ms, &spec.time_zone),
             time_zone: time::zone_name(&spec.time_zone),
             sale_start_date: time::rfc3339(spec.sale_start_ms),
             total_seats: places.total,
@@ -287,7 +287,7 @@ pub(crate) async fn create(
     body: Json<NewEvent>,
 ) -> Result<Response, Problem> {
     let request = key.request(&caller.subject, "POST /events");
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let id = make(&app, &caller, &request, &body.fingerprint, body.value).await?;
     shown(&app, id, StatusCode::CREATED).await
 }
@@ -301,12 +301,12 @@ pub(crate) async fn make(
     body: &[u8; 32],
     new: NewEvent,
 ) -> Result<EventId, Problem> {
-    let organisation = access::owner(app, caller, new.organisation_id.as_deref()).await?;
+    let organisation = access::authorise_owner(app, caller, new.organisation_id.as_deref()).await?;
     fields::name("name", &new.name)?;
     fields::name("category", &new.category)?;
     check_description(&new.description)?;
     check_url(new.image_url.as_deref().unwrap_or(""))?;
-    if money::places(&new.currency).is_none() {
+    if money::decimal_places(&new.currency).is_none() {
         return Err(Problem::field("currency", "must be an ISO 4217 currency code such as EUR"));
     }
     let date_ms = moment("date", &new.date)?;
@@ -354,7 +354,7 @@ pub(crate) async fn make(
         // The event was made by the same request and edited since, or by one with the same key and another body.
         Err(error) if error.code() == Some(ErrorCode::EventExists) && request.repeatable => {
             let made = app.inventory.event(id).await?;
-            let same = app.effects.has(key, made.at).await?;
+            let same = app.idempotency_cache.was_applied(key, made.at).await?;
             if same { Ok(id) } else { Err(Problem::key_reused()) }
         }
         Err(error) => Err(error.into()),
@@ -375,7 +375,7 @@ pub(crate) async fn update(
     Path(id): Path<String>,
     body: Json<EventChange>,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Manage).await?.value;
+    let event = access::event(&app, &id, &caller, Permission::Manage).await?.value;
     let change = body.value;
     if let Some(name) = &change.name {
         fields::name("name", name)?;
@@ -434,7 +434,7 @@ pub(crate) async fn follow_venue(
     entry: &VenueEntry,
     caller: &Caller,
 ) -> Result<(), Problem> {
-    let there = app.index.at_venue(entry.id, time::now_ms()).map_err(|error| {
+    let there = app.index.events_at_venue(entry.id, time::now_ms()).map_err(|error| {
         tracing::error!(%error, "look for the events of a venue");
         Problem::internal()
     })?;
@@ -442,7 +442,7 @@ pub(crate) async fn follow_venue(
     let moved = stream::iter(there).map(|id| {
         let patch = EventPatch { place: Some(place.clone()), ..EventPatch::default() };
         async move {
-            match access::may_with(app, caller, Act::Manage, id).await {
+            match access::is_allowed_for_event(app, caller, Permission::Manage, id).await {
                 Ok(true) => {}
                 Ok(false) => return Ok(()),
                 Err(problem) if problem.code() == ErrorCode::EventNotFound => return Ok(()),
@@ -472,7 +472,7 @@ pub(crate) async fn publish(
     key: IdempotencyKey,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let id = access::event(&app, &id, &caller, Act::Manage).await?.value.id;
+    let id = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let request = key.request(&caller.subject, "POST /events/publish");
     app.inventory.publish_event(id, caller.user, request.key()).await?;
     shown(&app, id, StatusCode::OK).await
@@ -491,7 +491,7 @@ pub(crate) async fn cancel(
     key: IdempotencyKey,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let id = access::event(&app, &id, &caller, Act::Manage).await?.value.id;
+    let id = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let request = key.request(&caller.subject, "POST /events/cancel");
     app.inventory.cancel_event(id, caller.user, request.key()).await?;
     shown(&app, id, StatusCode::OK).await
@@ -515,34 +515,37 @@ pub(crate) async fn get(
     query: Query,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let age = MaxAge::of(&query)?.unwrap_or(MaxAge::usual(caller.is_some()));
-    let found = age.reads(&app, find::event_id(&id)?).event_to_see(caller.as_ref()).await?;
+    let age = MaxAge::from_query(&query)?.unwrap_or(MaxAge::default_for(caller.is_some()));
+    let found = age.reads(&app, find::event_id(&id)?).visible_event(caller.as_ref()).await?;
     let mut view = EventView::of(&app, &found.value, now(&found));
     // Only managers see drafts.
     let organises = found.value.state == EventState::Draft
         || match &caller {
-            Some(caller) => access::may_besides(&app, caller, Act::Manage, found.value.id).await,
+            Some(caller) => {
+                access::is_allowed_best_effort(&app, caller, Permission::Manage, found.value.id)
+                    .await
+            }
             None => false,
         };
     if organises {
         view.prices = named_prices(&app, &found.value).await?;
     }
-    let reply = reply::kept(&headers, &view, Keep::Moments.unless_private(organises));
+    let reply = reply::cacheable(&headers, &view, CachePolicy::Seconds.unless_private(organises));
     Ok(with_position(reply, found.at))
 }
 
 /// Returns the event as the answer to a request that made or changed it.
 pub(crate) async fn shown(app: &App, id: EventId, status: StatusCode) -> Result<Response, Problem> {
-    seen(app, id, status).await.map_err(Problem::once_done)
+    seen(app, id, status).await.map_err(Problem::after_side_effect)
 }
 
 async fn seen(app: &App, id: EventId, status: StatusCode) -> Result<Response, Problem> {
     let found = app.inventory.event(id).await?;
-    app.events.renew(&found.value);
+    app.events.refresh(&found.value);
     app.index.put(found.value.clone(), found.at.revision);
     let mut view = EventView::of(app, &found.value, now(&found));
     view.prices = named_prices(app, &found.value).await?;
-    Ok(reply::at(status, found.at, &view))
+    Ok(reply::json_at(status, found.at, &view))
 }
 
 async fn named_prices(

@@ -1,6 +1,6 @@
 //! Exchanges places of a booking for others.
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::http::body::BOOKING_BYTES_MAX;
 use api_app::http::scopes::Scope;
@@ -43,7 +43,7 @@ fn gives_up(booking: &Booking, order: &ExchangeOrder) -> bool {
 /// Returns true if the caller may make refunds: managers of the event, and programs with the scope for it.
 async fn may_refund(app: &App, caller: &Caller, event: EventId) -> Result<bool, Problem> {
     let is_in_scope = caller.scopes.as_ref().is_none_or(|may| may.contains(&Scope::RefundsWrite));
-    Ok(is_in_scope && access::may_with(app, caller, Act::Manage, event).await?)
+    Ok(is_in_scope && access::is_allowed_for_event(app, caller, Permission::Manage, event).await?)
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -110,10 +110,11 @@ pub(crate) async fn exchange(
     body: Json<NewExchange, BOOKING_BYTES_MAX>,
 ) -> Result<Response, Problem> {
     let takes = body.value.paid.is_some();
-    let (found, sells) = access::own_booking_or(&app, &id, &caller, Act::Sell, takes).await?;
+    let (found, sells) =
+        access::own_or_managed_booking(&app, &id, &caller, Permission::Sell, takes).await?;
     let (id, event) = (found.value.id, found.value.event);
     let request = key.request(&caller.subject, &format!("POST /bookings/{id}/exchange"));
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let new = body.value;
     let (seats, types, areas) =
         (new.seat_ids.as_deref(), new.ticket_types.as_deref(), new.areas.as_deref());
@@ -127,11 +128,11 @@ pub(crate) async fn exchange(
         return Err(Problem::field("givePlaces", "must have at least one place, or be left out"));
     }
     if takes && !sells {
-        return Err(Act::Sell.not_allowed());
+        return Err(Permission::Sell.not_allowed());
     }
     let paid = new.paid.map(|paid| paid.of_difference(&found.value)).transpose()?;
     if paid.is_some() {
-        receipts::keep_due(&app, &found).await?;
+        receipts::store_due(&app, &found).await?;
     }
     let booking = found.value;
     let order = ExchangeOrder { give, give_seats, take, paid };
@@ -139,7 +140,7 @@ pub(crate) async fn exchange(
     // policy.
     let sells = sells && (!gives_up(&booking, &order) || may_refund(&app, &caller, event).await?);
     if !sells && booking.user != caller.user {
-        return Err(Act::Manage.not_allowed());
+        return Err(Permission::Manage.not_allowed());
     }
     let principal = caller.principal(sells);
     let done = app.inventory.exchange_places(id, event, order, principal, request.key()).await;
@@ -151,7 +152,7 @@ pub(crate) async fn exchange(
         return shown(&app, &caller, done.map(|done| done.booking)).await;
     }
     // A refund that can't be paid now stays owed. The reconciler pays it later.
-    let _work = app.running.enter(id);
+    let _work = app.running_payments.enter(id);
     let paid = pay_owed(&app, &done.value.booking).await;
     let value = paid.unwrap_or(done.value.booking);
     shown(&app, &caller, Answered { value, at: done.at }).await

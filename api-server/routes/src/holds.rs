@@ -39,7 +39,9 @@ pub(crate) async fn extend(
         // A hold can only be extended once: perhaps by this request, and the hold may have ended since.
         Err(refused) => {
             let name = id.to_string();
-            app.effects.answer(&request, refused, access::own_booking(&app, &name, &caller)).await?
+            app.idempotency_cache
+                .replay_or_refuse(&request, refused, access::own_booking(&app, &name, &caller))
+                .await?
         }
     };
     booking_view::shown(&app, &caller, extended).await
@@ -74,7 +76,7 @@ pub(crate) async fn release(
 ) -> Result<Response, Problem> {
     let id = access::own_booking(&app, &id, &caller).await?.value.id;
     let request = key.request(&caller.subject, &format!("POST /bookings/{id}/release"));
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let places = named_places(body.value.places)?;
     let left = app.inventory.release_places(id, &places, caller.user, request.key()).await?;
     booking_view::shown(&app, &caller, left).await

@@ -96,10 +96,10 @@ pub(crate) async fn import(
     let owners: BTreeSet<Option<&str>> =
         events.iter().flatten().map(|new| new.organisation_id.as_deref()).collect();
     for owner in owners {
-        access::owner(&app, &caller, owner).await?;
+        access::authorise_owner(&app, &caller, owner).await?;
     }
     let request = key.request(&caller.subject, "POST /events/import");
-    app.recent.check(&request, fingerprint)?;
+    app.recent_requests.check(&request, fingerprint)?;
     let work = (0_usize..).zip(events).map(|(number, new)| {
         let request = key.request(&caller.subject, &format!("POST /events/import/{number}"));
         let (app, caller, body) = (&app, &caller, &fingerprint);

@@ -1,6 +1,6 @@
 //! The life of an event on sale: paused, resumed, ended.
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::http::{Caller, IdempotencyKey, Json, Path};
 use api_base::problem::Problem;
@@ -49,9 +49,9 @@ async fn asked(
     (key, body): (&IdempotencyKey, [u8; 32]),
     what: &str,
 ) -> Result<(EventId, RequestKey), Problem> {
-    let event = access::event(app, id, caller, Act::Manage).await?.value.id;
+    let event = access::event(app, id, caller, Permission::Manage).await?.value.id;
     let request = key.request(&caller.subject, &format!("POST /events/{event}/{what}"));
-    app.recent.check(&request, body)?;
+    app.recent_requests.check(&request, body)?;
     Ok((event, request.key()))
 }
 
@@ -144,7 +144,7 @@ pub(crate) async fn set_end(
         None => 0,
         Some(text) => moment("saleEndDate", text)?,
     };
-    let event = access::event(&app, &id, &caller, Act::Manage).await?.value;
+    let event = access::event(&app, &id, &caller, Permission::Manage).await?.value;
     let set = app.inventory.set_sale_end(event.id, ends_ms, caller.user, key::request_key()).await;
     let set = match set {
         Ok(set) => late_sales::set(&app, &event, ends_ms, caller.user).await.map(|()| set),
@@ -170,7 +170,7 @@ pub(crate) async fn set_times(
     let EventTimes { doors_date, end_date } = body.value;
     let doors_ms = doors_date.as_deref().map(|text| moment("doorsDate", text)).transpose()?;
     let ends_ms = end_date.as_deref().map(|text| moment("endDate", text)).transpose()?;
-    let event = access::event(&app, &id, &caller, Act::Manage).await?.value;
+    let event = access::event(&app, &id, &caller, Permission::Manage).await?.value;
     let begins_ms = event.spec.date_ms;
     let before_ms = match doors_ms {
         None => 0,

@@ -5,11 +5,11 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use api_app::app::App;
-use api_app::broadcasters::message::{Message, Picture};
-use api_app::broadcasters::seats::Looker;
-use api_app::http::cache::{self, Keep};
+use api_app::broadcasters::message::{Message, Snapshot};
+use api_app::broadcasters::seats::Viewer;
+use api_app::http::cache::{self, CachePolicy};
 use api_app::http::{MaybeCaller, Path, reply};
-use api_app::live::look;
+use api_app::live::subscribe_to_seats;
 use api_app::max_age::MaxAge;
 use api_app::{access, find};
 use api_base::problem::Problem;
@@ -73,8 +73,13 @@ pub(crate) async fn state(
     let reads = MaxAge::CURRENT.reads(&app, find::event_id(&id)?);
     let found = &seats::find(&reads, caller.as_ref()).await?.seats;
     let now_ms = found.at.log_time_ms.max(time::now_ms());
-    let view = Picture::of(&found.value, now_ms).whole(found.at.revision);
-    Ok(cache::keep(&headers, reply::at(StatusCode::OK, found.at, &view), "", Keep::Never))
+    let view = Snapshot::of(&found.value, now_ms).full_state(found.at.revision);
+    Ok(cache::apply(
+        &headers,
+        reply::json_at(StatusCode::OK, found.at, &view),
+        "",
+        CachePolicy::Never,
+    ))
 }
 
 /// Follow the seats as server-sent events.
@@ -99,7 +104,7 @@ pub(crate) async fn stream(
     query: Query,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let event = access::event_to_see(&app, &id, caller.as_ref()).await?.value.id;
+    let event = access::visible_event(&app, &id, caller.as_ref()).await?.value.id;
     let last = headers.get(LAST_EVENT_ID).and_then(|value| value.to_str().ok());
     // The `Last-Event-ID` of a browser that reconnects is newer than `after` in its URL.
     let seen = match last.and_then(|text| text.parse().ok()) {
@@ -107,7 +112,7 @@ pub(crate) async fn stream(
         None => query.number("after")?,
     };
     let max = query.number::<usize>("max")?.unwrap_or(usize::MAX);
-    let looker = look(&app, event, seen)?;
+    let looker = subscribe_to_seats(&app, event, seen)?;
     Ok(as_events(messages(&app, looker), max))
 }
 
@@ -142,10 +147,10 @@ pub(crate) async fn socket(
     query: Query,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Result<Response, Problem> {
-    let event = access::event_to_see(&app, &id, caller.as_ref()).await?.value.id;
+    let event = access::visible_event(&app, &id, caller.as_ref()).await?.value.id;
     let seen = query.number("after")?;
     let upgrade = upgrade.map_err(|_| no_handshake())?;
-    let looker = look(&app, event, seen)?;
+    let looker = subscribe_to_seats(&app, event, seen)?;
     Ok(over_socket(upgrade, messages(&app, looker)))
 }
 
@@ -187,7 +192,7 @@ async fn talk(mut messages: BoxStream<'static, Message>, mut socket: WebSocket) 
     }
 }
 
-fn messages(app: &App, looker: Looker) -> BoxStream<'static, Message> {
+fn messages(app: &App, looker: Viewer) -> BoxStream<'static, Message> {
     let messages = stream::unfold(looker, |mut looker| async move {
         let message = looker.next().await?;
         Some((message, looker))

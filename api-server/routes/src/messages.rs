@@ -6,15 +6,15 @@
 
 use std::collections::BTreeMap;
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
-use api_app::auth::emails::must_carry;
+use api_app::auth::emails::require_mailer;
 use api_app::auth::orders;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
-use api_app::language::language_of;
-use api_base::email::{self, Letter};
+use api_app::language::email_language;
+use api_base::email::{self, Email};
 use api_base::i18n::{Language, t};
-use api_base::places::{item, places};
+use api_base::places::{places, ticket_item};
 use api_base::problem::Problem;
 use api_base::time;
 use axum::extract::State;
@@ -97,7 +97,7 @@ impl NewMessage {
 
     fn letter(&self, event: &Event, link: &str) -> String {
         let spec = &event.spec;
-        let date = time::in_words(spec.date_ms, &spec.time_zone);
+        let date = time::display_long(spec.date_ms, &spec.time_zone);
         let tickets = t!("Your tickets, to print or to show:");
         format!(
             "{}\n\n{}\n{date}\n{}, {}\n\n{tickets}\n{link}\n",
@@ -117,7 +117,7 @@ async fn readers(app: &App, booking: &Booking) -> Result<BTreeMap<String, String
         let holder = place.holder(booking);
         let is_buyer = holder == booking.user;
         if is_buyer && let Some(link) = orders::link(app, booking) {
-            readers.insert(orders::address(booking).unwrap_or_default().to_owned(), link);
+            readers.insert(orders::buyer_email(booking).unwrap_or_default().to_owned(), link);
             continue;
         }
         // Desk sales without a named buyer belong to the clerk.
@@ -127,7 +127,7 @@ async fn readers(app: &App, booking: &Booking) -> Result<BTreeMap<String, String
         let page = if is_buyer {
             format!("bookings/{}", booking.id)
         } else {
-            format!("tickets/{}", booking.id.ticket(item(place.number)))
+            format!("tickets/{}", booking.id.ticket(ticket_item(place.number)))
         };
         match app.inventory.user(holder).await {
             Ok(found) => {
@@ -163,11 +163,11 @@ async fn write(
         // Mail programs recognise a second copy by this name. It depends on the booking, since each has its own link.
         let reader = format!("{} {} {to}", hex::encode(hash), booking.id);
         let reader = hex::encode(&Sha256::digest(reader)[..16]);
-        let text = language.say(|| message.letter(event, &link));
+        let text = language.sync_scope(|| message.letter(event, &link));
         let (name, subject) =
             (Some(format!("message-{reader}")), message.subject.trim().to_owned());
-        match app.mailer.send(Letter { name, to, subject, text }).await {
-            Err(error) if !email::is_final(&error) => {
+        match app.mailer.send(Email { dedup_key: name, to, subject, text }).await {
+            Err(error) if !email::is_permanent(&error) => {
                 tracing::warn!(booking = %booking.id, %error, "send a message");
                 let what = "email can't be sent now; send this again to go on where it stopped";
                 return Err(Problem::new(ErrorCode::Unavailable, what));
@@ -201,22 +201,22 @@ pub(crate) async fn send(
     body: Json<NewMessage>,
 ) -> Result<Response, Problem> {
     let request = key.request(&caller.subject, &format!("POST /events/{id}/messages"));
-    app.recent.check(&request, body.fingerprint)?;
-    let found = access::event(&app, &id, &caller, Act::Manage).await?;
+    app.recent_requests.check(&request, body.fingerprint)?;
+    let found = access::event(&app, &id, &caller, Permission::Manage).await?;
     let (message, event) = (&body.value, &found.value);
     let after = message.check()?;
-    must_carry(&app)?;
+    require_mailer(&app)?;
     let most = if message.dry_run { COUNTED } else { WRITTEN };
     let page = read(&app, event.id, Some("CONFIRMED"), after, most).await?;
     let (app, all) = (&app, page.bookings.len());
-    let language = language_of(app, event).await;
+    let language = email_language(app, event).await;
     let written = stream::iter(page.bookings)
         .map(|booking| async move { write(app, message, (event, language), &booking).await });
     let written: Vec<bool> = written.buffered(AT_ONCE).try_collect().await?;
     let sent = written.into_iter().filter(|sent| *sent).count();
     let preview = (message.dry_run && after == 0).then(|| {
         let link = format!("{}/orders/…", app.public_url);
-        language.say(|| message.letter(event, &link))
+        language.sync_scope(|| message.letter(event, &link))
     });
     let next_cursor = page.next.map(|next| next.to_string());
     let view = ProgressView { sent, skipped: all - sent, preview, next_cursor };

@@ -3,7 +3,7 @@
 use api_app::api_keys;
 use api_app::app::App;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
-use api_app::organisations::{self, word};
+use api_app::organisations::{self, role_name};
 use api_base::problem::Problem;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -53,16 +53,17 @@ pub(crate) async fn create(
     body: Json<NewOrganisationApiKey>,
 ) -> Result<Response, Problem> {
     let request = key.request(&caller.subject, &format!("POST /organisations/{id}/api-keys"));
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let NewOrganisationApiKey { name, scopes, role, expires_at } = body.value;
     // Only people manage members, so a key can't be an owner.
-    let role = match organisations::role(role.as_deref().unwrap_or(""))? {
+    let role = match organisations::parse_role(role.as_deref().unwrap_or(""))? {
         MemberRole::Owner => return Err(Problem::field("role", "can't be owner")),
         role @ (MemberRole::Manager | MemberRole::Seller | MemberRole::Door) => role,
     };
     let grant = NewApiKey { name, scopes, role: None, expires_at, password: None };
-    let grant = grant.read(word(role))?;
-    let (grant, key) = api_keys::give_for(&app, &caller, &id, &request, grant).await?;
+    let grant = grant.read(role_name(role))?;
+    let (grant, key) =
+        api_keys::create_for_organisation(&app, &caller, &id, &request, grant).await?;
     let view = ApiKeyView::of(request.id(), grant, Some(key));
     Ok(reply::json(StatusCode::CREATED, &view))
 }
@@ -80,10 +81,10 @@ pub(crate) async fn list(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let (found, _) = organisations::find_to_lead(&app, &caller, &id).await?;
+    let (found, _) = organisations::find_as_owner(&app, &caller, &id).await?;
     let all = found.value.api_keys.into_iter();
     let api_keys = all.map(|(id, key)| ApiKeyView::of(id, key, None)).collect();
-    Ok(reply::at(StatusCode::OK, found.at, &ApiKeysView { api_keys }))
+    Ok(reply::json_at(StatusCode::OK, found.at, &ApiKeysView { api_keys }))
 }
 
 /// Revoke an API key of an organisation.
@@ -98,7 +99,7 @@ pub(crate) async fn revoke(
     caller: Caller,
     Path((id, number)): Path<(String, String)>,
 ) -> Result<Response, Problem> {
-    let (found, principal) = organisations::find_to_lead(&app, &caller, &id).await?;
+    let (found, principal) = organisations::find_as_owner(&app, &caller, &id).await?;
     let number = u128::from_str_radix(&number, 16).ok();
     let known = found.value.api_keys.iter().find(|(id, _)| Some(*id) == number);
     let Some((known, _)) = known else {

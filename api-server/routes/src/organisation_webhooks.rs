@@ -2,7 +2,7 @@
 
 use api_app::app::App;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
-use api_app::organisations::{self, find_to_manage};
+use api_app::organisations::{self, find_as_manager};
 use api_app::webhook_sender::message::{KINDS, Message};
 use api_app::webhook_sender::{Sender, Target};
 use api_base::problem::Problem;
@@ -170,8 +170,8 @@ pub(crate) async fn create(
     body: Json<NewWebhook>,
 ) -> Result<Response, Problem> {
     let request = key.request(&caller.subject, &format!("POST /organisations/{id}/webhooks"));
-    app.recent.check(&request, body.fingerprint)?;
-    let (Answered { value: found, at }, principal) = find_to_manage(&app, &caller, &id).await?;
+    app.recent_requests.check(&request, body.fingerprint)?;
+    let (Answered { value: found, at }, principal) = find_as_manager(&app, &caller, &id).await?;
     let sender = sender(&app)?;
     let NewWebhook { url, types } = body.value;
     sender.check(&url)?;
@@ -197,7 +197,7 @@ pub(crate) async fn create(
     };
     let endpoint = webhook.endpoint.clone();
     let secret = sender.secret_text(&Target { organisation: found.id, webhook: number, endpoint });
-    Ok(reply::at(StatusCode::CREATED, at, &WebhookView::of(number, &webhook, secret)))
+    Ok(reply::json_at(StatusCode::CREATED, at, &WebhookView::of(number, &webhook, secret)))
 }
 
 /// List the webhooks of an organisation.
@@ -213,10 +213,10 @@ pub(crate) async fn list(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let (found, _) = find_to_manage(&app, &caller, &id).await?;
+    let (found, _) = find_as_manager(&app, &caller, &id).await?;
     let all = found.value.webhooks.iter();
     let webhooks = all.map(|(id, webhook)| WebhookView::of(*id, webhook, None)).collect();
-    Ok(reply::at(StatusCode::OK, found.at, &WebhooksView { webhooks }))
+    Ok(reply::json_at(StatusCode::OK, found.at, &WebhooksView { webhooks }))
 }
 
 /// Get a webhook.
@@ -231,9 +231,9 @@ pub(crate) async fn get(
     caller: Caller,
     Path((id, webhook)): Path<(String, String)>,
 ) -> Result<Response, Problem> {
-    let (found, _) = find_to_manage(&app, &caller, &id).await?;
+    let (found, _) = find_as_manager(&app, &caller, &id).await?;
     let (number, webhook) = pick(&found.value, &webhook)?;
-    Ok(reply::at(StatusCode::OK, found.at, &WebhookView::of(number, &webhook, None)))
+    Ok(reply::json_at(StatusCode::OK, found.at, &WebhookView::of(number, &webhook, None)))
 }
 
 /// A webhook that was changed.
@@ -252,7 +252,7 @@ async fn edit(
     change: impl Fn(&mut Endpoint) + Send + Sync,
 ) -> Result<Changed, Problem> {
     for _ in 0..TRIES_MAX {
-        let (found, principal) = find_to_manage(app, caller, id).await?;
+        let (found, principal) = find_as_manager(app, caller, id).await?;
         let organisation = found.value.id;
         let (number, mut webhook) = pick(&found.value, webhook)?;
         let before = webhook.endpoint.clone();
@@ -304,7 +304,7 @@ pub(crate) async fn update(
         endpoint.enabled = enabled.unwrap_or(endpoint.enabled);
     };
     let Changed { number, webhook, at, .. } = edit(&app, &caller, (&id, &webhook), change).await?;
-    Ok(reply::at(StatusCode::OK, at, &WebhookView::of(number, &webhook, None)))
+    Ok(reply::json_at(StatusCode::OK, at, &WebhookView::of(number, &webhook, None)))
 }
 
 /// Delete a webhook.
@@ -321,7 +321,7 @@ pub(crate) async fn remove(
     caller: Caller,
     Path((id, webhook)): Path<(String, String)>,
 ) -> Result<Response, Problem> {
-    let (found, principal) = find_to_manage(&app, &caller, &id).await?;
+    let (found, principal) = find_as_manager(&app, &caller, &id).await?;
     let (number, _) = pick(&found.value, &webhook)?;
     let (id, order) = (found.value.id, OrganisationOrder::SetWebhook(number, None));
     let at = organisations::change(&app, id, order, principal, key::request_key()).await?;
@@ -364,7 +364,7 @@ pub(crate) async fn rotate(
         edit(&app, &caller, (&id, &webhook), change).await?;
     let endpoint = webhook.endpoint.clone();
     let secret = sender(&app)?.secret_text(&Target { organisation, webhook: number, endpoint });
-    Ok(reply::at(StatusCode::OK, at, &WebhookView::of(number, &webhook, secret)))
+    Ok(reply::json_at(StatusCode::OK, at, &WebhookView::of(number, &webhook, secret)))
 }
 
 /// Send a test message to a webhook.
@@ -382,7 +382,7 @@ pub(crate) async fn test(
     caller: Caller,
     Path((id, webhook)): Path<(String, String)>,
 ) -> Result<Response, Problem> {
-    let (found, _) = find_to_manage(&app, &caller, &id).await?;
+    let (found, _) = find_as_manager(&app, &caller, &id).await?;
     let (number, Webhook { endpoint, .. }) = pick(&found.value, &webhook)?;
     let target = Target { organisation: found.value.id, webhook: number, endpoint };
     let status = sender(&app)?.send(&target, &Message::test(time::now_ms())).await;

@@ -4,7 +4,7 @@ use api_app::app::App;
 use api_app::auth::person::{check_email, check_name};
 use api_app::find;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
-use api_app::organisations::{self, word};
+use api_app::organisations::{self, role_name};
 use api_app::tokens::Role;
 use api_base::i18n::Language;
 use api_base::problem::Problem;
@@ -147,7 +147,7 @@ impl OrganisationView {
             email,
             terms_url,
             language: it.language.clone(),
-            role: it.role_of(caller.user).map(word),
+            role: it.role_of(caller.user).map(role_name),
         }
     }
 }
@@ -179,7 +179,7 @@ pub(crate) async fn create(
     body: Json<OrganisationName>,
 ) -> Result<Response, Problem> {
     let request = key.request(&caller.subject, "POST /organisations");
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let made = organisations::create(&app, &caller, body.value.read()?, &request).await?;
     let view = OrganisationView::of(&made.value, &caller);
     Ok(reply::created(made.at, &view, &format!("/organisations/{}", view.id)))
@@ -229,7 +229,7 @@ pub(crate) async fn list(
             .collect(),
         next_cursor,
     };
-    Ok(reply::at(StatusCode::OK, page.at, &view))
+    Ok(reply::json_at(StatusCode::OK, page.at, &view))
 }
 
 /// List my organisations.
@@ -258,7 +258,7 @@ pub(crate) async fn get(
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     let found = organisations::find(&app, &caller, &id).await?;
-    Ok(reply::at(StatusCode::OK, found.at, &OrganisationView::of(&found.value, &caller)))
+    Ok(reply::json_at(StatusCode::OK, found.at, &OrganisationView::of(&found.value, &caller)))
 }
 
 /// Change an organisation.
@@ -277,7 +277,7 @@ pub(crate) async fn update(
     Path(id): Path<String>,
     body: Json<OrganisationPatch>,
 ) -> Result<Response, Problem> {
-    let (found, principal) = organisations::find_to_lead(&app, &caller, &id).await?;
+    let (found, principal) = organisations::find_as_owner(&app, &caller, &id).await?;
     let (patch, mut at, mut now) = (body.value, found.at, found.value);
     let legal = patch.legal(&now.legal)?;
     let language = patch.language.unwrap_or_else(|| now.language.clone());
@@ -294,16 +294,16 @@ pub(crate) async fn update(
     if legal != now.legal {
         let order = OrganisationOrder::SetLegal(Box::new(legal.clone()));
         let changed = organisations::change(&app, now.id, order, principal, key::request_key());
-        at = changed.await.map_err(Problem::once_done)?;
+        at = changed.await.map_err(Problem::after_side_effect)?;
         now.legal = legal;
     }
     if language != now.language {
         let order = OrganisationOrder::SetLanguage(language.clone());
         let changed = organisations::change(&app, now.id, order, principal, key::request_key());
-        at = changed.await.map_err(Problem::once_done)?;
+        at = changed.await.map_err(Problem::after_side_effect)?;
         now.language = language;
     }
-    Ok(reply::at(StatusCode::OK, at, &OrganisationView::of(&now, &caller)))
+    Ok(reply::json_at(StatusCode::OK, at, &OrganisationView::of(&now, &caller)))
 }
 
 #[derive(Serialize, ToSchema)]
@@ -316,7 +316,7 @@ pub(crate) struct MemberView {
 
 impl MemberView {
     async fn of(app: &App, (user, role): (UserId, MemberRole)) -> Result<Self, Problem> {
-        Ok(Self { person: PersonView::of(app, user).await?, role: word(role) })
+        Ok(Self { person: PersonView::of(app, user).await?, role: role_name(role) })
     }
 }
 
@@ -336,11 +336,11 @@ pub(crate) async fn members(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let (found, _) = organisations::find_to_lead(&app, &caller, &id).await?;
+    let (found, _) = organisations::find_as_owner(&app, &caller, &id).await?;
     let reads = found.value.members.into_iter().map(|member| MemberView::of(&app, member));
     let read: Vec<_> = stream::iter(reads).buffered(READS_MAX).collect().await;
     let members = read.into_iter().collect::<Result<_, _>>()?;
-    Ok(reply::at(StatusCode::OK, found.at, &MembersView { members }))
+    Ok(reply::json_at(StatusCode::OK, found.at, &MembersView { members }))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -366,13 +366,13 @@ pub(crate) async fn set_role(
     Path((id, user)): Path<(String, String)>,
     body: Json<NewRole>,
 ) -> Result<Response, Problem> {
-    let (found, principal) = organisations::find_to_lead(&app, &caller, &id).await?;
-    let (role, user) = (organisations::role(&body.value.role)?, subject::user_id(&user));
+    let (found, principal) = organisations::find_as_owner(&app, &caller, &id).await?;
+    let (role, user) = (organisations::parse_role(&body.value.role)?, subject::user_id(&user));
     let order = OrganisationOrder::SetRole(user, role);
     let id = found.value.id;
     let at = organisations::change(&app, id, order, principal, key::request_key()).await?;
-    let member = MemberView::of(&app, (user, role)).await.map_err(Problem::once_done)?;
-    Ok(reply::at(StatusCode::OK, at, &member))
+    let member = MemberView::of(&app, (user, role)).await.map_err(Problem::after_side_effect)?;
+    Ok(reply::json_at(StatusCode::OK, at, &member))
 }
 
 /// Remove a member, or leave.
@@ -394,7 +394,7 @@ pub(crate) async fn remove(
     let (organisation, principal) = if user == caller.user {
         (organisations::find(&app, &caller, &id).await?.value.id, user.into())
     } else {
-        let (found, principal) = organisations::find_to_lead(&app, &caller, &id).await?;
+        let (found, principal) = organisations::find_as_owner(&app, &caller, &id).await?;
         (found.value.id, principal)
     };
     Ok(reply::no_content(organisations::remove(&app, organisation, user, principal).await?))
@@ -422,7 +422,7 @@ impl InvitationView {
         Self {
             id: format!("{:032x}", it.id),
             email: it.email,
-            role: word(it.role),
+            role: role_name(it.role),
             expires_at: time::rfc3339(it.until_ms),
         }
     }
@@ -454,11 +454,11 @@ pub(crate) async fn invite(
     body: Json<NewInvitation>,
 ) -> Result<Response, Problem> {
     let request = key.request(&caller.subject, &format!("POST /organisations/{id}/invitations"));
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let NewInvitation { email, role } = body.value;
-    let wanted = (email.as_str(), organisations::role(&role)?);
+    let wanted = (email.as_str(), organisations::parse_role(&role)?);
     let (made, at) = organisations::invite(&app, &caller, &id, wanted, &request).await?;
-    Ok(reply::at(StatusCode::CREATED, at, &InvitationView::of(made)))
+    Ok(reply::json_at(StatusCode::CREATED, at, &InvitationView::of(made)))
 }
 
 /// List open invitations.
@@ -472,9 +472,9 @@ pub(crate) async fn invitations(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let (found, _) = organisations::find_to_lead(&app, &caller, &id).await?;
+    let (found, _) = organisations::find_as_owner(&app, &caller, &id).await?;
     let invitations = found.value.invitations.into_iter().map(InvitationView::of).collect();
-    Ok(reply::at(StatusCode::OK, found.at, &InvitationsView { invitations }))
+    Ok(reply::json_at(StatusCode::OK, found.at, &InvitationsView { invitations }))
 }
 
 /// Withdraw an invitation.
@@ -491,7 +491,7 @@ pub(crate) async fn withdraw(
     caller: Caller,
     Path((id, invitation)): Path<(String, String)>,
 ) -> Result<Response, Problem> {
-    let (found, principal) = organisations::find_to_lead(&app, &caller, &id).await?;
+    let (found, principal) = organisations::find_as_owner(&app, &caller, &id).await?;
     // An id that is no number belongs to no invitation: there is nothing to withdraw.
     let Ok(invitation) = u128::from_str_radix(&invitation, 16) else {
         return Ok(reply::no_content(found.at));
@@ -526,9 +526,9 @@ pub(crate) async fn accept(
     body: Json<InvitationAcceptance>,
 ) -> Result<Response, Problem> {
     let request = key.request(&caller.subject, "POST /invitations/accept");
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let joined = organisations::accept(&app, &caller, &body.value.token).await?;
-    Ok(reply::at(StatusCode::OK, joined.at, &OrganisationView::of(&joined.value, &caller)))
+    Ok(reply::json_at(StatusCode::OK, joined.at, &OrganisationView::of(&joined.value, &caller)))
 }
 
 #[cfg(test)]

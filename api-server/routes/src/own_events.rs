@@ -3,11 +3,11 @@
 use api_app::access;
 use api_app::app::App;
 use api_app::http::{Caller, Path, reply};
-use api_base::events::known_status;
+use api_base::events::parse_status;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
-use api_search::{Backstage, Hit, Share, Wanted};
+use api_search::{EventScope, Hit, SearchQuery, StaffSearch};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -50,7 +50,7 @@ struct PlacesView {
 
 impl<'a> OwnEventView<'a> {
     fn of(hit: &'a Hit) -> Option<Self> {
-        let inside = hit.inside.as_ref()?;
+        let inside = hit.staff_details.as_ref()?;
         let (places, available) = (inside.places, inside.available);
         Some(Self {
             hit: HitNow::of(hit),
@@ -67,10 +67,14 @@ impl<'a> OwnEventView<'a> {
 }
 
 /// Returns the page of these events that the query asks for. It is from the index, which is a moment behind.
-async fn page(app: &App, query: &Query, shares: Option<Vec<Share>>) -> Result<Response, Problem> {
-    let status = query.get("status").map(known_status).transpose()?;
-    let backstage = Backstage { shares, status, now_ms: time::now_ms() };
-    let wanted = Wanted::of(query, 0)?.by(backstage);
+async fn page(
+    app: &App,
+    query: &Query,
+    shares: Option<Vec<EventScope>>,
+) -> Result<Response, Problem> {
+    let status = query.get("status").map(parse_status).transpose()?;
+    let backstage = StaffSearch { scopes: shares, status, now_ms: time::now_ms() };
+    let wanted = SearchQuery::parse(query, 0)?.for_staff(backstage);
     let found = found(app, wanted.clone()).await?;
     let view = |hit| Some(with_card(hit, &OwnEventView::of(hit)?));
     let events = found.hits.iter().filter_map(view).collect();
@@ -98,7 +102,7 @@ pub(crate) async fn mine(
     caller: Caller,
     query: Query,
 ) -> Result<Response, Problem> {
-    let shares = access::shares(&app, &caller).await?;
+    let shares = access::event_scopes(&app, &caller).await?;
     page(&app, &query, shares).await
 }
 
@@ -124,6 +128,6 @@ pub(crate) async fn of_organisation(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Response, Problem> {
-    let share = access::share(&app, &caller, &id).await?;
+    let share = access::organisation_scope(&app, &caller, &id).await?;
     page(&app, &query, Some(vec![share])).await
 }

@@ -9,7 +9,7 @@ use api_base::money::{Amount, Decimal};
 use api_base::problem::Problem;
 use api_base::time;
 use api_payments::provider::Action;
-use api_payments::test_mode::plain;
+use api_payments::test_mode::strip_test_prefix;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -106,7 +106,7 @@ pub(crate) async fn pay(
     let found = access::own_booking(&app, &id, &caller).await?.value;
     let booking = found.id;
     let request = key.request(&caller.subject, &format!("POST /bookings/{booking}/payment"));
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     // Before the payment: if this failed afterwards, the answer would say that nothing was done.
     let layout = find::layout_of(&app, found.event).await?;
     let payment = Payment {
@@ -120,11 +120,11 @@ pub(crate) async fn pay(
     match pay::pay(&app, payment).await? {
         Paid::Done(booking) => {
             let view = view(&app, &booking.value, &layout);
-            Ok(reply::at(StatusCode::OK, booking.at, &view))
+            Ok(reply::json_at(StatusCode::OK, booking.at, &view))
         }
         Paid::Action { booking, action } => {
             let view = pending(&app, &booking.value, action);
-            Ok(reply::at(StatusCode::ACCEPTED, booking.at, &view))
+            Ok(reply::json_at(StatusCode::ACCEPTED, booking.at, &view))
         }
     }
 }
@@ -135,7 +135,7 @@ fn pending(app: &App, booking: &Booking, action: Action) -> PendingPaymentView {
         booking_id: booking.id.to_string(),
         booking_reference: booking.id.reference().to_string(),
         status: booking_view::status(booking.state),
-        payment_id: plain(&booking.intent).to_owned(),
+        payment_id: strip_test_prefix(&booking.intent).to_owned(),
         total_amount: Amount::new(booking.total, &booking.currency),
         currency: booking.currency.clone(),
         expires_at: time::rfc3339(booking.payment_deadline_ms),
@@ -157,7 +157,7 @@ fn view(app: &App, booking: &Booking, layout: &Layout) -> PaymentView {
         booking_id: booking.id.to_string(),
         booking_reference: booking.id.reference().to_string(),
         status: booking_view::status(booking.state),
-        payment_id: plain(&booking.intent).to_owned(),
+        payment_id: strip_test_prefix(&booking.intent).to_owned(),
         total_amount: Amount::new(booking.total, &booking.currency),
         currency: booking.currency.clone(),
         tickets: ticket_views(app, booking, layout),

@@ -145,7 +145,7 @@ pub(crate) async fn add(
     let subject = Subject::find(&app, &id, &caller).await?;
     let route = format!("POST /events/{}/promotions", subject.event.id);
     let request = key.request(&caller.subject, &route);
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let event = subject.event.id;
     let made = codes::make(&app, &request, 1).concat();
     let mut promotion = body.value.read(&subject, made)?;
@@ -153,7 +153,7 @@ pub(crate) async fn add(
     let view = PromotionView::of(&promotion, None, &subject);
     let changed = app.inventory.add_promotion(event, promotion, caller.user, request.key()).await;
     let at = subject.changed(changed)?;
-    Ok(reply::at(StatusCode::CREATED, at, &view))
+    Ok(reply::json_at(StatusCode::CREATED, at, &view))
 }
 
 /// Close a promotion.
@@ -211,7 +211,7 @@ pub(crate) async fn apply(
 ) -> Result<Response, Problem> {
     let booking = access::own_booking(&app, &id, &caller).await?.value.id;
     let request = key.request(&caller.subject, &format!("POST /bookings/{booking}/promotion"));
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     text("code", &body.value.code, CODE_BYTES_MAX)?;
     put(&app, &caller, &id, &body.value.code, request.key()).await
 }
@@ -267,5 +267,5 @@ pub async fn set(
     if code.is_empty() {
         return changed.await;
     }
-    rate_limit::with_code(&app.limiter, caller.user, changed).await
+    rate_limit::limit_code_guesses(&app.limiter, caller.user, changed).await
 }

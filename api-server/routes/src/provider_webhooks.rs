@@ -5,7 +5,7 @@ use api_app::http::{read_body, reply};
 use api_app::payment::provider_webhooks;
 use api_base::problem::Problem;
 use api_base::time;
-use api_payments::provider::NoticeRefused;
+use api_payments::provider::WebhookError;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
@@ -62,7 +62,7 @@ pub(crate) async fn paypal(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Problem> {
-    let _turn = app.unsigned_notices.acquire().await.map_err(|_| Problem::internal())?;
+    let _turn = app.unsigned_webhook_permits.acquire().await.map_err(|_| Problem::internal())?;
     let said = |name: &str| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or("");
     let signature = [
         "paypal-transmission-id",
@@ -81,22 +81,22 @@ async fn taken(
 ) -> Result<Response, Problem> {
     let body = read_body(body, NOTICE_BYTES_MAX).await?;
     let now_s = time::now_ms() / 1_000;
-    if let Err(error) = app.provider.learn(of, signature).await {
+    if let Err(error) = app.provider.fetch_webhook_key(of, signature).await {
         tracing::warn!(%error, "fetch the key of a webhook");
         let what = "the webhook can't be checked now; send it again";
         return Err(Problem::new(ErrorCode::PaymentProviderDown, what));
     }
-    let notice = app.provider.notice(of, signature, &body, now_s);
+    let notice = app.provider.parse_webhook(of, signature, &body, now_s);
     let notice = notice.map_err(|refused| match refused {
-        NoticeRefused::NotTaken => {
+        WebhookError::Unsupported => {
             Problem::new(ErrorCode::NotFound, format!("this server accepts no webhooks from {of}"))
         }
-        NoticeRefused::Unreadable(what) => Problem::malformed(what),
-        NoticeRefused::NotSigned(what) => {
+        WebhookError::Unreadable(what) => Problem::malformed(what),
+        WebhookError::NotSigned(what) => {
             tracing::warn!(what, "a webhook is refused");
             Problem::new(ErrorCode::NotAllowed, what)
         }
     })?;
-    provider_webhooks::take(app, notice).await?;
+    provider_webhooks::handle(app, notice).await?;
     Ok(reply::json(StatusCode::OK, &WebhookReceipt { received: true }))
 }

@@ -1,6 +1,6 @@
 //! Receipts and credit notes of a booking.
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::http::path::BASE;
 use api_app::http::{Caller, Path, reply};
@@ -48,7 +48,7 @@ impl BookingPaperView {
             Subject::Sale | Subject::Payment(_) => values::RECEIPT,
             Subject::Refund(_) => values::CREDIT_NOTE,
         };
-        let (content, file) = (&issued.content, issued.subject.file());
+        let (content, file) = (&issued.content, issued.subject.pdf_path());
         Self {
             number: issued.number.clone(),
             kind,
@@ -75,7 +75,7 @@ pub(crate) async fn list(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let found = access::booking_to_see(&app, &id, &caller, Act::Sell).await?;
+    let found = access::visible_booking(&app, &id, &caller, Permission::Sell).await?;
     let (all, id) = (receipts::of_booking(&app, &found).await?, found.value.id.to_string());
     let receipts = all.iter().map(|issued| BookingPaperView::of(&app, &id, issued)).collect();
     Ok(reply::json(StatusCode::OK, &BookingPapersView { receipts }))
@@ -110,7 +110,7 @@ pub async fn pdf(app: &App, caller: &Caller, id: &str, query: &Query) -> Result<
         (None, Some(payment)) => Subject::Payment(payment),
         (None, None) => Subject::Sale,
     };
-    let found = access::booking_to_see(app, id, caller, Act::Sell).await?;
+    let found = access::visible_booking(app, id, caller, Permission::Sell).await?;
     let all = receipts::of_booking(app, &found).await?;
     let issued = all.iter().find(|issued| issued.subject == subject).ok_or_else(|| {
         Problem::new(ErrorCode::RefundNotFound, "the booking has no such refund or payment")

@@ -1,6 +1,6 @@
 //! Refunds: takes back sold places, and returns their money.
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
 use api_app::payment::refunds::{is_refused, pay_owed};
@@ -67,10 +67,11 @@ pub(crate) async fn refund(
     body: Json<NewRefund>,
 ) -> Result<Response, Problem> {
     let takes = body.value.block;
-    let (found, sells) = access::own_booking_or(&app, &id, &caller, Act::Manage, takes).await?;
+    let (found, sells) =
+        access::own_or_managed_booking(&app, &id, &caller, Permission::Manage, takes).await?;
     let booking = found.value;
     let request = key.request(&caller.subject, &format!("POST /bookings/{}/refund", booking.id));
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let new = body.value;
     text("reason", &new.reason, REASON_BYTES_MAX)?;
     // By seat id, as in the request: a repeat finds the seats gone, and the cluster recognises it by their ids.
@@ -96,7 +97,7 @@ pub(crate) async fn refund(
     };
     let decided = decided.map_err(|error| Problem::of_booking(error, &booking))?;
     // A refund that can't be paid now stays owed. The reconciler pays it later.
-    let _work = app.running.enter(booking.id);
+    let _work = app.running_payments.enter(booking.id);
     let paid = pay_owed(&app, &decided.value.booking).await;
     let value = paid.unwrap_or(decided.value.booking);
     shown(&app, &caller, Answered { value, at: decided.at }).await
@@ -155,7 +156,7 @@ pub(crate) async fn list(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Manage).await?.value;
+    let event = access::event(&app, &id, &caller, Permission::Manage).await?.value;
     let limit = query.number::<u32>("limit")?.unwrap_or(LISTED);
     if !(1..=LISTED_MAX).contains(&limit) {
         return Err(Problem::field("limit", format!("must be 1 to {LISTED_MAX}")));
@@ -177,7 +178,7 @@ pub(crate) async fn list(
     };
     let refunds = found.value.lines.into_iter().map(line).collect();
     let view = RefundsView { refunds, next: found.value.next_seq };
-    Ok(reply::at(StatusCode::OK, found.at, &view))
+    Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }
 
 /// Time that a payment provider has for a refund before it may be paid in another way.
@@ -213,13 +214,13 @@ pub(crate) async fn settle(
     Path((id, number)): Path<(String, String)>,
     body: Json<RefundSettlement>,
 ) -> Result<Response, Problem> {
-    let found = access::booking(&app, &id, &caller, Act::Manage).await?;
+    let found = access::booking(&app, &id, &caller, Permission::Manage).await?;
     let (booking, now_ms) = (found.value, time::now_ms().max(found.at.log_time_ms));
     let missing = || Problem::new(ErrorCode::RefundNotFound, "the booking has no such refund");
     let number: u32 = number.parse().map_err(|_| missing())?;
     let route = format!("POST /bookings/{}/refunds/{number}/settle", booking.id);
     let request = key.request(&caller.subject, &route);
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let reference = body.value.reference;
     text("reference", &reference, REASON_BYTES_MAX)?;
     let index = usize::try_from(number).map_err(|_| missing())?;

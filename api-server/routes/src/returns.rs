@@ -85,7 +85,7 @@ pub(crate) async fn set(
     let changed =
         app.inventory.set_refund_policy(event, Some(policy), caller.user, key::request_key()).await;
     let at = subject.changed(changed)?;
-    Ok(reply::at(StatusCode::OK, at, &RefundPolicyView::of(policy, currency)))
+    Ok(reply::json_at(StatusCode::OK, at, &RefundPolicyView::of(policy, currency)))
 }
 
 /// Stop customers from returning tickets.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
 use api_app::notify;
@@ -96,10 +96,10 @@ async fn view(app: &App, event: EventId) -> Result<Response, Problem> {
         }
     };
     let RiskLimits { look_from, refuse_from } = found.value.limits;
-    app.risk.renew(event, found.value.limits);
+    app.risk.cache_limits(event, found.value.limits);
     let rule = |rule: &api_app::risk::rules::Rule| {
         let [orders, fine, fraud] = counts.get(rule.name).copied().unwrap_or_default();
-        RuleView { rule: rule.name, description: rule.words, orders, fine, fraud }
+        RuleView { rule: rule.name, description: rule.description, orders, fine, fraud }
     };
     let limit = |points: u32| Some(points).filter(|points| *points != 0);
     let view = EventRisk {
@@ -108,7 +108,7 @@ async fn view(app: &App, event: EventId) -> Result<Response, Problem> {
         waiting,
         rules: RULES.iter().map(rule).collect(),
     };
-    Ok(reply::at(StatusCode::OK, found.at, &view))
+    Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }
 
 /// Get the rules against fraud.
@@ -124,7 +124,7 @@ pub(crate) async fn get(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Manage).await?.value.id;
+    let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     view(&app, event).await
 }
 
@@ -147,9 +147,9 @@ pub(crate) async fn set(
     Path(id): Path<String>,
     body: Json<NewRiskLimits>,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Manage).await?.value.id;
+    let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let request = key.request(&caller.subject, &format!("PUT /events/{event}/risk"));
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let look_from = points("lookFrom", body.value.look_from)?;
     let refuse_from = points("refuseFrom", body.value.refuse_from)?;
     if refuse_from != 0 && look_from > refuse_from {
@@ -158,7 +158,7 @@ pub(crate) async fn set(
     let (limits, seller) = (RiskLimits { look_from, refuse_from }, Principal::seller(caller.user));
     let set = app.inventory.set_risk_limits(event, limits, seller, request.key()).await;
     set.map_err(|error| Problem::of_event(error, event))?;
-    view(&app, event).await.map_err(Problem::once_done)
+    view(&app, event).await.map_err(Problem::after_side_effect)
 }
 
 #[derive(Serialize, ToSchema)]
@@ -196,7 +196,7 @@ pub(crate) async fn orders(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Manage).await?.value.id;
+    let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let (limit, waiting) = (query.limit(LISTED, PAGE)?, query.flag("waiting")?);
     let after = query.number::<u32>("after")?.unwrap_or(0);
     let Answered { value, at } = app.inventory.risk(event, after, limit).await?;
@@ -209,7 +209,7 @@ pub(crate) async fn orders(
     });
     let view =
         RiskyOrders { orders: orders.collect(), next: Some(next_seq).filter(|next| *next != 0) };
-    Ok(reply::at(StatusCode::OK, at, &view))
+    Ok(reply::json_at(StatusCode::OK, at, &view))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -239,10 +239,10 @@ pub(crate) async fn judge(
     Path(id): Path<String>,
     body: Json<Judgement>,
 ) -> Result<Response, Problem> {
-    let booking = access::booking(&app, &id, &caller, Act::Manage).await?.value;
+    let booking = access::booking(&app, &id, &caller, Permission::Manage).await?.value;
     let route = format!("POST /bookings/{}/judgement", booking.id);
     let request = key.request(&caller.subject, &route);
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     if booking.extras.risk.is_none() || !booking.state.was_paid() {
         let what = "nothing speaks against this order, or it is not paid";
         return Err(Problem::new(ErrorCode::BookingStateConflict, what));
@@ -255,15 +255,15 @@ pub(crate) async fn judge(
         let refund =
             app.inventory.refund_places(booking.id, all, REASON, false, seller, request.key());
         let decided = refund.await.map_err(|error| Problem::of_booking(error, &booking))?;
-        let _work = app.running.enter(booking.id);
+        let _work = app.running_payments.enter(booking.id);
         // A refund that can't be paid now stays owed. The reconciler pays it later.
         pay_owed(&app, &decided.value.booking).await;
     }
     let judged = app.inventory.judge_order(booking.id, fine, seller, request.key()).await;
     let judged = judged.map_err(|error| Problem::of_booking(error, &booking))?;
     if fine && booking.state == BookingState::Confirmed {
-        let sent = notify::tickets_are_good(&app, booking.id).await;
-        sent.map_err(|error| Problem::from(error).once_done())?;
+        let sent = notify::send_approved_tickets(&app, booking.id).await;
+        sent.map_err(|error| Problem::from(error).after_side_effect())?;
     }
     shown(&app, &caller, judged).await
 }

@@ -1,10 +1,10 @@
 //! Sales reports for organisers.
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::http::table::{self, Csv};
 use api_app::http::{Caller, reply};
-use api_app::sales::{By, Counter, Report, Sums, as_table};
+use api_app::sales::{GroupBy, Report, ReportBuilder, Sums, to_csv};
 use api_base::money::Amount;
 use api_base::problem::Problem;
 use api_base::query::Query;
@@ -102,13 +102,14 @@ impl SumsView {
 }
 
 impl EventSalesView {
-    fn of(report: Report, by: By) -> Self {
+    fn of(report: Report, by: GroupBy) -> Self {
         let currency = report.currency;
         let row = |(name, sums): (String, Sums)| RowView {
             name,
-            sums: SumsView::of(&sums, &currency, by == By::Day),
+            sums: SumsView::of(&sums, &currency, by == GroupBy::Day),
         };
-        let rows = if matches!(by, By::Event | By::Tax) { Vec::new() } else { report.rows };
+        let rows =
+            if matches!(by, GroupBy::Event | GroupBy::Tax) { Vec::new() } else { report.rows };
         let is_taxed = report.taxes.iter().any(|((name, ..), _)| !name.is_empty());
         let taxes = if is_taxed { report.taxes } else { Vec::new() };
         Self {
@@ -149,17 +150,17 @@ pub(crate) async fn report(
     query: Query,
 ) -> Result<Response, Problem> {
     let by = match query.get("by") {
-        None | Some("event") => By::Event,
-        Some("day") => By::Day,
-        Some("category") => By::Category,
-        Some("ticket-type") => By::TicketType,
-        Some("tax") => By::Tax,
+        None | Some("event") => GroupBy::Event,
+        Some("day") => GroupBy::Day,
+        Some("category") => GroupBy::Category,
+        Some("ticket-type") => GroupBy::TicketType,
+        Some("tax") => GroupBy::Tax,
         Some(_) => {
             let what = "must be event, day, category, ticket-type or tax";
             return Err(Problem::field("by", what));
         }
     };
-    let csv = Csv::wanted(&query)?;
+    let csv = Csv::from_query(&query)?;
     let ids: Vec<&str> = query.get("events").unwrap_or("").split(',').map(str::trim).collect();
     let ids: Vec<&str> = ids.into_iter().filter(|id| !id.is_empty()).collect();
     if ids.is_empty() || ids.len() > EVENTS_MAX {
@@ -170,7 +171,7 @@ pub(crate) async fn report(
         reports.push(of_event(&app, &caller, id, by).await?);
     }
     if let Some(csv) = csv {
-        return Ok(table::as_file(as_table(csv, &reports, by), "sales.csv"));
+        return Ok(table::download(to_csv(csv, &reports, by), "sales.csv"));
     }
     let events = reports.into_iter().map(|report| EventSalesView::of(report, by)).collect();
     let mut response = reply::json(StatusCode::OK, &SalesView { events });
@@ -179,19 +180,19 @@ pub(crate) async fn report(
     Ok(response)
 }
 
-async fn of_event(app: &App, caller: &Caller, id: &str, by: By) -> Result<Report, Problem> {
-    let event = access::event(app, id, caller, Act::Manage).await?.value;
+async fn of_event(app: &App, caller: &Caller, id: &str, by: GroupBy) -> Result<Report, Problem> {
+    let event = access::event(app, id, caller, Permission::Manage).await?.value;
     let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
-    let mut counter = Counter::new(&event, &layout, by);
+    let mut counter = ReportBuilder::new(&event, &layout, by);
     let mut after = 0;
     loop {
         let page = app.inventory.bookings(event.id, after, PAGE_BOOKINGS).await?.value;
         for booking in &page.items {
             after = after.max(booking.id.locator().seq());
-            counter.take(booking);
+            counter.add(booking);
         }
         if !page.more || page.items.is_empty() {
-            return Ok(counter.report());
+            return Ok(counter.build());
         }
     }
 }

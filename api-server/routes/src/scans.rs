@@ -3,14 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::find;
 use api_app::http::body::BOOKING_BYTES_MAX;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
 use api_base::problem::Problem;
 use api_base::{place_counts, time};
-use api_documents::tickets::Stub;
+use api_documents::tickets::Payload;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -124,9 +124,9 @@ pub(crate) async fn merge(
     Path(id): Path<String>,
     body: Json<ScanBatch, BOOKING_BYTES_MAX>,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Admit).await?.value.id;
+    let event = access::event(&app, &id, &caller, Permission::Admit).await?.value.id;
     let request = key.request(&caller.subject, &format!("POST /events/{event}/scans"));
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let scans = body.value.scans;
     let read = read(&app, &scans)?;
     let bookings = bookings(&app, event, &read).await?;
@@ -149,13 +149,13 @@ pub(crate) async fn merge(
     };
     let view = told(&scans, judged, outcomes);
     Ok(match at {
-        Some(at) => reply::at(StatusCode::OK, at, &view),
+        Some(at) => reply::json_at(StatusCode::OK, at, &view),
         None => reply::json(StatusCode::OK, &view),
     })
 }
 
 /// Returns the time of each scan and the content of its code, or the problem with one of them.
-fn read(app: &App, scans: &[OfflineScan]) -> Result<Vec<(u64, Option<Stub>)>, Problem> {
+fn read(app: &App, scans: &[OfflineScan]) -> Result<Vec<(u64, Option<Payload>)>, Problem> {
     if scans.is_empty() || scans.len() > SCANS_MAX {
         return Err(Problem::field("scans", format!("must be 1 to {SCANS_MAX}")));
     }
@@ -182,12 +182,12 @@ fn read(app: &App, scans: &[OfflineScan]) -> Result<Vec<(u64, Option<Stub>)>, Pr
 async fn bookings(
     app: &App,
     event: EventId,
-    read: &[(u64, Option<Stub>)],
+    read: &[(u64, Option<Payload>)],
 ) -> Result<BTreeMap<TicketId, Booking>, Problem> {
     let ours = read.iter().filter_map(|(_, stub)| stub.filter(|stub| stub.event == event));
     let tickets: BTreeSet<TicketId> = ours.map(|stub| stub.ticket).collect();
     let looked_up = stream::iter(tickets).map(|ticket| async move {
-        match find::booking_of(app, ticket).await {
+        match find::booking_of_ticket(app, ticket).await {
             Ok(found) => Ok(Some((ticket, found.value))),
             Err(problem) if problem.code == ErrorCode::TicketNotFound => Ok(None),
             Err(problem) => Err(problem),
@@ -203,7 +203,7 @@ fn judge(
     event: EventId,
     scan: &OfflineScan,
     seen_ms: u64,
-    stub: Option<Stub>,
+    stub: Option<Payload>,
     bookings: &BTreeMap<TicketId, Booking>,
 ) -> Judged {
     let Some(stub) = stub else { return Judged::Told(ScanStatus::Unknown, None) };
@@ -311,11 +311,11 @@ pub(crate) async fn admissions(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Admit).await?.value;
+    let event = access::event(&app, &id, &caller, Permission::Admit).await?.value;
     let counts = app.inventory.doors(event.id).await?;
     let view = AdmissionsView {
         event_id: event.id.to_string(),
-        sold: place_counts::places(&event).sold,
+        sold: place_counts::count_places(&event).sold,
         admitted: counts.value.total,
         doors: counts
             .value
@@ -324,7 +324,7 @@ pub(crate) async fn admissions(
             .map(|(door, admitted)| DoorView { door, admitted })
             .collect(),
     };
-    Ok(reply::at(StatusCode::OK, counts.at, &view))
+    Ok(reply::json_at(StatusCode::OK, counts.at, &view))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -366,13 +366,14 @@ pub(crate) async fn void(
 ) -> Result<Response, Problem> {
     let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
     let request = key.request(&caller.subject, &format!("POST /tickets/{ticket}/void"));
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let reason = body.value.reason;
     text("reason", &reason, REASON_BYTES_MAX)?;
-    let booking = access::booking_of(&app, ticket, &caller, Act::Manage).await?.value.id;
+    let booking =
+        access::booking_of_ticket(&app, ticket, &caller, Permission::Manage).await?.value.id;
     let place = u32::from(ticket.item());
     let done =
         app.inventory.void_ticket(booking, place, &reason, caller.user, request.key()).await?;
     let view = VoidedView { ticket_id: ticket.to_string(), status: "VOID", reason };
-    Ok(reply::at(StatusCode::OK, done.at, &view))
+    Ok(reply::json_at(StatusCode::OK, done.at, &view))
 }

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use api_app::app::App;
-use api_app::http::cache::Keep;
+use api_app::http::cache::CachePolicy;
 use api_app::http::reply;
 use api_base::events::PriceRange;
 use api_base::position::with_age;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
-use api_search::{Facets, Found, Hit, Index, Wanted};
+use api_search::{Facets, Found, Hit, Index, SearchQuery};
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
@@ -94,7 +94,7 @@ struct FacetView {
 }
 
 impl SearchView {
-    fn of(found: &Found, wanted: &Wanted) -> Self {
+    fn of(found: &Found, wanted: &SearchQuery) -> Self {
         Self {
             events: found.hits.iter().map(|hit| with_card(hit, &HitNow::of(hit))).collect(),
             pagination: Pagination::of(found, wanted),
@@ -105,7 +105,7 @@ impl SearchView {
 }
 
 impl Pagination {
-    pub(crate) fn of(found: &Found, wanted: &Wanted) -> Self {
+    pub(crate) fn of(found: &Found, wanted: &SearchQuery) -> Self {
         Self {
             total: found.total,
             page: (!wanted.is_by_cursor()).then_some(wanted.page),
@@ -142,7 +142,7 @@ impl FacetsView {
 }
 
 /// Searches on a blocking thread, with no more searches at once than there are cores.
-pub async fn found(app: &App, wanted: Wanted) -> Result<Found, Problem> {
+pub async fn found(app: &App, wanted: SearchQuery) -> Result<Found, Problem> {
     let index = app.clone();
     let searched = in_turn(&app.searches, move || index.index.search(&wanted)).await?;
     searched.map_err(|error| {
@@ -198,15 +198,15 @@ pub(crate) async fn search(
     headers: HeaderMap,
     query: Query,
 ) -> Result<Response, Problem> {
-    let wanted = Wanted::of(&query, time::now_ms())?;
+    let wanted = SearchQuery::parse(&query, time::now_ms())?;
     let found = found(&app, wanted.clone()).await?;
-    let reply = reply::kept(&headers, &SearchView::of(&found, &wanted), Keep::Moments);
+    let reply = reply::cacheable(&headers, &SearchView::of(&found, &wanted), CachePolicy::Seconds);
     Ok(with_age(reply, app.index.age()))
 }
 
 /// Returns the response body of a search at `now_ms`, without the HTTP around it: for benchmarks.
 pub fn answer(index: &Index, query: &str, now_ms: u64) -> Result<Vec<u8>, Problem> {
-    let wanted = Wanted::of(&Query::parse(query)?, now_ms)?;
+    let wanted = SearchQuery::parse(&Query::parse(query)?, now_ms)?;
     let found = index.search(&wanted).map_err(|error| Problem::invalid(error.to_string()))?;
     serde_json::to_vec(&SearchView::of(&found, &wanted)).map_err(|_| Problem::internal())
 }

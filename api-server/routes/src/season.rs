@@ -111,7 +111,7 @@ fn prices(
         let number = cell.trim_matches(|letter: char| !letter.is_ascii_digit()).replace(',', ".");
         // `12,000` is twelve thousand to some and twelve to others.
         let is_unsure = number.rsplit_once('.').is_some_and(|(_, rest)| rest.len() == 3);
-        if is_unsure && money::places(currency) != Some(3) {
+        if is_unsure && money::decimal_places(currency) != Some(3) {
             return Err(format!("'{cell}' may have thousands or decimals: write 12000 or 12.00"));
         }
         let amount: Number =

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use api_app::app::App;
 use api_app::find;
 use api_app::http::Path;
-use api_app::http::cache::{self, Keep};
+use api_app::http::cache::{self, CachePolicy};
 use api_app::http::path::BASE;
 use api_app::layout::Layout;
 use api_base::problem::Problem;
@@ -123,22 +123,22 @@ pub(crate) async fn get(
     // The map's name is the hash of its content, so nothing need be drawn to know whether it changed.
     let tag = format!("\"{map}-{}\"", if svg { "svg" } else { "json" });
     let keep = match query.get("map") {
-        None => Keep::Minutes,
-        Some(hash) if hash == map.to_string() => Keep::Forever,
+        None => CachePolicy::Minutes,
+        Some(hash) if hash == map.to_string() => CachePolicy::Forever,
         Some(_) => return Err(Problem::field("map", "is not the venue's map")),
     };
-    if cache::has(&headers, &tag) {
-        return Ok(cache::keep(&headers, StatusCode::OK.into_response(), &tag, keep));
+    if cache::matches_etag(&headers, &tag) {
+        return Ok(cache::apply(&headers, StatusCode::OK.into_response(), &tag, keep));
     }
     let slot = found.value.id.slot();
     let layout = app.layouts.get(&app.inventory, slot, map).await?;
     let draw = move || {
         if svg { Ok(drawing(&layout).into_bytes()) } else { serde_json::to_vec(&view(&layout)) }
     };
-    let drawn = app.drawings.get(&tag, draw).await?;
+    let drawn = app.seat_map_cache.get(&tag, draw).await?;
     let kind = if svg { "image/svg+xml" } else { "application/json" };
     let response = ([(header::CONTENT_TYPE, kind)], drawn).into_response();
-    Ok(cache::keep(&headers, response, &tag, keep))
+    Ok(cache::apply(&headers, response, &tag, keep))
 }
 
 pub(crate) fn view(layout: &Layout) -> MapView<'_> {

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use api_app::app::App;
-use api_app::caches::seats::Reading;
-use api_app::http::cache::{self, Keep};
+use api_app::caches::seats::SeatSnapshot;
+use api_app::http::cache::{self, CachePolicy};
 use api_app::http::{Caller, MaybeCaller, Path, reply};
 use api_app::layout::Layout;
 use api_app::max_age::{MaxAge, Reads};
@@ -73,7 +73,7 @@ pub(crate) async fn list(
 ) -> Result<Response, Problem> {
     let status = query.get("status").map(wanted_state).transpose()?;
     let section = query.get("section");
-    let age = MaxAge::of(&query)?.unwrap_or(MaxAge::CURRENT);
+    let age = MaxAge::from_query(&query)?.unwrap_or(MaxAge::CURRENT);
     let found = find(&age.reads(&app, find::event_id(&id)?), caller.as_ref()).await?;
     let list = if status.is_none() && section.is_none() {
         let list = || written(&app, &found.seats.value, None, None);
@@ -82,7 +82,7 @@ pub(crate) async fn list(
         written(&app, &found.seats.value, section, status).await?
     };
     // Never cached: a seat that somebody has taken since must not be shown as free.
-    Ok(cache::keep(&headers, reply::written(found.seats.at, list), "", Keep::Never))
+    Ok(cache::apply(&headers, reply::raw_json_at(found.seats.at, list), "", CachePolicy::Never))
 }
 
 /// The seats as JSON: all of them, or those of a section or in a state.
@@ -108,9 +108,9 @@ async fn written(
             seat_number: &place.seat.label,
             price: prices.get(usize::from(place.seat.category))?,
             status: word(state),
-            wheelchair: place.has(flag::WHEELCHAIR),
-            companion: place.has(flag::COMPANION),
-            restricted_view: place.has(flag::RESTRICTED_VIEW),
+            wheelchair: place.has_flag(flag::WHEELCHAIR),
+            companion: place.has_flag(flag::COMPANION),
+            restricted_view: place.has_flag(flag::RESTRICTED_VIEW),
         })
     });
     let filtered = section.is_some() || status.is_some();
@@ -120,11 +120,14 @@ async fn written(
         tracing::error!(%error, "write the seats of an event");
         Problem::internal()
     })?;
-    app.readings.counted(written).await
+    app.seat_cache.reserve_memory(written).await
 }
 
 /// The seats of an event, if `caller` may see it.
-pub async fn find(reads: &Reads<'_>, caller: Option<&Caller>) -> Result<Arc<Reading>, Problem> {
+pub async fn find(
+    reads: &Reads<'_>,
+    caller: Option<&Caller>,
+) -> Result<Arc<SeatSnapshot>, Problem> {
     match visible(reads.app, caller, reads.seats().await).await {
         // The event may have been published since that read.
         Err(problem) if problem.code() == ErrorCode::EventNotFound && !reads.are_current() => {
@@ -138,14 +141,14 @@ pub async fn find(reads: &Reads<'_>, caller: Option<&Caller>) -> Result<Arc<Read
 async fn visible(
     app: &App,
     caller: Option<&Caller>,
-    found: Result<Arc<Reading>, Error>,
-) -> Result<Arc<Reading>, Problem> {
+    found: Result<Arc<SeatSnapshot>, Error>,
+) -> Result<Arc<SeatSnapshot>, Problem> {
     let found = match found {
         Ok(found) => found,
         Err(Error::Refused(_)) => return Err(Problem::event_not_found()),
         Err(error) => return Err(error.into()),
     };
-    access::must_see(app, caller, &found.seats.value.event).await?;
+    access::require_visible(app, caller, &found.seats.value.event).await?;
     Ok(found)
 }
 

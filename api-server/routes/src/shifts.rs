@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::http::table::{self, Csv};
 use api_app::http::{Caller, IdempotencyKey, Json, reply};
@@ -192,14 +192,14 @@ const COLUMNS: [&str; 15] = [
 async fn seller(
     app: &App,
     caller: &Caller,
-    act: Act,
+    act: Permission,
     named: Option<&str>,
 ) -> Result<OrganisationId, Problem> {
-    Ok(access::owner_as(app, caller, act, named).await?.unwrap_or(HOUSE))
+    Ok(access::authorise_organisation(app, caller, act, named).await?.unwrap_or(HOUSE))
 }
 
 fn known_currency(currency: &str) -> Result<(), Problem> {
-    if money::places(currency).is_some() {
+    if money::decimal_places(currency).is_some() {
         return Ok(());
     }
     Err(Problem::field("currency", "must be an ISO 4217 currency code such as EUR"))
@@ -221,9 +221,9 @@ async fn changed(
         let now = app.inventory.tills(seller).await?;
         Ok::<_, Problem>((found, now, PersonView::of(app, clerk).await?))
     };
-    let (found, now, person) = read.await.map_err(Problem::once_done)?;
+    let (found, now, person) = read.await.map_err(Problem::after_side_effect)?;
     let shift = found.value.iter().find(|shift| shift.id == id).ok_or_else(Problem::internal)?;
-    Ok(reply::at(status, found.at, &ShiftView::of(shift, &now, person, caller.user)))
+    Ok(reply::json_at(status, found.at, &ShiftView::of(shift, &now, person, caller.user)))
 }
 
 /// Open a shift.
@@ -243,11 +243,11 @@ pub(crate) async fn open(
     body: Json<NewShift>,
 ) -> Result<Response, Problem> {
     let NewShift { organisation_id, currency, cash_float } = body.value;
-    let seller = seller(&app, &caller, Act::Sell, organisation_id.as_deref()).await?;
+    let seller = seller(&app, &caller, Permission::Sell, organisation_id.as_deref()).await?;
     known_currency(&currency)?;
     let float = minor("cashFloat", &cash_float, &currency)?;
     let request = key.request(&caller.subject, "POST /shifts");
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let (clerk, id) = (caller.user, request.key());
     app.inventory.open_shift(seller, clerk, &currency, float, id).await?;
     changed(&app, &caller, (seller, clerk), (id, StatusCode::CREATED)).await
@@ -272,12 +272,12 @@ pub(crate) async fn close(
 ) -> Result<Response, Problem> {
     let ShiftCount { organisation_id, currency, counted, user_id } = body.value;
     let clerk = user_id.as_deref().map_or(caller.user, subject::user_id);
-    let act = if clerk == caller.user { Act::Sell } else { Act::Manage };
+    let act = if clerk == caller.user { Permission::Sell } else { Permission::Manage };
     let seller = seller(&app, &caller, act, organisation_id.as_deref()).await?;
     known_currency(&currency)?;
     let counted = minor("counted", &counted, &currency)?;
     let request = key.request(&caller.subject, "POST /shifts/close");
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let all = app.inventory.shifts(seller, Some(clerk), 0..u64::MAX).await?.value;
     // A repeat finds the shift that it has closed, although another one may be open by now.
     let closed = all.iter().find(|it| it.end.is_some_and(|end| end.key == request.key()));
@@ -311,10 +311,10 @@ pub(crate) async fn list(
     caller: Caller,
     query: Query,
 ) -> Result<Response, Problem> {
-    let seller = seller(&app, &caller, Act::Sell, query.get("organisationId")).await?;
+    let seller = seller(&app, &caller, Permission::Sell, query.get("organisationId")).await?;
     let owner = Some(seller).filter(|seller| *seller != HOUSE);
-    let manages = access::may(&app, &caller, Act::Manage, owner).await?;
-    let csv = Csv::wanted(&query)?;
+    let manages = access::is_allowed(&app, &caller, Permission::Manage, owner).await?;
+    let csv = Csv::from_query(&query)?;
     let time = |name: &str, usual| query.get(name).map_or(Ok(usual), |text| moment(name, text));
     let opened_ms = time("from", 0)?..time("to", u64::MAX)?;
     let clerk = (!manages).then_some(caller.user);
@@ -339,9 +339,9 @@ pub(crate) async fn list(
         }
     }
     if let Some(csv) = csv {
-        let mut out = csv.head(&COLUMNS);
+        let mut out = csv.header(&COLUMNS);
         shifts.iter().for_each(|shift| out.push_str(&csv.line(&shift.cells(csv))));
-        return Ok(table::as_file(out, "shifts.csv"));
+        return Ok(table::download(out, "shifts.csv"));
     }
     let clerks = sums.into_iter().map(|((clerk, currency), (shifts, expected, counted))| {
         let amount = |minor| Amount::signed(minor, currency);

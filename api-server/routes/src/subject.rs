@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::http::Caller;
 use api_app::layout::Layout;
@@ -20,7 +20,7 @@ pub(crate) struct Subject {
 
 impl Subject {
     pub(crate) async fn find(app: &App, id: &str, caller: &Caller) -> Result<Self, Problem> {
-        let event = access::event(app, id, caller, Act::Manage).await?.value;
+        let event = access::event(app, id, caller, Permission::Manage).await?.value;
         let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
         Ok(Self { event, layout })
     }

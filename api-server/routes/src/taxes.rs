@@ -165,5 +165,5 @@ pub(crate) async fn set(
     let event = subject.event.id;
     let changed = app.inventory.set_taxes(event, taxes, caller.user, key::request_key()).await;
     let at = subject.changed(changed)?;
-    Ok(reply::at(StatusCode::OK, at, &view))
+    Ok(reply::json_at(StatusCode::OK, at, &view))
 }

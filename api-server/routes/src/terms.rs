@@ -88,7 +88,7 @@ pub(crate) async fn set_limits(
     let event = subject.event.id;
     let changed = app.inventory.set_limits(event, limits, caller.user, key::request_key()).await;
     let at = subject.changed(changed)?;
-    Ok(reply::at(StatusCode::OK, at, &LimitsView::of(limits)))
+    Ok(reply::json_at(StatusCode::OK, at, &LimitsView::of(limits)))
 }
 
 /// A fee on top of the prices: exactly one of `perPlace`, `perBooking` and `percent`.
@@ -161,7 +161,7 @@ pub(crate) async fn set_fees(
     let event = subject.event.id;
     let changed = app.inventory.set_fees(event, fees, caller.user, key::request_key()).await;
     let at = subject.changed(changed)?;
-    Ok(reply::at(StatusCode::OK, at, &view))
+    Ok(reply::json_at(StatusCode::OK, at, &view))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -286,5 +286,5 @@ pub(crate) async fn get(
         codes: terms.codes.into_iter().map(CodeView::of).collect(),
         next_cursor: terms.more_codes.then(|| next.to_string()),
     };
-    Ok(reply::at(StatusCode::OK, found.at, &view))
+    Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }

@@ -5,19 +5,19 @@ use std::time::Duration;
 use api_app::app::App;
 use api_app::find;
 use api_app::http::{Caller, Path, reply};
-use api_app::language::language_on_paper;
+use api_app::language::print_language;
 use api_app::layout::{Layout, SeatLabel};
 use api_app::seller::Seller;
 use api_base::i18n::{Language, t};
-use api_base::places::{BookedPlace, is_barred, item, places};
+use api_base::places::{BookedPlace, are_tickets_withheld, places, ticket_item};
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
-use api_documents::tickets::calendar::{self, Visit as Entry};
-use api_documents::tickets::pdf::{self, Paper};
-use api_documents::tickets::printed::Printed;
-use api_documents::tickets::wallet::Visit;
-use api_documents::tickets::{self, Undrawn, apple};
+use api_documents::tickets::calendar::{self, Entry};
+use api_documents::tickets::pdf::{self, PageSize};
+use api_documents::tickets::printed::PrintedTicket;
+use api_documents::tickets::wallet::PassDetails;
+use api_documents::tickets::{self, RenderError, apple};
 use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -56,7 +56,7 @@ pub(crate) async fn ticket(
         return page(&app, &caller, &id, false).await;
     }
     let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
-    let booking = find::booking_of(&app, ticket).await?.value;
+    let booking = find::booking_of_ticket(&app, ticket).await?.value;
     let found = app.inventory.event(booking.event).await?;
     let number = u32::from(ticket.item());
     if wanted == "ics" && is_called_off(&booking, &found.value, caller.user, Some(number)) {
@@ -65,10 +65,10 @@ pub(crate) async fn ticket(
     let event = &found.value;
     let place = usable(&booking, ticket, caller.user)?;
     let layout = find::layout_of(&app, booking.event).await?;
-    let language = language_on_paper(&app, event).await;
-    let printed = language.say(|| printed(&app, event, &booking, &layout, place));
+    let language = print_language(&app, event).await;
+    let printed = language.sync_scope(|| printed(&app, event, &booking, &layout, place));
     match wanted {
-        "pdf" => language.say(|| {
+        "pdf" => language.sync_scope(|| {
             let title = format!("{} · {}", printed.event, printed.place());
             pdf(&[printed], &title, paper, &id)
         }),
@@ -112,7 +112,7 @@ pub(crate) async fn ticket(
         }
         "ics" => {
             let notes =
-                language.say(|| vec![printed.place(), t!("Booking {0}", printed.reference)]);
+                language.sync_scope(|| vec![printed.place(), t!("Booking {0}", printed.reference)]);
             Ok(entry(&found, &id, notes))
         }
         _ => {
@@ -122,10 +122,14 @@ pub(crate) async fn ticket(
     }
 }
 
-fn visit_of<'a>(event: &Event, place: BookedPlace<'_>, printed: &'a Printed) -> Visit<'a> {
-    let starts = time::local(event.spec.date_ms, &event.spec.time_zone);
+fn visit_of<'a>(
+    event: &Event,
+    place: BookedPlace<'_>,
+    printed: &'a PrintedTicket,
+) -> PassDetails<'a> {
+    let starts = time::local_rfc3339(event.spec.date_ms, &event.spec.time_zone);
     let event = event.id.to_string();
-    Visit { event, starts, version: place.version(), printed }
+    PassDetails { event, starts, version: place.version(), printed }
 }
 
 /// Download all tickets of a booking.
@@ -158,7 +162,7 @@ pub async fn page(
     in_shop: bool,
 ) -> Result<Response, Problem> {
     let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
-    let booking = find::booking_of(app, ticket).await?.value;
+    let booking = find::booking_of_ticket(app, ticket).await?.value;
     let place = usable(&booking, ticket, caller.user)?;
     let event = app.inventory.event(booking.event).await?.value;
     let layout = find::layout_of(app, booking.event).await?;
@@ -191,7 +195,7 @@ fn markup(
                  nav{margin:1rem;text-align:center}a{color:#1f5f4a}@media print{nav{display:none}}";
     html! {
         (DOCTYPE)
-        html lang=(Language::now().tag()) {
+        html lang=(Language::current().tag()) {
             head {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
@@ -205,7 +209,7 @@ fn markup(
                     article {
                         @if view.test { p.test { "TEST" } }
                         h1 { (spec.name) }
-                        strong { (time::at_hall(spec.date_ms, &spec.time_zone)) }
+                        strong { (time::display_at_venue(spec.date_ms, &spec.time_zone)) }
                         div { (spec.venue_name) ", " (spec.city) }
                         @if let Some(code) = &view.qr_code {
                             img src=(code) alt=(t!("The ticket's QR code"));
@@ -215,7 +219,7 @@ fn markup(
                             div { dt { (t!("Section")) } dd { (view.seat.section) } }
                             @if !view.seat.row.is_empty() {
                                 div { dt { (t!("Row")) } dd { (view.seat.row) } }
-                                div { dt { (t!("Seat")) } dd { (view.seat.marked_number) } }
+                                div { dt { (t!("Seat")) } dd { (view.seat.number_with_notes) } }
                             }
                             @if let Some(ticket_type) = &view.ticket_type {
                                 div { dt { (t!("Ticket")) } dd { (ticket_type) } }
@@ -237,7 +241,7 @@ pub async fn whole(
     caller: &Caller,
     id: &str,
     format: &str,
-    paper: Paper,
+    paper: PageSize,
 ) -> Result<Response, Problem> {
     let booking = find::booking(app, id).await?.value;
     let found = app.inventory.event(booking.event).await?;
@@ -255,7 +259,7 @@ pub async fn whole(
     }
     let event = &found.value;
     let layout = find::layout_of(app, booking.event).await?;
-    language_on_paper(app, event).await.say(|| {
+    print_language(app, event).await.sync_scope(|| {
         let printed: Vec<_> =
             its.into_iter().map(|place| printed(app, event, &booking, &layout, place)).collect();
         match format {
@@ -263,7 +267,7 @@ pub async fn whole(
                 pdf(&printed, &format!("{} · {reference}", event.spec.name), paper, &reference)
             }
             "ics" => {
-                let mut notes: Vec<_> = printed.iter().map(Printed::place).collect();
+                let mut notes: Vec<_> = printed.iter().map(PrintedTicket::place).collect();
                 notes.push(t!("Booking {0}", reference));
                 Ok(entry(&found, &reference, notes))
             }
@@ -288,14 +292,14 @@ fn is_called_off(booking: &Booking, event: &Event, user: UserId, place: Option<u
 
 /// Returns the places whose valid tickets this user holds.
 fn held_by(booking: &Booking, user: UserId) -> impl Iterator<Item = BookedPlace<'_>> {
-    let valid = booking.state == BookingState::Confirmed && !is_barred(booking);
+    let valid = booking.state == BookingState::Confirmed && !are_tickets_withheld(booking);
     places(booking).filter(move |place| {
         valid && place.holder(booking) == user && !is_void(booking, place.number)
     })
 }
 
-pub fn paper_of(query: &Query) -> Result<Paper, Problem> {
-    Paper::parse(query.get("paper").unwrap_or("a4"))
+pub fn paper_of(query: &Query) -> Result<PageSize, Problem> {
+    PageSize::parse(query.get("paper").unwrap_or("a4"))
         .ok_or_else(|| Problem::field("paper", "must be a4 or phone"))
 }
 
@@ -305,26 +309,31 @@ fn printed(
     booking: &Booking,
     layout: &Layout,
     place: BookedPlace<'_>,
-) -> Printed {
+) -> PrintedTicket {
     let stub = stub_of(booking, place);
     let seat = SeatLabel::of_place(layout, place.kind);
-    Printed {
+    PrintedTicket {
         event: event.spec.name.clone(),
-        when: time::for_people(event.spec.date_ms, &event.spec.time_zone),
+        when: time::display(event.spec.date_ms, &event.spec.time_zone),
         venue: event.spec.venue_name.clone(),
         city: event.spec.city.clone(),
         section: seat.section,
         row: seat.row,
-        seat: seat.marked_number,
+        seat: seat.number_with_notes,
         ticket_type: place.ticket_type.to_owned(),
         reference: booking.id.reference().to_string(),
-        ticket: booking.id.ticket(item(place.number)).to_string(),
+        ticket: booking.id.ticket(ticket_item(place.number)).to_string(),
         code: app.tickets.code(&stub),
         test: stub.test,
     }
 }
 
-fn pdf(printed: &[Printed], title: &str, paper: Paper, name: &str) -> Result<Response, Problem> {
+fn pdf(
+    printed: &[PrintedTicket],
+    title: &str,
+    paper: PageSize,
+    name: &str,
+) -> Result<Response, Problem> {
     let bytes = pdf::pdf(printed, title, paper).map_err(|error| undrawn(error.into()))?;
     Ok(document("application/pdf", &format!("{name}.pdf"), bytes))
 }
@@ -334,9 +343,9 @@ fn entry(found: &Answered<Event>, name: &str, notes: Vec<String>) -> Response {
     let visit = Entry {
         uid: format!("{name}@rowlock"),
         revision: event.revision,
-        made_ms: found.at.log_time_ms,
+        created_ms: found.at.log_time_ms,
         starts_ms: event.spec.date_ms,
-        lasts_ms: event.life.lasts_ms,
+        duration_ms: event.life.lasts_ms,
         event: &event.spec.name,
         venue: &event.spec.venue_name,
         city: &event.spec.city,
@@ -347,7 +356,7 @@ fn entry(found: &Answered<Event>, name: &str, notes: Vec<String>) -> Response {
     document("text/calendar; charset=utf-8", &format!("{name}.ics"), text)
 }
 
-fn undrawn(error: Undrawn) -> Problem {
+fn undrawn(error: RenderError) -> Problem {
     tracing::error!(%error, "draw a ticket");
     Problem::internal()
 }

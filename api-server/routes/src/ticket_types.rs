@@ -198,9 +198,9 @@ pub(crate) async fn set(
     subject.changed(changed)?;
     // The cluster calculates the prices of each type.
     let found = app.inventory.terms(event, 0, 0).await;
-    let found = found.map_err(|error| Problem::from(error).once_done())?;
+    let found = found.map_err(|error| Problem::from(error).after_side_effect())?;
     let ticket_types = TicketTypeView::all(&found.value, &subject);
-    Ok(reply::at(StatusCode::OK, found.at, &TicketTypesView { ticket_types }))
+    Ok(reply::json_at(StatusCode::OK, found.at, &TicketTypesView { ticket_types }))
 }
 
 #[derive(Serialize, ToSchema)]
@@ -233,8 +233,8 @@ pub(crate) async fn prices(
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     let id = find::event_id(&id)?;
-    let reads = MaxAge::usual(caller.is_some()).reads(&app, id);
-    let event = reads.event_to_see(caller.as_ref()).await?.value;
+    let reads = MaxAge::default_for(caller.is_some()).reads(&app, id);
+    let event = reads.visible_event(caller.as_ref()).await?.value;
     let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
     let found = reads.read(|client| async move { client.terms(id, 0, 0).await }).await?;
     let (terms, subject) = (found.value, Subject { event, layout });
@@ -247,5 +247,5 @@ pub(crate) async fn prices(
         fees: terms.fees.iter().map(|fee| FeeView::of(fee, &subject)).collect(),
         taxes: terms.taxes.iter().map(|tax| TaxView::of(tax, &subject)).collect(),
     };
-    Ok(reads.told(reply::at(StatusCode::OK, found.at, &view)))
+    Ok(reads.with_age_header(reply::json_at(StatusCode::OK, found.at, &view)))
 }

@@ -5,11 +5,11 @@ use api_app::find;
 use api_app::http::path::BASE;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
 use api_app::layout::{Layout, SeatLabel};
-use api_base::places::{BookedPlace, is_barred, item, places, shown_type};
+use api_base::places::{BookedPlace, are_tickets_withheld, places, ticket_item, ticket_type_name};
 use api_base::problem::Problem;
 use api_base::time;
-use api_documents::tickets::Stub;
-use api_payments::test_mode::is_play_money;
+use api_documents::tickets::Payload;
+use api_payments::test_mode::is_test_payment;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -87,11 +87,11 @@ pub(crate) fn ticket_view(
     place: BookedPlace<'_>,
     viewer: UserId,
 ) -> TicketView {
-    let ticket = booking.id.ticket(item(place.number));
+    let ticket = booking.id.ticket(ticket_item(place.number));
     // The code is the ticket: a user who passed it on must not get the new one.
     let holds = place.holder(booking) == viewer;
     let void = is_void(booking, place.number);
-    let shown = holds && !void && !is_barred(booking);
+    let shown = holds && !void && !are_tickets_withheld(booking);
     let stub = stub_of(booking, place);
     let redeemed = place.ticket.and_then(|ticket| ticket.redeemed.as_ref());
     TicketView {
@@ -99,11 +99,11 @@ pub(crate) fn ticket_view(
         event_id: booking.event.to_string(),
         place: place.number,
         seat: SeatLabel::of_place(layout, place.kind),
-        ticket_type: shown_type(place.ticket_type),
+        ticket_type: ticket_type_name(place.ticket_type),
         status: status(booking, place, viewer),
         redeemed_at: redeemed.filter(|_| shown).map(|(at_ms, _)| time::rfc3339(*at_ms)),
         code: shown.then(|| app.tickets.code(&stub)),
-        qr_code: shown.then(|| app.tickets.picture(&stub)),
+        qr_code: shown.then(|| app.tickets.png_data_url(&stub)),
         download_url: shown
             .then(|| app.link(&format!("{BASE}/tickets/{ticket}/download?format=pdf"))),
         test: stub.test,
@@ -116,7 +116,7 @@ pub(crate) fn status(booking: &Booking, place: BookedPlace<'_>, viewer: UserId) 
         "TRANSFERRED"
     } else if is_void(booking, place.number) {
         "VOID"
-    } else if is_barred(booking) {
+    } else if are_tickets_withheld(booking) {
         "UNDER_REVIEW"
     } else if place.ticket.is_some_and(|ticket| ticket.redeemed.is_some()) {
         "REDEEMED"
@@ -126,18 +126,18 @@ pub(crate) fn status(booking: &Booking, place: BookedPlace<'_>, viewer: UserId) 
 }
 
 /// Returns true if the ticket was paid with play money, in a shop that takes real money now.
-pub(crate) fn is_only_play(app: &App, stub: &Stub, booking: &Booking) -> bool {
-    (stub.test || is_play_money(&booking.intent)) && !app.provider.is_test()
+pub(crate) fn is_only_play(app: &App, stub: &Payload, booking: &Booking) -> bool {
+    (stub.test || is_test_payment(&booking.intent)) && !app.provider.is_test()
 }
 
 /// Returns the contents of the code on the ticket of a place.
-pub(crate) fn stub_of(booking: &Booking, place: BookedPlace<'_>) -> Stub {
-    Stub {
-        ticket: booking.id.ticket(item(place.number)),
+pub(crate) fn stub_of(booking: &Booking, place: BookedPlace<'_>) -> Payload {
+    Payload {
+        ticket: booking.id.ticket(ticket_item(place.number)),
         event: booking.event,
         seat: place.kind.seat_in_code(),
         version: place.version(),
-        test: is_play_money(&booking.intent),
+        test: is_test_payment(&booking.intent),
     }
 }
 
@@ -162,7 +162,7 @@ pub(crate) fn usable(
     if is_void(booking, place.number) {
         return Err(Problem::new(ErrorCode::TicketVoid, "the ticket is void"));
     }
-    if is_barred(booking) {
+    if are_tickets_withheld(booking) {
         let what = "the organiser is checking the order; the ticket comes once that is done";
         return Err(Problem::new(ErrorCode::OrderUnderReview, what));
     }
@@ -192,7 +192,7 @@ pub(crate) async fn get(
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
-    let found = find::booking_of(&app, ticket).await?;
+    let found = find::booking_of_ticket(&app, ticket).await?;
     let layout = find::layout_of(&app, found.value.event).await?;
     let place = place_of(&found.value, ticket);
     let place = place.filter(|place| place.holder(&found.value) == caller.user);
@@ -203,7 +203,7 @@ pub(crate) async fn get(
         place.ok_or_else(Problem::ticket_not_found)?,
         caller.user,
     );
-    Ok(reply::at(StatusCode::OK, found.at, &view))
+    Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -244,8 +244,8 @@ pub(crate) async fn transfer(
 ) -> Result<Response, Problem> {
     let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
     let request = key.request(&caller.subject, &format!("POST /tickets/{ticket}/transfer"));
-    app.recent.check(&request, body.fingerprint)?;
-    let Answered { value: booking, at } = find::booking_of(&app, ticket).await?;
+    app.recent_requests.check(&request, body.fingerprint)?;
+    let Answered { value: booking, at } = find::booking_of_ticket(&app, ticket).await?;
     let place = place_of(&booking, ticket).ok_or_else(Problem::ticket_not_found)?;
     let (holder, version) = (place.holder(&booking), place.version());
     let holds = holder == caller.user;
@@ -267,7 +267,7 @@ pub(crate) async fn transfer(
     } else if holder == to
         && version > 0
         && request.repeatable
-        && app.effects.has(request.key(), at).await?
+        && app.idempotency_cache.was_applied(request.key(), at).await?
     {
         // A repeat of this request. Other callers are not told who has the ticket.
         version - 1
@@ -279,7 +279,7 @@ pub(crate) async fn transfer(
     let done = app.inventory.transfer_ticket(booking.id, place, version, to, caller.user, key);
     let at = done.await?.at;
     let view = TransferView { ticket_id: ticket.to_string(), status: "TRANSFERRED" };
-    Ok(reply::at(StatusCode::OK, at, &view))
+    Ok(reply::json_at(StatusCode::OK, at, &view))
 }
 
 async fn receiver(app: &App, to: &TicketTransfer) -> Result<UserId, Problem> {
@@ -326,6 +326,7 @@ async fn of_address(app: &App, email: &str) -> Result<Option<UserId>, Problem> {
         Err(Error::Refused(_)) => return Ok(None),
         Err(error) => return Err(error.into()),
     };
-    let shown = !app.mailer.carries() || app.inventory.account(user).await?.value.verified_ms != 0;
+    let shown =
+        !app.mailer.is_configured() || app.inventory.account(user).await?.value.verified_ms != 0;
     Ok(Some(user).filter(|_| shown))
 }

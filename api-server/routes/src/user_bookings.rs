@@ -8,7 +8,7 @@ use api_app::app::App;
 use api_app::find;
 use api_app::http::{Caller, reply};
 use api_base::money::Amount;
-use api_base::places::item;
+use api_base::places::ticket_item;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
@@ -100,7 +100,9 @@ impl ListedView {
             total_amount: listing.buyer.then(|| Amount::new(listing.total, currency)),
             currency: currency.clone(),
             created_at: time::rfc3339(listing.created_ms),
-            ticket_ids: tickets.map(|&place| booking.ticket(item(place)).to_string()).collect(),
+            ticket_ids: tickets
+                .map(|&place| booking.ticket(ticket_item(place)).to_string())
+                .collect(),
             details: None,
             tickets: None,
         }
@@ -183,7 +185,11 @@ pub(crate) async fn list(
     } else {
         list.items.iter().map(ListedView::of).collect()
     };
-    Ok(reply::at(StatusCode::OK, found.at, &UserBookingsView { bookings, pagination, incomplete }))
+    Ok(reply::json_at(
+        StatusCode::OK,
+        found.at,
+        &UserBookingsView { bookings, pagination, incomplete },
+    ))
 }
 
 /// Returns the booking as it is now; `None` if the caller has no part in it any more. The list may lag behind, so the

@@ -49,7 +49,7 @@ pub(crate) async fn me(State(app): State<App>, caller: Caller) -> Result<Respons
                 text_messages: Some(account.texts),
                 ..UserView::of(&found.value)
             };
-            Ok(reply::at(StatusCode::OK, found.at, &view))
+            Ok(reply::json_at(StatusCode::OK, found.at, &view))
         }
         Err(Error::Refused(_)) if app.inventory.account(caller.user).await?.value.deleted => {
             Err(Problem::new(ErrorCode::UserNotFound, "the account was deleted"))
@@ -91,12 +91,12 @@ pub(crate) async fn update(
     check_name("firstName", first_name.as_deref().unwrap_or(""))?;
     check_name("lastName", last_name.as_deref().unwrap_or(""))?;
     check_phone(phone.as_deref().unwrap_or(""))?;
-    sessions::must_live(&app, &caller).await?;
+    sessions::require_active(&app, &caller).await?;
     let user = app.inventory.user(caller.user).await?.value;
     let patch = UserPatch { first_name, last_name, phone, password_hash: None };
     let code = phone_code.as_deref().unwrap_or("");
-    phones::change(&app, &user, patch, text_messages, code).await?;
-    me(State(app), caller).await.map_err(Problem::once_done)
+    phones::update_user(&app, &user, patch, text_messages, code).await?;
+    me(State(app), caller).await.map_err(Problem::after_side_effect)
 }
 
 /// Send a code to my phone number.
@@ -145,7 +145,7 @@ pub(crate) async fn password(
     body: Json<NewPassword>,
 ) -> Result<Response, Problem> {
     let request = key.request(&caller.subject, "POST /users/me/password");
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let NewPassword { current_password, password, revoke_api_keys } = body.value;
     let user = caller.user;
     let session = accounts::change_password(
@@ -171,7 +171,7 @@ pub(crate) async fn verification(
     caller: Caller,
 ) -> Result<Response, Problem> {
     let user = app.inventory.user(caller.user).await?.value;
-    emails::ask_verification(&app, &user).await?;
+    emails::resend_verification(&app, &user).await?;
     Ok(StatusCode::ACCEPTED.into_response())
 }
 

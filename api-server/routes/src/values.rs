@@ -4,7 +4,7 @@
 
 use api_app::http::scopes::Scope as KeyScope;
 use api_app::http::table::SEPARATORS;
-use api_app::organisations::word as member;
+use api_app::organisations::role_name as member;
 use api_app::tokens::Role;
 use api_app::webhook_sender::message::KINDS;
 use api_base::events::STATUSES;

@@ -1,10 +1,10 @@
 //! Venues and their seating plans.
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::find;
 use api_app::http::body::VENUE_BYTES_MAX;
-use api_app::http::cache::Keep;
+use api_app::http::cache::CachePolicy;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
 use api_base::position::with_position;
 use api_base::problem::Problem;
@@ -125,7 +125,7 @@ fn position(latitude: Option<f64>, longitude: Option<f64>) -> Result<Option<(i64
 
 /// Returns a time zone as it is stored: UTC is empty.
 fn time_zone(name: &str) -> Result<String, Problem> {
-    let zone = time::zone(name).ok_or_else(|| {
+    let zone = time::canonical_zone(name).ok_or_else(|| {
         Problem::field("timeZone", "must be an IANA time zone such as Europe/Berlin or UTC")
     })?;
     Ok(if zone == "UTC" { String::new() } else { zone })
@@ -163,13 +163,14 @@ pub(crate) async fn create(
     let dry_run = query.flag("dryRun")?;
     // Refuses callers who can't create any venue before 32 MiB are read.
     if !access::may_manage_any(&app, &caller).await? {
-        return Err(Act::Manage.not_allowed());
+        return Err(Permission::Manage.not_allowed());
     }
     let body = Json::<NewVenue, VENUE_BYTES_MAX>::from_request(request, &()).await?;
-    let organisation = access::owner(&app, &caller, body.value.organisation_id.as_deref()).await?;
+    let organisation =
+        access::authorise_owner(&app, &caller, body.value.organisation_id.as_deref()).await?;
     let request = key.request(&caller.subject, "POST /venues");
     if !dry_run {
-        app.recent.check(&request, body.fingerprint)?;
+        app.recent_requests.check(&request, body.fingerprint)?;
     }
     let new = body.value;
     let address = new.address.unwrap_or_default();
@@ -208,7 +209,11 @@ pub(crate) async fn create(
     // The id comes from the request: an existing venue that differs was changed since, or was made from another body.
     let made = match app.inventory.venue(id).await {
         Ok(found) if found.value == entry => found,
-        Ok(found) if request.repeatable && app.effects.has(key, found.at).await? => found,
+        Ok(found)
+            if request.repeatable && app.idempotency_cache.was_applied(key, found.at).await? =>
+        {
+            found
+        }
         Ok(_) => return Err(Problem::key_reused()),
         Err(Error::Refused(_)) => {
             let doc = entry.venue.clone();
@@ -217,7 +222,7 @@ pub(crate) async fn create(
         }
         Err(error) => return Err(error.into()),
     };
-    Ok(reply::at(StatusCode::CREATED, made.at, &VenueView::of(&app, &made.value)))
+    Ok(reply::json_at(StatusCode::CREATED, made.at, &VenueView::of(&app, &made.value)))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -274,8 +279,8 @@ pub(crate) async fn update(
     check_words(&venue.name, &venue.city, &venue.country, &venue.address)?;
     let put = app.inventory.put_venue(id, venue.clone(), caller.user, key::request_key()).await?;
     let entry = VenueEntry { id, venue };
-    events::follow_venue(&app, &entry, &caller).await.map_err(Problem::once_done)?;
-    Ok(reply::at(StatusCode::OK, put.at, &VenueView::of(&app, &entry)))
+    events::follow_venue(&app, &entry, &caller).await.map_err(Problem::after_side_effect)?;
+    Ok(reply::json_at(StatusCode::OK, put.at, &VenueView::of(&app, &entry)))
 }
 
 #[derive(Serialize, ToSchema)]
@@ -309,7 +314,7 @@ pub(crate) async fn list(
     for entry in app.inventory.venues().await? {
         let (venue, has) = (&entry.venue, |text: &str| text.to_lowercase().contains(&part));
         if (has(&venue.name) || has(&venue.city))
-            && access::may(&app, &caller, Act::Manage, venue.organisation).await?
+            && access::is_allowed(&app, &caller, Permission::Manage, venue.organisation).await?
         {
             its.push(entry);
         }
@@ -333,6 +338,7 @@ pub(crate) async fn get(
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
     let found = find::venue(&app, &id).await?;
-    let reply = reply::kept(&headers, &VenueView::of(&app, &found.value), Keep::Minutes);
+    let reply =
+        reply::cacheable(&headers, &VenueView::of(&app, &found.value), CachePolicy::Minutes);
     Ok(with_position(reply, found.at))
 }

@@ -2,9 +2,9 @@
 //!
 //! Users' places in it are in `queue_places`. While the waiting room is open, only admitted users can hold places.
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
-use api_app::http::cache::Keep;
+use api_app::http::cache::CachePolicy;
 use api_app::http::{Caller, IdempotencyKey, Json, MaybeCaller, Path, reply};
 use api_app::max_age::MaxAge;
 use api_base::position::with_position;
@@ -271,13 +271,13 @@ pub(crate) struct NewQueueView {
 
 /// Returns the queue after a change.
 async fn after(app: &App, event: EventId) -> Result<Answered<Queue>, Problem> {
-    app.inventory.queue(event).await.map_err(|error| Problem::from(error).once_done())
+    app.inventory.queue(event).await.map_err(|error| Problem::from(error).after_side_effect())
 }
 
 async fn shown(app: &App, event: EventId) -> Result<Response, Problem> {
     let found = after(app, event).await?;
     let now_ms = found.at.log_time_ms.max(time::now_ms());
-    Ok(reply::at(StatusCode::OK, found.at, &QueueView::of(&found.value, now_ms)))
+    Ok(reply::json_at(StatusCode::OK, found.at, &QueueView::of(&found.value, now_ms)))
 }
 
 /// Open a waiting room.
@@ -302,11 +302,11 @@ pub(crate) async fn open(
     Path(id): Path<String>,
     body: Json<NewQueue>,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Manage).await?.value;
+    let event = access::event(&app, &id, &caller, Permission::Manage).await?.value;
     let request = key.request(&caller.subject, &format!("POST /events/{}/queue", event.id));
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     // Derived from the request, so that a repeat opens the same queue and gets the same secret.
-    let secret = app.tokens.derived("secret of a draw", &[&request.bytes(4)]);
+    let secret = app.tokens.derive_secret("secret of a draw", &[&request.bytes(4)]);
     let (rules, made) = body.value.read(&event, secret)?;
     let opened = app.inventory.open_queue(event.id, rules, caller.user, request.key()).await;
     opened.map_err(|error| Problem::of_event(error, event.id))?;
@@ -336,12 +336,13 @@ pub(crate) async fn get(
     Path(id): Path<String>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let event = access::known_event(&app, &id, caller.as_ref()).await?.id;
-    let reads = MaxAge::usual(caller.is_some()).reads(&app, event);
+    let event = access::cached_visible_event(&app, &id, caller.as_ref()).await?.id;
+    let reads = MaxAge::default_for(caller.is_some()).reads(&app, event);
     let found = reads.find(|client| async move { client.queue(event).await }).await?;
     let now_ms = found.at.log_time_ms.max(time::now_ms());
     let view = QueueView::of(&found.value, now_ms);
-    let reply = reply::kept(&headers, &view, Keep::Moments.unless_private(caller.is_some()));
+    let reply =
+        reply::cacheable(&headers, &view, CachePolicy::Seconds.unless_private(caller.is_some()));
     Ok(with_position(reply, found.at))
 }
 
@@ -360,7 +361,7 @@ pub(crate) async fn set_admission(
     Path(id): Path<String>,
     body: Json<NewAdmission>,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Manage).await?.value.id;
+    let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let (admission, key) = (body.value.read()?, key::request_key());
     let set = app.inventory.set_queue_admission(event, admission, caller.user, key).await;
     set.map_err(|error| Problem::of_event(error, event))?;
@@ -391,7 +392,7 @@ pub(crate) async fn fix_public_value(
     Path(id): Path<String>,
     body: Json<DrawPublicValue>,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Manage).await?.value.id;
+    let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let value = hex::decode(body.value.public_value.trim()).ok();
     let value = value.filter(|value| (1..=PUBLIC_VALUE_BYTES_MAX).contains(&value.len()));
     let wrong = || {
@@ -431,9 +432,9 @@ pub(crate) async fn reveal(
     Path(id): Path<String>,
     body: Json<DrawSecret>,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Manage).await?.value.id;
+    let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let request = key.request(&caller.subject, &format!("POST /events/{event}/queue/reveal"));
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let secret = bytes32("secret", &body.value.secret)?;
     let revealed = app.inventory.reveal_secret(event, secret, caller.user, request.key()).await;
     revealed.map_err(|error| Problem::of_event(error, event))?;
@@ -453,7 +454,7 @@ pub(crate) async fn close(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Manage).await?.value.id;
+    let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let closed = app.inventory.close_queue(event, caller.user, key::request_key()).await;
     Ok(reply::no_content(closed.map_err(|error| Problem::of_event(error, event))?.at))
 }

@@ -4,9 +4,9 @@
 
 use api_app::app::App;
 use api_app::broadcasters::message::Message;
-use api_app::http::cache::{self, Keep};
+use api_app::http::cache::{self, CachePolicy};
 use api_app::http::{Caller, IdempotencyKey, Path, reply};
-use api_app::live::wait;
+use api_app::live::subscribe_to_waiting_room;
 use api_app::{access, find};
 use api_base::problem::Problem;
 use api_base::query::Query;
@@ -95,8 +95,8 @@ pub async fn enter(
     key: RequestKey,
     proof: Option<&str>,
 ) -> Result<Answered<QueuePlace>, Problem> {
-    access::may_buy(app, caller).await?;
-    app.gate.pass(&app.tokens, (caller.user, event), proof)?;
+    access::require_verified_buyer(app, caller).await?;
+    app.proof_of_work.check(&app.tokens, (caller.user, event), proof)?;
     match app.inventory.join_queue(event, caller.user, key).await {
         Ok(joined) => Ok(joined),
         // Elsewhere this code means that a user may have no more places.
@@ -104,7 +104,7 @@ pub async fn enter(
             let what = format!("one user can enter this waiting room {limit} times");
             Err(Problem::new(ErrorCode::LimitExceeded, what).with("maxEntries", json!(limit)))
         }
-        Err(error) => Err(access::refused(app, caller, event, error).await),
+        Err(error) => Err(access::refusal_problem(app, caller, event, error).await),
     }
 }
 
@@ -129,9 +129,9 @@ pub(crate) async fn join(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Response, Problem> {
-    let event = access::known_event(&app, &id, Some(&caller)).await?.id;
+    let event = access::cached_visible_event(&app, &id, Some(&caller)).await?.id;
     let request = key.request(&caller.subject, &format!("POST /events/{event}/queue/place"));
-    app.recent.check(&request, NO_BODY)?;
+    app.recent_requests.check(&request, NO_BODY)?;
     let token_ms = app.inventory.queue(event).await?.value.rules.token_ms;
     let joined = enter(&app, &caller, event, request.key(), query.get("proof")).await?;
     let now_ms = joined.at.log_time_ms.max(time::now_ms());
@@ -151,7 +151,7 @@ fn whose(
         None => Ok(caller?.user),
         Some(token) => {
             let found = app.tokens.queue_user(event, token);
-            found.map_err(|error| Problem::new(ErrorCode::NotSignedIn, error.words()))
+            found.map_err(|error| Problem::new(ErrorCode::NotSignedIn, error.message()))
         }
     }
 }
@@ -175,9 +175,10 @@ pub(crate) async fn mine(
     let user = whose(&app, event, caller, &query)?;
     let found = app.replicas.queue_place(event, user, false).await?;
     let now_ms = found.at.log_time_ms.max(time::now_ms());
-    let reply = reply::at(StatusCode::OK, found.at, &PlaceView::of(&app, &found.value, now_ms));
+    let reply =
+        reply::json_at(StatusCode::OK, found.at, &PlaceView::of(&app, &found.value, now_ms));
     // With a queue token, the address alone identifies the user, so nobody may cache the answer.
-    Ok(cache::keep(&headers, reply, "", Keep::Never))
+    Ok(cache::apply(&headers, reply, "", CachePolicy::Never))
 }
 
 /// Leave the waiting room.
@@ -193,7 +194,7 @@ pub(crate) async fn leave(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let event = access::known_event(&app, &id, Some(&caller)).await?.id;
+    let event = access::cached_visible_event(&app, &id, Some(&caller)).await?.id;
     let left = app.inventory.leave_queue(event, caller.user, key::request_key()).await;
     let left = left.map_err(|error| Problem::of_event(error, event))?;
     Ok(reply::no_content(left.at))
@@ -205,12 +206,12 @@ async fn messages(
     event: EventId,
     user: UserId,
 ) -> Result<BoxStream<'static, Message>, Problem> {
-    if !app.boards.has_line(event) {
+    if !app.broadcasters.has_waiting_room(event) {
         // Fails if the user has no place: then no line is started either.
         app.replicas.queue_place(event, user, false).await?;
     }
-    let mut waiter = wait(app, event, user)?;
-    waiter.begin(&app.replicas).await?;
+    let mut waiter = subscribe_to_waiting_room(app, event, user)?;
+    waiter.load_position(&app.replicas).await?;
     let told = stream::unfold((app.clone(), waiter), move |(app, mut waiter)| async move {
         let told = waiter.next(&app.replicas).await?;
         let (kind, mut value) = match &told.place {

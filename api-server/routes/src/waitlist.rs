@@ -2,7 +2,7 @@
 //!
 //! An offer is a booking of the waiting user, which is shown, paid and released like any other.
 
-use api_app::access::{self, Act};
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::find;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
@@ -200,7 +200,7 @@ pub async fn enter(
     wish: Wish,
     key: RequestKey,
 ) -> Result<Answered<Waiter>, Problem> {
-    access::may_buy(app, caller).await?;
+    access::require_verified_buyer(app, caller).await?;
     match app.inventory.join_waitlist(event.id, wish, caller.user, key).await {
         Ok(joined) => Ok(joined),
         // The same code means that a user may have no more places.
@@ -210,7 +210,7 @@ pub async fn enter(
             let what = format!("one user can join this waitlist {limit} times");
             Err(Problem::new(ErrorCode::LimitExceeded, what).with("maxEntries", json!(limit)))
         }
-        Err(error) => Err(access::refused(app, caller, event.id, error).await),
+        Err(error) => Err(access::refusal_problem(app, caller, event.id, error).await),
     }
 }
 
@@ -236,11 +236,11 @@ pub(crate) async fn join(
     Path(id): Path<String>,
     body: Json<NewWish>,
 ) -> Result<Response, Problem> {
-    let known = access::known_event(&app, &id, Some(&caller)).await?;
+    let known = access::cached_visible_event(&app, &id, Some(&caller)).await?;
     let event = known.id;
-    caller.must_be(body.value.user_id.as_deref())?;
+    caller.require_user_id(body.value.user_id.as_deref())?;
     let request = key.request(&caller.subject, &format!("POST /events/{event}/waitlist"));
-    app.recent.check(&request, body.fingerprint)?;
+    app.recent_requests.check(&request, body.fingerprint)?;
     let layout = find::layout_of(&app, event).await?;
     let wish = body.value.read(&layout)?;
     let joined = enter(&app, &caller, &known, wish, request.key()).await?;
@@ -260,7 +260,7 @@ pub(crate) async fn mine(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let event = access::known_event(&app, &id, Some(&caller)).await?.id;
+    let event = access::cached_visible_event(&app, &id, Some(&caller)).await?.id;
     let found = app.inventory.waiter(event, caller.user).await?;
     shown(&app, &found).await
 }
@@ -271,7 +271,7 @@ pub async fn give_up(app: &App, caller: &Caller, event: EventId) -> Result<Posit
     let left = app.inventory.leave_waitlist(event, entry, caller.user, key::request_key()).await;
     let left = match left {
         Ok(left) => left,
-        Err(error) => return Err(access::refused(app, caller, event, error).await),
+        Err(error) => return Err(access::refusal_problem(app, caller, event, error).await),
     };
     match left.value.standing {
         // A paid offer is a booking like any other, and is returned as one.
@@ -302,7 +302,7 @@ pub(crate) async fn leave(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let event = access::known_event(&app, &id, Some(&caller)).await?.id;
+    let event = access::cached_visible_event(&app, &id, Some(&caller)).await?.id;
     let at = give_up(&app, &caller, event).await?;
     Ok(reply::no_content(at))
 }
@@ -317,7 +317,7 @@ pub async fn take_up(
     let entry = app.inventory.waiter(event, caller.user).await?.value.entry;
     match app.inventory.accept_offer(event, entry, caller.user, key).await {
         Ok(accepted) => Ok(accepted),
-        Err(error) => Err(access::refused(app, caller, event, error).await),
+        Err(error) => Err(access::refusal_problem(app, caller, event, error).await),
     }
 }
 
@@ -337,9 +337,9 @@ pub(crate) async fn accept(
     key: IdempotencyKey,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let event = access::known_event(&app, &id, Some(&caller)).await?.id;
+    let event = access::cached_visible_event(&app, &id, Some(&caller)).await?.id;
     let request = key.request(&caller.subject, &format!("POST /events/{event}/waitlist/accept"));
-    app.recent.check(&request, NO_BODY)?;
+    app.recent_requests.check(&request, NO_BODY)?;
     let accepted = take_up(&app, &caller, event, request.key()).await?;
     booking_view::shown(&app, &caller, accepted).await
 }
@@ -398,7 +398,7 @@ pub(crate) async fn set(
     Path(id): Path<String>,
     body: Json<NewRules>,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Manage).await?.value.id;
+    let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let NewRules { open, offer_seconds } = body.value;
     if !(OFFER_SECONDS_MIN..=OFFER_SECONDS_MAX).contains(&offer_seconds) {
         let what = format!("must be {OFFER_SECONDS_MIN} to {OFFER_SECONDS_MAX}");
@@ -407,8 +407,8 @@ pub(crate) async fn set(
     let rules = WaitlistRules { offer_ms: offer_seconds * 1_000, closed: !open };
     app.inventory.set_waitlist(event, rules, caller.user, key::request_key()).await?;
     let now = app.inventory.waitlist(event).await;
-    let now = now.map_err(|error| Problem::from(error).once_done())?;
-    Ok(reply::at(StatusCode::OK, now.at, &WaitlistView::of(&now.value)))
+    let now = now.map_err(|error| Problem::from(error).after_side_effect())?;
+    Ok(reply::json_at(StatusCode::OK, now.at, &WaitlistView::of(&now.value)))
 }
 
 #[derive(Serialize, ToSchema)]
@@ -443,7 +443,7 @@ pub(crate) async fn entries(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Response, Problem> {
-    let event = access::event(&app, &id, &caller, Act::Manage).await?.value.id;
+    let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let limit = query.limit(LIMIT, LIMIT_MAX)?;
     let unknown = |_| Problem::field("cursor", "must be the nextCursor of an earlier answer");
     let from = query.get("cursor").map(str::parse::<u32>).transpose().map_err(unknown)?;
@@ -460,10 +460,10 @@ pub(crate) async fn entries(
         entries: page.value.items.iter().map(entry).collect(),
         next_cursor: page.value.next.map(|next| next.to_string()),
     };
-    Ok(reply::at(StatusCode::OK, page.at, &view))
+    Ok(reply::json_at(StatusCode::OK, page.at, &view))
 }
 
 async fn shown(app: &App, found: &Answered<Waiter>) -> Result<Response, Problem> {
     let layout = find::layout_of(app, found.value.event).await?;
-    Ok(reply::at(StatusCode::OK, found.at, &WaiterView::of(&found.value, &layout)))
+    Ok(reply::json_at(StatusCode::OK, found.at, &WaiterView::of(&found.value, &layout)))
 }

@@ -5,10 +5,10 @@
 
 use std::collections::HashMap;
 
-use api_base::place_counts::Places;
+use api_base::place_counts::PlaceCounts;
 use rowlock_client::types::EventId;
 
-use crate::words::squeezed_all;
+use crate::words::name_keys;
 
 /// Events that count as hot: those whose seats changed last.
 const HOT_MAX: usize = 100;
@@ -53,7 +53,7 @@ impl Availability {
 #[derive(Clone, Debug)]
 pub(crate) struct Entry {
     id: EventId,
-    pub(crate) counts: Places,
+    pub(crate) counts: PlaceCounts,
     /// Revision of the shard at which the counts were read.
     revision: u64,
     /// Number of the last change of its seats, counted over all events.
@@ -71,7 +71,7 @@ impl Entry {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Live {
+pub(crate) struct LiveCounts {
     entries: Vec<Entry>,
     numbers: HashMap<EventId, u32>,
     touches: u64,
@@ -81,7 +81,7 @@ pub(crate) struct Live {
     pub(crate) organisations: Names,
 }
 
-impl Live {
+impl LiveCounts {
     pub(crate) fn number(&self, event: EventId) -> Option<u32> {
         self.numbers.get(&event).copied()
     }
@@ -95,7 +95,7 @@ impl Live {
         &mut self,
         event: EventId,
         revision: u64,
-        counts: Places,
+        counts: PlaceCounts,
         listed: Option<(&str, &str)>,
     ) -> bool {
         let listed = listed
@@ -110,13 +110,13 @@ impl Live {
         }
         let before = std::mem::replace(&mut entry.listed, listed);
         (entry.revision, entry.counts) = (revision, counts);
-        self.list(before, listed);
+        self.update_listing(before, listed);
         true
     }
 
     /// Stores the counts of the event at `revision`, unless newer ones are known. Returns false if the event is
     /// unknown.
-    pub(crate) fn recount(&mut self, event: EventId, revision: u64, counts: Places) -> bool {
+    pub(crate) fn recount(&mut self, event: EventId, revision: u64, counts: PlaceCounts) -> bool {
         let Some(number) = self.number(event) else { return false };
         let Some(entry) = self.entries.get_mut(index(number)) else { return false };
         if revision >= entry.revision {
@@ -130,26 +130,26 @@ impl Live {
         &mut self,
         event: EventId,
         revision: u64,
-        counts: Places,
+        counts: PlaceCounts,
         listed: Option<(u32, u32)>,
     ) -> u32 {
         let number = self.add(event);
         if let Some(entry) = self.entries.get_mut(index(number)) {
             (entry.revision, entry.counts, entry.listed) = (revision, counts, listed);
         }
-        self.list(None, listed);
+        self.update_listing(None, listed);
         number
     }
 
     fn add(&mut self, id: EventId) -> u32 {
         let number = u32::try_from(self.entries.len()).unwrap_or(u32::MAX);
-        let counts = Places::default();
+        let counts = PlaceCounts::default();
         self.entries.push(Entry { id, counts, revision: 0, touched: 0, listed: None });
         self.numbers.insert(id, number);
         number
     }
 
-    fn list(&mut self, before: Option<(u32, u32)>, after: Option<(u32, u32)>) {
+    fn update_listing(&mut self, before: Option<(u32, u32)>, after: Option<(u32, u32)>) {
         if let Some((city, category)) = after {
             self.cities.count(city, 1);
             self.categories.count(category, 1);
@@ -166,7 +166,7 @@ impl Live {
         &mut self,
         event: EventId,
         revision: u64,
-        change: impl FnOnce(&mut Places),
+        change: impl FnOnce(&mut PlaceCounts),
     ) -> bool {
         self.touches += 1;
         let touched = self.touches;
@@ -177,7 +177,7 @@ impl Live {
             entry.revision = revision;
             change(&mut entry.counts);
         }
-        entry.counts.kept.is_none()
+        entry.counts.allocated.is_none()
     }
 
     /// Events of which some seats are held.
@@ -191,7 +191,7 @@ impl Live {
         let mut hot: Vec<_> = touched.collect();
         hot.sort_unstable_by_key(|entry| u64::MAX - entry.touched);
         hot.truncate(HOT_MAX);
-        hot.into_iter().map(|entry| (entry.id, entry.counts.for_all())).collect()
+        hot.into_iter().map(|entry| (entry.id, entry.counts.on_public_sale())).collect()
     }
 }
 
@@ -210,11 +210,11 @@ pub(crate) struct Names {
 
 impl Names {
     pub(crate) fn number(&mut self, name: &str) -> u32 {
-        let mut keys = squeezed_all(name);
+        let mut keys = name_keys(name);
         if keys.is_empty() {
             keys.push(String::new());
         }
-        let known = keys.iter().find_map(|key| self.known(key));
+        let known = keys.iter().find_map(|key| self.find_normalised(key));
         let number = known.unwrap_or_else(|| {
             self.all.push((name.to_owned(), 0));
             u32::try_from(self.all.len() - 1).unwrap_or(u32::MAX)
@@ -227,11 +227,11 @@ impl Names {
 
     /// Finds the number of a name by any of its spellings.
     pub(crate) fn find(&self, name: &str) -> Option<u32> {
-        squeezed_all(name).iter().find_map(|key| self.known(key))
+        name_keys(name).iter().find_map(|key| self.find_normalised(key))
     }
 
     /// Returns the number of a name that `squeezed` has normalised already.
-    pub(crate) fn known(&self, key: &str) -> Option<u32> {
+    pub(crate) fn find_normalised(&self, key: &str) -> Option<u32> {
         self.by_key.get(key).copied()
     }
 
@@ -259,13 +259,13 @@ impl Names {
 mod tests {
     use super::*;
 
-    const HALF: Places = Places { total: 10, free: 5, held: 2, sold: 3, kept: None };
+    const HALF: PlaceCounts = PlaceCounts { total: 10, free: 5, held: 2, sold: 3, allocated: None };
 
     #[test]
     fn older_news_changes_nothing() {
-        let (mut live, event) = (Live::default(), EventId(7));
+        let (mut live, event) = (LiveCounts::default(), EventId(7));
         assert!(live.put(event, 5, HALF, Some(("New York", "music"))));
-        assert!(!live.put(event, 4, Places::default(), None));
+        assert!(!live.put(event, 4, PlaceCounts::default(), None));
         // Redelivered: known, and not counted again.
         assert!(live.adjust(event, 5, |counts| counts.free = 0));
         let entry = live.get(live.number(event).unwrap()).unwrap();
@@ -274,14 +274,14 @@ mod tests {
         assert_eq!(live.hot(), [(event, 0)]);
         assert!(!live.adjust(EventId(8), 9, |_| {}));
         // The feed doesn't say if reserved places were taken, so the event has to be read.
-        live.put(event, 7, Places { kept: Some(5), ..HALF }, None);
+        live.put(event, 7, PlaceCounts { allocated: Some(5), ..HALF }, None);
         assert!(!live.adjust(event, 8, |counts| counts.free = 4));
         assert_eq!(live.hot(), [(event, 0)]);
     }
 
     #[test]
     fn names_are_in_use_as_long_as_some_event_has_them() {
-        let (mut live, event) = (Live::default(), EventId(7));
+        let (mut live, event) = (LiveCounts::default(), EventId(7));
         live.put(event, 1, HALF, Some(("São Paulo", "music")));
         live.put(event, 2, HALF, Some(("sao-paulo", "Sports")));
         assert_eq!(live.cities.in_use().collect::<Vec<_>>(), ["São Paulo"]);

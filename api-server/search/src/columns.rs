@@ -6,14 +6,15 @@
 use std::ops::Range;
 use std::sync::{PoisonError, RwLock};
 
-use api_base::place_counts::Places;
+use api_base::place_counts::PlaceCounts;
 use rowlock_client::types::{EventId, EventState};
 use tantivy::{DocId, SegmentReader};
 
-use crate::availability::{Live, Names};
+use crate::availability::{LiveCounts, Names};
 use crate::cards::Cards;
 use crate::schema::{
-    CATEGORY, CITY, ORGANISATION, PRICES, ahead_of, id_of, kept_of, number, state_of, unpacked,
+    CATEGORY, CITY, ORGANISATION, PRICES, decode_allocated, decode_position, decode_state,
+    decode_utc_offset, join_id, number,
 };
 
 /// The number of an event that the index no longer knows: its document was deleted.
@@ -27,12 +28,12 @@ pub(crate) struct Columns {
     pub(crate) live: Vec<u32>,
     pub(crate) cities: Vec<u32>,
     pub(crate) categories: Vec<u32>,
-    pub(crate) cheapest: Vec<u64>,
-    pub(crate) dearest: Vec<u64>,
+    pub(crate) min_prices: Vec<u64>,
+    pub(crate) max_prices: Vec<u64>,
     /// All prices of each event. They stay in the file, since few events need them.
     prices: tantivy::columnar::Column<u64>,
     /// UTC offset of each place in minutes; none: all are on UTC.
-    ahead: Option<Vec<i32>>,
+    utc_offsets: Option<Vec<i32>>,
     pub(crate) positions: Vec<Option<(i32, i32)>>,
     pub(crate) states: Vec<EventState>,
     /// Number of each event's organisation. Events without one have a number too.
@@ -48,19 +49,22 @@ pub(crate) struct Columns {
 impl Columns {
     /// Reads the columns. Adds events to `live` that are unknown there, as after a start from disk. Slow work is done
     /// before `live` is locked.
-    pub(crate) fn read(segment: &SegmentReader, live: &RwLock<Live>) -> tantivy::Result<Self> {
+    pub(crate) fn read(
+        segment: &SegmentReader,
+        live: &RwLock<LiveCounts>,
+    ) -> tantivy::Result<Self> {
         let numbers = |name| numbers(segment, name);
         let ids = numbers(number::ID_HIGH)?.into_iter().zip(numbers(number::ID_LOW)?);
-        let ids: Vec<EventId> = ids.map(|(high, low)| id_of(high, low)).collect();
+        let ids: Vec<EventId> = ids.map(|(high, low)| join_id(high, low)).collect();
         let (cities, categories) = (Column::read(segment, CITY)?, Column::read(segment, CATEGORY)?);
         let organisations = Column::read(segment, ORGANISATION)?;
         let revisions = numbers(number::REVISION)?;
         let counts = [number::TOTAL, number::FREE, number::HELD, number::SOLD].map(numbers);
         let [total, free, held, sold] = counts;
         let (total, free, held, sold) = (total?, free?, held?, sold?);
-        let kept = numbers(number::KEPT)?;
+        let kept = numbers(number::ALLOCATED)?;
         let positions = numbers(number::POSITION)?.into_iter().map(|position| {
-            let (latitude, longitude) = unpacked(position)?;
+            let (latitude, longitude) = decode_position(position)?;
             Some((i32::try_from(latitude).ok()?, i32::try_from(longitude).ok()?))
         });
         let mut columns = Self {
@@ -69,17 +73,19 @@ impl Columns {
             ids,
             cities: Vec::new(),
             categories: Vec::new(),
-            cheapest: numbers(number::CHEAPEST)?,
-            dearest: numbers(number::DEAREST)?,
+            min_prices: numbers(number::MIN_PRICE)?,
+            max_prices: numbers(number::MAX_PRICE)?,
             prices: segment.fast_fields().u64(PRICES)?,
-            ahead: Some(numbers(number::AHEAD)?.into_iter().map(ahead_of).collect())
-                .filter(|ahead: &Vec<i32>| ahead.iter().any(|&minutes| minutes != 0)),
+            utc_offsets: Some(
+                numbers(number::UTC_OFFSET)?.into_iter().map(decode_utc_offset).collect(),
+            )
+            .filter(|ahead: &Vec<i32>| ahead.iter().any(|&minutes| minutes != 0)),
             positions: positions.collect(),
-            states: numbers(number::STATE)?.into_iter().map(state_of).collect(),
+            states: numbers(number::STATE)?.into_iter().map(decode_state).collect(),
             organisations: Vec::new(),
             sale_starts: numbers(number::SALE_START)?,
-            sold_late: late(numbers(number::SOLD_UNTIL)?),
-            found_late: late(numbers(number::FOUND_UNTIL)?),
+            sold_late: nonzero_times(numbers(number::SOLD_UNTIL)?),
+            found_late: nonzero_times(numbers(number::FOUND_UNTIL)?),
             cards: Cards::read(segment)?,
         };
         let mut live = live.write().unwrap_or_else(PoisonError::into_inner);
@@ -96,12 +102,12 @@ impl Columns {
                 Some(number) => number,
                 None if segment.is_deleted(doc) => GONE,
                 None => {
-                    let counts = Places {
+                    let counts = PlaceCounts {
                         total: at(&total, index),
                         free: at(&free, index),
                         held: at(&held, index),
                         sold: at(&sold, index),
-                        kept: kept.get(index).copied().and_then(kept_of),
+                        allocated: kept.get(index).copied().and_then(decode_allocated),
                     };
                     let listed = columns.is_public(index).then_some(place);
                     live.restore(id, revision, counts, listed)
@@ -125,37 +131,37 @@ impl Columns {
 
     /// Returns a range of documents before the date that includes all events that are not over then; empty if there
     /// are none.
-    pub(crate) fn still_on(&self, at_ms: u64) -> Range<usize> {
+    pub(crate) fn running_at(&self, at_ms: u64) -> Range<usize> {
         let end = self.between(at_ms, u64::MAX).start;
         let first = self.found_late.iter().find(|&&(_, until_ms)| until_ms > at_ms);
         first.map_or(end, |&(index, _)| index.min(end))..end
     }
 
     /// Returns true if a document's event has begun before the date and is not over then.
-    pub(crate) fn is_on(&self, index: usize, at_ms: u64) -> bool {
-        until(&self.found_late, index).is_some_and(|until_ms| until_ms > at_ms)
+    pub(crate) fn is_running_at(&self, index: usize, at_ms: u64) -> bool {
+        time_of(&self.found_late, index).is_some_and(|until_ms| until_ms > at_ms)
     }
 
     /// Returns the end of a document's sale: when the event begins, or later if the sale ends after that.
     pub(crate) fn ends_ms(&self, index: usize) -> Option<u64> {
-        until(&self.sold_late, index).or_else(|| self.dates.get(index).copied())
+        time_of(&self.sold_late, index).or_else(|| self.dates.get(index).copied())
     }
 
     /// Returns true if the clock of some place differs from UTC.
-    pub(crate) const fn has_clocks(&self) -> bool {
-        self.ahead.is_some()
+    pub(crate) const fn has_utc_offsets(&self) -> bool {
+        self.utc_offsets.is_some()
     }
 
     /// Returns the date of a document, and the local time of its place then, as if that were UTC.
-    pub(crate) fn date_there(&self, index: usize) -> Option<(u64, u64)> {
+    pub(crate) fn utc_and_local_date(&self, index: usize) -> Option<(u64, u64)> {
         let date_ms = *self.dates.get(index)?;
-        let ahead_min = self.ahead.as_ref().and_then(|ahead| ahead.get(index)).copied();
+        let ahead_min = self.utc_offsets.as_ref().and_then(|ahead| ahead.get(index)).copied();
         let ahead_ms = i64::from(ahead_min.unwrap_or(0)) * 60_000;
         Some((date_ms, date_ms.saturating_add_signed(ahead_ms)))
     }
 
     /// Returns true if some seat of the document costs between the two.
-    pub(crate) fn costs(&self, index: usize, min: u64, max: u64) -> bool {
+    pub(crate) fn has_price_between(&self, index: usize, min: u64, max: u64) -> bool {
         let doc = DocId::try_from(index).unwrap_or(DocId::MAX);
         doc < self.prices.num_docs()
             && self.prices.values_for_doc(doc).any(|price| (min..=max).contains(&price))
@@ -163,11 +169,11 @@ impl Columns {
 }
 
 /// Returns the documents that have a time in the column, in order.
-fn late(column: Vec<u64>) -> Vec<(usize, u64)> {
+fn nonzero_times(column: Vec<u64>) -> Vec<(usize, u64)> {
     column.into_iter().enumerate().filter(|&(_, until_ms)| until_ms != 0).collect()
 }
 
-fn until(late: &[(usize, u64)], index: usize) -> Option<u64> {
+fn time_of(late: &[(usize, u64)], index: usize) -> Option<u64> {
     let at = late.binary_search_by_key(&index, |&(index, _)| index).ok()?;
     late.get(at).map(|&(_, until_ms)| until_ms)
 }

@@ -5,15 +5,15 @@ use std::ops::Range;
 
 use tantivy::{DocId, SegmentReader};
 
-use crate::availability::{Live, Names};
+use crate::availability::{LiveCounts, Names};
 use crate::columns::Columns;
 use crate::geo::Near;
 use crate::matcher::{self, Word};
 use crate::order::{Key, Sort};
-use crate::query::Wanted;
+use crate::query::SearchQuery;
 use crate::ranked;
 use crate::schema::Fields;
-use crate::staff::Seen;
+use crate::staff::StaffFilter;
 use crate::view::{Part, View};
 
 /// Limit of names in a facet.
@@ -28,21 +28,21 @@ pub struct Facets {
 
 /// Filter for everything about a document but its words and its date.
 #[derive(Debug)]
-pub(crate) struct Sieve {
+pub(crate) struct Filter {
     city: Option<u32>,
     category: Option<u32>,
     price_min: u64,
     price_max: u64,
     near: Option<Near>,
     /// True if only documents with a distance pass.
-    placed: bool,
+    needs_distance: bool,
     /// Filter for people who work with events; none: only events that everybody may find.
-    pub(crate) seen: Option<Seen>,
+    pub(crate) staff: Option<StaffFilter>,
 }
 
-impl Sieve {
+impl Filter {
     /// Returns the filter; `None` if nothing can pass, since no event has such a city or category.
-    pub(crate) fn of(wanted: &Wanted, live: &Live) -> Option<Self> {
+    pub(crate) fn of(wanted: &SearchQuery, live: &LiveCounts) -> Option<Self> {
         let number = |name: &str, names: &Names| match name {
             "" => Some(None),
             name => names.find(name).map(Some),
@@ -54,45 +54,45 @@ impl Sieve {
             price_min: wanted.price_min,
             price_max: wanted.price_max,
             near,
-            placed: wanted.sort == Sort::Distance
+            needs_distance: wanted.sort == Sort::Distance
                 || near.is_some_and(|near| near.radius_m.is_some()),
-            seen: wanted.backstage.as_ref().map(|backstage| Seen::of(backstage, live)),
+            staff: wanted.staff.as_ref().map(|backstage| StaffFilter::of(backstage, live)),
         })
     }
 
-    fn lets_all_through(&self) -> bool {
+    fn is_empty(&self) -> bool {
         self.city.is_none()
             && self.category.is_none()
             && self.price_min == 0
             && self.price_max == u64::MAX
-            && !self.placed
-            && self.seen.is_none()
+            && !self.needs_distance
+            && self.staff.is_none()
     }
 
     /// Returns true if the document passes. Reads as few columns as possible, since memory access takes most of the
     /// time.
     #[inline]
-    fn takes(&self, columns: &Columns, index: usize) -> bool {
+    fn matches(&self, columns: &Columns, index: usize) -> bool {
         self.city.is_none_or(|city| columns.cities.get(index) == Some(&city))
             && self.category.is_none_or(|category| columns.categories.get(index) == Some(&category))
             && (self.price_max == u64::MAX
-                || columns.cheapest.get(index).is_some_and(|price| *price <= self.price_max))
+                || columns.min_prices.get(index).is_some_and(|price| *price <= self.price_max))
             && (self.price_min == 0
-                || columns.dearest.get(index).is_some_and(|price| *price >= self.price_min))
-            && self.costs(columns, index)
-            && (!self.placed || self.is_near(columns, index))
+                || columns.max_prices.get(index).is_some_and(|price| *price >= self.price_min))
+            && self.matches_price(columns, index)
+            && (!self.needs_distance || self.is_near(columns, index))
     }
 
     /// Returns true if a document has a seat between the bounds, when its cheapest is below the upper and its dearest
     /// above the lower one.
-    fn costs(&self, columns: &Columns, index: usize) -> bool {
+    fn matches_price(&self, columns: &Columns, index: usize) -> bool {
         if self.price_min == 0 || self.price_max == u64::MAX {
             return true;
         }
         let at = |column: &[u64]| column.get(index).copied().unwrap_or(0);
-        at(&columns.cheapest) >= self.price_min
-            || at(&columns.dearest) <= self.price_max
-            || columns.costs(index, self.price_min, self.price_max)
+        at(&columns.min_prices) >= self.price_min
+            || at(&columns.max_prices) <= self.price_max
+            || columns.has_price_between(index, self.price_min, self.price_max)
     }
 
     fn is_near(&self, columns: &Columns, index: usize) -> bool {
@@ -121,7 +121,7 @@ pub(crate) struct Candidate {
 
 /// Result of a search.
 #[derive(Debug, Default)]
-pub(crate) struct Catch {
+pub(crate) struct Matches {
     /// Documents of the page, in order.
     pub(crate) page: Vec<Candidate>,
     /// True if something comes after the page.
@@ -132,8 +132,8 @@ pub(crate) struct Catch {
     categories: Vec<usize>,
 }
 
-impl Catch {
-    pub(crate) fn facets(&self, live: &Live) -> Facets {
+impl Matches {
+    pub(crate) fn facets(&self, live: &LiveCounts) -> Facets {
         Facets {
             cities: facet(&self.cities, &live.cities),
             categories: facet(&self.categories, &live.categories),
@@ -152,49 +152,59 @@ fn facet(counts: &[usize], names: &Names) -> Vec<(String, usize)> {
 
 /// The state of a search.
 struct Search<'a> {
-    wanted: &'a Wanted,
-    sieve: &'a Sieve,
+    query: &'a SearchQuery,
+    filter: &'a Filter,
     /// True if the search has nothing but words and dates.
-    takes_all: bool,
+    is_unfiltered: bool,
     /// True if dates are compared with the clock of each place.
-    by_clock: bool,
+    by_local_time: bool,
     /// Only present if the search sorts or filters by it, since holds wait for its lock.
-    live: Option<&'a Live>,
+    live: Option<&'a LiveCounts>,
     /// Number of candidates to keep: those before the page, and those on it.
     keep: usize,
     after: Option<Key>,
     best: BinaryHeap<Candidate>,
     /// Number of documents after the cursor.
-    behind: usize,
-    catch: Catch,
+    after_cursor: usize,
+    matches: Matches,
 }
 
 /// Returns the events that have all of `words` (none: all events) and pass the filter.
 pub(crate) fn find(
     view: &View,
     fields: &Fields,
-    wanted: &Wanted,
-    sieve: &Sieve,
+    wanted: &SearchQuery,
+    sieve: &Filter,
     words: &[Word],
-    live: Option<&Live>,
+    live: Option<&LiveCounts>,
     names: (usize, usize),
-) -> tantivy::Result<Catch> {
+) -> tantivy::Result<Matches> {
     let keep = wanted.skip() + wanted.limit;
     let after = wanted.cursor.map(|cursor| cursor.after);
-    let mut catch = Catch::default();
+    let mut catch = Matches::default();
     if wanted.facets {
         (catch.cities, catch.categories) = (vec![0; names.0], vec![0; names.1]);
     }
     let best = BinaryHeap::new();
-    let lets_all_through = sieve.lets_all_through();
+    let lets_all_through = sieve.is_empty();
     let (takes_all, by_clock, behind) = (lets_all_through, false, 0);
-    let mut search =
-        Search { wanted, sieve, takes_all, by_clock, live, keep, after, best, behind, catch };
+    let mut search = Search {
+        query: wanted,
+        filter: sieve,
+        is_unfiltered: takes_all,
+        by_local_time: by_clock,
+        live,
+        keep,
+        after,
+        best,
+        after_cursor: behind,
+        matches: catch,
+    };
     let parts = view.parts().flat_map(|(number, segment, part)| {
         wanted.dates.ranges(&part.columns).map(|range| (number, segment, part, range))
     });
     for (number, segment, part, (range, by_clock)) in parts {
-        (search.takes_all, search.by_clock) = (lets_all_through && !by_clock, by_clock);
+        (search.is_unfiltered, search.by_local_time) = (lets_all_through && !by_clock, by_clock);
         if range.is_empty() {
             continue;
         }
@@ -203,50 +213,50 @@ pub(crate) fn find(
             let hidden = part.hidden_in(&range);
             let range = bound(range.start)..bound(range.end);
             if let [word] = words
-                && search.is_by_worth_alone()
+                && search.is_by_score_alone()
             {
-                let behind = search.behind;
-                let look = |doc, score| search.may_precede(number, part, doc, score);
+                let behind = search.after_cursor;
+                let look = |doc, score| search.offer_ranked(number, part, doc, score);
                 let total = ranked::best_first(segment, fields, word, range, hidden, look)?;
-                search.catch.total += total;
-                search.behind = behind + total;
+                search.matches.total += total;
+                search.after_cursor = behind + total;
                 continue;
             }
             for (doc, score) in matcher::matches(segment, fields, words, range)? {
                 if let Ok(index) = usize::try_from(doc) {
-                    search.see(number, segment, part, index, score);
+                    search.visit(number, segment, part, index, score);
                 }
             }
         } else if search.is_by_date_alone() {
-            search.by_date(number, segment, part, range);
+            search.collect_by_date(number, segment, part, range);
         } else {
             search.scan(number, segment, part, range);
         }
     }
-    let mut catch = search.catch;
+    let mut catch = search.matches;
     catch.page = search.best.into_sorted_vec();
     catch.page.drain(..wanted.skip().min(catch.page.len()));
-    catch.more = search.behind > keep;
+    catch.more = search.after_cursor > keep;
     Ok(catch)
 }
 
 impl Search<'_> {
     fn is_by_date_alone(&self) -> bool {
-        let sorted = matches!(self.wanted.sort, Sort::Date | Sort::Relevance);
-        sorted && self.takes_all && !self.wanted.facets
+        let sorted = matches!(self.query.sort, Sort::Date | Sort::Relevance);
+        sorted && self.is_unfiltered && !self.query.facets
     }
 
     /// Returns true if the search has nothing but words, and wants the best matches.
-    fn is_by_worth_alone(&self) -> bool {
-        self.wanted.sort == Sort::Relevance
-            && self.takes_all
-            && !self.wanted.facets
+    fn is_by_score_alone(&self) -> bool {
+        self.query.sort == Sort::Relevance
+            && self.is_unfiltered
+            && !self.query.facets
             && self.after.is_none()
     }
 
     /// Keeps the document if it is among the best. Returns false if neither this one nor any with a lower score or a
     /// later date is.
-    fn may_precede(&mut self, number: u32, part: &Part, doc: DocId, score: u16) -> bool {
+    fn offer_ranked(&mut self, number: u32, part: &Part, doc: DocId, score: u16) -> bool {
         let Ok(index) = usize::try_from(doc) else { return false };
         let date_ms = part.columns.dates.get(index).copied().unwrap_or(u64::MAX);
         let worst = self.best.peek().filter(|_| self.best.len() >= self.keep);
@@ -254,13 +264,19 @@ impl Search<'_> {
         if worst.is_some_and(|worst| (first, date_ms) > (worst.key.first, worst.key.date_ms)) {
             return false;
         }
-        self.weigh(number, &part.columns, index, doc, score);
+        self.offer(number, &part.columns, index, doc, score);
         true
     }
 
     /// Takes a whole range: its length is the count, and it is sorted by date already.
-    fn by_date(&mut self, number: u32, segment: &SegmentReader, part: &Part, range: Range<usize>) {
-        self.catch.total += range.len() - part.hidden_in(&range).len();
+    fn collect_by_date(
+        &mut self,
+        number: u32,
+        segment: &SegmentReader,
+        part: &Part,
+        range: Range<usize>,
+    ) {
+        self.matches.total += range.len() - part.hidden_in(&range).len();
         let start = match self.after {
             Some(after) => part.columns.between(after.date_ms, u64::MAX).start.max(range.start),
             None => range.start,
@@ -277,18 +293,18 @@ impl Search<'_> {
             seen += 1;
             let Ok(doc) = DocId::try_from(index) else { break };
             if !part.has_hidden() || self.may_show(segment, part, index, doc) {
-                self.weigh(number, &part.columns, index, doc, 0);
+                self.offer(number, &part.columns, index, doc, 0);
             }
         }
         let unseen = start + seen..rest.end;
-        self.behind += unseen.len() - part.hidden_in(&unseen).len();
+        self.after_cursor += unseen.len() - part.hidden_in(&unseen).len();
     }
 
     /// Checks every document of the range. Cities or categories come first: their column alone rules out most
     /// documents.
     fn scan(&mut self, number: u32, segment: &SegmentReader, part: &Part, range: Range<usize>) {
         let columns = &*part.columns;
-        let named = match (self.sieve.city, self.sieve.category) {
+        let named = match (self.filter.city, self.filter.category) {
             (Some(city), _) => columns.cities.get(range.clone()).zip(Some(city)),
             (None, Some(category)) => columns.categories.get(range.clone()).zip(Some(category)),
             (None, None) => None,
@@ -296,21 +312,28 @@ impl Search<'_> {
         if let Some((names, wanted)) = named {
             let named = range.zip(names).filter(|(_, name)| **name == wanted);
             for (index, _) in named {
-                self.see(number, segment, part, index, 0);
+                self.visit(number, segment, part, index, 0);
             }
         } else {
             for index in range {
-                self.see(number, segment, part, index, 0);
+                self.visit(number, segment, part, index, 0);
             }
         }
     }
 
     /// Checks one document. Inlined, since most don't pass.
     #[inline]
-    fn see(&mut self, number: u32, segment: &SegmentReader, part: &Part, index: usize, score: u16) {
-        let passes = self.takes_all
-            || (self.sieve.takes(&part.columns, index)
-                && (!self.by_clock || self.wanted.dates.fit(&part.columns, index)));
+    fn visit(
+        &mut self,
+        number: u32,
+        segment: &SegmentReader,
+        part: &Part,
+        index: usize,
+        score: u16,
+    ) {
+        let passes = self.is_unfiltered
+            || (self.filter.matches(&part.columns, index)
+                && (!self.by_local_time || self.query.dates.contains(&part.columns, index)));
         if passes && let Ok(doc) = DocId::try_from(index) {
             self.count(number, segment, part, (doc, index), score);
         }
@@ -320,9 +343,9 @@ impl Search<'_> {
     fn may_show(&self, segment: &SegmentReader, part: &Part, index: usize, doc: DocId) -> bool {
         let columns = &*part.columns;
         !segment.is_deleted(doc)
-            && match &self.sieve.seen {
+            && match &self.filter.staff {
                 None => columns.is_public(index),
-                Some(seen) => seen.has(columns, index, self.live),
+                Some(seen) => seen.matches(columns, index, self.live),
             }
     }
 
@@ -335,40 +358,40 @@ impl Search<'_> {
         (doc, index): (DocId, usize),
         score: u16,
     ) {
-        let all_are_shown = self.sieve.seen.is_none() && !part.has_hidden();
+        let all_are_shown = self.filter.staff.is_none() && !part.has_hidden();
         if !all_are_shown && !self.may_show(segment, part, index, doc) {
             return;
         }
         let columns = &*part.columns;
-        self.catch.total += 1;
-        if self.wanted.facets {
-            count(&mut self.catch.cities, columns.cities.get(index));
-            count(&mut self.catch.categories, columns.categories.get(index));
+        self.matches.total += 1;
+        if self.query.facets {
+            count(&mut self.matches.cities, columns.cities.get(index));
+            count(&mut self.matches.categories, columns.categories.get(index));
         }
-        self.weigh(number, columns, index, doc, score);
+        self.offer(number, columns, index, doc, score);
     }
 
     /// Keeps the document if it is among the best.
-    fn weigh(&mut self, part: u32, columns: &Columns, index: usize, doc: DocId, score: u16) {
+    fn offer(&mut self, part: u32, columns: &Columns, index: usize, doc: DocId, score: u16) {
         let at = |column: &[u64]| column.get(index).copied().unwrap_or(u64::MAX);
-        let first = match self.wanted.sort {
+        let first = match self.query.sort {
             Sort::Relevance => by_score(score),
             Sort::Date => at(&columns.dates),
-            Sort::Price => at(&columns.cheapest),
+            Sort::Price => at(&columns.min_prices),
             Sort::Popularity => u64::MAX - self.popularity(columns, index),
-            Sort::Distance => self.sieve.distance(columns, index).unwrap_or(u64::MAX),
+            Sort::Distance => self.filter.distance(columns, index).unwrap_or(u64::MAX),
         };
         let is_full = self.best.len() >= self.keep;
         let worst = self.best.peek().filter(|_| is_full && self.after.is_none());
         let worst = worst.map(|worst| worst.key);
         // Most documents are worse than all that are kept, and for most of those this value alone is enough to tell.
         if worst.is_some_and(|worst| first > worst.first) {
-            self.behind += 1;
+            self.after_cursor += 1;
             return;
         }
         let date_ms = at(&columns.dates);
         if worst.is_some_and(|worst| (first, date_ms) > (worst.first, worst.date_ms)) {
-            self.behind += 1;
+            self.after_cursor += 1;
             return;
         }
         let Some(&event) = columns.ids.get(index) else { return };
@@ -376,7 +399,7 @@ impl Search<'_> {
         if self.after.is_some_and(|after| key <= after) {
             return;
         }
-        self.behind += 1;
+        self.after_cursor += 1;
         let candidate = Candidate { key, part, doc };
         if !is_full {
             self.best.push(candidate);

@@ -13,21 +13,21 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use anyhow::Context as _;
-use api_base::place_counts::{Places, places};
+use api_base::place_counts::{PlaceCounts, count_places};
 use api_base::time;
 use rowlock_client::types::{Event, EventId, ShardId, VenueId};
 use tokio::sync::Notify;
 
-use crate::availability::{Availability, Live};
+use crate::availability::{Availability, LiveCounts};
 use crate::columns::is_public;
-use crate::find::{self, Facets, Sieve};
-use crate::lag::{Lag, LagNow};
+use crate::find::{self, Facets, Filter};
+use crate::lag::{Lag, LagSnapshot};
 use crate::matcher::Word;
 use crate::order::{Cursor, Sort};
-use crate::query::Wanted;
+use crate::query::SearchQuery;
 use crate::schema::{CardText, Fields};
-use crate::staff::Inside;
-use crate::storage::{Identity, Shelf};
+use crate::staff::StaffDetails;
+use crate::storage::{Identity, Storage};
 use crate::view::View;
 
 /// Limit of documents that wait for a commit; beyond it, reads of whole shards pause.
@@ -41,7 +41,7 @@ pub struct Hit {
     pub availability: Availability,
     pub metres: Option<u64>,
     /// Only present for people who work with events.
-    pub inside: Option<Inside>,
+    pub staff_details: Option<StaffDetails>,
 }
 
 /// One page of search results.
@@ -62,7 +62,7 @@ struct Queue {
     /// Latest version of each event, with its revision.
     events: BTreeMap<EventId, (Event, u64)>,
     /// Times of the changes that wait here.
-    made_ms: Vec<u64>,
+    changed_ms: Vec<u64>,
     positions: Vec<Option<u64>>,
     /// Shards that were read.
     read: BTreeSet<u32>,
@@ -71,18 +71,18 @@ struct Queue {
 #[derive(Debug)]
 pub struct Index {
     fields: Fields,
-    is_kept: bool,
-    shelf: Mutex<Shelf>,
+    is_persistent: bool,
+    storage: Mutex<Storage>,
     queue: Mutex<Queue>,
-    live: RwLock<Live>,
+    live: RwLock<LiveCounts>,
     view: RwLock<Arc<View>>,
     lag: Lag,
     /// Shards that were read and can be searched, and the number of all shards.
     ready: Mutex<(BTreeSet<u32>, u32)>,
     /// Notified when something waits to be committed.
-    pub news: Notify,
+    pub commit_needed: Notify,
     /// Notified when a commit is urgent.
-    pub hurry: Notify,
+    pub commit_urgent: Notify,
     /// Notified when there is room in the queue.
     room: Notify,
     /// True if the index can't be written any more, and falls behind.
@@ -102,40 +102,40 @@ impl Index {
     /// Returns an index that only exists in memory.
     pub fn in_memory(identity: Identity) -> anyhow::Result<Self> {
         let (schema, fields) = Fields::new();
-        Self::of(fields, Shelf::in_memory(schema, identity)?)
+        Self::of(fields, Storage::in_memory(schema, identity)?)
     }
 
     /// Returns an index that is stored in `dir`. An existing one is used again if it is of this cluster.
     pub fn in_directory(dir: &Path, identity: Identity) -> anyhow::Result<Self> {
         let (schema, fields) = Fields::new();
-        Self::of(fields, Shelf::in_directory(dir, &schema, identity)?)
+        Self::of(fields, Storage::in_directory(dir, &schema, identity)?)
     }
 
-    fn of(fields: Fields, shelf: Shelf) -> anyhow::Result<Self> {
+    fn of(fields: Fields, shelf: Storage) -> anyhow::Result<Self> {
         let live = RwLock::default();
         let view = View::of(&shelf.reader, None, &live).context("read the columns of the index")?;
         let positions = shelf.positions.clone();
         let shards = u32::try_from(positions.len()).unwrap_or(u32::MAX);
         Ok(Self {
             fields,
-            is_kept: shelf.is_kept,
-            shelf: Mutex::new(shelf),
+            is_persistent: shelf.is_persistent,
+            storage: Mutex::new(shelf),
             queue: Mutex::new(Queue { positions, ..Queue::default() }),
             live,
             view: RwLock::new(Arc::new(view)),
             lag: Lag::default(),
             ready: Mutex::new((BTreeSet::new(), shards)),
-            news: Notify::new(),
-            hurry: Notify::new(),
+            commit_needed: Notify::new(),
+            commit_urgent: Notify::new(),
             has_failed: AtomicBool::new(false),
             room: Notify::new(),
         })
     }
 
-    fn live(&self) -> RwLockReadGuard<'_, Live> {
+    fn live(&self) -> RwLockReadGuard<'_, LiveCounts> {
         self.live.read().unwrap_or_else(PoisonError::into_inner)
     }
-    fn live_mut(&self) -> RwLockWriteGuard<'_, Live> {
+    fn live_mut(&self) -> RwLockWriteGuard<'_, LiveCounts> {
         self.live.write().unwrap_or_else(PoisonError::into_inner)
     }
     fn view(&self) -> Arc<View> {
@@ -143,8 +143,8 @@ impl Index {
     }
 
     /// Returns true if the index is kept on disk.
-    pub const fn is_kept(&self) -> bool {
-        self.is_kept
+    pub const fn is_persistent(&self) -> bool {
+        self.is_persistent
     }
 
     /// Puts the event as it was at `revision` of its shard, unless a newer version is known.
@@ -153,44 +153,49 @@ impl Index {
         let listed = (is_listed(&event) && is_public(event.state))
             .then_some((event.spec.city.as_str(), event.spec.category.as_str()));
         // Within the queue's lock, so that the queue and `live` have the same latest version.
-        if !self.live_mut().put(event.id, revision, places(&event), listed) {
+        if !self.live_mut().put(event.id, revision, count_places(&event), listed) {
             return;
         }
         queue.events.insert(event.id, (event, revision));
         drop(queue);
-        self.news.notify_one();
+        self.commit_needed.notify_one();
     }
 
     /// Does the same as [`put`](Self::put) for an event of which only the seats have changed. No document is written,
     /// unless the event is unknown.
-    pub fn count(&self, event: Event, revision: u64) {
-        if !self.live_mut().recount(event.id, revision, places(&event)) {
+    pub fn update_counts(&self, event: Event, revision: u64) {
+        if !self.live_mut().recount(event.id, revision, count_places(&event)) {
             self.put(event, revision);
         }
     }
 
     /// Records that the event which was put last has a change from `made_ms`.
-    pub fn made(&self, made_ms: u64) {
-        self.lag.waits(made_ms);
-        lock(&self.queue).made_ms.push(made_ms);
-        self.news.notify_one();
+    pub fn record_change_time(&self, made_ms: u64) {
+        self.lag.record_pending(made_ms);
+        lock(&self.queue).changed_ms.push(made_ms);
+        self.commit_needed.notify_one();
     }
 
     /// Waits until there is room in the queue.
-    pub async fn room(&self) {
+    pub async fn wait_for_room(&self) {
         loop {
             let room = self.room.notified();
             if lock(&self.queue).events.len() < QUEUE_MAX {
                 return;
             }
-            self.hurry.notify_one();
+            self.commit_urgent.notify_one();
             room.await;
         }
     }
 
     /// Changes the counts of an event whose seats changed hands at `revision`. Returns false if the event has to be
     /// read.
-    pub fn adjust(&self, event: EventId, revision: u64, change: impl FnOnce(&mut Places)) -> bool {
+    pub fn adjust(
+        &self,
+        event: EventId,
+        revision: u64,
+        change: impl FnOnce(&mut PlaceCounts),
+    ) -> bool {
         self.live_mut().adjust(event, revision, change)
     }
 
@@ -201,7 +206,7 @@ impl Index {
     }
 
     /// Notes that the index was given all changes of the shard up to `revision`.
-    pub fn is_at(&self, shard: ShardId, revision: u64) {
+    pub fn advance_to(&self, shard: ShardId, revision: u64) {
         let mut queue = lock(&self.queue);
         let index = usize::try_from(shard.0).ok();
         if let Some(position) = index.and_then(|index| queue.positions.get_mut(index)) {
@@ -209,45 +214,45 @@ impl Index {
         }
     }
 
-    pub fn heard(&self, shard: ShardId) {
-        self.lag.heard(shard.0);
+    pub fn record_heartbeat(&self, shard: ShardId) {
+        self.lag.record_heartbeat(shard.0);
     }
 
-    pub fn shard_is_read(&self, shard: ShardId) {
+    pub fn mark_shard_loaded(&self, shard: ShardId) {
         lock(&self.queue).read.insert(shard.0);
-        self.hurry_if_all_are_read();
-        self.news.notify_one();
+        self.commit_if_all_loaded();
+        self.commit_needed.notify_one();
     }
 
     /// Asks for a commit if all shards were read: the index is complete after it.
-    fn hurry_if_all_are_read(&self) {
+    fn commit_if_all_loaded(&self) {
         let read = lock(&self.queue).read.len();
         let ready = lock(&self.ready);
         let all = usize::try_from(ready.1).unwrap_or(usize::MAX);
         if read > 0 && read + ready.0.len() >= all {
-            self.hurry.notify_one();
+            self.commit_urgent.notify_one();
         }
     }
 
     /// Returns true if every shard was read once, and can be searched.
-    pub fn is_whole(&self) -> bool {
+    pub fn is_ready(&self) -> bool {
         let ready = lock(&self.ready);
         !self.has_failed.load(Ordering::Relaxed)
             && ready.0.len() >= usize::try_from(ready.1).unwrap_or(usize::MAX)
     }
 
     /// Marks the index as failed. Searches go on with the data that it has, but this server is no longer ready.
-    pub fn fail(&self) {
+    pub fn mark_failed(&self) {
         self.has_failed.store(true, Ordering::Relaxed);
     }
 
     /// Releases the directory for the next process. Searches go on.
     pub fn close(&self) {
-        lock(&self.shelf).close();
+        lock(&self.storage).close();
     }
 
     /// Events of a venue that begin at `from_ms` or later.
-    pub fn at_venue(&self, venue: VenueId, from_ms: u64) -> tantivy::Result<Vec<EventId>> {
+    pub fn events_at_venue(&self, venue: VenueId, from_ms: u64) -> tantivy::Result<Vec<EventId>> {
         let waits =
             |(event, _): &&(Event, u64)| event.spec.venue == venue && event.spec.date_ms >= from_ms;
         let queued: BTreeSet<EventId> =
@@ -255,7 +260,8 @@ impl Index {
         let mut found = queued;
         for (_, segment, part) in self.view().parts() {
             for doc in self.fields.documents_of(segment, venue)? {
-                let begins = usize::try_from(doc).ok().and_then(|at| part.columns.date_there(at));
+                let begins =
+                    usize::try_from(doc).ok().and_then(|at| part.columns.utc_and_local_date(at));
                 let id = usize::try_from(doc).ok().and_then(|at| part.columns.ids.get(at));
                 if !segment.is_deleted(doc) && begins.is_some_and(|(date_ms, _)| date_ms >= from_ms)
                 {
@@ -267,20 +273,20 @@ impl Index {
     }
 
     /// Returns events with seats on hold. After a start, they are those that were on disk.
-    pub fn held(&self) -> Vec<EventId> {
+    pub fn events_with_holds(&self) -> Vec<EventId> {
         self.live().held()
     }
 
     /// Makes everything that was put visible to searches. It takes a while, so don't call it on a thread that serves
     /// requests.
     pub fn commit(&self) -> tantivy::Result<()> {
-        let mut shelf = lock(&self.shelf);
+        let mut shelf = lock(&self.storage);
         let (events, made_ms, positions, read) = {
             let mut queue = lock(&self.queue);
-            self.lag.begins();
+            self.lag.begin_commit();
             let events = std::mem::take(&mut queue.events);
             let (made_ms, read) =
-                (std::mem::take(&mut queue.made_ms), std::mem::take(&mut queue.read));
+                (std::mem::take(&mut queue.changed_ms), std::mem::take(&mut queue.read));
             (events, made_ms, queue.positions.clone(), read)
         };
         self.room.notify_waiters();
@@ -289,43 +295,43 @@ impl Index {
             shelf.replace(self.fields.key(*id), document)?;
         }
         // An index in memory needs no commit for positions alone: searches would see no change.
-        if !events.is_empty() || (self.is_kept && positions != shelf.positions) {
+        if !events.is_empty() || (self.is_persistent && positions != shelf.positions) {
             shelf.commit(positions)?;
-            self.show(&shelf)?;
+            self.publish(&shelf)?;
         }
-        self.lag.shown(&made_ms);
+        self.lag.end_commit(&made_ms);
         lock(&self.ready).0.extend(read);
         // A shard that was read during this commit could not yet be counted together with those of the commit.
-        self.hurry_if_all_are_read();
+        self.commit_if_all_loaded();
         Ok(())
     }
 
     /// Merges all segments into one: a search then looks into one dictionary. Commits go on meanwhile. Takes seconds.
-    pub fn tidy(&self) -> tantivy::Result<()> {
-        let merge = lock(&self.shelf).merge()?;
+    pub fn merge_segments(&self) -> tantivy::Result<()> {
+        let merge = lock(&self.storage).merge()?;
         if let Some(merge) = merge {
             merge.wait()?;
-            let shelf = lock(&self.shelf);
+            let shelf = lock(&self.storage);
             shelf.reader.reload()?;
-            self.show(&shelf)?;
+            self.publish(&shelf)?;
         }
         Ok(())
     }
 
     /// Bytes of all segments.
     pub fn bytes(&self) -> tantivy::Result<u64> {
-        lock(&self.shelf).bytes()
+        lock(&self.storage).bytes()
     }
 
     /// Makes the shelf's segments visible to searches, including merged ones.
-    fn show(&self, shelf: &Shelf) -> tantivy::Result<()> {
+    fn publish(&self, shelf: &Storage) -> tantivy::Result<()> {
         let view = View::of(&shelf.reader, Some(&self.view()), &self.live)?;
         *self.view.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(view);
         Ok(())
     }
 
     /// Returns the events whose seats changed last, each with the number of places left.
-    pub fn hot(&self) -> Vec<(EventId, u32)> {
+    pub fn hot_events(&self) -> Vec<(EventId, u32)> {
         self.live().hot()
     }
 
@@ -334,19 +340,19 @@ impl Index {
         self.lag.age()
     }
 
-    pub fn lag(&self) -> LagNow {
-        self.lag.now(self.view().documents())
+    pub fn lag(&self) -> LagSnapshot {
+        self.lag.snapshot(self.view().documents())
     }
 
     /// Returns the names that are in use, for the choices that pages offer: cities, then categories.
-    pub fn choices(&self) -> (BTreeSet<String>, BTreeSet<String>) {
+    pub fn filter_choices(&self) -> (BTreeSet<String>, BTreeSet<String>) {
         let live = self.live();
         let set = |names: &crate::availability::Names| names.in_use().map(str::to_owned).collect();
         (set(&live.cities), set(&live.categories))
     }
 
     /// Searches the index: up to milliseconds of work, without waiting for anything.
-    pub fn search(&self, wanted: &Wanted) -> tantivy::Result<Found> {
+    pub fn search(&self, wanted: &SearchQuery) -> tantivy::Result<Found> {
         let typos = wanted.cursor.is_some_and(|cursor| cursor.typos);
         let found = self.search_with(wanted, typos)?;
         if found.total > 0 || typos || wanted.words.is_empty() {
@@ -355,12 +361,12 @@ impl Index {
         self.search_with(wanted, true)
     }
 
-    fn search_with(&self, wanted: &Wanted, typos: bool) -> tantivy::Result<Found> {
+    fn search_with(&self, wanted: &SearchQuery, typos: bool) -> tantivy::Result<Found> {
         let view = self.view();
         let (sieve, names) = {
             let live = self.live();
             let names = (live.cities.len(), live.categories.len());
-            (Sieve::of(wanted, &live), names)
+            (Filter::of(wanted, &live), names)
         };
         let Some(sieve) = sieve else {
             let none = || Facets { cities: Vec::new(), categories: Vec::new() };
@@ -369,7 +375,7 @@ impl Index {
         let words = wanted.words.iter().map(|word| Word::new(word, typos, &self.fields));
         let words = words.collect::<tantivy::Result<Vec<_>>>()?;
         let catch = {
-            let by_places = wanted.backstage.as_ref().is_some_and(|it| it.status.is_some());
+            let by_places = wanted.staff.as_ref().is_some_and(|it| it.status.is_some());
             let live = (wanted.sort == Sort::Popularity || by_places).then(|| self.live());
             find::find(&view, &self.fields, wanted, &sieve, &words, live.as_deref(), names)?
         };
@@ -385,7 +391,7 @@ impl Index {
                     card,
                     availability: Availability::SoldOut,
                     metres: sieve.distance(&part.columns, index),
-                    inside: None,
+                    staff_details: None,
                 },
             ));
         }
@@ -393,7 +399,7 @@ impl Index {
             .page
             .last()
             .filter(|_| catch.more)
-            .map(|last| Cursor { sort: wanted.sort, typos, after: last.key }.text());
+            .map(|last| Cursor { sort: wanted.sort, typos, after: last.key }.encode());
         let (live, now_ms) = (self.live(), time::now_ms());
         let hits = hits.into_iter().map(|((columns, index), hit)| {
             let entry = columns.live.get(index).and_then(|&number| live.get(number));
@@ -401,8 +407,8 @@ impl Index {
             let availability = entry.map_or(hit.availability, |entry| {
                 Availability::of(entry.counts.left(opens_ms, now_ms), entry.counts.total)
             });
-            let inside = sieve.seen.as_ref().and_then(|seen| seen.inside(columns, index, &live));
-            Hit { availability, inside, ..hit }
+            let inside = sieve.staff.as_ref().and_then(|seen| seen.details(columns, index, &live));
+            Hit { availability, staff_details: inside, ..hit }
         });
         Ok(Found {
             hits: hits.collect(),

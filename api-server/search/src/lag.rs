@@ -12,26 +12,26 @@ struct Inner {
     /// Time of the oldest change that is being committed.
     committing_ms: Option<u64>,
     /// Time of each shard's last sign of life, by this machine's clock.
-    heard_ms: Vec<u64>,
+    heartbeat_ms: Vec<u64>,
     /// Delays of the changes that became visible since the last scrape.
-    took: Vec<Duration>,
+    delays: Vec<Duration>,
 }
 
 /// Most samples that are kept for one scrape.
-const TOOK_MAX: usize = 10_000;
+const SAMPLES_MAX: usize = 10_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct Lag(Mutex<Inner>);
 
 /// Current lag of searches.
 #[derive(Debug, Default)]
-pub struct LagNow {
+pub struct LagSnapshot {
     /// Age of the oldest change that searches don't show yet; zero if they show all.
     pub behind: Duration,
     /// Time since the last sign of life of the most silent shard.
-    pub silent: Duration,
+    pub since_heartbeat: Duration,
     /// Delays from changes until searches showed them.
-    pub took: Vec<Duration>,
+    pub delays: Vec<Duration>,
     pub documents: u64,
 }
 
@@ -40,37 +40,37 @@ impl Lag {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn heard(&self, shard: u32) {
+    pub(crate) fn record_heartbeat(&self, shard: u32) {
         let Ok(shard) = usize::try_from(shard) else { return };
         let mut inner = self.inner();
-        if inner.heard_ms.len() <= shard {
-            inner.heard_ms.resize(shard + 1, time::now_ms());
+        if inner.heartbeat_ms.len() <= shard {
+            inner.heartbeat_ms.resize(shard + 1, time::now_ms());
         }
-        if let Some(heard) = inner.heard_ms.get_mut(shard) {
+        if let Some(heard) = inner.heartbeat_ms.get_mut(shard) {
             *heard = time::now_ms();
         }
     }
 
     /// Records that a change made at `ms` waits to be shown.
-    pub(crate) fn waits(&self, ms: u64) {
+    pub(crate) fn record_pending(&self, ms: u64) {
         let mut inner = self.inner();
         inner.oldest_ms = Some(inner.oldest_ms.map_or(ms, |oldest| oldest.min(ms)));
     }
 
     /// Notes that the waiting changes are being committed.
-    pub(crate) fn begins(&self) {
+    pub(crate) fn begin_commit(&self) {
         let mut inner = self.inner();
         inner.committing_ms = inner.oldest_ms.take();
     }
 
     /// Notes that searches show the commit, whose changes were made at `made_ms`.
-    pub(crate) fn shown(&self, made_ms: &[u64]) {
+    pub(crate) fn end_commit(&self, made_ms: &[u64]) {
         let now_ms = time::now_ms();
         let mut inner = self.inner();
         inner.committing_ms = None;
-        let room = TOOK_MAX.saturating_sub(inner.took.len());
+        let room = SAMPLES_MAX.saturating_sub(inner.delays.len());
         let took = made_ms.iter().map(|made| Duration::from_millis(now_ms.saturating_sub(*made)));
-        inner.took.extend(took.take(room));
+        inner.delays.extend(took.take(room));
     }
 
     /// Returns the staleness of searches: the age of the oldest change that they don't show, or of which a silent
@@ -78,21 +78,21 @@ impl Lag {
     pub(crate) fn age(&self) -> Duration {
         let inner = self.inner();
         let since = inner.oldest_ms.into_iter().chain(inner.committing_ms);
-        let since = since.chain(inner.heard_ms.iter().copied()).min();
+        let since = since.chain(inner.heartbeat_ms.iter().copied()).min();
         Duration::from_millis(since.map_or(0, |ms| time::now_ms().saturating_sub(ms)))
     }
 
-    pub(crate) fn now(&self, documents: u64) -> LagNow {
+    pub(crate) fn snapshot(&self, documents: u64) -> LagSnapshot {
         let now_ms = time::now_ms();
         let mut inner = self.inner();
         let oldest = inner.oldest_ms.into_iter().chain(inner.committing_ms).min();
-        let silent = inner.heard_ms.iter().min().copied();
+        let silent = inner.heartbeat_ms.iter().min().copied();
         let age =
             |ms: Option<u64>| Duration::from_millis(ms.map_or(0, |ms| now_ms.saturating_sub(ms)));
-        LagNow {
+        LagSnapshot {
             behind: age(oldest),
-            silent: age(silent),
-            took: std::mem::take(&mut inner.took),
+            since_heartbeat: age(silent),
+            delays: std::mem::take(&mut inner.delays),
             documents,
         }
     }
@@ -106,16 +106,16 @@ mod tests {
     fn what_waits_or_is_being_committed_counts_until_it_is_shown() {
         let lag = Lag::default();
         let made_ms = time::now_ms() - 5_000;
-        lag.waits(made_ms + 1_000);
-        lag.waits(made_ms);
-        assert!(lag.now(0).behind.as_millis() >= 5_000);
+        lag.record_pending(made_ms + 1_000);
+        lag.record_pending(made_ms);
+        assert!(lag.snapshot(0).behind.as_millis() >= 5_000);
         assert!(lag.age().as_millis() >= 5_000);
-        lag.begins();
-        assert!(lag.now(0).behind.as_millis() >= 5_000);
-        lag.shown(&[made_ms]);
-        let now = lag.now(7);
+        lag.begin_commit();
+        assert!(lag.snapshot(0).behind.as_millis() >= 5_000);
+        lag.end_commit(&[made_ms]);
+        let now = lag.snapshot(7);
         assert_eq!((now.behind, now.documents), (Duration::ZERO, 7));
-        assert!(matches!(now.took[..], [took] if took.as_millis() >= 5_000));
-        assert!(lag.now(0).took.is_empty());
+        assert!(matches!(now.delays[..], [took] if took.as_millis() >= 5_000));
+        assert!(lag.snapshot(0).delays.is_empty());
     }
 }

@@ -15,12 +15,12 @@ use tantivy::schema::IndexRecordOption;
 use tantivy::{DocId, InvertedIndexReader, SegmentReader, TERMINATED, Term};
 
 use crate::schema::{Fields, TEXTS};
-use crate::words::Sought;
+use crate::words::QueryWord;
 
 /// Score of a whole word in the name, in the place or category, and elsewhere; the beginning of a word scores one
 /// less, and a word with a typo [`NEARLY`] in any of them.
-const WHOLE: [u8; TEXTS] = [8, 5, 2];
-const NEARLY: u8 = 1;
+const EXACT_SCORES: [u8; TEXTS] = [8, 5, 2];
+const TYPO_SCORE: u8 = 1;
 
 /// Shortest word that also matches longer ones that begin with it: an `s` would match half of all events.
 const PREFIX_CHARS_MIN: usize = 2;
@@ -55,7 +55,7 @@ pub(crate) struct Word {
     /// Other spellings.
     others: Vec<String>,
     /// Documents without an optional word match too, with a lower score.
-    is_needed: bool,
+    is_required: bool,
     typos: Option<DfaWrapper>,
 }
 
@@ -66,8 +66,8 @@ impl std::fmt::Debug for Word {
 }
 
 impl Word {
-    pub(crate) fn new(sought: &Sought, typos: bool, fields: &Fields) -> tantivy::Result<Self> {
-        let Sought { word: text, others, is_needed } = sought.clone();
+    pub(crate) fn new(sought: &QueryWord, typos: bool, fields: &Fields) -> tantivy::Result<Self> {
+        let QueryWord { word: text, others, is_required: is_needed } = sought.clone();
         let chars = text.chars().count();
         let typos = if typos && is_needed && (TYPO_CHARS_MIN..=TYPO_CHARS_MAX).contains(&chars) {
             let [name, ..] = fields.texts;
@@ -81,17 +81,17 @@ impl Word {
         } else {
             None
         };
-        Ok(Self { text, others, is_needed, typos })
+        Ok(Self { text, others, is_required: is_needed, typos })
     }
 
     /// Returns every term of the segment that the word matches.
     pub(crate) fn terms(&self, fields: &Texts) -> io::Result<Terms> {
         let mut found = Terms::default();
-        for ((field, index), whole) in (0..).zip(fields).zip(WHOLE) {
+        for ((field, index), whole) in (0..).zip(fields).zip(EXACT_SCORES) {
             let dictionary = index.terms();
             for text in std::iter::once(&self.text).chain(&self.others) {
                 // Optional words are short: as prefixes they would match half of the dictionary.
-                if text.chars().count() < PREFIX_CHARS_MIN || !self.is_needed {
+                if text.chars().count() < PREFIX_CHARS_MIN || !self.is_required {
                     if let Some(term) = dictionary.get(text)? {
                         found.add(field, whole, term);
                     }
@@ -115,7 +115,7 @@ impl Word {
                 let mut near = near.into_stream()?;
                 let mut terms = 0;
                 while near.advance() && terms < TERMS_MAX {
-                    found.add(field, NEARLY, near.value().clone());
+                    found.add(field, TYPO_SCORE, near.value().clone());
                     terms += 1;
                 }
             }
@@ -154,8 +154,8 @@ pub(crate) fn matches(
     for word in words {
         let terms = word.terms(&texts)?;
         if !terms.all.is_empty() {
-            all.push((word.is_needed, terms));
-        } else if word.is_needed {
+            all.push((word.is_required, terms));
+        } else if word.is_required {
             return Ok(Vec::new());
         }
     }
@@ -169,7 +169,7 @@ pub(crate) fn matches(
         if found.is_empty() {
             break;
         }
-        postings.sift(terms, *is_needed, &mut found)?;
+        postings.intersect(terms, *is_needed, &mut found)?;
     }
     Ok(found)
 }
@@ -224,13 +224,13 @@ impl Postings {
     }
 
     /// Returns the worth of each document in the range; 0: it has none of the terms.
-    fn worths(&mut self, terms: &Terms) -> io::Result<Vec<u8>> {
+    fn scores(&mut self, terms: &Terms) -> io::Result<Vec<u8>> {
         let start = self.range.start;
         let mut worths = vec![0_u8; self.range.len()];
         for term in &terms.all {
             let worth = term.1;
             self.each(term, |doc| {
-                if let Some(best) = worths.get_mut(place(doc, start)) {
+                if let Some(best) = worths.get_mut(offset(doc, start)) {
                     *best = worth.max(*best);
                 }
             })?;
@@ -251,7 +251,7 @@ impl Postings {
             found.sort_unstable_by_key(|&(doc, worth)| (doc, u16::MAX - worth));
             found.dedup_by_key(|(doc, _)| *doc);
         } else {
-            let worths = self.worths(terms)?;
+            let worths = self.scores(terms)?;
             let blocks = (self.range.start..).step_by(BLOCK).zip(worths.chunks(BLOCK));
             for (start, block) in blocks {
                 // Most blocks have no match, and are skipped as a whole.
@@ -266,7 +266,7 @@ impl Postings {
     }
 
     /// Raises the scores of documents that have one of the terms. If the terms are required, drops all others.
-    fn sift(
+    fn intersect(
         &mut self,
         terms: &Terms,
         are_needed: bool,
@@ -289,8 +289,8 @@ impl Postings {
             }
             worths
         } else {
-            let (start, all) = (self.range.start, self.worths(terms)?);
-            let worth = |doc| all.get(place(doc, start)).copied().unwrap_or(0);
+            let (start, all) = (self.range.start, self.scores(terms)?);
+            let worth = |doc| all.get(offset(doc, start)).copied().unwrap_or(0);
             found.iter().map(|&(doc, _)| worth(doc)).collect()
         };
         let mut worths = worths.into_iter();
@@ -303,6 +303,6 @@ impl Postings {
     }
 }
 
-fn place(doc: DocId, start: DocId) -> usize {
+fn offset(doc: DocId, start: DocId) -> usize {
     usize::try_from(doc.saturating_sub(start)).unwrap_or(usize::MAX)
 }

@@ -25,7 +25,7 @@ impl Sort {
         (Self::Distance, "distance"),
     ];
 
-    pub fn of(word: &str) -> Option<Self> {
+    pub fn parse(word: &str) -> Option<Self> {
         Self::ALL.iter().find(|(_, name)| *name == word).map(|(sort, _)| *sort)
     }
 
@@ -61,7 +61,7 @@ pub struct Cursor {
 const BYTES: usize = 34;
 
 impl Cursor {
-    pub fn text(&self) -> String {
+    pub fn encode(&self) -> String {
         let mut bytes = Vec::with_capacity(BYTES);
         bytes.extend([self.sort.number(), u8::from(self.typos)]);
         bytes.extend(self.after.first.to_be_bytes());
@@ -71,7 +71,7 @@ impl Cursor {
     }
 
     /// Reads a cursor; `None` if it is not one of ours.
-    pub fn read(text: &str) -> Option<Self> {
+    pub fn decode(text: &str) -> Option<Self> {
         let bytes = URL_SAFE_NO_PAD.decode(text).ok()?;
         let (head, rest) = bytes.split_first_chunk::<2>()?;
         let (first, rest) = rest.split_first_chunk::<8>()?;
@@ -101,13 +101,13 @@ mod tests {
     #[test]
     fn a_cursor_is_read_as_it_was_written() {
         for (sort, word) in Sort::ALL {
-            assert_eq!(Sort::of(word), Some(sort));
+            assert_eq!(Sort::parse(word), Some(sort));
             let after = Key { first: u64::MAX, date_ms: 7, event: EventId(1 << 100) };
             let cursor = Cursor { sort, typos: sort == Sort::Price, after };
-            let text = cursor.text();
-            assert_eq!(Cursor::read(&text), Some(cursor));
+            let text = cursor.encode();
+            assert_eq!(Cursor::decode(&text), Some(cursor));
             for bad in ["", "AA", &text[1..], &format!("{text}AA")] {
-                assert_eq!(Cursor::read(bad), None);
+                assert_eq!(Cursor::decode(bad), None);
             }
         }
     }

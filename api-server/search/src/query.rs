@@ -10,8 +10,8 @@ use api_base::time;
 use crate::columns::Columns;
 use crate::geo::Near;
 use crate::order::{Cursor, Sort};
-use crate::staff::Backstage;
-use crate::words::{Sought, sought};
+use crate::staff::StaffSearch;
+use crate::words::{QueryWord, query_words};
 
 pub(crate) const LIMIT_MAX: usize = 100;
 const LIMIT: usize = 20;
@@ -23,8 +23,8 @@ const RADIUS_KM_MAX: f64 = 20_000.0;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
 #[derive(Clone, Debug)]
-pub struct Wanted {
-    pub words: Vec<Sought>,
+pub struct SearchQuery {
+    pub words: Vec<QueryWord>,
     pub city: String,
     pub category: String,
     pub dates: Dates,
@@ -39,7 +39,7 @@ pub struct Wanted {
     pub limit: usize,
     pub cursor: Option<Cursor>,
     /// Filter for people who work with events; none: a public search.
-    pub(crate) backstage: Option<Backstage>,
+    pub(crate) staff: Option<StaffSearch>,
 }
 
 /// Dates to search. A day is that of each place, so it begins earlier in the east.
@@ -50,20 +50,20 @@ pub struct Dates {
     from_is_day: bool,
     to_is_day: bool,
     /// True if the search has no first date: an event that has begun matches until it is over.
-    with_begun: bool,
+    includes_running: bool,
 }
 
 impl Dates {
     /// Returns ranges of a segment's documents that may match, each with true if its documents have to be checked one
     /// by one.
     pub(crate) fn ranges(&self, columns: &Columns) -> [(Range<usize>, bool); 2] {
-        let begun = if self.with_begun { columns.still_on(self.from_ms) } else { 0..0 };
+        let begun = if self.includes_running { columns.running_at(self.from_ms) } else { 0..0 };
         [self.range(columns), (begun, true)]
     }
 
     fn range(&self, columns: &Columns) -> (Range<usize>, bool) {
         let (from_ms, to_ms) = (self.from_ms, self.to_ms);
-        if !(self.from_is_day || self.to_is_day) || !columns.has_clocks() {
+        if !(self.from_is_day || self.to_is_day) || !columns.has_utc_offsets() {
             return (columns.between(from_ms, to_ms), false);
         }
         let from_ms = if self.from_is_day { from_ms.saturating_sub(DAY_MS) } else { from_ms };
@@ -71,19 +71,19 @@ impl Dates {
         (columns.between(from_ms, to_ms), true)
     }
 
-    pub(crate) fn fit(&self, columns: &Columns, index: usize) -> bool {
-        columns.date_there(index).is_some_and(|(date_ms, there_ms)| {
+    pub(crate) fn contains(&self, columns: &Columns, index: usize) -> bool {
+        columns.utc_and_local_date(index).is_some_and(|(date_ms, there_ms)| {
             let from_ms = if self.from_is_day { there_ms } else { date_ms };
             let to_ms = if self.to_is_day { there_ms } else { date_ms };
-            let is_on = || self.with_begun && columns.is_on(index, self.from_ms);
+            let is_on = || self.includes_running && columns.is_running_at(index, self.from_ms);
             (from_ms >= self.from_ms || is_on()) && to_ms <= self.to_ms
         })
     }
 }
 
-impl Wanted {
+impl SearchQuery {
     /// Reads the API's query string. Events before `from_ms` are only found if the query asks for them.
-    pub fn of(query: &Query, from_ms: u64) -> Result<Self, Problem> {
+    pub fn parse(query: &Query, from_ms: u64) -> Result<Self, Problem> {
         let text = query.get("q").unwrap_or("");
         if text.chars().count() > TEXT_CHARS_MAX {
             return Err(Problem::field("q", format!("may have {TEXT_CHARS_MAX} characters")));
@@ -92,7 +92,7 @@ impl Wanted {
         let dates = dates(query, from_ms)?;
         let sort = match query.get("sort") {
             None => Sort::Relevance,
-            Some(word) => Sort::of(word).ok_or_else(|| {
+            Some(word) => Sort::parse(word).ok_or_else(|| {
                 let known = "must be relevance, date, price, popularity or distance";
                 Problem::field("sort", known)
             })?,
@@ -115,7 +115,7 @@ impl Wanted {
             return Err(Problem::field("page", what));
         }
         Ok(Self {
-            words: distinct(sought(text)),
+            words: distinct(query_words(text)),
             city: query.get("city").unwrap_or("").to_owned(),
             category: query.get("category").unwrap_or("").to_owned(),
             dates,
@@ -127,13 +127,13 @@ impl Wanted {
             page,
             limit,
             cursor,
-            backstage: None,
+            staff: None,
         })
     }
 
     /// Returns the same search for somebody who works with events.
-    pub fn by(self, backstage: Backstage) -> Self {
-        Self { backstage: Some(backstage), ..self }
+    pub fn for_staff(self, backstage: StaffSearch) -> Self {
+        Self { staff: Some(backstage), ..self }
     }
 
     pub const fn is_by_cursor(&self) -> bool {
@@ -165,7 +165,7 @@ fn dates(query: &Query, usual_from_ms: u64) -> Result<Dates, Problem> {
     let (from_is_day, to_is_day) = (is_day("date_from"), is_day("date_to"));
     let with_begun = from_ms.is_none();
     let from_ms = from_ms.unwrap_or(usual_from_ms);
-    Ok(Dates { from_ms, to_ms, from_is_day, to_is_day, with_begun })
+    Ok(Dates { from_ms, to_ms, from_is_day, to_is_day, includes_running: with_begun })
 }
 
 fn price(query: &Query, name: &str) -> Result<Option<u64>, Problem> {
@@ -176,7 +176,7 @@ fn price(query: &Query, name: &str) -> Result<Option<u64>, Problem> {
 
 fn cursor(query: &Query, sort: Sort) -> Result<Option<Cursor>, Problem> {
     let Some(text) = query.get("cursor") else { return Ok(None) };
-    let cursor = Cursor::read(text)
+    let cursor = Cursor::decode(text)
         .ok_or_else(|| Problem::field("cursor", "must be the nextCursor of an earlier answer"))?;
     if cursor.sort != sort {
         return Err(Problem::field("cursor", "is from a search with another sort order"));
@@ -223,9 +223,9 @@ fn near(query: &Query) -> Result<Option<Near>, Problem> {
 }
 
 /// Keeps each word once, and ten at most, required ones first: each is looked up by itself.
-fn distinct(mut words: Vec<Sought>) -> Vec<Sought> {
+fn distinct(mut words: Vec<QueryWord>) -> Vec<QueryWord> {
     const WORDS_MAX: usize = 10;
-    words.sort_by_key(|word| !word.is_needed);
+    words.sort_by_key(|word| !word.is_required);
     let mut kept = Vec::new();
     for word in words {
         if kept.len() < WORDS_MAX && !kept.contains(&word) {

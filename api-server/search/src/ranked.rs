@@ -14,12 +14,12 @@ use crate::schema::Fields;
 const WORD_BITS: DocId = u64::BITS;
 
 /// A bit for each document of a range.
-struct Bits {
+struct Bitmap {
     start: DocId,
     words: Vec<u64>,
 }
 
-impl Bits {
+impl Bitmap {
     fn new(range: &Range<DocId>) -> Self {
         Self { start: range.start, words: vec![0; range.len().div_ceil(64)] }
     }
@@ -68,14 +68,14 @@ pub(crate) fn best_first(
     let mut terms = word.terms(&texts)?.all;
     terms.sort_by_key(|&(_, worth, _)| Reverse(worth));
     // Hidden documents count as seen before.
-    let mut seen = Bits::new(&range);
+    let mut seen = Bitmap::new(&range);
     hidden.iter().for_each(|doc| seen.set(*doc));
     let mut postings = Postings::new(texts, range.clone());
     let mut goes_on = true;
     for equal in terms.chunk_by(|a, b| a.1 == b.1) {
         let Some(&(_, worth, _)) = equal.first() else { continue };
         if goes_on {
-            let mut these = Bits::new(&range);
+            let mut these = Bitmap::new(&range);
             for term in equal {
                 postings.each(term, |doc| these.set(doc))?;
             }

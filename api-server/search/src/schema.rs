@@ -2,7 +2,7 @@
 //! lists.
 
 use api_base::events::{PriceRange, price_range};
-use api_base::place_counts::places;
+use api_base::place_counts::count_places;
 use api_base::{money, time};
 use rowlock_client::types::{Event, EventId, EventState, OrganisationId, VenueId};
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,7 @@ use tantivy::schema::{
 };
 use tantivy::{DocId, DocSet as _, SegmentReader, TERMINATED, TantivyDocument, Term};
 
-use crate::words::{findable, readable};
+use crate::words::{description_terms, name_terms};
 
 /// Version of the index format. Increase it with any change of the index's contents: an index of another version is
 /// built again.
@@ -25,8 +25,8 @@ pub(crate) mod number {
     /// Documents of a segment are sorted by this.
     pub(crate) const DATE: &str = "date";
     /// Prices in thousandths of the event's currency.
-    pub(crate) const CHEAPEST: &str = "cheapest";
-    pub(crate) const DEAREST: &str = "dearest";
+    pub(crate) const MIN_PRICE: &str = "cheapest";
+    pub(crate) const MAX_PRICE: &str = "dearest";
     /// See [`super::packed`].
     pub(crate) const POSITION: &str = "position";
     /// Revision of the shard at which the counts were read.
@@ -36,12 +36,12 @@ pub(crate) mod number {
     pub(crate) const HELD: &str = "held";
     pub(crate) const SOLD: &str = "sold";
     /// See [`super::kept_number`].
-    pub(crate) const KEPT: &str = "kept";
+    pub(crate) const ALLOCATED: &str = "kept";
     /// See [`super::state_of`].
     pub(crate) const STATE: &str = "state";
     pub(crate) const SALE_START: &str = "sale_start";
     /// See [`super::ahead_of`].
-    pub(crate) const AHEAD: &str = "ahead";
+    pub(crate) const UTC_OFFSET: &str = "ahead";
 
     /// See [`super::sold_until`].
     pub(crate) const SOLD_UNTIL: &str = "sold_until";
@@ -53,18 +53,18 @@ pub(crate) mod number {
         ID_HIGH,
         ID_LOW,
         DATE,
-        CHEAPEST,
-        DEAREST,
+        MIN_PRICE,
+        MAX_PRICE,
         POSITION,
         REVISION,
         TOTAL,
         FREE,
         HELD,
         SOLD,
-        KEPT,
+        ALLOCATED,
         STATE,
         SALE_START,
-        AHEAD,
+        UTC_OFFSET,
         SOLD_UNTIL,
         FOUND_UNTIL,
     ];
@@ -102,7 +102,7 @@ pub struct CardText(pub String);
 
 impl CardText {
     /// Written by [`Fields::document`].
-    pub fn read(&self) -> Card {
+    pub fn parse(&self) -> Card {
         serde_json::from_str(&self.0).expect("the index keeps what was written, under checksums")
     }
 }
@@ -181,33 +181,33 @@ impl Fields {
 
     pub(crate) fn document(&self, event: &Event, revision: u64) -> TantivyDocument {
         let spec = &event.spec;
-        let counts = places(event);
+        let counts = count_places(event);
         let (min, max) = price_range(spec);
-        let [high, low] = halves(event.id);
+        let [high, low] = split_id(event.id);
         let numbers = [
             high,
             low,
             spec.date_ms,
             thousandths(min, &spec.currency),
             thousandths(max, &spec.currency),
-            packed(spec.position_e6),
+            encode_position(spec.position_e6),
             revision,
             u64::from(counts.total),
             u64::from(counts.free),
             u64::from(counts.held),
             u64::from(counts.sold),
-            kept_number(counts.kept),
-            number_of(event.state),
+            encode_allocated(counts.allocated),
+            encode_state(event.state),
             spec.sale_start_ms,
-            ahead_number(time::ahead_min(spec.date_ms, &spec.time_zone)),
+            encode_utc_offset(time::utc_offset_min(spec.date_ms, &spec.time_zone)),
             sold_until(event),
             found_until(event),
         ];
         let place = [&spec.venue_name, &spec.city, &spec.country, &spec.category];
         let texts = [
-            findable(&spec.name).join(" "),
-            place.map(|text| findable(text).join(" ")).join(" "),
-            readable(&spec.description).join(" "),
+            name_terms(&spec.name).join(" "),
+            place.map(|text| name_terms(text).join(" ")).join(" "),
+            description_terms(&spec.description).join(" "),
         ];
         let card = Card {
             name: spec.name.clone(),
@@ -215,7 +215,7 @@ impl Fields {
             city: spec.city.clone(),
             category: spec.category.clone(),
             date: time::rfc3339(spec.date_ms),
-            local_date: time::local(spec.date_ms, &spec.time_zone),
+            local_date: time::local_rfc3339(spec.date_ms, &spec.time_zone),
             time_zone: time::zone_name(&spec.time_zone),
             price_range: PriceRange::between((min, max), &spec.currency),
             currency: spec.currency.clone(),
@@ -268,7 +268,7 @@ fn found_until(event: &Event) -> u64 {
     ends_ms.max(sold_until(event))
 }
 
-const fn number_of(state: EventState) -> u64 {
+const fn encode_state(state: EventState) -> u64 {
     match state {
         EventState::Draft => 0,
         EventState::Published => 1,
@@ -279,7 +279,7 @@ const fn number_of(state: EventState) -> u64 {
 }
 
 /// The inverse of [`number_of`]. Unknown numbers become drafts, which the fewest people see.
-pub(crate) const fn state_of(number: u64) -> EventState {
+pub(crate) const fn decode_state(number: u64) -> EventState {
     match number {
         1 => EventState::Published,
         2 => EventState::Paused,
@@ -292,37 +292,37 @@ pub(crate) const fn state_of(number: u64) -> EventState {
 const DAY_MIN: i32 = 24 * 60;
 
 /// Encodes a UTC offset in minutes, which is always less than a day, as a number without a sign.
-fn ahead_number(minutes: i32) -> u64 {
+fn encode_utc_offset(minutes: i32) -> u64 {
     u64::try_from(minutes + DAY_MIN).unwrap_or(0)
 }
 
 /// The opposite of [`ahead_number`].
-pub(crate) fn ahead_of(number: u64) -> i32 {
+pub(crate) fn decode_utc_offset(number: u64) -> i32 {
     i32::try_from(number).map_or(0, |number| number - DAY_MIN)
 }
 
 /// Encodes the number of free places that are reserved: 0 if no place is reserved, otherwise one more than the number.
-fn kept_number(kept: Option<u32>) -> u64 {
+fn encode_allocated(kept: Option<u32>) -> u64 {
     kept.map_or(0, |kept| u64::from(kept) + 1)
 }
 
 /// The opposite of [`kept_number`].
-pub(crate) fn kept_of(number: u64) -> Option<u32> {
+pub(crate) fn decode_allocated(number: u64) -> Option<u32> {
     number.checked_sub(1).and_then(|kept| u32::try_from(kept).ok())
 }
 
-pub(crate) fn halves(event: EventId) -> [u64; 2] {
+pub(crate) fn split_id(event: EventId) -> [u64; 2] {
     let [high, low] = [event.0 >> 64, event.0 & u128::from(u64::MAX)];
     [high, low].map(|half| u64::try_from(half).unwrap_or(u64::MAX))
 }
 
-pub(crate) fn id_of(high: u64, low: u64) -> EventId {
+pub(crate) fn join_id(high: u64, low: u64) -> EventId {
     EventId(u128::from(high) << 64 | u128::from(low))
 }
 
 /// Returns a price in thousandths: no currency has more than three decimal places.
 fn thousandths(minor: u64, currency: &str) -> u64 {
-    match money::places(currency).unwrap_or(2) {
+    match money::decimal_places(currency).unwrap_or(2) {
         0 => minor.saturating_mul(1_000),
         2 => minor.saturating_mul(10),
         _ => minor,
@@ -334,7 +334,7 @@ const LONGITUDE_MAX_E6: i64 = 180_000_000;
 const NOWHERE: u64 = u64::MAX;
 
 /// Latitude and longitude in one number; [`NOWHERE`] if there are none.
-fn packed(position_e6: Option<(i64, i64)>) -> u64 {
+fn encode_position(position_e6: Option<(i64, i64)>) -> u64 {
     let from_zero = |e6: i64, max: i64| u32::try_from(e6.saturating_add(max)).ok();
     let both = position_e6.and_then(|(latitude, longitude)| {
         let latitude = from_zero(latitude, LATITUDE_MAX_E6)?;
@@ -344,7 +344,7 @@ fn packed(position_e6: Option<(i64, i64)>) -> u64 {
 }
 
 /// The opposite of [`packed`].
-pub(crate) fn unpacked(position: u64) -> Option<(i64, i64)> {
+pub(crate) fn decode_position(position: u64) -> Option<(i64, i64)> {
     if position == NOWHERE {
         return None;
     }
@@ -362,37 +362,37 @@ mod tests {
         for position in
             [None, Some((0, 0)), Some((-90_000_000, 180_000_000)), Some((40_750_500, -73_993_400))]
         {
-            assert_eq!(unpacked(packed(position)), position);
+            assert_eq!(decode_position(encode_position(position)), position);
         }
-        assert_eq!(packed(Some((-90_000_001, 0))), NOWHERE);
+        assert_eq!(encode_position(Some((-90_000_001, 0))), NOWHERE);
     }
 
     #[test]
     fn an_id_is_two_halves() {
         let event = EventId(0x0123_4567_89ab_cdef_0011_2233_4455_6677);
-        let [high, low] = halves(event);
-        assert_eq!(id_of(high, low), event);
+        let [high, low] = split_id(event);
+        assert_eq!(join_id(high, low), event);
     }
 
     #[test]
     fn a_state_comes_back_as_it_went_in() {
         use EventState::{Cancelled, Draft, Ended, Paused, Published};
         for state in [Draft, Published, Paused, Ended, Cancelled] {
-            assert_eq!(state_of(number_of(state)), state);
+            assert_eq!(decode_state(encode_state(state)), state);
         }
     }
 
     #[test]
     fn what_is_kept_comes_back_as_it_went_in() {
         for kept in [None, Some(0), Some(u32::MAX)] {
-            assert_eq!(kept_of(kept_number(kept)), kept);
+            assert_eq!(decode_allocated(encode_allocated(kept)), kept);
         }
     }
 
     #[test]
     fn how_far_a_clock_is_ahead_comes_back_as_it_went_in() {
         for minutes in [-12 * 60, 0, 5 * 60 + 45, 14 * 60] {
-            assert_eq!(ahead_of(ahead_number(minutes)), minutes);
+            assert_eq!(decode_utc_offset(encode_utc_offset(minutes)), minutes);
         }
     }
 

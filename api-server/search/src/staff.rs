@@ -1,17 +1,17 @@
 //! Search for people who work with events: also finds drafts and cancelled events, which nobody else sees.
 
 use api_base::events::status_of;
-use api_base::place_counts::Places;
+use api_base::place_counts::PlaceCounts;
 use rowlock_client::types::{EventState, OrganisationId};
 
-use crate::availability::Live;
+use crate::availability::LiveCounts;
 use crate::columns::Columns;
 use crate::schema::owner;
-use crate::words::squeezed;
+use crate::words::name_key;
 
 /// A part of the events that somebody works with.
 #[derive(Clone, Copy, Debug)]
-pub struct Share {
+pub struct EventScope {
     /// Organisation of the events; none: events of no organisation.
     pub organisation: Option<OrganisationId>,
     /// Includes drafts, which only managers see.
@@ -20,9 +20,9 @@ pub struct Share {
 
 /// A search by somebody who works with events.
 #[derive(Clone, Debug)]
-pub struct Backstage {
+pub struct StaffSearch {
     /// Events that the user works with; none: all events.
-    pub shares: Option<Vec<Share>>,
+    pub scopes: Option<Vec<EventScope>>,
     /// The only status to find, in the words of the API.
     pub status: Option<&'static str>,
     pub now_ms: u64,
@@ -30,60 +30,75 @@ pub struct Backstage {
 
 /// Details that a list shows of an event only to those who work with it.
 #[derive(Clone, Debug)]
-pub struct Inside {
+pub struct StaffDetails {
     pub status: &'static str,
     /// Id of the organisation; empty: none.
     pub organisation: String,
-    pub places: Places,
+    pub places: PlaceCounts,
     /// Places that are left.
     pub available: u32,
 }
 
 /// The same as [`Backstage`], with the numbers that the columns have for names.
 #[derive(Debug)]
-pub(crate) struct Seen {
+pub(crate) struct StaffFilter {
     /// Numbers of organisations, and true if drafts are included.
-    shares: Option<Vec<(u32, bool)>>,
+    scopes: Option<Vec<(u32, bool)>>,
     status: Option<&'static str>,
     now_ms: u64,
 }
 
-impl Seen {
+impl StaffFilter {
     /// Leaves out organisations that the index doesn't know, since they have no events.
-    pub(crate) fn of(backstage: &Backstage, live: &Live) -> Self {
-        let number = |share: &Share| {
-            let name = squeezed(&owner(share.organisation));
-            live.organisations.known(&name).map(|number| (number, share.drafts))
+    pub(crate) fn of(backstage: &StaffSearch, live: &LiveCounts) -> Self {
+        let number = |share: &EventScope| {
+            let name = name_key(&owner(share.organisation));
+            live.organisations.find_normalised(&name).map(|number| (number, share.drafts))
         };
-        let shares = backstage.shares.as_ref();
+        let shares = backstage.scopes.as_ref();
         Self {
-            shares: shares.map(|shares| shares.iter().filter_map(number).collect()),
+            scopes: shares.map(|shares| shares.iter().filter_map(number).collect()),
             status: backstage.status,
             now_ms: backstage.now_ms,
         }
     }
 
-    pub(crate) fn has(&self, columns: &Columns, index: usize, live: Option<&Live>) -> bool {
+    pub(crate) fn matches(
+        &self,
+        columns: &Columns,
+        index: usize,
+        live: Option<&LiveCounts>,
+    ) -> bool {
         let Some(&state) = columns.states.get(index) else { return false };
         let Some(owner) = columns.organisations.get(index) else { return false };
         let sees =
             |(own, drafts): &(u32, bool)| own == owner && (*drafts || state != EventState::Draft);
-        self.shares.as_ref().is_none_or(|shares| shares.iter().any(sees))
+        self.scopes.as_ref().is_none_or(|shares| shares.iter().any(sees))
             && self.status.is_none_or(|wanted| self.status(columns, index, live) == Some(wanted))
     }
 
-    fn status(&self, columns: &Columns, index: usize, live: Option<&Live>) -> Option<&'static str> {
+    fn status(
+        &self,
+        columns: &Columns,
+        index: usize,
+        live: Option<&LiveCounts>,
+    ) -> Option<&'static str> {
         let entry = live.and_then(|live| live.get(*columns.live.get(index)?));
         let times = (*columns.sale_starts.get(index)?, columns.ends_ms(index)?);
         let left = entry.map_or(0, |entry| entry.counts.left(times.0, self.now_ms));
         Some(status_of(*columns.states.get(index)?, times, left, self.now_ms))
     }
 
-    pub(crate) fn inside(&self, columns: &Columns, index: usize, live: &Live) -> Option<Inside> {
+    pub(crate) fn details(
+        &self,
+        columns: &Columns,
+        index: usize,
+        live: &LiveCounts,
+    ) -> Option<StaffDetails> {
         let owner = *columns.organisations.get(index)?;
         let entry = live.get(*columns.live.get(index)?);
-        let places = entry.map_or_else(Places::default, |entry| entry.counts);
-        Some(Inside {
+        let places = entry.map_or_else(PlaceCounts::default, |entry| entry.counts);
+        Some(StaffDetails {
             status: self.status(columns, index, Some(live))?,
             organisation: live.organisations.name(owner).to_owned(),
             available: places.left(*columns.sale_starts.get(index)?, self.now_ms),

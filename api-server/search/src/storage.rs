@@ -39,7 +39,7 @@ struct Payload {
     positions: Vec<Option<u64>>,
 }
 
-pub(crate) struct Shelf {
+pub(crate) struct Storage {
     index: Index,
     /// An index in memory only gets a writer for its first write, since a writer has threads of its own.
     writer: Option<IndexWriter>,
@@ -47,10 +47,10 @@ pub(crate) struct Shelf {
     identity: Identity,
     /// Feed positions of the last commit.
     pub(crate) positions: Vec<Option<u64>>,
-    pub(crate) is_kept: bool,
+    pub(crate) is_persistent: bool,
 }
 
-impl std::fmt::Debug for Shelf {
+impl std::fmt::Debug for Storage {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Shelf").field("positions", &self.positions).finish_non_exhaustive()
     }
@@ -67,7 +67,7 @@ enum Unusable {
     Tantivy(#[from] TantivyError),
 }
 
-impl Shelf {
+impl Storage {
     pub(crate) fn in_memory(schema: Schema, identity: Identity) -> anyhow::Result<Self> {
         let index = Index::builder().schema(schema).settings(settings()).create_in_ram();
         Ok(Self::of(index.context("make an index in memory")?, identity, false)?)
@@ -81,7 +81,7 @@ impl Shelf {
         let make =
             || std::fs::create_dir_all(dir).with_context(|| format!("make {}", dir.display()));
         make()?;
-        match Self::as_it_is(dir, schema, &identity) {
+        match Self::open_existing(dir, schema, &identity) {
             Ok(Some(shelf)) => return Ok(shelf),
             Ok(None) => {}
             // Another process uses the index: it is not damaged, and must not be deleted.
@@ -103,7 +103,7 @@ impl Shelf {
     }
 
     /// Opens the existing index; `None` if there is none.
-    fn as_it_is(
+    fn open_existing(
         dir: &Path,
         schema: &Schema,
         identity: &Identity,
@@ -136,7 +136,8 @@ impl Shelf {
     fn of(index: Index, identity: Identity, is_kept: bool) -> tantivy::Result<Self> {
         let reader = index.reader_builder().reload_policy(ReloadPolicy::Manual).try_into()?;
         let positions = (0..identity.shards).map(|_| None).collect();
-        let mut shelf = Self { index, writer: None, reader, identity, positions, is_kept };
+        let mut shelf =
+            Self { index, writer: None, reader, identity, positions, is_persistent: is_kept };
         if is_kept {
             // Also takes the lock of the directory.
             shelf.writer()?;

@@ -7,7 +7,7 @@ use std::sync::{Arc, RwLock};
 use tantivy::index::SegmentId;
 use tantivy::{DocId, IndexReader, Searcher, SegmentReader};
 
-use crate::availability::Live;
+use crate::availability::LiveCounts;
 use crate::columns::Columns;
 
 pub(crate) struct View {
@@ -34,7 +34,7 @@ impl View {
     pub(crate) fn of(
         reader: &IndexReader,
         before: Option<&Self>,
-        live: &RwLock<Live>,
+        live: &RwLock<LiveCounts>,
     ) -> tantivy::Result<Self> {
         let searcher = reader.searcher();
         let known: HashMap<SegmentId, &Arc<Columns>> = before

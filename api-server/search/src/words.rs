@@ -7,7 +7,7 @@ const WORDS_MAX: usize = 2_000;
 
 /// Optional words of a search, without accents: articles and prepositions in European languages, and words such as
 /// `tickets` that people add. They only raise the score of events that have them.
-const SMALL: &str = "
+const STOP_WORDS: &str = "
     a al alla am an and ao as at au auf aus aux av bei by com con da dal das de dei del della
     delle dem den der des det di die do dos du e ein eine el em en et for fra fran from fur gli
     het i il im in l la las le les lo los med met mit n na nel o och oder of og on op or os ou par
@@ -25,20 +25,20 @@ pub(crate) fn words(text: &str) -> Vec<String> {
 }
 
 /// A place or category as one word: `New York`, `new-york` and `NEW YORK` are the same.
-pub(crate) fn squeezed(text: &str) -> String {
+pub(crate) fn name_key(text: &str) -> String {
     words(text).concat()
 }
 
 /// Returns all spellings of a place or category as one word: `Münster` is `munster` and `muenster`.
-pub(crate) fn squeezed_all(text: &str) -> Vec<String> {
-    let mut all = vec![squeezed(text)];
-    all.extend(spelled_out(text).map(|text| squeezed(&text)));
+pub(crate) fn name_keys(text: &str) -> Vec<String> {
+    let mut all = vec![name_key(text)];
+    all.extend(expand_umlauts(text).map(|text| name_key(&text)));
     all.retain(|key| !key.is_empty());
     all
 }
 
 /// Writes umlauts and their like as two letters, as people do without such keys. `None` if there are none.
-fn spelled_out(text: &str) -> Option<String> {
+fn expand_umlauts(text: &str) -> Option<String> {
     let pair = |letter| match letter {
         'ä' | 'Ä' => Some("ae"),
         'ö' | 'Ö' | 'ø' | 'Ø' => Some("oe"),
@@ -60,14 +60,14 @@ fn spelled_out(text: &str) -> Option<String> {
 
 /// A word of a text, with other spellings of it or of the name that it is a part of.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Spelled {
+struct Token {
     word: String,
     others: Vec<String>,
 }
 
 /// Splits a text into words. Names may contain signs that people leave out (`AC/DC`, `R.E.M.`) or replace by letters
 /// (`P!nk`).
-fn spelled(text: &str) -> impl Iterator<Item = Spelled> {
+fn tokenise(text: &str) -> impl Iterator<Item = Token> {
     text.split_whitespace().flat_map(|name| {
         let mut parts = words(name);
         if parts.is_empty() {
@@ -75,12 +75,12 @@ fn spelled(text: &str) -> impl Iterator<Item = Spelled> {
             let signs: String = deunicode(name).split_whitespace().collect();
             parts.extend(Some(signs).filter(|signs| !signs.is_empty()));
         }
-        let pairs = spelled_out(name).map(|name| words(&name)).unwrap_or_default();
+        let pairs = expand_umlauts(name).map(|name| words(&name)).unwrap_or_default();
         let whole = words(&with_letters_for_signs(name)).concat();
         let spell = move |(index, word): (usize, String)| {
             let others = [pairs.get(index), Some(&whole)].into_iter().flatten();
             let others = others.filter(|other| !other.is_empty() && **other != word);
-            Spelled { others: others.cloned().collect(), word }
+            Token { others: others.cloned().collect(), word }
         };
         parts.into_iter().enumerate().map(spell).collect::<Vec<_>>()
     })
@@ -104,18 +104,18 @@ fn with_letters_for_signs(name: &str) -> String {
 }
 
 /// Returns all words under which a name or place is indexed.
-pub(crate) fn findable(text: &str) -> Vec<String> {
-    let words = spelled(text).flat_map(|it| std::iter::once(it.word).chain(it.others));
-    words.take(WORDS_MAX).chain(unspaced(text)).collect()
+pub(crate) fn name_terms(text: &str) -> Vec<String> {
+    let words = tokenise(text).flat_map(|it| std::iter::once(it.word).chain(it.others));
+    words.take(WORDS_MAX).chain(cjk_ngrams(text)).collect()
 }
 
 /// Returns all words under which a description is indexed.
-pub(crate) fn readable(text: &str) -> Vec<String> {
-    words(text).into_iter().chain(unspaced(text)).collect()
+pub(crate) fn description_terms(text: &str) -> Vec<String> {
+    words(text).into_iter().chain(cjk_ngrams(text)).collect()
 }
 
 /// Letters of Chinese and Japanese, which are written without spaces.
-const fn is_unspaced(letter: char) -> bool {
+const fn is_cjk(letter: char) -> bool {
     matches!(letter,
         '々' | '\u{3041}'..='\u{3096}' | '\u{30a1}'..='\u{30fa}' | 'ー' | '\u{3400}'..='\u{9fff}'
         | '\u{f900}'..='\u{faff}' | '\u{20000}'..='\u{3ffff}')
@@ -123,8 +123,8 @@ const fn is_unspaced(letter: char) -> bool {
 
 /// Returns each Chinese or Japanese letter of a text, and each pair of neighbours. They stay as they are written,
 /// since each language reads the same letters differently.
-fn unspaced(text: &str) -> Vec<String> {
-    let runs = text.split(|letter: char| !is_unspaced(letter));
+fn cjk_ngrams(text: &str) -> Vec<String> {
+    let runs = text.split(|letter: char| !is_cjk(letter));
     let words = runs.flat_map(|run| {
         let pairs = run.chars().zip(run.chars().skip(1)).map(|(a, b)| [a, b].iter().collect());
         run.chars().map(String::from).chain(pairs).collect::<Vec<_>>()
@@ -134,33 +134,33 @@ fn unspaced(text: &str) -> Vec<String> {
 
 /// A word of a search.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sought {
+pub struct QueryWord {
     pub word: String,
     /// Other spellings, each as good.
     pub(crate) others: Vec<String>,
     /// False for optional words.
-    pub(crate) is_needed: bool,
+    pub(crate) is_required: bool,
 }
 
-pub(crate) fn sought(text: &str) -> Vec<Sought> {
+pub(crate) fn query_words(text: &str) -> Vec<QueryWord> {
     let is_small = |word: &str| {
         !word.contains(|letter: char| letter.is_ascii_alphanumeric())
-            || SMALL.split_ascii_whitespace().any(|small| small == word)
+            || STOP_WORDS.split_ascii_whitespace().any(|small| small == word)
     };
-    let spaced: String = text.chars().map(|it| if is_unspaced(it) { ' ' } else { it }).collect();
-    let all: Vec<Spelled> = spelled(&spaced).collect();
-    let unspaced = text.split(|letter: char| !is_unspaced(letter)).flat_map(|run| {
+    let spaced: String = text.chars().map(|it| if is_cjk(it) { ' ' } else { it }).collect();
+    let all: Vec<Token> = tokenise(&spaced).collect();
+    let unspaced = text.split(|letter: char| !is_cjk(letter)).flat_map(|run| {
         let is_single = run.chars().count() == 1;
-        unspaced(run).into_iter().filter(move |word| is_single || word.chars().count() == 2)
+        cjk_ngrams(run).into_iter().filter(move |word| is_single || word.chars().count() == 2)
     });
     let unspaced: Vec<String> = unspaced.collect();
     let all_are_small = unspaced.is_empty() && all.iter().all(|it| is_small(&it.word));
-    let sought = all.into_iter().map(|Spelled { word, others }| Sought {
-        is_needed: all_are_small || !is_small(&word),
+    let sought = all.into_iter().map(|Token { word, others }| QueryWord {
+        is_required: all_are_small || !is_small(&word),
         word,
         others,
     });
-    let as_written = |word| Sought { word, others: Vec::new(), is_needed: true };
+    let as_written = |word| QueryWord { word, others: Vec::new(), is_required: true };
     sought.chain(unspaced.into_iter().map(as_written)).collect()
 }
 
@@ -171,10 +171,10 @@ mod tests {
     #[test]
     fn accents_case_and_hyphens_do_not_matter() {
         assert_eq!(words("Dvořák: Così-fan  tutte!"), ["dvorak", "cosi", "fan", "tutte"]);
-        assert_eq!(squeezed("São Paulo"), squeezed("sao-paulo"));
-        assert_eq!(squeezed("New York"), "newyork");
-        assert_eq!(squeezed_all("Zürich"), ["zurich", "zuerich"]);
-        assert_eq!(squeezed_all("???"), [""; 0]);
+        assert_eq!(name_key("São Paulo"), name_key("sao-paulo"));
+        assert_eq!(name_key("New York"), "newyork");
+        assert_eq!(name_keys("Zürich"), ["zurich", "zuerich"]);
+        assert_eq!(name_keys("???"), [""; 0]);
     }
 
     #[test]
@@ -193,32 +193,33 @@ mod tests {
             ("Panic! at the Disco", "panic"),
         ] {
             assert!(
-                findable(name).iter().any(|word| word == typed),
+                name_terms(name).iter().any(|word| word == typed),
                 "{name}: {:?}",
-                findable(name)
+                name_terms(name)
             );
         }
-        assert_eq!(findable("Beethoven evening"), ["beethoven", "evening"]);
+        assert_eq!(name_terms("Beethoven evening"), ["beethoven", "evening"]);
     }
 
     #[test]
     fn chinese_and_japanese_are_found_as_they_are_written() {
-        let typed = |text| -> Vec<String> { sought(text).into_iter().map(|it| it.word).collect() };
+        let typed =
+            |text| -> Vec<String> { query_words(text).into_iter().map(|it| it.word).collect() };
         assert_eq!(typed("米津玄師"), ["米津", "津玄", "玄師"]);
         assert_eq!(typed("鯨 live"), ["live", "鯨"]);
-        let named = findable("米津玄師 LIVE");
+        let named = name_terms("米津玄師 LIVE");
         for word in ["米津", "玄師", "米", "live"] {
             assert!(named.iter().any(|it| it == word), "{word}: {named:?}");
         }
         // It is also found by its sounds in Latin letters.
-        assert!(findable("北京").contains(&"beijing".to_owned()), "{:?}", findable("北京"));
-        assert!(!findable("Beyoncé 北京 mit").contains(&"米津".to_owned()));
+        assert!(name_terms("北京").contains(&"beijing".to_owned()), "{:?}", name_terms("北京"));
+        assert!(!name_terms("Beyoncé 北京 mit").contains(&"米津".to_owned()));
     }
 
     #[test]
     fn small_words_are_needed_only_if_there_are_no_others() {
         let needed = |text| -> Vec<String> {
-            sought(text).into_iter().filter(|it| it.is_needed).map(|it| it.word).collect()
+            query_words(text).into_iter().filter(|it| it.is_required).map(|it| it.word).collect()
         };
         assert_eq!(needed("Simon & Garfunkel"), ["simon", "garfunkel"]);
         assert_eq!(needed("hänsel und gretel"), ["hansel", "gretel"]);

@@ -98,7 +98,7 @@ pub(crate) async fn register(State(app): State<App>, sent: Sent) -> Response {
 
 async fn signed_in(app: &App, visitor: &Visitor, session: &Session, next: &str) -> Response {
     let next = match app.tokens.verify(&session.access) {
-        Ok(token) => choice::go_on(app, visitor, &Caller::of(token), next).await,
+        Ok(token) => choice::go_on(app, visitor, &Caller::from_claims(token), next).await,
         Err(_) => next.to_owned(),
     };
     let mut response = go_to(&next);

@@ -5,7 +5,7 @@ use api_app::http::{IdempotencyKey, Path};
 use api_app::payment::refunds::pay_owed;
 use api_base::problem::Problem;
 use api_base::query::Query;
-use api_documents::tickets::pdf::Paper;
+use api_documents::tickets::pdf::PageSize;
 use api_routes::{bookings, promotions, receipts, ticket_downloads};
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
@@ -44,7 +44,7 @@ pub(crate) async fn give_back(State(app): State<App>, order: Order) -> Result<Re
     };
     if let Ok(decided) = &returned {
         // A refund that can't be paid now stays owed. The reconciler pays it later.
-        let _work = app.running.enter(booking.id);
+        let _work = app.running_payments.enter(booking.id);
         pay_owed(&app, &decided.value.booking).await;
     }
     order.answer(&app, returned).await
@@ -99,7 +99,7 @@ pub(crate) async fn visit(
     known: Known,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    ticket_downloads::whole(&app, &known.caller, &id, "ics", Paper::A4).await
+    ticket_downloads::whole(&app, &known.caller, &id, "ics", PageSize::A4).await
 }
 
 pub(crate) async fn extend(State(app): State<App>, order: Order) -> Result<Response, Problem> {

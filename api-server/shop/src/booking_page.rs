@@ -42,7 +42,7 @@ pub(crate) async fn render(
     let papers = || receipt_links(app, booking, &event);
     let (title, content) = match booking.state {
         BookingState::Held | BookingState::Paying | BookingState::Capturing => {
-            let asks = caller.order.is_some() && orders::address(booking).is_none();
+            let asks = caller.order.is_some() && orders::buyer_email(booking).is_none();
             let payment = if asks {
                 checkout::introduction(app, visitor, booking).await
             } else {
@@ -171,7 +171,7 @@ fn receipt_links(app: &App, booking: &Booking, event: &Event) -> Markup {
     };
     html! {
         @for subject in subjects(app, booking, event) {
-            a.button href={ "/bookings/" (booking.id) "/" (subject.file()) } { (words(subject)) }
+            a.button href={ "/bookings/" (booking.id) "/" (subject.pdf_path()) } { (words(subject)) }
         }
     }
 }
@@ -184,7 +184,7 @@ fn tickets(app: &App, booking: &Booking, layout: &Layout, head: &Markup) -> Mark
             h1 { (t!("Your tickets")) }
             p {
                 (t!("Thank you. Booking ")) strong.nowrap { (booking.id.reference()) } (t!(" is confirmed."))
-                @if let Some(email) = orders::address(booking) {
+                @if let Some(email) = orders::buyer_email(booking) {
                     " " (t!("The tickets are on their way to {0}, too.", email))
                 }
             }
@@ -202,7 +202,7 @@ fn tickets(app: &App, booking: &Booking, layout: &Layout, head: &Markup) -> Mark
             @for view in &views {
                 li.ticket {
                     @if let Some(code) = &view.qr_code {
-                        img src=(code) alt=(t!("Code of the ticket for {0}", view.seat.words())) width="220" height="220";
+                        img src=(code) alt=(t!("Code of the ticket for {0}", view.seat.display_text())) width="220" height="220";
                     }
                     div {
                         @if view.test { p.test { "TEST" } }

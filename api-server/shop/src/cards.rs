@@ -7,7 +7,7 @@
 //!                                                                              form again: how did it end?
 //! ```
 
-use api_app::layers::POLICY;
+use api_app::layers::CONTENT_SECURITY_POLICY;
 use api_base::i18n::t;
 use api_base::money;
 use api_payments::provider::{Action, CardForm};
@@ -42,7 +42,7 @@ pub(crate) fn pay_form(visitor: &Visitor, booking: &Booking, cards: &CardForm) -
             div #card {}
             p.error role="alert" {}
             button.main type="submit" disabled {
-                (t!("Pay {0}", money::for_people(booking.total, &booking.currency)))
+                (t!("Pay {0}", money::display(booking.total, &booking.currency)))
             }
         }
         (scripts(cards))
@@ -76,7 +76,9 @@ pub(crate) fn question(
 
 /// The page may load what the provider's form needs, and nothing else besides our own.
 pub(crate) fn with_policy(mut page: Response, cards: &CardForm) -> Response {
-    if let Ok(policy) = HeaderValue::from_str(&format!("{POLICY}; {}", cards.policy)) {
+    if let Ok(policy) =
+        HeaderValue::from_str(&format!("{CONTENT_SECURITY_POLICY}; {}", cards.policy))
+    {
         page.headers_mut().insert(header::CONTENT_SECURITY_POLICY, policy);
     }
     page

@@ -35,7 +35,7 @@ pub(crate) async fn show(
     if action.client_secret.reveal() != secret {
         return Err(not_found());
     }
-    let amount = money::for_people(intent.amount, &intent.currency);
+    let amount = money::display(intent.amount, &intent.currency);
     let answer = |answer: &str, words: &str, is_main: bool| {
         html! {
             form method="post" action={ "/sandbox/challenges/" (intent.id) } {

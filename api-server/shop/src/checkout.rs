@@ -2,7 +2,7 @@
 
 use api_app::app::App;
 use api_app::auth::orders;
-use api_base::i18n::{find, t};
+use api_base::i18n::{t, translate};
 use api_base::money;
 use api_base::query::encode;
 use api_payments::provider::CardForm;
@@ -20,7 +20,7 @@ pub(crate) fn ways(
     cards: Option<&CardForm>,
 ) -> Markup {
     html! {
-        @if let Some(email) = orders::address(booking) {
+        @if let Some(email) = orders::buyer_email(booking) {
             p { (t!("Your tickets go to ")) strong { (email) } "." }
         }
         @if booking.total == 0 {
@@ -46,14 +46,14 @@ fn free(visitor: &Visitor, booking: &Booking) -> Markup {
 fn choice(app: &App, visitor: &Visitor, booking: &Booking, takes_cards: bool) -> Markup {
     let takes = |method: &str| app.provider.can_charge(method, booking.total, &booking.currency);
     let (offered, refused): (Vec<_>, Vec<_>) =
-        app.provider.offered().iter().partition(|(method, _)| takes(method));
-    let price = money::for_people(booking.total, &booking.currency);
+        app.provider.offered_methods().iter().partition(|(method, _)| takes(method));
+    let price = money::display(booking.total, &booking.currency);
     let why = html! {
         @for (method, name) in &refused {
-            @let least = app.provider.least_charge(method, &booking.currency);
+            @let least = app.provider.minimum_charge(method, &booking.currency);
             p {
                 @if booking.total < least {
-                    (t!("{0} takes {1} or more.", name, money::for_people(least, &booking.currency)))
+                    (t!("{0} takes {1} or more.", name, money::display(least, &booking.currency)))
                 } @else {
                     (t!("{0} can't take exactly {1}.", name, price))
                 }
@@ -83,7 +83,7 @@ fn choice(app: &App, visitor: &Visitor, booking: &Booking, takes_cards: bool) ->
                         @for (place, (method, name)) in offered.iter().enumerate() {
                             label.choice {
                                 input type="radio" name="method" value=(method) required checked[place == 0];
-                                (find(name))
+                                (translate(name))
                             }
                         }
                     }

@@ -65,7 +65,7 @@ fn verify_content(visitor: &Visitor, token: &str, is_signed_in: bool) -> Markup 
 
 fn is_signed_in(visitor: &Visitor, token: &str) -> bool {
     let user = visitor.caller.as_ref().map(|caller| caller.user);
-    user.is_some() && user == emails::user_of(token)
+    user.is_some() && user == emails::user_of_token(token)
 }
 
 pub(crate) async fn verify_form(visitor: Visitor, query: Query) -> Response {

@@ -46,7 +46,7 @@ async fn render(
 ) -> Result<Response, Problem> {
     let id = find::event_id(id)?;
     // After a refused form, the visitor has to see current seats to understand the reason.
-    let reads = MaxAge::usual(visitor.is_known || notice.is_some()).reads(app, id);
+    let reads = MaxAge::default_for(visitor.is_known || notice.is_some()).reads(app, id);
     let found = seats::find(&reads, visitor.caller.as_ref()).await?;
     let seats = &found.seats.value;
     let event = &seats.event;
@@ -56,7 +56,7 @@ async fn render(
     let terms = reads.read(|client| async move { client.terms(id, 0, 0).await }).await;
     // If the fees can't be read, the shop sells on without their names.
     let fees = terms.map(|found| found.value.fees).unwrap_or_default();
-    let fees = bill::on_top(&fees, &layout, &event.spec.currency);
+    let fees = bill::fee_note(&fees, &layout, &event.spec.currency);
     let now_ms = time::now_ms();
     let state = events::status(event, place_counts::places_left(event, now_ms), now_ms);
     // A presale begins earlier, and its reserved places remain when all others are sold.
@@ -65,7 +65,7 @@ async fn render(
         && room.as_ref().is_none_or(Room::lets_in);
     let section = choice.section.as_deref();
     let held = visitor.held.filter(|(_, event)| *event == seats.event.id);
-    let takes_guests = orders::may_buy(app).is_ok();
+    let takes_guests = orders::require_guest_checkout(app).is_ok();
     let gone = gone(choice, seats, &layout);
     let content = html! {
         @if let Some((booking, _)) = held {
@@ -101,32 +101,37 @@ async fn render(
         }
         (about(event, &fees, may_hold))
     };
-    Ok(reads.told(frame::page(visitor, Notice::status_of(notice), &event.spec.name, &content)))
+    Ok(reads.with_age_header(frame::page(
+        visitor,
+        Notice::status_of(notice),
+        &event.spec.name,
+        &content,
+    )))
 }
 
 /// Name, date, venue and seller.
 fn head(event: &Event, state: &str, seller: Option<&Seller>) -> Markup {
     let spec = &event.spec;
-    let places = place_counts::places(event);
+    let places = place_counts::count_places(event);
     let picture = Some(&spec.image_url).filter(|url| url.starts_with("https://"));
     html! {
         header.event-head {
             @if let Some(picture) = picture { img.poster src=(picture) alt=""; }
             div.stack.tight {
                 h1 { (spec.name) }
-                p.strong { (time::at_hall(spec.date_ms, &spec.time_zone)) }
+                p.strong { (time::display_at_venue(spec.date_ms, &spec.time_zone)) }
                 p.soft { (spec.venue_name) ", " (spec.city)
                     @if let Some(seller) = seller { " · " (seller.name()) }
                 }
                 @match state {
                     "ON_SALE" => {
                         // The number of free places is only shown once it is low.
-                        @if places.for_all().saturating_mul(4) < places.total {
-                            p { span.badge.warn { (t!("{0} of {1} tickets left", number(places.for_all()), number(places.total))) } }
+                        @if places.on_public_sale().saturating_mul(4) < places.total {
+                            p { span.badge.warn { (t!("{0} of {1} tickets left", number(places.on_public_sale()), number(places.total))) } }
                         }
                     }
                     "UPCOMING" => {
-                        p.notice { (t!("The sale opens on {0}.", time::for_people(spec.sale_start_ms, &spec.time_zone))) }
+                        p.notice { (t!("The sale opens on {0}.", time::display(spec.sale_start_ms, &spec.time_zone))) }
                     }
                     "SOLD_OUT" => {
                         p.notice.warn {
@@ -152,7 +157,7 @@ fn head(event: &Event, state: &str, seller: Option<&Seller>) -> Markup {
 /// Returns all other details. They stand below the seats, which come first on a phone.
 fn about(event: &Event, fees: &str, may_hold: bool) -> Markup {
     let (spec, life) = (&event.spec, &event.life);
-    let clock = |ms| time::soon(ms, &spec.time_zone);
+    let clock = |ms| time::display_time(ms, &spec.time_zone);
     let place = format!("{}, {}, {}", spec.venue_name, spec.city, spec.country);
     let map = match spec.position_e6 {
         Some((latitude, longitude)) => {
@@ -174,7 +179,7 @@ fn about(event: &Event, fees: &str, may_hold: bool) -> Markup {
                 @if life.doors_before_ms != 0 {
                     dt { (t!("Doors")) } dd { (clock(spec.date_ms.saturating_sub(life.doors_before_ms))) }
                 }
-                dt { (t!("Begins")) } dd { (time::for_people(spec.date_ms, &spec.time_zone)) }
+                dt { (t!("Begins")) } dd { (time::display(spec.date_ms, &spec.time_zone)) }
                 @if life.lasts_ms != 0 {
                     dt { (t!("Ends")) } dd { (clock(spec.date_ms.saturating_add(life.lasts_ms))) }
                 }
@@ -253,7 +258,7 @@ fn standing(event: &Event, layout: &Layout, chosen: &[(u32, u32)]) -> Markup {
                 @let price = event.spec.prices.get(usize::from(area.category)).copied().unwrap_or(0);
                 @let wanted = chosen.iter().find(|(area, _)| *area == index).map_or(0, |(_, count)| *count);
                 label {
-                    span { (area.name) " · " (money::for_people(price, &event.spec.currency)) " · "
+                    span { (area.name) " · " (money::display(price, &event.spec.currency)) " · "
                         (t!("{0} left", number(counts.available()))) }
                     input type="number" name=(AreaId::new(event.id, index)) min="0" inputmode="numeric"
                         max=(counts.available()) value=(wanted.min(counts.available()))
@@ -301,7 +306,9 @@ pub(crate) async fn hold(
     }
     let held = match (checked, &visitor.caller) {
         (Err(problem), _) => Err(problem),
-        (Ok(()), None) if orders::may_buy(&app).is_err() || !sent.get("account").is_empty() => {
+        (Ok(()), None)
+            if orders::require_guest_checkout(&app).is_err() || !sent.get("account").is_empty() =>
+        {
             return Ok(sign_in_first(&choice.path_to_hold(&app, visitor, event, nonce)));
         }
         // Holds the seats first. The checkout then asks who the buyer is.
@@ -314,8 +321,8 @@ pub(crate) async fn hold(
             if visitor.caller.is_none() {
                 // If an earlier copy of this form made the hold, it may have a buyer by now.
                 let now = app.inventory.booking(held.value.id).await;
-                let now = now.map_err(|error| Problem::from(error).once_done())?.value;
-                let email = orders::address(&now).unwrap_or_default();
+                let now = now.map_err(|error| Problem::from(error).after_side_effect())?.value;
+                let email = orders::buyer_email(&now).unwrap_or_default();
                 visitor.remember_order(&mut response, &orders::token(&app, now.id, email));
             }
             Ok(response)

@@ -10,7 +10,7 @@ use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::{events, time};
 use api_routes::search;
-use api_search::{Availability, Hit, Sort, Wanted};
+use api_search::{Availability, Hit, SearchQuery, Sort};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -25,7 +25,7 @@ pub(crate) async fn list(
     visitor: Visitor,
     query: Query,
 ) -> Result<Response, Problem> {
-    let mut wanted = Wanted::of(&query, time::now_ms())?;
+    let mut wanted = SearchQuery::parse(&query, time::now_ms())?;
     if query.get("sort").is_none() {
         wanted.sort = Sort::Date;
     }
@@ -47,7 +47,7 @@ pub(crate) async fn list(
 }
 
 fn search_form(app: &App, query: &Query) -> Markup {
-    let (cities, categories) = app.index.choices();
+    let (cities, categories) = app.index.filter_choices();
     let chosen = |name: &str| query.get(name).unwrap_or("").to_owned();
     let filters = ["city", "category", "date_from", "date_to", "price_max"];
     let is_filtered = filters.iter().any(|name| !chosen(name).is_empty());
@@ -130,15 +130,15 @@ fn is_on(event: &Event) -> bool {
 
 /// A day as a leaf of a calendar. The same is said in words beside it.
 pub(crate) fn leaf(ms: u64, zone: &str) -> Markup {
-    let [weekday, day, month] = time::leaf(ms, zone);
+    let [weekday, day, month] = time::calendar_parts(ms, zone);
     html! { span.leaf aria-hidden="true" { span { (weekday) } b { (day) } span { (month) } } }
 }
 
 fn hit(hit: &Hit, event: Option<&Event>) -> Markup {
-    let card = hit.card.read();
+    let card = hit.card.parse();
     let price = |amount: &money::Amount| {
         let minor = Decimal::from_text(amount.digits()).minor(&card.currency).unwrap_or(0);
-        money::brief(minor, &card.currency)
+        money::display_short(minor, &card.currency)
     };
     let (min, max) = (price(&card.price_range.min), price(&card.price_range.max));
     let (can_buy, word, look) = state(hit, event);
@@ -148,7 +148,7 @@ fn hit(hit: &Hit, event: Option<&Event>) -> Markup {
             (leaf(begins_ms, &card.time_zone))
             span.what {
                 span.title { (card.name) }
-                span { (time::at_hall(begins_ms, &card.time_zone)) }
+                span { (time::display_at_venue(begins_ms, &card.time_zone)) }
                 span.soft { (card.venue) ", " (card.city) }
             }
             span.price {
@@ -163,7 +163,7 @@ fn hit(hit: &Hit, event: Option<&Event>) -> Markup {
     }
 }
 
-fn pagination(query: &Query, wanted: &Wanted, total: usize) -> Markup {
+fn pagination(query: &Query, wanted: &SearchQuery, total: usize) -> Markup {
     let pages = total.div_ceil(wanted.limit);
     let link = |page: usize| format!("/?{}", query.with("page", &page.to_string()));
     html! {

@@ -55,7 +55,7 @@ fn document(
     let links = web::Links::current();
     html! {
         (DOCTYPE)
-        html lang=(Language::now().tag()) {
+        html lang=(Language::current().tag()) {
             head {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
@@ -84,7 +84,7 @@ fn document(
                 }
                 footer.foot {
                     @if let Some(here) = here {
-                        @for language in Language::ALL.into_iter().filter(|it| *it != Language::now()) {
+                        @for language in Language::ALL.into_iter().filter(|it| *it != Language::current()) {
                             a href={ "/language/" (language.tag()) "?next=" (encode(here)) }
                                 lang=(language.tag()) hreflang=(language.tag()) rel="nofollow" { (language.name()) }
                         }
@@ -165,7 +165,7 @@ fn nonce_of(random: [u8; 8]) -> String {
 /// Shows the minutes and seconds left and the end by the clock of a time zone, and names the page to show then. A page
 /// that answers a form can't be reloaded itself: that would send the form once more.
 pub(crate) fn countdown(until_ms: u64, zone: &str, left_s: u64, then: &str) -> Markup {
-    let written = if left_s < SOON_S { time::soon } else { time::for_people };
+    let written = if left_s < SOON_S { time::display_time } else { time::display };
     let until = t!(" (until {0})", written(until_ms, zone));
     html! {
         strong.number #countdown data-then=(then) {

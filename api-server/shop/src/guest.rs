@@ -27,7 +27,7 @@ pub(crate) async fn introduce(State(app): State<App>, order: Order) -> Result<Re
         buyers::introduce(&app, booking, buyer).await
     };
     let introduced = introduced.await;
-    let email = introduced.as_ref().ok().and_then(|known| orders::address(&known.value));
+    let email = introduced.as_ref().ok().and_then(|known| orders::buyer_email(&known.value));
     let token = email.map(|email| orders::token(&app, booking.id, email));
     let mut response = order.answer(&app, introduced).await?;
     if let Some(token) = token {
@@ -42,7 +42,7 @@ pub(crate) async fn open(
     visitor: Visitor,
     Path(token): Path<String>,
 ) -> Result<Response, Problem> {
-    let visit = orders::visit(&app, &token).await?;
+    let visit = orders::authenticate(&app, &token).await?;
     let Some(booking) = visit.and_then(|visit| visit.caller.order) else {
         let content = html! {
             (frame::notice(t!("This link does not work any more.")))

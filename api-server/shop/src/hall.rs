@@ -7,7 +7,7 @@ use std::iter::once;
 
 use api_app::access;
 use api_app::app::App;
-use api_app::http::cache::{self, Keep};
+use api_app::http::cache::{self, CachePolicy};
 use api_app::http::{Path, gzip};
 use api_app::layout::Layout;
 use api_base::problem::Problem;
@@ -139,21 +139,21 @@ pub(crate) async fn show(
     Path((id, hash)): Path<(String, String)>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let event = access::known_event(&app, &id, visitor.caller.as_ref()).await?;
+    let event = access::cached_visible_event(&app, &id, visitor.caller.as_ref()).await?;
     let map = event.spec.map;
     if hash != map.to_string() {
-        return Err(Problem::nothing_here());
+        return Err(Problem::page_not_found());
     }
     let layout = app.layouts.get(&app.inventory, event.id.slot(), map).await?;
-    let is_packed = gzip::is_read(&headers);
+    let is_packed = gzip::is_accepted(&headers);
     let tag = format!("\"{map}-hall{}\"", if is_packed { "-gzip" } else { "" });
     let draw = move || {
         let hall = written(&layout)?;
-        Ok(if is_packed { gzip::pack(&hall, Compression::best()) } else { hall })
+        Ok(if is_packed { gzip::compress(&hall, Compression::best()) } else { hall })
     };
-    let drawn = app.drawings.get(&tag, draw).await?;
+    let drawn = app.seat_map_cache.get(&tag, draw).await?;
     let response = ([(header::CONTENT_TYPE, "application/json")], drawn).into_response();
-    let mut response = cache::keep(&headers, response, &tag, Keep::Forever);
+    let mut response = cache::apply(&headers, response, &tag, CachePolicy::Forever);
     if is_packed && response.status() == StatusCode::OK {
         let gzip = HeaderValue::from_static("gzip");
         response.headers_mut().insert(header::CONTENT_ENCODING, gzip);
@@ -212,7 +212,7 @@ mod tests {
     fn a_map_of_20000_seats_is_small() {
         let layout = Layout::new(arena());
         assert_eq!(layout.map.seat_count(), 20_000);
-        let packed = gzip::pack(&written(&layout).unwrap(), Compression::best()).len();
+        let packed = gzip::compress(&written(&layout).unwrap(), Compression::best()).len();
         assert!(packed < 120_000, "{packed}");
     }
 

@@ -13,7 +13,7 @@ use crate::redirects::{go_to, next_path};
 const YEAR_S: u32 = 365 * 24 * 60 * 60;
 
 pub(crate) async fn choose(Path(tag): Path<String>, query: Query) -> Result<Response, Problem> {
-    let language = Language::parse(&tag).ok_or_else(Problem::nothing_here)?;
+    let language = Language::parse(&tag).ok_or_else(Problem::page_not_found)?;
     let mut response = go_to(next_path(query.get("next").unwrap_or("/")));
     let cookie = format!("{COOKIE}={}; Path=/; Max-Age={YEAR_S}; SameSite=Lax", language.tag());
     if let Ok(cookie) = HeaderValue::from_str(&cookie) {

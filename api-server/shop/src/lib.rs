@@ -119,14 +119,14 @@ pub fn router(app: &App) -> Router<App> {
 /// Uses the reader's language in pages, letters and documents; programs get the same from the API in all languages.
 /// Shows problems outside the API as pages, to clients that want pages.
 pub async fn problem_as_page(request: Request, next: Next) -> Response {
-    let language = Language::wanted(request.headers());
+    let language = Language::from_headers(request.headers());
     let wants_page = !request.uri().path().starts_with(BASE)
         && request
             .headers()
             .get(header::ACCEPT)
             .and_then(|value| value.to_str().ok())
             .is_some_and(|accept| accept.contains("text/html"));
-    let response = language.spoken_by(next.run(request)).await;
+    let response = language.scope(next.run(request)).await;
     let is_problem = response
         .headers()
         .get(header::CONTENT_TYPE)
@@ -139,7 +139,7 @@ pub async fn problem_as_page(request: Request, next: Next) -> Response {
     let problem: Value = serde_json::from_slice(&read).unwrap_or_default();
     let word = |name: &str| problem.get(name).and_then(Value::as_str).unwrap_or("").to_owned();
     let code = ErrorCode::ALL.iter().find(|code| code.as_str() == word("code"));
-    let page = language.say(|| {
+    let page = language.sync_scope(|| {
         if parts.status == StatusCode::NOT_FOUND {
             return frame::problem(t!("Page not found"), t!("The link may be old or incomplete."));
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use api_app::app::App;
 use api_app::auth::orders;
 use api_base::i18n::{many, t};
-use api_base::places::item;
+use api_base::places::ticket_item;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
@@ -37,7 +37,8 @@ pub(crate) async fn list(
     // Guest bookings with the same address.
     let mut guest = Vec::new();
     if page == 1 {
-        for (listing, token) in orders::of_account(&app, &caller, SHOWN).await?.value {
+        for (listing, token) in orders::guest_bookings_of_account(&app, &caller, SHOWN).await?.value
+        {
             let event = app.events.get(&app.inventory, listing.event).await?;
             guest.push((listing, token, event));
         }
@@ -70,7 +71,7 @@ fn link(listing: &Listing) -> String {
     // Only the buyer has access to the page of a booking. Tickets that were passed on have a page each.
     match listing.tickets.first() {
         Some(&place) if !listing.buyer => {
-            format!("/tickets/{}", listing.booking.ticket(item(place)))
+            format!("/tickets/{}", listing.booking.ticket(ticket_item(place)))
         }
         Some(_) | None => format!("/bookings/{}", listing.booking),
     }
@@ -84,7 +85,7 @@ fn line(listing: &Listing, event: &Arc<Event>, link: String) -> Markup {
             (events::leaf(spec.date_ms, &spec.time_zone))
             span.what {
                 span.title { (spec.name) }
-                span { (time::at_hall(spec.date_ms, &spec.time_zone)) }
+                span { (time::display_at_venue(spec.date_ms, &spec.time_zone)) }
                 span.soft { (spec.venue_name) ", " (spec.city) }
             }
             span.price {

@@ -16,7 +16,7 @@ pub(crate) fn head(event: &Event, seller: Option<&Seller>) -> Markup {
     html! {
         div.stack.tight {
             h2 { a.quiet href={ "/events/" (event.id) } { (spec.name) } }
-            p.strong { (time::at_hall(spec.date_ms, &spec.time_zone)) }
+            p.strong { (time::display_at_venue(spec.date_ms, &spec.time_zone)) }
             p.soft { (spec.venue_name) ", " (spec.city)
                 @if let Some(seller) = seller { " · " (seller.name()) }
             }
@@ -26,7 +26,7 @@ pub(crate) fn head(event: &Event, seller: Option<&Seller>) -> Markup {
 
 /// A line for each place, fee and discount, and the total.
 pub(crate) fn bill(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Markup {
-    let amount = |minor: i128| money::for_people(minor, &booking.currency);
+    let amount = |minor: i128| money::display(minor, &booking.currency);
     html! {
         table.bill {
             tbody {
@@ -46,7 +46,7 @@ pub(crate) fn bill(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Markup {
             tfoot {
                 // In one cell, since its large letters would otherwise narrow the column of the places above.
                 tr { td colspan="2" { div.total { (t!("Total")) span.number { (amount(booking.total.into())) } } } }
-                @for line in bill::included(booking) {
+                @for line in bill::included_taxes(booking) {
                     tr.small.soft { td { (line.name) } td.number { (amount(line.minor)) } }
                 }
             }
@@ -59,7 +59,7 @@ fn place_markup(layout: &Layout, kind: PlaceKind) -> Markup {
     match kind {
         PlaceKind::Seat(seat) => {
             let label = SeatLabel::of(layout, seat);
-            html! { (label.section) " · " span.nowrap { (t!("row {0} · seat {1}", label.row, label.marked_number)) } }
+            html! { (label.section) " · " span.nowrap { (t!("row {0} · seat {1}", label.row, label.number_with_notes)) } }
         }
         PlaceKind::Area(area) => html! { (layout.area_name(area)) },
     }
@@ -69,7 +69,7 @@ pub(crate) fn place_words(layout: &Layout, kind: PlaceKind) -> String {
     match kind {
         PlaceKind::Seat(seat) => {
             let label = SeatLabel::of(layout, seat);
-            t!("{0} · row {1} · seat {2}", label.section, label.row, label.marked_number)
+            t!("{0} · row {1} · seat {2}", label.section, label.row, label.number_with_notes)
         }
         PlaceKind::Area(area) => layout.area_name(area).to_owned(),
     }

@@ -10,8 +10,8 @@ use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_payments::provider::Error;
-use api_payments::saga::Look;
-use api_payments::test_mode::marked;
+use api_payments::saga::ResumeReason;
+use api_payments::test_mode::add_test_prefix;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -40,11 +40,14 @@ pub(crate) async fn come_back(
     let booking = if name == BOOKING { id.to_owned() } else { booking_of(&app, id).await? };
     let Some(caller) = visitor.who_has(&booking) else { return sign_in() };
     let id = access::own_booking(&app, &booking, caller).await?.value.id;
-    if !app.running.has(id) {
-        settle(&app, id, |_| Look::News).await;
+    if !app.running_payments.contains(id) {
+        settle(&app, id, |_| ResumeReason::Poll).await;
     }
     // From here on money may have moved.
-    let now = access::own_booking(&app, &booking, caller).await.map_err(Problem::once_done)?.value;
+    let now = access::own_booking(&app, &booking, caller)
+        .await
+        .map_err(Problem::after_side_effect)?
+        .value;
     let notice = match now.state {
         BookingState::Paying | BookingState::Capturing => {
             let words = t!(
@@ -64,19 +67,19 @@ pub(crate) async fn come_back(
         | BookingState::Refunded => return Ok(go_to(&format!("/bookings/{id}"))),
     };
     let page = render(&app, &visitor, caller, &booking, Some(&notice)).await;
-    page.map_err(Problem::once_done)
+    page.map_err(Problem::after_side_effect)
 }
 
 /// Returns the booking that a payment intent pays for. Stripe names the intent without our mark for play money.
 async fn booking_of(app: &App, intent: &str) -> Result<String, Problem> {
     let own = intent.to_owned();
-    let intent = if app.provider.owns(intent) { own } else { marked(own) };
+    let intent = if app.provider.owns(intent) { own } else { add_test_prefix(own) };
     match app.provider.retrieve(&intent).await {
         Ok(intent) => Ok(intent.booking),
         Err(Error::NoIntent(_) | Error::Refused(_) | Error::Pending(_)) => {
             Err(Problem::booking_not_found())
         }
-        Err(Error::Silent(_) | Error::Down(_)) => {
+        Err(Error::NoResponse(_) | Error::Down(_)) => {
             let what = "the payment provider does not answer; look again in a moment";
             Err(Problem::new(ErrorCode::PaymentProviderDown, what))
         }

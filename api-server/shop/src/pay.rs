@@ -20,7 +20,7 @@ use crate::{cards, frame};
 
 pub(crate) async fn pay(State(app): State<App>, order: Order) -> Result<Response, Problem> {
     let Order { booking, caller, sent } = &order;
-    if caller.order.is_some() && orders::address(booking).is_none() {
+    if caller.order.is_some() && orders::buyer_email(booking).is_none() {
         let problem = Problem::invalid("say first where your tickets go");
         return order.answer(&app, Err::<(), _>(problem)).await;
     }

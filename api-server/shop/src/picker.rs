@@ -121,7 +121,7 @@ fn elsewhere(event: &Event, layout: &Layout, section: Option<&str>, chosen: &Cho
                 @for (seat, place) in others {
                     label.check {
                         input type="checkbox" name="seat" value=(SeatId::new(event.id, seat)) checked data-place=(seat);
-                        (t!("{0}, row {1}, seat {2}", place.section.name, place.row.label, place.marked_number()))
+                        (t!("{0}, row {1}, seat {2}", place.section.name, place.row.label, place.number_with_notes()))
                     }
                 }
             }
@@ -195,7 +195,7 @@ fn legend(event: &Event, layout: &Layout, section: Option<&str>) -> Markup {
             @for ((category, &price), _) in all.filter(|(_, used)| *used) {
                 li {
                     span.swatch style={ "background:#" (format!("{:06x}", category.colour)) } {}
-                    (category.name) " · " (money::for_people(price, &event.spec.currency))
+                    (category.name) " · " (money::display(price, &event.spec.currency))
                 }
             }
             li { span.swatch.gone {} (t!("Taken")) }
@@ -261,9 +261,9 @@ fn seat(
     let colour = layout.map.categories.get(category).map_or(0, |category| category.colour);
     let x = (f64::from(place.seat.x_mm) - bounds.left) / bounds.width * 100.0;
     let y = (f64::from(place.seat.y_mm) - bounds.top) / bounds.height * 100.0;
-    let price_words = money::for_people(price, &event.spec.currency);
+    let price_words = money::display(price, &event.spec.currency);
     let free = state == SeatState::Available;
-    let (row, number) = (&place.row.label, place.marked_number());
+    let (row, number) = (&place.row.label, place.number_with_notes());
     let label = if name_section {
         t!("{0}, row {1}, seat {2}, {3}", place.section.name, row, number, price_words)
     } else {
@@ -318,8 +318,8 @@ fn sections(
                     strong { (section.name) }
                     span { (t!("{0} of {1} left", here.available, here.total)) }
                     span {
-                        (money::for_people(here.min, &event.spec.currency))
-                        @if here.max > here.min { " – " (money::for_people(here.max, &event.spec.currency)) }
+                        (money::display(here.min, &event.spec.currency))
+                        @if here.max > here.min { " – " (money::display(here.max, &event.spec.currency)) }
                     }
                 } }
             }

@@ -21,7 +21,7 @@ const CODE_STYLE: &str = "overflow: auto; max-height: 24rem; font-size: .85rem; 
 const ONE_LINE: &str = "white-space: nowrap";
 
 pub(crate) async fn show(State(app): State<App>, visitor: Visitor) -> Response {
-    let test_cards = if app.provider.is_test() { app.provider.offered() } else { &[] };
+    let test_cards = if app.provider.is_test() { app.provider.offered_methods() } else { &[] };
     let page = Page { document: api_routes::openapi(), test_cards };
     frame::page(&visitor, StatusCode::OK, "API reference", &page.whole())
 }

@@ -22,8 +22,8 @@ pub(crate) fn words(booking: &Booking, event: &Event) -> String {
     let Some(policy) = &booking.extras.refund_policy else {
         return t!("These tickets can't be refunded.").to_owned();
     };
-    let minor = |fee: u64| money::for_people(fee, &booking.currency);
-    let until = time::for_people(until_ms(policy, event), &event.spec.time_zone);
+    let minor = |fee: u64| money::display(fee, &booking.currency);
+    let until = time::display(until_ms(policy, event), &event.spec.time_zone);
     match policy.fee {
         Sum::PerPlace(0) | Sum::PerBooking(0) | Sum::Share(0) | Sum::RoundedShare(0) => {
             t!("Refunds until {0}, with all of your money back.", until)
@@ -41,7 +41,7 @@ pub(crate) fn words(booking: &Booking, event: &Event) -> String {
 pub(crate) fn refunds(booking: &Booking) -> Markup {
     html! {
         @for refund in booking.extras.refunds.iter().filter(|refund| refund.amount != 0) {
-            @let amount = money::for_people(refund.amount, &booking.currency);
+            @let amount = money::display(refund.amount, &booking.currency);
             p {
                 @if refund.reference.is_empty() {
                     (t!("{0} will be refunded to you.", amount))

@@ -32,7 +32,7 @@ pub(crate) async fn ask(
     (choice, nonce): (&Choice, &str),
     refused: Option<&Problem>,
 ) -> Result<Option<Response>, Problem> {
-    let event = access::event_to_see(app, id, visitor.caller.as_ref()).await?.value;
+    let event = access::visible_event(app, id, visitor.caller.as_ref()).await?.value;
     let terms = app.inventory.terms(event.id, 0, 0).await?.value;
     if terms.ticket_types.len() < 2 {
         return Ok(None);
@@ -42,7 +42,7 @@ pub(crate) async fn ask(
     let card = html! {
         div.stack.tight {
             h2 { a.quiet href=(choice.path(event.id)) { (event.spec.name) } }
-            p.strong { (time::at_hall(event.spec.date_ms, &event.spec.time_zone)) }
+            p.strong { (time::display_at_venue(event.spec.date_ms, &event.spec.time_zone)) }
         }
         (conditions(&terms))
         form.stack method="post" action={ "/events/" (event.id) "/hold" } {
@@ -201,7 +201,7 @@ fn prices(
                 @let is_wanted = wanted == Some(it.name.as_str());
                 @let is_out = !is_wanted && terms.tickets_left(&it.name) == Some(0);
                 option value=(it.name) selected[is_wanted] disabled[is_out] {
-                    (it.name) " · " (money::for_people(price, &event.spec.currency))
+                    (it.name) " · " (money::display(price, &event.spec.currency))
                     @if is_out { " · " (t!("Sold out")) }
                 }
             }

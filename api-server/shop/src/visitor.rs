@@ -1,10 +1,10 @@
 //! The visitor of a page, and the check that a submitted form is ours.
 
 use api_app::app::App;
-use api_app::auth::orders::{self, Visit};
+use api_app::auth::orders::{self, GuestAccess};
 use api_app::auth::sessions;
 use api_app::http::body::BODY_BYTES_MAX;
-use api_app::http::caller::Presented;
+use api_app::http::caller::Credentials;
 use api_app::http::{Caller, card_in_form, read_body};
 use api_app::tokens::ACCESS_SECONDS;
 use api_base::problem::Problem;
@@ -76,7 +76,7 @@ impl Cookies {
 /// The user who is signed in.
 fn caller_of(app: &App, headers: &HeaderMap) -> Option<Caller> {
     let session = Cookies::of(app).get(headers, SESSION)?;
-    app.tokens.verify(&session).ok().map(Caller::of)
+    app.tokens.verify(&session).ok().map(Caller::from_claims)
 }
 
 /// Returns the holder of a booking's link, if the page is about that booking, or is the one that payments come back
@@ -88,13 +88,13 @@ async fn order_of(app: &App, token: &str, parts: &Parts) -> Result<Option<Caller
     let is_about = |booking: BookingId| match path {
         // Stripe names only its intent, which may pay for any of them.
         RETURN_PATH => named.is_none_or(|named| named == booking),
-        _ => orders::is_about(path, booking),
+        _ => orders::is_path_of_booking(path, booking),
     };
-    if !orders::booking_of(token).is_some_and(is_about) {
+    if !orders::booking_of_token(token).is_some_and(is_about) {
         return Ok(None);
     }
-    let visit = orders::visit(app, token).await?;
-    let may = |visit: &Visit| !visit.only_reads || parts.method == Method::GET;
+    let visit = orders::authenticate(app, token).await?;
+    let may = |visit: &GuestAccess| !visit.is_read_only || parts.method == Method::GET;
     Ok(visit.filter(may).map(|visit| visit.caller))
 }
 
@@ -142,7 +142,7 @@ impl FromRequestParts<App> for Visitor {
         let section = parts.uri.path().split('/').nth(1);
         if let Some(signed_in) = &account
             && matches!(section, Some("bookings" | "tickets" | "join"))
-            && !sessions::lives(app, signed_in).await?
+            && !sessions::is_active(app, signed_in).await?
         {
             account = None;
         }
@@ -195,7 +195,7 @@ impl Visitor {
 
     /// Returns a proof that `text` was made for a form that this visitor's browser sent.
     pub(crate) fn proof(&self, app: &App, text: &str) -> String {
-        let proof = app.tokens.derived("form", &[self.forms.as_bytes(), text.as_bytes()]);
+        let proof = app.tokens.derive_secret("form", &[self.forms.as_bytes(), text.as_bytes()]);
         hex::encode(&proof[..16])
     }
 
@@ -241,8 +241,8 @@ impl Visitor {
 
     /// Lets the browser that gets `response` act on the booking of this token, and still on the last few others.
     pub(crate) fn remember_order(&self, response: &mut Response, token: &str) {
-        let booking = orders::booking_of(token);
-        let others = self.tokens.iter().filter(|it| orders::booking_of(it) != booking);
+        let booking = orders::booking_of_token(token);
+        let others = self.tokens.iter().filter(|it| orders::booking_of_token(it) != booking);
         let mut tokens = token.to_owned();
         for other in others.take(ORDERS_MAX - 1) {
             tokens.push(BETWEEN);
@@ -267,7 +267,7 @@ impl Visitor {
 /// Tells the rate limits who the caller is.
 pub(crate) async fn present(State(app): State<App>, mut request: Request, next: Next) -> Response {
     let caller = caller_of(&app, request.headers());
-    request.extensions_mut().insert(caller.map_or(Presented::Nothing, Presented::Valid));
+    request.extensions_mut().insert(caller.map_or(Credentials::Missing, Credentials::Valid));
     next.run(request).await
 }
 

@@ -40,7 +40,7 @@ pub(crate) fn page(
     let card = html! {
         div.stack.tight {
             h2 { a.quiet href={ "/events/" (event.id) } { (event.spec.name) } }
-            p.strong { (time::at_hall(event.spec.date_ms, &event.spec.time_zone)) }
+            p.strong { (time::display_at_venue(event.spec.date_ms, &event.spec.time_zone)) }
             p.soft { (event.spec.venue_name) ", " (event.spec.city) }
         }
         (told.words)
@@ -78,7 +78,7 @@ impl FromRequest<App> for Asked {
         let uri = request.uri().clone();
         let (Path(id), sent) =
             <(Path<String>, Sent) as FromRequest<App>>::from_request(request, app).await?;
-        let event = access::known_event(app, &id, sent.visitor.caller.as_ref()).await;
+        let event = access::cached_visible_event(app, &id, sent.visitor.caller.as_ref()).await;
         let event = event.map_err(IntoResponse::into_response)?;
         let Some(caller) = sent.visitor.caller.clone() else {
             // The path of a form's answer is right below its page.

@@ -124,7 +124,7 @@ impl Room {
     fn opening(&self) -> Markup {
         let opens_ms = self.queue.rules.draw_opens_ms;
         html! {
-            p { (t!("It opens on ")) strong { (time::for_people(opens_ms, &self.zone)) } "." }
+            p { (t!("It opens on ")) strong { (time::display(opens_ms, &self.zone)) } "." }
         }
     }
 
@@ -191,7 +191,7 @@ impl Room {
     fn order(&self) -> String {
         let rules = &self.queue.rules;
         if self.now_ms < rules.opens_ms && rules.draw_opens_ms < rules.opens_ms {
-            let until = time::for_people(rules.opens_ms, &self.zone);
+            let until = time::display(rules.opens_ms, &self.zone);
             return t!(
                 "Everybody who enters before {0} takes part in a draw. Entering early is no advantage. \
                  After that it is first come, first served.",
@@ -262,8 +262,8 @@ impl Room {
                 "You are not in the draw. You come after everybody who is: first come, first served."
             )
         };
-        let opens = time::for_people(rules.opens_ms, &self.zone);
-        let latest = time::for_people(rules.reveal_by_ms, &self.zone);
+        let opens = time::display(rules.opens_ms, &self.zone);
+        let latest = time::display(rules.reveal_by_ms, &self.zone);
         let made = t!("The draw is made after {0}, by {1} at the latest.", opens, latest);
         format!("{who} {made}")
     }
@@ -309,7 +309,7 @@ fn gate(app: &App, asked: &Asked, problem: &Problem) -> Told {
     let (visitor, event) = (&asked.sent.visitor, asked.event.id);
     let enter = format!("{}/enter", path_of(event));
     let whose = (asked.caller.user, event);
-    let patience = proof_of_work::patience(&app.tokens, whose, time::now_ms());
+    let patience = proof_of_work::wait_token(&app.tokens, whose, time::now_ms());
     let words = html! {
         form method="post" action=(enter) data-proof=(problem.extra("challenge")) {
             (frame::form_token(visitor))
@@ -324,7 +324,7 @@ fn gate(app: &App, asked: &Asked, problem: &Problem) -> Told {
             form method="post" action=(enter) {
                 (frame::form_token(visitor))
                 input type="hidden" name="proof" value=(patience);
-                p { (t!("Your browser runs no scripts. Wait {0} seconds instead, then enter.", proof_of_work::PATIENCE_S)) }
+                p { (t!("Your browser runs no scripts. Wait {0} seconds instead, then enter.", proof_of_work::WAIT_S)) }
                 button type="submit" { (t!("Enter the waiting room")) }
             }
         }
@@ -352,7 +352,7 @@ async fn page(
     id: &str,
     refusal: Option<&Problem>,
 ) -> Result<Response, Problem> {
-    let event = access::event_to_see(app, id, visitor.caller.as_ref()).await?.value;
+    let event = access::visible_event(app, id, visitor.caller.as_ref()).await?.value;
     let Some(told) = told(app, visitor, &event).await? else {
         return Ok(go_to(&format!("/events/{}", event.id)));
     };

@@ -38,7 +38,7 @@ async fn page(
     id: &str,
     refusal: Option<&Problem>,
 ) -> Result<Response, Problem> {
-    let event = access::event_to_see(app, id, visitor.caller.as_ref()).await?.value;
+    let event = access::visible_event(app, id, visitor.caller.as_ref()).await?.value;
     let told = told(app, visitor, &event).await?;
     Ok(waiting::page(visitor, &event, &path_of(event.id), &told, refusal))
 }
@@ -190,7 +190,7 @@ fn form(visitor: &Visitor, event: &Event, layout: &Layout) -> Markup {
                         @for (category, &price) in categories.iter().zip(&event.spec.prices) {
                             label.choice {
                                 input type="checkbox" name="category" value=(category.name);
-                                (category.name) " · " (money::for_people(price, &event.spec.currency))
+                                (category.name) " · " (money::display(price, &event.spec.currency))
                             }
                         }
                     }

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, OnceLock};
 
 use api_app::app::App;
-use api_app::http::cache::{self, Keep};
+use api_app::http::cache::{self, CachePolicy};
 use api_app::http::{Path, gzip};
 use api_base::problem::Problem;
 use axum::Router;
@@ -70,7 +70,7 @@ impl File {
     }
 
     fn packed(&self) -> Bytes {
-        self.packed.get_or_init(|| gzip::pack(&self.bytes, Compression::best()).into()).clone()
+        self.packed.get_or_init(|| gzip::compress(&self.bytes, Compression::best()).into()).clone()
     }
 }
 
@@ -198,27 +198,27 @@ async fn asset(Path(path): Path<String>, headers: HeaderMap) -> Result<Response,
     let site = site()?;
     let (version, rest) = path.split_once('/').unwrap_or(("", &path));
     if version == site.version {
-        return Ok(send(&site, &headers, rest, Keep::Forever));
+        return Ok(send(&site, &headers, rest, CachePolicy::Forever));
     }
     // A page from a server with another version gets the files of this one, and must not cache them under that
     // version.
     let is_version =
         version.len() == VERSION_CHARS && version.bytes().all(|byte| byte.is_ascii_hexdigit());
-    Ok(send(&site, &headers, if is_version { rest } else { &path }, Keep::Private))
+    Ok(send(&site, &headers, if is_version { rest } else { &path }, CachePolicy::Private))
 }
 
 /// Sends a file whose address has no version.
 fn send_current(request: &HeaderMap, name: &str) -> Result<Response, Problem> {
-    Ok(send(&*site()?, request, name, Keep::Private))
+    Ok(send(&*site()?, request, name, CachePolicy::Private))
 }
 
-fn send(site: &Site, request: &HeaderMap, name: &str, keep: Keep) -> Response {
-    let Some(file) = site.files.get(name) else { return Problem::nothing_here().into_response() };
-    let is_packed = gzip::is_read(request) && !matches!(file.kind, "image/png" | "font/woff2");
+fn send(site: &Site, request: &HeaderMap, name: &str, keep: CachePolicy) -> Response {
+    let Some(file) = site.files.get(name) else { return Problem::page_not_found().into_response() };
+    let is_packed = gzip::is_accepted(request) && !matches!(file.kind, "image/png" | "font/woff2");
     let body = if is_packed { file.packed() } else { file.bytes.clone() };
     let tag = format!("\"{}{}\"", file.tag, if is_packed { "-gzip" } else { "" });
     let response = ([(header::CONTENT_TYPE, file.kind)], body).into_response();
-    let mut response = cache::keep(request, response, &tag, keep);
+    let mut response = cache::apply(request, response, &tag, keep);
     let headers = response.headers_mut();
     headers.insert(header::VARY, HeaderValue::from_static("accept-encoding"));
     headers.insert(header::CONTENT_SECURITY_POLICY, policy(name));

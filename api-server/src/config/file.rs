@@ -19,7 +19,7 @@ pub(super) enum Error {
     #[error("read the configuration file {path}")]
     Read { path: PathBuf, source: std::io::Error },
     #[error("{path} is not TOML")]
-    Form { path: PathBuf, source: Box<toml::de::Error> },
+    Format { path: PathBuf, source: Box<toml::de::Error> },
     #[error("{path}: there is no setting {name:?}; `rowlock-api --help` lists them")]
     Unknown { path: PathBuf, name: String },
     #[error("{path}: {name} must be {wanted}")]
@@ -31,7 +31,7 @@ pub(super) fn with_file(
     arguments: Vec<OsString>,
     env: impl Fn(&str) -> Option<OsString>,
 ) -> Result<Vec<OsString>, Error> {
-    let named = given(&arguments, FILE_FLAG).or_else(|| env(FILE_ENV));
+    let named = flag_value(&arguments, FILE_FLAG).or_else(|| env(FILE_ENV));
     let Some(path) = named.map(PathBuf::from) else { return Ok(arguments) };
     let text = std::fs::read_to_string(&path)
         .map_err(|source| Error::Read { path: path.clone(), source })?;
@@ -47,7 +47,7 @@ fn from_text(
 ) -> Result<Vec<OsString>, Error> {
     let table: toml::Table = text
         .parse()
-        .map_err(|source| Error::Form { path: path.to_owned(), source: Box::new(source) })?;
+        .map_err(|source| Error::Format { path: path.to_owned(), source: Box::new(source) })?;
     let command = Config::command();
     let mut added = Vec::new();
     for (name, value) in &table {
@@ -60,7 +60,7 @@ fn from_text(
         })?;
         let flag = format!("--{name}");
         let set = argument.get_env().and_then(|it| env(&it.to_string_lossy()));
-        if set.is_none() && given(arguments, &flag).is_none() {
+        if set.is_none() && flag_value(arguments, &flag).is_none() {
             added.extend(flags.into_iter().map(OsString::from));
         }
     }
@@ -99,7 +99,7 @@ fn as_flags(argument: &Arg, name: &str, value: &toml::Value) -> Result<Vec<Strin
 }
 
 /// The value of a flag on the command line; empty if nothing follows it.
-fn given(arguments: &[OsString], flag: &str) -> Option<OsString> {
+fn flag_value(arguments: &[OsString], flag: &str) -> Option<OsString> {
     let mut arguments = arguments.iter().skip(1);
     while let Some(argument) = arguments.next() {
         let text = argument.to_string_lossy();

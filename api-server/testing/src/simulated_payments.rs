@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use api_app::app::{App, Options};
 use api_app::http::idempotency::Request;
-use api_app::payment::pay::{Paid, Payment, pay_here};
+use api_app::payment::pay::{Paid, Payment, pay_inline};
 use api_app::payment::reconcile::Reconciler;
 use api_app::tokens::Tokens;
 use api_documents::tickets::Signer;
@@ -56,10 +56,10 @@ impl Payments {
             user,
             method: method.to_owned(),
             amount: None,
-            request: Request::named(name),
+            request: Request::from_number(name),
             fingerprint: [0; 32],
         };
-        match pay_here(&self.app, payment).await.map_err(|problem| problem.code())? {
+        match pay_inline(&self.app, payment).await.map_err(|problem| problem.code())? {
             Paid::Done(booking) => Ok(booking),
             Paid::Action { .. } => Err(ErrorCode::PaymentActionRequired),
         }
@@ -68,7 +68,7 @@ impl Payments {
     /// Searches the events for payments that were left behind, and brings them to their end.
     pub async fn reconcile(&self, events: &[EventId]) {
         for &event in events {
-            self.reconciler.look_through(event);
+            self.reconciler.schedule_event_scan(event);
         }
         self.reconciler.round(&self.app, Instant::now()).await;
     }

@@ -78,13 +78,13 @@ pub enum Fault {
 
 /// Random faults, drawn for each call.
 #[derive(Debug)]
-struct Mood {
+struct RandomFaults {
     random: StdRng,
     /// Number of calls in a thousand that have each fault.
     faults: Vec<(u32, Fault)>,
 }
 
-impl Mood {
+impl RandomFaults {
     fn draw(&mut self) -> Option<Fault> {
         let mut drawn = self.random.random_range(0..1_000_u32);
         for &(share, fault) in &self.faults {
@@ -98,7 +98,7 @@ impl Mood {
 }
 
 #[derive(Debug, Default)]
-struct Books {
+struct Ledger {
     intents: Vec<PspIntent>,
     refunds: Vec<PspRefund>,
     disputes: BTreeMap<String, Value>,
@@ -109,9 +109,9 @@ struct Books {
     /// Number of refunds to refuse.
     refuse_refunds: u32,
     /// The account has no money: refunds wait for it.
-    is_broke: bool,
+    lacks_funds: bool,
     faults: VecDeque<(&'static str, Fault)>,
-    mood: Option<Mood>,
+    random_faults: Option<RandomFaults>,
     down: bool,
     calls: u32,
     events: Vec<Value>,
@@ -124,13 +124,13 @@ pub struct Account {
     pub charged: u64,
     pub refunded: u64,
     /// Authorised, and neither captured nor released.
-    pub set_aside: u64,
+    pub authorised: u64,
 }
 
 /// A cheap handle.
 #[derive(Clone, Debug)]
 pub struct Psp {
-    books: Arc<Mutex<Books>>,
+    ledger: Arc<Mutex<Ledger>>,
     pub url: String,
 }
 
@@ -139,7 +139,7 @@ impl Psp {
     pub async fn start() -> std::io::Result<Self> {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
         let url = format!("http://{}", listener.local_addr()?);
-        let psp = Self { books: Arc::default(), url };
+        let psp = Self { ledger: Arc::default(), url };
         let router = answers::router(psp.clone());
         drop(tokio::spawn(async move {
             if let Err(error) = axum::serve(listener, router).await {
@@ -154,50 +154,50 @@ impl Psp {
         stripe_at(&self.url, capture_apart)
     }
 
-    fn books<T>(&self, look: impl FnOnce(&mut Books) -> T) -> T {
-        look(&mut self.books.lock().unwrap_or_else(PoisonError::into_inner))
+    fn with_ledger<T>(&self, look: impl FnOnce(&mut Ledger) -> T) -> T {
+        look(&mut self.ledger.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Makes the next call of this kind fail.
     pub fn fail_next(&self, deed: &'static str, fault: Fault) {
-        self.books(|books| books.faults.push_back((deed, fault)));
+        self.with_ledger(|books| books.faults.push_back((deed, fault)));
     }
 
     /// Refuses so many refunds, each under its key.
     pub fn refuse_refunds(&self, refunds: u32) {
-        self.books(|books| books.refuse_refunds = refunds);
+        self.with_ledger(|books| books.refuse_refunds = refunds);
     }
 
     /// Makes refunds wait for money in the account from now on.
-    pub fn set_broke(&self) {
-        self.books(|books| books.is_broke = true);
+    pub fn set_insufficient_funds(&self) {
+        self.with_ledger(|books| books.lacks_funds = true);
     }
 
     /// Ends the pending refunds with this status.
     pub fn end_refunds(&self, status: &'static str) {
-        self.books(|books| {
-            books.is_broke = false;
+        self.with_ledger(|books| {
+            books.lacks_funds = false;
             books.end_refunds(status);
         });
     }
 
     /// Gives so many of a thousand calls each fault from now on. Empty: none.
-    pub fn fail_now_and_then(&self, seed: u64, faults: &[(u32, Fault)]) {
-        let mood = Mood { random: StdRng::seed_from_u64(seed), faults: faults.to_vec() };
-        self.books(|books| books.mood = Some(mood));
+    pub fn fail_randomly(&self, seed: u64, faults: &[(u32, Fault)]) {
+        let mood = RandomFaults { random: StdRng::seed_from_u64(seed), faults: faults.to_vec() };
+        self.with_ledger(|books| books.random_faults = Some(mood));
     }
 
     /// Answers all calls with a server error while `down` is set.
     pub fn set_down(&self, down: bool) {
-        self.books(|books| books.down = down);
+        self.with_ledger(|books| books.down = down);
     }
 
     pub fn calls(&self) -> u32 {
-        self.books(|books| books.calls)
+        self.with_ledger(|books| books.calls)
     }
 
     pub fn intents(&self) -> Vec<PspIntent> {
-        self.books(|books| books.intents.clone())
+        self.with_ledger(|books| books.intents.clone())
     }
 
     pub fn account(&self, booking: &str) -> Account {
@@ -206,7 +206,7 @@ impl Psp {
 
     /// By booking.
     pub fn accounts(&self) -> BTreeMap<String, Account> {
-        self.books(|books| {
+        self.with_ledger(|books| {
             let mut accounts: BTreeMap<String, Account> = BTreeMap::new();
             for intent in &books.intents {
                 let booking = intent.metadata.get(BOOKING).cloned().unwrap_or_default();
@@ -216,7 +216,7 @@ impl Psp {
                         account.charges += 1;
                         account.charged += intent.amount;
                     }
-                    Status::RequiresCapture => account.set_aside += intent.amount,
+                    Status::RequiresCapture => account.authorised += intent.amount,
                     Status::RequiresPaymentMethod
                     | Status::RequiresConfirmation
                     | Status::RequiresAction
@@ -230,7 +230,7 @@ impl Psp {
 
     /// Lets the customers of all waiting intents answer their bank.
     pub fn authenticate_all(&self, done: bool) {
-        self.books(|books| {
+        self.with_ledger(|books| {
             for number in 0..books.intents.len() {
                 if books.intents[number].status == Status::RequiresAction {
                     books.authenticated(number, done);
@@ -240,20 +240,20 @@ impl Psp {
     }
 
     /// Makes a charge for `booking` that no server asked for. Returns its id.
-    pub fn charge_by_hand(&self, booking: &str, amount: u64) -> String {
-        self.books(|books| books.by_hand(booking, amount))
+    pub fn charge_manually(&self, booking: &str, amount: u64) -> String {
+        self.with_ledger(|books| books.charge_manually(booking, amount))
     }
 
     /// Charges an intent that was given up, after all.
-    pub fn charge_after_all(&self, intent: &str) {
-        self.books(|books| books.after_all(intent));
+    pub fn charge_abandoned(&self, intent: &str) {
+        self.with_ledger(|books| books.charge_abandoned(intent));
     }
 
     /// Makes a refund as if in the provider's own pages.
-    pub fn refund_by_hand(&self, intent: &str, amount: u64) {
-        self.books(|books| {
+    pub fn refund_manually(&self, intent: &str, amount: u64) {
+        self.with_ledger(|books| {
             let metadata = BTreeMap::new();
-            books.pay_back(intent, amount, metadata);
+            books.record_refund(intent, amount, metadata);
         });
     }
 
@@ -261,7 +261,7 @@ impl Psp {
     pub fn dispute(&self, id: &str, intent: &str, amount: u64, status: &str) {
         let dispute = json!({"id": id, "object": "dispute", "payment_intent": intent,
             "amount": amount, "reason": "fraudulent", "status": status, "charge": "ch_1"});
-        self.books(|books| {
+        self.with_ledger(|books| {
             let kind = match books.disputes.contains_key(id) {
                 false => "charge.dispute.created",
                 true => "charge.dispute.closed",
@@ -278,7 +278,7 @@ impl Psp {
 
     /// Returns the events after the first `seen`.
     pub fn events_after(&self, seen: usize) -> Vec<Value> {
-        self.books(|books| books.events.iter().skip(seen).cloned().collect())
+        self.with_ledger(|books| books.events.iter().skip(seen).cloned().collect())
     }
 }
 
@@ -287,7 +287,7 @@ pub fn stripe_at(url: &str, capture_apart: bool) -> Stripe {
         url: url.to_owned(),
         key: Secret::new(API_KEY),
         publishable_key: PUBLISHABLE_KEY.to_owned(),
-        capture_apart,
+        manual_capture: capture_apart,
         return_url: String::new(),
         call_time_max: CALL_TIME_MAX,
         webhook_secrets: vec![Secret::new(WEBHOOK_SECRET), Secret::new(OLD_WEBHOOK_SECRET)],

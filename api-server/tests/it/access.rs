@@ -99,7 +99,7 @@ fn every_endpoint_says_whom_it_is_for() {
 async fn nobody_passes_without_a_token_that_is_good() {
     let world = World::new().await;
     let before = world.server.cluster.known().await;
-    let foreign = Tokens::new(&SigningKey::from_bytes(&[9; 32])).access("alice", Role::Admin);
+    let foreign = Tokens::new(&SigningKey::from_bytes(&[9; 32])).access_token("alice", Role::Admin);
     let good = world.server.token("alice", Role::Admin);
     let (head, signature) = good.rsplit_once('.').unwrap();
     let unsigned = format!("{head}.");

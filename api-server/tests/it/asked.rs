@@ -63,7 +63,7 @@ async fn p6_money_that_comes_for_seats_of_somebody_else_goes_back_by_itself() {
     let other = server.book(&event, "bob").await;
     assert_eq!(server.pay(&other, "bob").await.word("/status"), "CONFIRMED");
     // A late charge is refunded, however it was made.
-    psp.charge_by_hand(&booking.to_string(), 16_000);
+    psp.charge_manually(&booking.to_string(), 16_000);
     let told = crate::webhooks::tell(&server, &psp.events().pop().unwrap()).await;
     assert_eq!(told.status, 200, "{}", told.text);
     looked_after(&server, async || psp.account(&booking.to_string()).refunded == 16_000).await;
@@ -90,7 +90,7 @@ async fn p6_a_charge_that_comes_after_all_has_its_seats_if_they_are_free_and_els
             server.pay(&other, "bob").await;
         }
         // The payment was cancelled, but her bank charges it all the same.
-        psp.charge_after_all(&now().await.intent);
+        psp.charge_abandoned(&now().await.intent);
         let told = crate::webhooks::tell(&server, &psp.events().pop().unwrap()).await;
         assert_eq!(told.status, 200, "{}", told.text);
         let read = server.get(&path, "alice").await;

@@ -136,7 +136,7 @@ impl Provider for Live {
     fn knows_method(&self, _: &str) -> bool {
         false
     }
-    fn offered(&self) -> &[(&'static str, &'static str)] {
+    fn offered_methods(&self) -> &[(&'static str, &'static str)] {
         &[]
     }
     fn create(&self, _: NewIntent) -> Answer<'_, Intent> {

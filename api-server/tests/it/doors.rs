@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api_base::email::Nowhere;
+use api_base::email::NullMailer;
 use axum::http::Method;
 use serde_json::{Value, json};
 
@@ -288,7 +288,7 @@ async fn a_ticket_goes_to_somebody() {
 
 #[tokio::test]
 async fn where_no_letters_are_sent_an_address_is_believed() {
-    let server = Server::with(|options| options.mailer = Arc::new(Nowhere));
+    let server = Server::with(|options| options.mailer = Arc::new(NullMailer));
     let tickets = tickets(&server).await;
     register_bob(&server).await;
     let to = json!({"email": "bob@example.com"});

@@ -13,7 +13,7 @@ use crate::paypal::{self, Fake};
 use crate::psp::Account;
 use crate::saga::Bank;
 
-const PAID: Account = Account { charges: 1, charged: 16_000, refunded: 0, set_aside: 0 };
+const PAID: Account = Account { charges: 1, charged: 16_000, refunded: 0, authorised: 0 };
 /// Late enough for the reconciler to check a payment, but within the time that its customer has.
 const SOON: Duration = Duration::from_secs(60);
 /// Time between two rounds of the reconciler, so that the customer's time ends.

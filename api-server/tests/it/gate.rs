@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use api_payments::provider::{
-    Answer, Dispute, Error, Intent, NewIntent, NewRefund, Notice, NoticeRefused, PaidBack, Provider,
+    Answer, Dispute, Error, Intent, NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary,
+    WebhookError,
 };
 use tokio::sync::Semaphore;
 
@@ -74,7 +75,7 @@ pub(crate) struct Gated {
 impl Gated {
     async fn through<T>(&self, mood: Mood, call: Answer<'_, T>) -> Result<T, Error> {
         self.gate.pass().await;
-        let silent = || Err(Error::Silent("as the test wants it".to_owned()));
+        let silent = || Err(Error::NoResponse("as the test wants it".to_owned()));
         let answer = match mood {
             Mood::Answers => call.await,
             Mood::Silent => silent(),
@@ -101,11 +102,11 @@ impl Provider for Gated {
     fn owns(&self, id: &str) -> bool {
         self.inner.owns(id)
     }
-    fn offered(&self) -> &[(&'static str, &'static str)] {
-        self.inner.offered()
+    fn offered_methods(&self) -> &[(&'static str, &'static str)] {
+        self.inner.offered_methods()
     }
-    fn forgets(&self, intent: &str) -> bool {
-        self.inner.forgets(intent)
+    fn expires_unapproved(&self, intent: &str) -> bool {
+        self.inner.expires_unapproved(intent)
     }
     fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
         Box::pin(self.through(self.create, self.inner.create(new)))
@@ -131,16 +132,16 @@ impl Provider for Gated {
     fn dispute<'a>(&'a self, dispute: &'a str) -> Answer<'a, Dispute> {
         self.inner.dispute(dispute)
     }
-    fn notice(
+    fn parse_webhook(
         &self,
         of: &str,
         signature: &str,
         body: &[u8],
         now_s: u64,
-    ) -> Result<Notice, NoticeRefused> {
-        self.inner.notice(of, signature, body, now_s)
+    ) -> Result<ProviderWebhook, WebhookError> {
+        self.inner.parse_webhook(of, signature, body, now_s)
     }
-    fn paid_back<'a>(&'a self, intent: &'a str) -> Answer<'a, PaidBack> {
-        self.inner.paid_back(intent)
+    fn refund_summary<'a>(&'a self, intent: &'a str) -> Answer<'a, RefundSummary> {
+        self.inner.refund_summary(intent)
     }
 }

@@ -1,6 +1,6 @@
 //! People who buy without an account, and what strangers can't do with their addresses; buyers whom the desk sells to.
 
-use api_app::notify::{Carrier, Teller};
+use api_app::notify::{Notifier, Transport};
 use axum::http::Method;
 use rowlock_client::consume::Handle as _;
 use rowlock_client::types::ShardId;
@@ -30,7 +30,7 @@ async fn pays(server: &Server, held: &Reply) -> Reply {
 /// Does the background work of API servers: sends letters, and updates the lists of what somebody has.
 async fn settle(server: &Server) {
     let changes = server.cluster.changes(0).await;
-    let mut teller = Teller::new(server.app.clone(), Carrier::Letters);
+    let mut teller = Notifier::new(server.app.clone(), Transport::Email);
     teller.changes(ShardId(0), &changes).await.unwrap();
     let mut lists = UserLists::new(server.app.inventory.clone());
     lists.changes(ShardId(0), &changes).await.unwrap();

@@ -254,7 +254,7 @@ impl Server {
     }
 
     pub(crate) fn token(&self, subject: &str, role: Role) -> String {
-        self.tokens.access(subject, role)
+        self.tokens.access_token(subject, role)
     }
 
     pub(crate) async fn raw(&self, request: Request<Body>) -> Reply {

@@ -1,6 +1,6 @@
 //! The language that an organisation chooses for its letters and papers.
 
-use api_app::notify::{Carrier, Teller};
+use api_app::notify::{Notifier, Transport};
 use axum::http::Method;
 use rowlock_client::consume::Handle as _;
 use rowlock_client::types::ShardId;
@@ -40,7 +40,7 @@ async fn letters_and_papers_are_in_the_language_that_the_organisation_chose() {
         let paid = server.pay(&server.book(&event, "alice").await, "alice").await;
         let booking = paid.word("/bookingId");
 
-        let mut teller = Teller::new(server.app.clone(), Carrier::Letters);
+        let mut teller = Notifier::new(server.app.clone(), Transport::Email);
         teller.changes(ShardId(0), &server.cluster.changes(0).await).await.unwrap();
         let link = format!("https://shop.example/bookings/{booking}");
         let letters = server.letters();

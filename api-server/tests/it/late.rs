@@ -57,10 +57,10 @@ async fn comes(psp: &Psp, charge: Charge, mood: Mood, meanwhile: Meanwhile, dies
     let intent = match charge {
         Charge::GivenUp => {
             let intent = scene.alive.cluster.booking_now(scene.id()).await.intent;
-            psp.charge_after_all(&intent);
+            psp.charge_abandoned(&intent);
             intent
         }
-        Charge::ByHand => psp.charge_by_hand(&scene.booking, 16_000),
+        Charge::ByHand => psp.charge_manually(&scene.booking, 16_000),
     };
 
     let event = succeeded(&intent);
@@ -77,7 +77,7 @@ async fn comes(psp: &Psp, charge: Charge, mood: Mood, meanwhile: Meanwhile, dies
         let (state, account) = (scene.state().await, psp.account(&scene.booking));
         assert_eq!(state, wanted(charge, meanwhile), "{what}, {when}");
         let back = if state == BookingState::Confirmed { 0 } else { 16_000 };
-        let sums = (account.charges, account.charged, account.refunded, account.set_aside);
+        let sums = (account.charges, account.charged, account.refunded, account.authorised);
         assert_eq!(sums, (1, 16_000, back, 0), "{what}, {when}");
     };
     judge("left behind").await;

@@ -6,7 +6,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api_payments::provider::{Before, NewRefund, Provider};
+use api_payments::provider::{NewRefund, PriorRefunds, Provider};
 use rowlock_client::types::{BookingId, BookingState};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -119,7 +119,7 @@ impl Bank for Local {
                     account.refunded +=
                         refunds.map(|refund| refund["amount"].as_u64().unwrap()).sum::<u64>();
                 }
-                "requires_capture" => account.set_aside += amount,
+                "requires_capture" => account.authorised += amount,
                 _ => {}
             }
         }
@@ -184,7 +184,7 @@ async fn p6_a_refund_is_paid_once_also_where_keys_mean_nothing() {
         key: format!("{booking}:refund:0"),
         intent: paid.word("/paymentId").to_owned(),
         amount: Some(8_000),
-        before: Before::default(),
+        before: PriorRefunds::default(),
     };
     let first = server.provider().refund(new.clone()).await.unwrap();
     assert_eq!(server.provider().refund(new).await.unwrap(), first);

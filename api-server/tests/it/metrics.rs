@@ -54,12 +54,12 @@ async fn a_hold_that_lapses_is_counted_once_by_the_server_that_made_it() {
 async fn metrics_with_an_address_of_their_own_are_at_no_other() {
     let other = Server::new();
     let server =
-        Server::with_options(Arc::clone(&other.app.provider), |it| it.metrics_apart = true);
+        Server::with_options(Arc::clone(&other.app.provider), |it| it.has_metrics_listener = true);
     let here: SocketAddr = "127.0.0.1:9".parse().unwrap();
     let scrape =
         || Request::get("/metrics").extension(ConnectInfo(here)).body(Body::empty()).unwrap();
     server.raw(scrape()).await.problem(404, "not-found");
-    let machines = rowlock_api_server::machines_router(server.app.clone());
+    let machines = rowlock_api_server::monitoring_router(server.app.clone());
     assert_eq!(machines.oneshot(scrape()).await.unwrap().status(), 200);
 }
 

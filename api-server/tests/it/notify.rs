@@ -5,8 +5,8 @@ use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
-use api_app::notify::{Carrier, Teller};
-use api_base::email::{Letter, Mailer};
+use api_app::notify::{Notifier, Transport};
+use api_base::email::{Email, Mailer};
 use axum::http::Method;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
@@ -54,7 +54,7 @@ async fn buys(server: &Server, event: &str, token: &str, seat: usize) -> Reply {
 /// Sends the notifications for the whole feed once more, as another server would.
 async fn tell(server: &Server) {
     let changes = feed(server).await;
-    let mut teller = Teller::new(server.app.clone(), Carrier::Letters);
+    let mut teller = Notifier::new(server.app.clone(), Transport::Email);
     teller.changes(ShardId(0), &changes).await.unwrap();
 }
 
@@ -86,9 +86,9 @@ async fn buyers_get_a_letter_and_those_who_want_it_a_text_message_too() {
     phones.fail_next(&[Fault::DoneBroken]);
     // The same changes again, to another server, and a third time.
     for _ in 0..3 {
-        let texts = Carrier::Texts(Arc::new(phones.client("+46700000000")));
-        for carrier in [Carrier::Letters, texts] {
-            let mut teller = Teller::new(server.app.clone(), carrier);
+        let texts = Transport::Sms(Arc::new(phones.client("+46700000000")));
+        for carrier in [Transport::Email, texts] {
+            let mut teller = Notifier::new(server.app.clone(), carrier);
             teller.changes(ShardId(0), &changes).await.unwrap();
         }
     }
@@ -124,8 +124,8 @@ async fn who_waited_hears_of_places_while_they_are_held() {
 
     let phones = Phones::start().await;
     let tell = async || {
-        let carrier = Carrier::Texts(Arc::new(phones.client("Rowlock")));
-        let mut teller = Teller::new(server.app.clone(), carrier);
+        let carrier = Transport::Sms(Arc::new(phones.client("Rowlock")));
+        let mut teller = Notifier::new(server.app.clone(), carrier);
         teller.changes(ShardId(0), std::slice::from_ref(&change)).await
     };
     // The carrier is down for longer than the retries last: the change is not done, and comes again.
@@ -139,8 +139,8 @@ async fn who_waited_hears_of_places_while_they_are_held() {
     let gone = server.call_with(Method::DELETE, &path, &ann, "", None).await;
     assert_eq!(gone.status, 204, "{}", gone.text);
     let phones = Phones::start().await;
-    let carrier = Carrier::Texts(Arc::new(phones.client("Rowlock")));
-    let mut teller = Teller::new(server.app.clone(), carrier);
+    let carrier = Transport::Sms(Arc::new(phones.client("Rowlock")));
+    let mut teller = Notifier::new(server.app.clone(), carrier);
     teller.changes(ShardId(0), std::slice::from_ref(&change)).await.unwrap();
     assert_eq!(phones.sent().len(), 0, "it is no longer so");
 }
@@ -180,7 +180,8 @@ async fn who_waited_for_what_they_may_not_have_is_told() {
 #[tokio::test]
 async fn text_messages_go_to_a_number_that_was_shown() {
     let phones = Phones::start().await;
-    let server = Server::with(|options| options.texter = Some(Arc::new(phones.client("Rowlock"))));
+    let server =
+        Server::with(|options| options.sms_sender = Some(Arc::new(phones.client("Rowlock"))));
     let token = user(&server, "ann", false).await;
     let set = |body| server.call_with(Method::PATCH, "/users/me", &token, "", Some(body));
     let ask = || server.call_with(Method::POST, "/users/me/phone-code", &token, "", None);
@@ -214,7 +215,7 @@ async fn codes_are_sent_and_guessed_only_so_often() {
     let phones = Phones::start().await;
     let server = Server::with(|options| {
         options.rate_limit = Some(Vec::new());
-        options.texter = Some(Arc::new(phones.client("Rowlock")));
+        options.sms_sender = Some(Arc::new(phones.client("Rowlock")));
     });
     let token = user(&server, "ann", false).await;
     let ask = || server.call_with(Method::POST, "/users/me/phone-code", &token, "", None);
@@ -340,7 +341,7 @@ async fn one_address_holds_up_no_letter_to_others() {
         buys(&server, &event, made.word("/accessToken"), seat).await;
     }
     let changes = feed(&server).await;
-    let mut teller = Teller::new(server.app.clone(), Carrier::Letters);
+    let mut teller = Notifier::new(server.app.clone(), Transport::Email);
     teller.changes(ShardId(0), &changes).await.unwrap();
     let taken = post.until_taken(2).await;
     assert!(taken.iter().any(|letter| letter.contains("Your tickets")), "{taken:?}");
@@ -354,7 +355,7 @@ struct Odd {
 }
 
 impl Mailer for Odd {
-    fn send(&self, letter: Letter) -> BoxFuture<'_, std::io::Result<()>> {
+    fn send(&self, letter: Email) -> BoxFuture<'_, std::io::Result<()>> {
         if letter.subject.starts_with("Your tickets") {
             let is_odd = letter.to.starts_with("bob@");
             assert!(!is_odd || self.has_panicked.swap(true, Ordering::SeqCst), "an odd letter");
@@ -379,7 +380,7 @@ async fn a_panic_over_one_letter_makes_no_other_go_out_twice() {
         buys(&server, &event, &user(&server, name, false).await, seat).await;
     }
     let changes = feed(&server).await;
-    let mut next = Teller::new(server.app.clone(), Carrier::Letters);
+    let mut next = Notifier::new(server.app.clone(), Transport::Email);
     let mut first = next.clone();
     let panicked = AssertUnwindSafe(first.changes(ShardId(0), &changes)).catch_unwind().await;
     assert!(panicked.is_err());

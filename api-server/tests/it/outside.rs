@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use api_app::tokens::Role;
-use api_app::tokens::oidc::{Documents, Issuers};
+use api_app::tokens::oidc::{DocumentFetcher, Issuers};
 use axum::http::Method;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -21,7 +21,7 @@ const SEED: [u8; 32] = [3; 32];
 #[derive(Debug)]
 struct Web;
 
-impl Documents for Web {
+impl DocumentFetcher for Web {
     fn get<'a>(&'a self, url: &'a str) -> BoxFuture<'a, Result<Vec<u8>, String>> {
         let x = URL_SAFE_NO_PAD.encode(SigningKey::from_bytes(&SEED).verifying_key().as_bytes());
         let document = match url {

@@ -115,7 +115,7 @@ async fn charged_late(server: &Server, psp: &Psp) -> (String, BookingId) {
     server.cluster.advance(PAST_ALL_MS);
     let other = server.book(&event, "bob").await;
     server.pay(&other, "bob").await;
-    psp.charge_after_all(&server.cluster.booking_now(booking).await.intent);
+    psp.charge_abandoned(&server.cluster.booking_now(booking).await.intent);
     psp.fail_next("refund", Fault::Broken);
     let told = crate::webhooks::tell(server, &psp.events().pop().unwrap()).await;
     told.problem(503, "payment-provider-down");
@@ -212,7 +212,7 @@ async fn what_is_refused_raises_the_alert_though_a_refund_was_accepted() {
         let event = server.event().await;
         let booked = server.book(&event, "alice").await;
         server.pay(&booked, "alice").await;
-        psp.set_broke();
+        psp.set_insufficient_funds();
         let owed = refund(&server, &booked, json!([0])).await;
         assert_eq!(owed.word("/refunds/0/status"), "OWED", "{}", owed.text);
         let calls = psp.calls();

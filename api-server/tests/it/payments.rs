@@ -85,11 +85,11 @@ async fn tickets_are_downloaded_by_their_owner() {
 
 #[test]
 fn a_door_can_check_a_ticket_without_a_network() {
-    use api_documents::tickets::{Signer, Stub, read};
+    use api_documents::tickets::{Payload, Signer, read};
     use rowlock_proto::{EventId, TicketId};
     let signer = Signer::new(SigningKey::from_bytes(&TICKET_SEED));
-    let stub = Stub { ticket: TicketId(1), event: EventId(2), seat: 3, version: 0, test: true };
-    assert_eq!(read(&signer.code(&stub), &signer.public()), Some(stub));
+    let stub = Payload { ticket: TicketId(1), event: EventId(2), seat: 3, version: 0, test: true };
+    assert_eq!(read(&signer.code(&stub), &signer.public_key()), Some(stub));
 }
 
 #[tokio::test]

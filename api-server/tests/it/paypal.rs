@@ -361,7 +361,7 @@ impl Bank for Fake {
                 account.charges += 1;
                 account.charged += amount;
             } else if order.authorization == Some("CREATED") {
-                account.set_aside += amount;
+                account.authorised += amount;
             }
             account.refunded +=
                 order.refunds.iter().map(|refund| minor(&refund["amount"])).sum::<u64>();
@@ -406,7 +406,7 @@ async fn a_customer_agrees_at_paypal_and_comes_back_to_tickets() {
     let path = format!("/bookings/{booking}/refund");
     let back = server.call(Method::POST, &path, "organiser", "r", Some(body)).await;
     assert_eq!(back.word("/refunds/0/refundId"), "R0", "{}", back.text);
-    let wanted = Account { charges: 1, charged: 16_000, refunded: 8_000, set_aside: 0 };
+    let wanted = Account { charges: 1, charged: 16_000, refunded: 8_000, authorised: 0 };
     assert_eq!(fake.account(&booking).await, wanted);
     assert_eq!(fake.books.lock().unwrap().tokens, 1);
 }

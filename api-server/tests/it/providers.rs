@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use api_payments::provider::Provider;
 use api_payments::routed::Routed;
-use api_payments::test_mode::told_apart;
+use api_payments::test_mode::wrap_if_test;
 use axum::http::Method;
 use serde_json::json;
 
@@ -70,7 +70,7 @@ async fn customers_choose_between_a_card_and_paypal() {
 async fn who_comes_back_from_a_bank_has_the_tickets() {
     let both = Both::start().await;
     // Play money, as all test keys have it.
-    let each = both.each().await.map(told_apart);
+    let each = both.each().await.map(wrap_if_test);
     let server = Server::with_provider(Arc::new(Routed::new(each.into(), Vec::new())));
     let psp = &both.psp;
     let mut browser = Browser::new(&server);

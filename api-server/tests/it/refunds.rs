@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api_app::payment::reconcile::run_round_ahead;
-use api_payments::provider::{Before, NewRefund};
+use api_payments::provider::{NewRefund, PriorRefunds};
 use axum::http::Method;
 use rowlock_client::key::request_key;
 use rowlock_client::subject::user_id;
@@ -191,7 +191,7 @@ async fn left_owed(asked: bool) {
     let decided = server.cluster.refund_places(id, all, "ill", false, alice, request_key()).await;
     let intent = decided.unwrap().value.booking.intent;
     if asked {
-        let (key, before) = (format!("{id}:refund:0"), Before::default());
+        let (key, before) = (format!("{id}:refund:0"), PriorRefunds::default());
         let new = NewRefund { key, intent, amount: Some(16_000), before };
         server.provider().refund(new).await.unwrap();
     }

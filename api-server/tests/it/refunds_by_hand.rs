@@ -42,7 +42,7 @@ fn shown(reply: &Reply, number: usize) -> (&str, &str) {
 #[tokio::test]
 async fn p6_a_part_that_went_back_by_hand_is_not_paid_again() {
     let (psp, server, booking) = by_card().await;
-    psp.refund_by_hand("pi_0", 5_000);
+    psp.refund_manually("pi_0", 5_000);
     let back = refund(&server, &booking, "k", json!([0, 1])).await;
     let wanted = ("PAID", "re_1, the rest refunded elsewhere");
     assert_eq!(shown(&back, 0), wanted, "{}", back.text);
@@ -59,7 +59,7 @@ async fn p6_a_part_that_went_back_by_hand_is_not_paid_again() {
 async fn p6_seat_by_seat_as_much_goes_back_as_was_decided() {
     let (psp, server, booking) = by_card().await;
     // More than the first seat cost.
-    psp.refund_by_hand("pi_0", 10_000);
+    psp.refund_manually("pi_0", 10_000);
     let first = refund(&server, &booking, "", json!([0])).await;
     assert_eq!(shown(&first, 0), ("PAID", "refunded elsewhere"), "{}", first.text);
     assert_eq!(psp.account(&booking).refunded, 10_000);
@@ -71,7 +71,7 @@ async fn p6_seat_by_seat_as_much_goes_back_as_was_decided() {
 #[tokio::test]
 async fn p6_a_rest_that_was_paid_unheard_is_paid_once() {
     let (psp, server, booking) = by_card().await;
-    psp.refund_by_hand("pi_0", 5_000);
+    psp.refund_manually("pi_0", 5_000);
     psp.fail_next("refund", Fault::DoneUnanswered);
     let owed = refund(&server, &booking, "k", json!([0, 1])).await;
     assert_eq!(shown(&owed, 0), ("OWED", ""), "{}", owed.text);
@@ -87,7 +87,7 @@ async fn p6_who_pays_a_part_of_what_is_owed_by_hand_does_not_have_it_paid_twice(
     psp.set_down(true);
     let owed = refund(&server, &booking, "", json!([0])).await;
     assert_eq!(shown(&owed, 0), ("OWED", ""), "{}", owed.text);
-    psp.refund_by_hand("pi_0", 5_000);
+    psp.refund_manually("pi_0", 5_000);
     psp.set_down(false);
     let id: BookingId = booking.parse().unwrap();
     let working = async {
@@ -104,7 +104,7 @@ async fn p6_who_pays_a_part_of_what_is_owed_by_hand_does_not_have_it_paid_twice(
 #[tokio::test]
 async fn a_refusal_from_before_does_not_keep_the_rest_back() {
     let (psp, server, booking) = by_card().await;
-    psp.refund_by_hand("pi_0", 5_000);
+    psp.refund_manually("pi_0", 5_000);
     let http = reqwest::Client::new().post(format!("{}/v1/refunds", psp.url));
     let http = http.bearer_auth(API_KEY).header("idempotency-key", format!("{booking}:refund:0"));
     let refused = http.form(&[("payment_intent", "pi_0"), ("amount", "16000")]).send().await;
@@ -146,7 +146,7 @@ async fn p6_what_went_back_in_paypal_s_own_pages_is_noticed_and_set_off() {
 #[tokio::test]
 async fn p6_what_stripe_only_accepts_is_owed_until_it_is_paid() {
     let (psp, server, booking) = by_card().await;
-    psp.set_broke();
+    psp.set_insufficient_funds();
     let owed = refund(&server, &booking, "", json!([0])).await;
     assert_eq!(shown(&owed, 0), ("OWED", ""), "{}", owed.text);
     let calls = psp.calls();
@@ -171,7 +171,7 @@ async fn p6_what_stripe_only_accepts_is_owed_until_it_is_paid() {
 #[tokio::test]
 async fn p6_what_waited_at_stripe_is_paid_once_it_says_so() {
     let (psp, server, booking) = by_card().await;
-    psp.set_broke();
+    psp.set_insufficient_funds();
     refund(&server, &booking, "", json!([0, 1])).await;
     psp.end_refunds("succeeded");
     assert_eq!(tell(&server, &psp.events().pop().unwrap()).await.status, 200);

@@ -232,13 +232,13 @@ impl<'a, B: Bank> Scene<'a, B> {
         let (state, account) = (self.state().await, self.bank.account(&self.booking).await);
         let wanted = match state {
             BookingState::Confirmed => {
-                Account { charges: 1, charged: PRICE, refunded: 0, set_aside: 0 }
+                Account { charges: 1, charged: PRICE, refunded: 0, authorised: 0 }
             }
             // The booking may have been paid before the event was cancelled or the seats were resold.
             BookingState::Released | BookingState::Refunded | BookingState::RefundDue
                 if meanwhile != Meanwhile::Nothing && account.charges == 1 =>
             {
-                Account { charges: 1, charged: PRICE, refunded: PRICE, set_aside: 0 }
+                Account { charges: 1, charged: PRICE, refunded: PRICE, authorised: 0 }
             }
             BookingState::Held
             | BookingState::Released

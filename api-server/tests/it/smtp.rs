@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use api_base::email::smtp::Smtp;
-use api_base::email::{self, Letter, Mailer};
+use api_base::email::{self, Email, Mailer};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -34,7 +34,7 @@ impl Post {
                 server.talk(stream).await.unwrap();
             }
         });
-        (post, Smtp::new(&url, None, "Shop <shop@example.org>").unwrap().hasty())
+        (post, Smtp::new(&url, None, "Shop <shop@example.org>").unwrap().without_pauses())
     }
 
     async fn talk(&self, mut stream: TcpStream) -> std::io::Result<()> {
@@ -84,9 +84,9 @@ impl Post {
     }
 }
 
-fn letter(to: &str) -> Letter {
-    Letter {
-        name: None,
+fn letter(to: &str) -> Email {
+    Email {
+        dedup_key: None,
         to: to.to_owned(),
         subject: "Bestätigung\nX-Evil: yes".to_owned(),
         text: "Follow this link:\n.hidden\nhttps://shop.example/x".to_owned(),
@@ -111,10 +111,10 @@ async fn not_now_is_tried_again_and_never_is_not() {
     smtp.send(letter("ann@example.org")).await.unwrap();
     assert_eq!(post.until_taken(1).await.len(), 1);
     let (post, smtp) = Post::start(&["550 never"]).await;
-    assert!(email::is_final(&smtp.send(letter("ann@example.org")).await.unwrap_err()));
+    assert!(email::is_permanent(&smtp.send(letter("ann@example.org")).await.unwrap_err()));
     assert_eq!(post.taken.lock().unwrap().len(), 0);
     let (post, smtp) = Post::start(&[FULL; 9]).await;
-    assert!(!email::is_final(&smtp.send(letter("ann@example.org")).await.unwrap_err()));
+    assert!(!email::is_permanent(&smtp.send(letter("ann@example.org")).await.unwrap_err()));
     assert_eq!(post.answers.lock().unwrap().len(), 4, "five tries");
 }
 
@@ -124,7 +124,7 @@ async fn an_address_that_is_not_served_holds_up_nobody() {
     // The second needs what this server lacks (SMTPUTF8).
     for odd in ["x@no-such-domain.example", "jörg@example.org"] {
         let sent = smtp.send(letter(odd)).await;
-        assert!(sent.as_ref().err().is_none_or(email::is_final), "{sent:?}");
+        assert!(sent.as_ref().err().is_none_or(email::is_permanent), "{sent:?}");
     }
     smtp.send(letter("ann@example.org")).await.unwrap();
     assert_eq!(post.until_taken(1).await.len(), 1);
@@ -140,7 +140,7 @@ async fn a_wrong_password_or_sender_loses_no_letter() {
     ] {
         let (_, smtp) = Post::start(&[refusal; 5]).await;
         let error = smtp.send(letter("ann@example.org")).await.unwrap_err();
-        assert!(!email::is_final(&error), "{error}");
+        assert!(!email::is_permanent(&error), "{error}");
         smtp.send(letter("ann@example.org")).await.unwrap();
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api_app::payment::reconcile::run_round_ahead;
-use api_payments::test_mode::told_apart;
+use api_payments::test_mode::wrap_if_test;
 use axum::http::Method;
 use rowlock_client::types::{BookingId, BookingState};
 use serde_json::json;
@@ -12,11 +12,11 @@ use serde_json::json;
 use crate::harness::{PATIENCE, Reply, Server};
 use crate::psp::{Account, Fault, Psp, Status};
 
-const PAID: Account = Account { charges: 1, charged: 16_000, refunded: 0, set_aside: 0 };
+const PAID: Account = Account { charges: 1, charged: 16_000, refunded: 0, authorised: 0 };
 
 async fn booked(apart: bool) -> (Psp, Server, String) {
     let psp = Psp::start().await.unwrap();
-    let server = Server::with_provider(told_apart(Arc::new(psp.client(apart))));
+    let server = Server::with_provider(wrap_if_test(Arc::new(psp.client(apart))));
     let event = server.event().await;
     let booking = server.book(&event, "alice").await.word("/bookingId").to_owned();
     (psp, server, booking)
@@ -95,7 +95,7 @@ async fn a_declined_card_is_told_and_never_charged_again() {
 #[tokio::test]
 async fn a_total_below_stripe_s_least_is_refused_before_the_card_is_asked() {
     let psp = Psp::start().await.unwrap();
-    let server = Server::with_provider(told_apart(Arc::new(psp.client(true))));
+    let server = Server::with_provider(wrap_if_test(Arc::new(psp.client(true))));
     let venue = server.venue().await;
     let prices = json!({"currency": "EUR", "prices": {"Balcony": 0.24, "Floor": 0.25}});
     let event = server.event_with(&venue, prices).await;

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use api_app::webhook_sender::Sender;
-use api_app::webhooks::{Herald, Retries};
+use api_app::webhooks::{Dispatcher, Retries};
 use api_base::outbound::Outbound;
 use axum::Router;
 use axum::extract::State;
@@ -150,15 +150,15 @@ impl Hall {
     /// Sends the changes after `after`, as if `by` was the server that follows the feed.
     async fn tell(&self, by: &Server, after: u64) {
         let changes = self.news(after).await;
-        Herald::new(by.app.clone()).changes(ShardId(0), &changes).await.unwrap();
+        Dispatcher::new(by.app.clone()).changes(ShardId(0), &changes).await.unwrap();
     }
 
     async fn tell_news(&mut self) {
-        self.tell_news_by(&mut Herald::new(self.server().app.clone())).await;
+        self.tell_news_by(&mut Dispatcher::new(self.server().app.clone())).await;
     }
 
     /// Sends the new changes with a herald that has sent others before.
-    async fn tell_news_by(&mut self, herald: &mut Herald) {
+    async fn tell_news_by(&mut self, herald: &mut Dispatcher) {
         let changes = self.news(self.told).await;
         herald.changes(ShardId(0), &changes).await.unwrap();
         self.told = self.server().cluster.revision().await;
@@ -168,7 +168,7 @@ impl Hall {
     async fn try_again(&self) {
         self.server().cluster.advance(2 * 3_600_000);
         let retries = Retries::new(self.server().app.clone());
-        retries.pay(retries.debts().await.unwrap()).await;
+        retries.retry_due(retries.backlog().await.unwrap()).await;
     }
 }
 
@@ -232,7 +232,7 @@ async fn what_is_not_taken_comes_again_in_its_order_and_holds_up_nobody() {
 async fn who_is_slow_holds_up_the_others_once_and_hears_later_for_a_while() {
     let (mut hall, slow) = (Hall::open().await, Receiver::start().await);
     hall.call(&slow, json!(["booking.confirmed"])).await;
-    let mut herald = Herald::new(hall.server().app.clone());
+    let mut herald = Dispatcher::new(hall.server().app.clone());
     let first = hall.sell(0).await;
     let busy = slow.busy.lock().await;
     let time_passes = async {
@@ -297,7 +297,7 @@ async fn an_exchange_of_what_is_paid_is_told_once_whatever_places_came() {
     // If only places in areas came, no change says that seats were sold.
     let mut changes = hall.news(hall.told).await;
     changes.retain(|change| !matches!(change.kind, ChangeKind::SeatsSold { .. }));
-    let mut herald = Herald::new(hall.server().app.clone());
+    let mut herald = Dispatcher::new(hall.server().app.clone());
     herald.changes(ShardId(0), &changes).await.unwrap();
     assert_eq!(receiver.bookings(), [sold.as_str()]);
     assert!(receiver.calls()[0].json()["data"]["userId"].is_string());
@@ -378,7 +378,7 @@ async fn who_moves_misses_nothing_that_a_server_still_sends_to_the_old_address()
     let (path, _) = hall.call(&old, json!(["booking.confirmed"])).await;
     let other =
         Server::over(hall.server().cluster.clone(), Arc::clone(&hall.server().app.provider));
-    let mut herald = Herald::new(other.app.clone());
+    let mut herald = Dispatcher::new(other.app.clone());
     let first = hall.sell(0).await;
     hall.tell_news_by(&mut herald).await;
     // The other server goes on with what it has read a moment ago.
@@ -397,7 +397,7 @@ async fn who_moves_misses_nothing_that_a_server_still_sends_to_the_old_address()
 #[tokio::test]
 async fn nobody_has_inner_networks_called() {
     let receiver = Receiver::start().await;
-    let outbound = Outbound::to_public(false).unwrap();
+    let outbound = Outbound::public_only(false).unwrap();
     // By its address, and by a name that resolves to it.
     for url in [receiver.url.clone(), receiver.url.replace("127.0.0.1", "localhost")] {
         let request = Request::post(&url).body(Full::default()).unwrap();

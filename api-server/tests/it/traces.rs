@@ -183,7 +183,7 @@ async fn a_call_to_the_cluster_says_how_long_it_waited_there() {
         Signer::new(key.clone()),
         Options { traces: Some(traces), ..Options::default() },
     );
-    let token = Tokens::new(&key).access("alice", Role::Customer);
+    let token = Tokens::new(&key).access_token("alice", Role::Customer);
     let request = Request::get(format!("/api/v1/events/{}", EventId(5)))
         .header(header::AUTHORIZATION, format!("Bearer {token}"))
         .header("traceparent", format!("00-{TRACE}-{CALLER}-01"))

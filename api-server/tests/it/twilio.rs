@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use api_base::secret::Secret;
 use api_base::sms::twilio::{Config, Twilio};
-use api_base::sms::{Error, Text, Texter};
+use api_base::sms::{Error, Sms, SmsSender};
 use axum::extract::{Form, Path, Query, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::routing::get;
@@ -103,7 +103,7 @@ impl Phones {
     pub(crate) fn client(&self, from: &str) -> Twilio {
         let (url, account) = (self.url.clone(), ACCOUNT.to_owned());
         let token = Secret::new(TOKEN);
-        Twilio::new(Config { url, account, token, from: from.to_owned() }).unwrap().hasty()
+        Twilio::new(Config { url, account, token, from: from.to_owned() }).unwrap().without_pauses()
     }
 
     /// Backdates all messages that were sent.
@@ -124,9 +124,9 @@ impl Phones {
     }
 }
 
-fn text(link: &str) -> Text {
+fn text(link: &str) -> Sms {
     let (to, words) = ("+46701234567".to_owned(), "Your tickets for Tosca & more:".to_owned());
-    Text { to, words, link: link.to_owned() }
+    Sms { to, text: words, link: link.to_owned() }
 }
 
 #[tokio::test]
@@ -153,7 +153,7 @@ async fn a_number_that_is_none_is_given_up_and_a_busy_carrier_is_not() {
     assert!(matches!(&refused, Error::Refused(told) if told.contains("21211")), "{refused}");
     phones.fail_next(&[Fault::Busy; 4]);
     let later = twilio.send(text("https://shop.example/1")).await.unwrap_err();
-    assert!(matches!(later, Error::Later(_)), "{later}");
+    assert!(matches!(later, Error::Temporary(_)), "{later}");
     twilio.send(text("https://shop.example/1")).await.unwrap();
     assert_eq!(phones.sent.lock().unwrap()[0]["MessagingServiceSid"], "MG0123");
 }
@@ -161,8 +161,8 @@ async fn a_number_that_is_none_is_given_up_and_a_busy_carrier_is_not() {
 #[tokio::test]
 async fn only_numbers_of_these_countries_get_messages() {
     let phones = Phones::start().await;
-    let twilio = phones.client("Rowlock").only_to(vec!["+49".to_owned(), "+46".to_owned()]);
-    let dear = Text { to: "+8821612345".to_owned(), ..text("https://shop.example/1") };
+    let twilio = phones.client("Rowlock").with_countries(vec!["+49".to_owned(), "+46".to_owned()]);
+    let dear = Sms { to: "+8821612345".to_owned(), ..text("https://shop.example/1") };
     let refused = twilio.send(dear).await.unwrap_err();
     assert!(matches!(refused, Error::Refused(_)), "{refused}");
     twilio.send(text("https://shop.example/1")).await.unwrap();
@@ -179,9 +179,9 @@ async fn a_number_gets_only_so_many_messages_in_a_day() {
     }
     // The limit holds whichever server asks.
     let enough = phones.client("Rowlock").send(link(20)).await.unwrap_err();
-    assert!(matches!(enough, Error::Enough), "{enough}");
+    assert!(matches!(enough, Error::DailyLimit), "{enough}");
     twilio.send(link(7)).await.expect("it has that one");
-    let other = Text { to: "+46707654321".to_owned(), ..link(20) };
+    let other = Sms { to: "+46707654321".to_owned(), ..link(20) };
     twilio.send(other).await.unwrap();
     phones.long_ago();
     twilio.send(link(20)).await.unwrap();

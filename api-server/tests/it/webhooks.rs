@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api_payments::circuit_breaker::Guarded;
+use api_payments::circuit_breaker::CircuitBreaker;
 use axum::body::Body;
 use axum::http::{Method, Request, header};
 use rowlock_client::types::{BookingId, BookingState};
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::harness::{Reply, Server};
 use crate::psp::{Account, Fault, OLD_WEBHOOK_SECRET, Psp, Status, WEBHOOK_SECRET, signature};
 
-const PAID: Account = Account { charges: 1, charged: 16_000, refunded: 0, set_aside: 0 };
+const PAID: Account = Account { charges: 1, charged: 16_000, refunded: 0, authorised: 0 };
 
 async fn booked() -> (Psp, Server, BookingId) {
     let psp = Psp::start().await.unwrap();
@@ -164,7 +164,7 @@ async fn a_chargeback_is_on_record_once_and_comes_again_when_it_is_won() {
 async fn refunds_by_hand_are_noticed_and_change_nothing() {
     let (psp, server, booking) = booked().await;
     assert_eq!(pay(&server, booking, "pm_card_visa").await.status, 200);
-    psp.refund_by_hand("pi_0", 5_000);
+    psp.refund_manually("pi_0", 5_000);
     assert_eq!(tell(&server, &psp.events().pop().unwrap()).await.status, 200);
     assert_eq!(server.cluster.booking_now(booking).await.state, BookingState::Confirmed);
     let text = server.metrics().await;
@@ -175,7 +175,7 @@ async fn refunds_by_hand_are_noticed_and_change_nothing() {
 async fn what_went_back_by_hand_is_not_owed_for_ever() {
     let (psp, server, booking) = booked().await;
     assert_eq!(pay(&server, booking, "pm_card_visa").await.status, 200);
-    psp.refund_by_hand("pi_0", 16_000);
+    psp.refund_manually("pi_0", 16_000);
     let path = format!("/bookings/{booking}/refund");
     let back = server.post(&path, "organiser", json!({"reason": "ill"})).await;
     assert_eq!(back.word("/refunds/0/status"), "PAID", "{}", back.text);
@@ -188,7 +188,7 @@ async fn p6_a_charge_out_of_turn_goes_back() {
     let declined = pay(&server, booking, "pm_card_visa_chargeDeclined").await;
     declined.problem(402, "card-declined");
     // Somebody charges the booking with the provider's own tools, without going through this server.
-    let stray = psp.charge_by_hand(&booking.to_string(), 16_000);
+    let stray = psp.charge_manually(&booking.to_string(), 16_000);
     assert_eq!(tell(&server, &psp.events().pop().unwrap()).await.status, 200);
     let account = psp.account(&booking.to_string());
     assert_eq!((account.charged, account.refunded), (16_000, 16_000), "{stray}");
@@ -203,7 +203,7 @@ async fn p6_a_charge_out_of_turn_goes_back() {
 #[tokio::test]
 async fn a_provider_that_is_down_is_not_asked_for_a_while_and_that_is_told_at_once() {
     let psp = Psp::start().await.unwrap();
-    let guarded = Guarded::new(Arc::new(psp.client(true)));
+    let guarded = CircuitBreaker::new(Arc::new(psp.client(true)));
     let server = Server::with_provider(Arc::new(guarded));
     let event = server.event().await;
     let booking = server.book(&event, "alice").await.word("/bookingId").parse().unwrap();
@@ -239,7 +239,7 @@ async fn one_probe_finds_out_that_a_provider_answers_again() {
     // Each of the five silent calls passes the gate twice, so the probe is the one that stops there.
     let gate = Gate::new(10);
     let gated = Gated { inner, gate: Arc::clone(&gate), create: Mood::Silent, mood: Mood::Answers };
-    let guarded = Guarded::new(Arc::new(gated));
+    let guarded = CircuitBreaker::new(Arc::new(gated));
     let new = NewIntent {
         key: "k".to_owned(),
         booking: String::new(),
@@ -253,7 +253,7 @@ async fn one_probe_finds_out_that_a_provider_answers_again() {
         previous: String::new(),
     };
     for _ in 0..5 {
-        assert!(matches!(guarded.create(new.clone()).await, Err(Error::Silent(_))));
+        assert!(matches!(guarded.create(new.clone()).await, Err(Error::NoResponse(_))));
     }
     assert!(matches!(guarded.retrieve("pi_1").await, Err(Error::Down(_))));
     tokio::time::advance(Duration::from_secs(6)).await;

@@ -59,7 +59,7 @@ async fn p6_seat_by_seat_all_that_was_charged_goes_back() {
     assert_eq!(back(&server, "organiser", &booking, 0).await, told(40.5, "R0"));
     assert_eq!(fake.account(&booking).await.refunded, 4_000);
     assert_eq!(back(&server, "organiser", &booking, 1).await, told(40.5, "R1"));
-    let wanted = Account { charges: 1, charged: 8_100, refunded: 8_100, set_aside: 0 };
+    let wanted = Account { charges: 1, charged: 8_100, refunded: 8_100, authorised: 0 };
     assert_eq!(fake.account(&booking).await, wanted);
 }
 

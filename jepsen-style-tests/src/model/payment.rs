@@ -16,7 +16,7 @@
 
 mod server;
 
-use api_payments::saga::{Seen, Step};
+use api_payments::saga::{Step, StepResult};
 use rowlock_proto::BookingState;
 use rowlock_types::CommandKind;
 
@@ -170,7 +170,8 @@ impl Payment {
     fn break_at(&self, state: &mut State, server: usize, word: Word, fault: Fault) {
         let Some(work) = state.servers[server].take() else { return };
         state.faults -= 1;
-        let silence = if is_command(&work.step) { Seen::NoCluster } else { Seen::NoProvider };
+        let silence =
+            if is_command(&work.step) { StepResult::NoCluster } else { StepResult::NoProvider };
         let seen = match fault {
             Fault::Death => return,
             Fault::NotDone => silence,

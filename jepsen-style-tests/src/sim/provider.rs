@@ -102,7 +102,7 @@ impl FlakyProvider {
     ) -> Result<T, Error> {
         let (delay, delivery) = self.delivery();
         tokio::time::sleep(delay).await;
-        let silent = || Error::Silent("no answer".to_owned());
+        let silent = || Error::NoResponse("no answer".to_owned());
         match delivery {
             Delivery::Answered => act(&mut self.ledger()),
             Delivery::NotDone => Err(silent()),
@@ -138,7 +138,7 @@ impl Provider for FlakyProvider {
     fn knows_method(&self, _method: &str) -> bool {
         true
     }
-    fn offered(&self) -> &'static [(&'static str, &'static str)] {
+    fn offered_methods(&self) -> &'static [(&'static str, &'static str)] {
         &[]
     }
 

@@ -74,7 +74,7 @@ struct Shared {
 /// Opens the first event, and lets the shoppers in.
 pub async fn start(env: &WorkloadEnv, api_tier: &Arc<ApiTier>) -> Result<RunningWorkload, Failed> {
     let mut random = StdRng::seed_from_u64(env.seed ^ 0x6d6f_6e65_7900);
-    api_tier.psp.fail_now_and_then(random.random(), MOODS);
+    api_tier.psp.fail_randomly(random.random(), MOODS);
     let record = env.record(NAME)?;
     let shared = Arc::new(Shared {
         record: Arc::clone(&record),
@@ -137,7 +137,7 @@ impl Shared {
 
     /// Waits until every payment is settled, and records the ledger.
     async fn settle(&self, client: &Client, carts: Carts, crowd: Crowd) -> Result<(), Failed> {
-        self.api_tier.psp.fail_now_and_then(0, &[]);
+        self.api_tier.psp.fail_randomly(0, &[]);
         let deadline = Instant::now() + SETTLED_MAX;
         let start_ns = self.clock().now_ns();
         let others = carts.events().into_iter().chain(crowd.events());
@@ -167,7 +167,7 @@ impl Shared {
         let accounts = self.api_tier.psp.accounts().into_iter();
         let same = |(booking, it): (String, api_testing::stripe_double::Account)| {
             let (charges, charged, refunded) = (it.charges, it.charged, it.refunded);
-            (booking, Account { charges, charged, refunded, set_aside: it.set_aside })
+            (booking, Account { charges, charged, refunded, set_aside: it.authorised })
         };
         accounts.map(same).collect()
     }

@@ -94,7 +94,7 @@ impl Web {
         let Some(server) = self.servers.get(server % self.servers.len().max(1)) else {
             return Answer::without_words(End::Undecided);
         };
-        let token = self.tokens.access(ask.subject, ask.role);
+        let token = self.tokens.access_token(ask.subject, ask.role);
         let body = ask.body.as_ref().map(Value::to_string).unwrap_or_default();
         let request = Request::builder()
             .method(ask.method.clone())
@@ -111,8 +111,8 @@ impl Web {
                 Answer::of(answer.status(), response, at)
             }
             // No server was reached, so nothing was done.
-            Err(Error::Unreached(_)) => Answer::without_words(End::Undecided),
-            Err(Error::Late(_) | Error::Broken(_)) => Answer::without_words(End::Unknown),
+            Err(Error::Unreachable(_)) => Answer::without_words(End::Undecided),
+            Err(Error::Timeout(_) | Error::Broken(_)) => Answer::without_words(End::Unknown),
         }
     }
 

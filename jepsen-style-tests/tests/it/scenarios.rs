@@ -50,7 +50,7 @@ impl Provider for Staged {
     fn knows_method(&self, _method: &str) -> bool {
         true
     }
-    fn offered(&self) -> &'static [(&'static str, &'static str)] {
+    fn offered_methods(&self) -> &'static [(&'static str, &'static str)] {
         &[]
     }
     fn create(&self, new: NewIntent) -> Answer<'_, Intent> {

@@ -2,7 +2,7 @@
 //!
 //! Asking for a letter reveals nothing: the answer is sent before anybody is looked up.
 
-use api_base::email::Letter;
+use api_base::email::Email;
 use api_base::i18n::{Language, t};
 use api_base::problem::Problem;
 use api_base::query::encode;
@@ -14,7 +14,7 @@ use rowlock_client::types::{Booking, BookingState, UserEntry, UserId};
 use rowlock_client::{Error, key};
 use rowlock_proto::ErrorCode;
 
-use super::secrets::{LetterToken, hash};
+use super::secrets::{EmailToken, hash};
 use super::{orders, sessions};
 use crate::app::App;
 use crate::http::Caller;
@@ -30,41 +30,41 @@ const LINKS_MAX: u32 = 20;
 /// Sends a letter for resetting a forgotten password, if there is such an account. Its link leads on to `next`, a path
 /// of the shop.
 pub fn send_reset(app: &App, email: &str, next: &str) -> Result<(), Problem> {
-    must_carry(app)?;
+    require_mailer(app)?;
     let email = key::normal_email(email);
     let next = next.to_owned();
-    rate_limit::of_account(&app.limiter, Policy::MailAccount, &email)?;
+    rate_limit::check_account(&app.limiter, Policy::MailAccount, &email)?;
     in_background(app, move |app| async move {
         let user = match app.inventory.user_by_email(&email).await {
             Ok(found) => found.value,
             Err(Error::Refused(_)) => return Ok(()),
             Err(error) => return Err(error.into()),
         };
-        send(&app, &user, LinkPurpose::Reset, &next).await
+        send_link(&app, &user, LinkPurpose::Reset, &next).await
     })
 }
 
 /// Sends the user a letter to confirm that the address is theirs.
 pub(crate) fn send_verification(app: &App, user: &UserEntry) {
-    if !app.mailer.carries() {
+    if !app.mailer.is_configured() {
         return;
     }
     let user = user.clone();
     // A user who gets no letter can ask for one.
     drop(in_background(app, move |app| async move {
-        send(&app, &user, LinkPurpose::Verify, "/").await
+        send_link(&app, &user, LinkPurpose::Verify, "/").await
     }));
 }
 
 /// Like `send_verification`, but at the user's own request.
-pub async fn ask_verification(app: &App, user: &UserEntry) -> Result<(), Problem> {
-    must_carry(app)?;
-    rate_limit::of_account(&app.limiter, Policy::MailAccount, &user.user.email)?;
-    send(app, user, LinkPurpose::Verify, "/").await
+pub async fn resend_verification(app: &App, user: &UserEntry) -> Result<(), Problem> {
+    require_mailer(app)?;
+    rate_limit::check_account(&app.limiter, Policy::MailAccount, &user.user.email)?;
+    send_link(app, user, LinkPurpose::Verify, "/").await
 }
 
-pub fn must_carry(app: &App) -> Result<(), Problem> {
-    if app.mailer.carries() {
+pub fn require_mailer(app: &App) -> Result<(), Problem> {
+    if app.mailer.is_configured() {
         return Ok(());
     }
     Err(Problem::new(ErrorCode::Unavailable, "this server sends no email"))
@@ -74,11 +74,11 @@ fn in_background<F>(app: &App, job: impl FnOnce(App) -> F) -> Result<(), Problem
 where
     F: Future<Output = Result<(), Problem>> + Send + 'static,
 {
-    let place = std::sync::Arc::clone(&app.letters).try_acquire_owned();
+    let place = std::sync::Arc::clone(&app.email_permits).try_acquire_owned();
     let place =
         place.map_err(|_| Problem::new(ErrorCode::Overloaded, "too many emails are being sent"))?;
     // In the language of the request: as far as anybody knows, its sender is the reader.
-    let job = Language::now().spoken_by(job(app.clone()));
+    let job = Language::current().scope(job(app.clone()));
     let sending = async move {
         if let Err(problem) = job.await {
             // Never to whom.
@@ -91,13 +91,13 @@ where
     Ok(())
 }
 
-async fn send(
+async fn send_link(
     app: &App,
     user: &UserEntry,
     purpose: LinkPurpose,
     next: &str,
 ) -> Result<(), Problem> {
-    let token = LetterToken { user: user.id, secret: rand::random() };
+    let token = EmailToken { user: user.id, secret: rand::random() };
     let ttl_ms = match purpose {
         LinkPurpose::Verify => VERIFY_MS,
         LinkPurpose::Reset => RESET_MS,
@@ -129,7 +129,7 @@ async fn send(
             ),
         ),
     };
-    hand_over(app, user.user.email.clone(), subject, text).await
+    send_email(app, user.user.email.clone(), subject, text).await
 }
 
 /// A change that a thief of an unlocked device would make, so the user hears of it.
@@ -142,8 +142,8 @@ pub(crate) enum Change {
 }
 
 /// Tells the user by email, in the background, what has changed in their account.
-pub(crate) fn send_change(app: &App, user: UserId, change: Change) {
-    if !app.mailer.carries() {
+pub(crate) fn send_change_alert(app: &App, user: UserId, change: Change) {
+    if !app.mailer.is_configured() {
         return;
     }
     drop(in_background(app, move |app| async move {
@@ -153,7 +153,7 @@ pub(crate) fn send_change(app: &App, user: UserId, change: Change) {
             Err(Error::Refused(_)) => return Ok(()),
             Err(error) => return Err(error.into()),
         };
-        rate_limit::of_account(&app.limiter, Policy::ChangeAccount, &user.email)?;
+        rate_limit::check_account(&app.limiter, Policy::ChangeAccount, &user.email)?;
         let base = &app.public_url;
         let what = match change {
             Change::ApiKeyCreated => t!(
@@ -174,25 +174,31 @@ pub(crate) fn send_change(app: &App, user: UserId, change: Change) {
             what,
             base
         );
-        hand_over(&app, user.email, t!("Your account has changed"), text).await
+        send_email(&app, user.email, t!("Your account has changed"), text).await
     }));
 }
 
 /// Sends the link of a booking to its buyer, whose address was added or corrected, and tells the previous address.
 pub fn send_booking_link(app: &App, booking: &Booking, before: Option<&str>) {
-    let Some((to, link)) = orders::address(booking).zip(orders::link(app, booking)) else {
+    let Some((to, link)) = orders::buyer_email(booking).zip(orders::link(app, booking)) else {
         return;
     };
-    write_tickets(app, booking, to.to_owned(), link, before.map(str::to_owned));
+    send_ticket_link(app, booking, to.to_owned(), link, before.map(str::to_owned));
 }
 
-fn write_tickets(app: &App, booking: &Booking, to: String, link: String, before: Option<String>) {
+fn send_ticket_link(
+    app: &App,
+    booking: &Booking,
+    to: String,
+    link: String,
+    before: Option<String>,
+) {
     let (id, reference) = (booking.event, booking.id.reference());
     drop(in_background(app, move |app| async move {
         let event = app.events.get(&app.inventory, id).await?;
         let name = &event.spec.name;
-        let language = language::language_of(&app, &event).await;
-        let (subject, text) = language.say(|| {
+        let language = language::email_language(&app, &event).await;
+        let (subject, text) = language.sync_scope(|| {
             let text = t!(
                 "Your tickets for {0}, booking {1}, are here, to print or to show:\n\n{2}\n\nWhoever has this \
                  link can use the tickets.\n",
@@ -202,9 +208,9 @@ fn write_tickets(app: &App, booking: &Booking, to: String, link: String, before:
             );
             (t!("Your tickets: {0}", name), text)
         });
-        hand_over(&app, to, &subject, text).await?;
+        send_email(&app, to, &subject, text).await?;
         let Some(before) = before else { return Ok(()) };
-        let (subject, text) = language.say(|| {
+        let (subject, text) = language.sync_scope(|| {
             let text = t!(
                 "The tickets for {0}, booking {1}, now go to another address. Your link no longer works. If that is \
                  wrong, ask whoever sold you the tickets.\n",
@@ -213,7 +219,7 @@ fn write_tickets(app: &App, booking: &Booking, to: String, link: String, before:
             );
             (t!("Another address"), text)
         });
-        hand_over(&app, before, subject, text).await
+        send_email(&app, before, subject, text).await
     }));
 }
 
@@ -223,7 +229,7 @@ pub async fn send_tickets(app: &App, booking: &Booking) -> Result<(), Problem> {
     if booking.state != BookingState::Confirmed {
         return Err(conflict("the booking has no tickets"));
     }
-    if orders::address(booking).is_some() {
+    if orders::buyer_email(booking).is_some() {
         send_booking_link(app, booking, None);
         return Ok(());
     }
@@ -238,14 +244,14 @@ pub async fn send_tickets(app: &App, booking: &Booking) -> Result<(), Problem> {
         Err(error) => return Err(error.into()),
     };
     let link = format!("{}/bookings/{}", app.public_url, booking.id);
-    write_tickets(app, booking, to, link, None);
+    send_ticket_link(app, booking, to, link, None);
     Ok(())
 }
 
 /// Sends the links of all guest bookings with this address, if there are any.
 pub fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
-    must_carry(app)?;
-    rate_limit::of_account(&app.limiter, Policy::MailAccount, email)?;
+    require_mailer(app)?;
+    rate_limit::check_account(&app.limiter, Policy::MailAccount, email)?;
     let email = email.to_owned();
     in_background(app, move |app| async move {
         let Some(guest) = app.inventory.guest(&email).await? else { return Ok(()) };
@@ -255,7 +261,7 @@ pub fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
         for listing in bought {
             let event = app.events.get(&app.inventory, listing.event).await?;
             let (name, date) = (&event.spec.name, event.spec.date_ms);
-            let date = time::in_words(date, &event.spec.time_zone);
+            let date = time::display_long(date, &event.spec.time_zone);
             let token = orders::token(&app, listing.booking, &email);
             lines += &format!("{name}, {date}\n{}/orders/{token}\n\n", app.public_url);
         }
@@ -266,21 +272,21 @@ pub fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
             "What you bought, and its tickets:\n\n{0}Whoever has a link can use its tickets.\n",
             lines
         );
-        hand_over(&app, email, t!("Your bookings"), text).await
+        send_email(&app, email, t!("Your bookings"), text).await
     })
 }
 
 /// Tells the owners of an organisation that one of its webhooks is disabled. Names only the host, since the address
 /// may contain a secret.
 pub(crate) fn send_webhook_disabled(app: &App, organisation: &Organisation, url: &str) {
-    if !app.mailer.carries() {
+    if !app.mailer.is_configured() {
         return;
     }
     let host = url.parse::<Uri>().ok().and_then(|uri| uri.host().map(str::to_owned));
     let (host, name) = (host.unwrap_or_default(), organisation.name.clone());
     let owners = organisation.members.iter().filter(|(_, role)| *role == MemberRole::Owner);
     let owners: Vec<UserId> = owners.map(|(user, _)| *user).collect();
-    let language = Language::parse(&organisation.language).unwrap_or_else(Language::now);
+    let language = Language::parse(&organisation.language).unwrap_or_else(Language::current);
     let write = || {
         in_background(app, move |app| async move {
             for owner in owners {
@@ -297,12 +303,12 @@ pub(crate) fn send_webhook_disabled(app: &App, organisation: &Organisation, url:
                     format!("{name:?}"),
                     host
                 );
-                hand_over(&app, user.email, t!("A webhook is disabled"), text).await?;
+                send_email(&app, user.email, t!("A webhook is disabled"), text).await?;
             }
             Ok(())
         })
     };
-    drop(language.say(write));
+    drop(language.sync_scope(write));
 }
 
 /// Invites somebody to an organisation. Whoever gets the letter can join, signed in with its address.
@@ -329,18 +335,18 @@ pub(crate) async fn send_invitation(
         base,
         token
     );
-    hand_over(app, email, t!("An invitation"), text).await
+    send_email(app, email, t!("An invitation"), text).await
 }
 
-async fn hand_over(app: &App, to: String, subject: &str, text: String) -> Result<(), Problem> {
-    let letter = Letter { name: None, to, subject: subject.to_owned(), text };
+async fn send_email(app: &App, to: String, subject: &str, text: String) -> Result<(), Problem> {
+    let letter = Email { dedup_key: None, to, subject: subject.to_owned(), text };
     app.mailer.send(letter).await.map_err(|error| {
         tracing::warn!(%error, "hand a letter over");
         Problem::new(ErrorCode::Unavailable, "email can't be sent now")
     })
 }
 
-fn used_up() -> Problem {
+fn link_invalid() -> Problem {
     Problem::new(
         ErrorCode::LinkUnknown,
         "the link was used already, has expired, or was replaced by a newer one",
@@ -356,15 +362,15 @@ pub async fn verify_as_holder(
     caller: Option<&Caller>,
     password: String,
 ) -> Result<(), Problem> {
-    let user = user_of(token).ok_or_else(used_up)?;
+    let user = user_of_token(token).ok_or_else(link_invalid)?;
     let is_signed_in = match caller.filter(|caller| caller.user == user) {
-        Some(caller) => sessions::lives(app, caller).await?,
+        Some(caller) => sessions::is_active(app, caller).await?,
         None => false,
     };
     if !is_signed_in {
         let entry = match app.inventory.user(user).await {
             Ok(found) => found.value,
-            Err(Error::Refused(_)) => return Err(used_up()),
+            Err(Error::Refused(_)) => return Err(link_invalid()),
             Err(error) => return Err(error.into()),
         };
         sessions::check_password(app, &entry, password).await?;
@@ -373,16 +379,16 @@ pub async fn verify_as_holder(
 }
 
 /// Returns the user whose address the letter with this token is about.
-pub fn user_of(token: &str) -> Option<UserId> {
-    LetterToken::parse(token.trim()).map(|token| token.user)
+pub fn user_of_token(token: &str) -> Option<UserId> {
+    EmailToken::parse(token.trim()).map(|token| token.user)
 }
 
 /// Marks the address as verified.
 pub async fn verify(app: &App, token: &str) -> Result<(), Problem> {
-    let token = LetterToken::parse(token.trim()).ok_or_else(used_up)?;
+    let token = EmailToken::parse(token.trim()).ok_or_else(link_invalid)?;
     match app.inventory.verify_email(token.user, hash(&token.secret)).await {
         Ok(_) => Ok(()),
-        Err(Error::Refused(_)) => Err(used_up()),
+        Err(Error::Refused(_)) => Err(link_invalid()),
         Err(error) => Err(error.into()),
     }
 }
@@ -397,12 +403,12 @@ pub async fn reset(
     request: &Request,
 ) -> Result<(), Problem> {
     passwords::check(&password)?;
-    let token = LetterToken::parse(token.trim()).ok_or_else(used_up)?;
+    let token = EmailToken::parse(token.trim()).ok_or_else(link_invalid)?;
     let password_hash = app.passwords.hash(password, request.salt(&token.user.to_bytes())).await?;
     let proof = PasswordProof::Link(hash(&token.secret));
     match app.inventory.set_password(token.user, password_hash, proof).await {
         Ok(_) => Ok(()),
-        Err(Error::Refused(_)) => Err(used_up()),
+        Err(Error::Refused(_)) => Err(link_invalid()),
         Err(error) => Err(error.into()),
     }
 }

@@ -33,10 +33,10 @@ const PURPOSE: &str = "order";
 /// guess.
 const KEY_CHARS_MIN: usize = 16;
 /// Largest number of an address's bookings, the newest first, that are searched for places of an event.
-const COUNTED: u32 = 100;
+const COUNTED_BOOKINGS_MAX: u32 = 100;
 
 /// Returns the buyer's address, if the booking has one of its own.
-pub fn address(booking: &Booking) -> Option<&str> {
+pub fn buyer_email(booking: &Booking) -> Option<&str> {
     let buyer = booking.extras.buyer.as_deref();
     buyer.map(|buyer| buyer.email.as_str()).filter(|email| !email.is_empty())
 }
@@ -44,49 +44,52 @@ pub fn address(booking: &Booking) -> Option<&str> {
 /// Token in the link that is sent to `email`. With an empty address it is the token of a guest who holds places and has
 /// not given a name yet.
 pub fn token(app: &App, booking: BookingId, email: &str) -> String {
-    let secret = app.tokens.derived(PURPOSE, &[&booking.to_bytes(), email.as_bytes()]);
+    let secret = app.tokens.derive_secret(PURPOSE, &[&booking.to_bytes(), email.as_bytes()]);
     OrderToken { booking, secret }.text()
 }
 
 /// The secret link of a booking, if it has a buyer with an address.
 pub fn link(app: &App, booking: &Booking) -> Option<String> {
-    let email = address(booking)?;
+    let email = buyer_email(booking)?;
     Some(format!("{}/orders/{}", app.public_url, token(app, booking.id, email)))
 }
 
 /// The holder of a booking's token.
 #[derive(Debug)]
-pub struct Visit {
+pub struct GuestAccess {
     pub caller: Caller,
     /// The booking was sold at the desk, and only the desk changes it.
-    pub only_reads: bool,
+    pub is_read_only: bool,
 }
 
 /// Returns the guest with this token. `None`: it is unknown or has ended.
-pub async fn visit(app: &App, text: &str) -> Result<Option<Visit>, Problem> {
+pub async fn authenticate(app: &App, text: &str) -> Result<Option<GuestAccess>, Problem> {
     let Some(token) = OrderToken::parse(text) else { return Ok(None) };
     let booking = match app.inventory.booking(token.booking).await {
         Ok(found) => found.value,
         Err(Error::Refused(_)) => return Ok(None),
         Err(error) => return Err(error.into()),
     };
-    let email = address(&booking).unwrap_or_default();
+    let email = buyer_email(&booking).unwrap_or_default();
     let parts: [&[u8]; 2] = [&token.booking.to_bytes(), email.as_bytes()];
-    if !app.tokens.has_derived(&token.secret, PURPOSE, &parts) {
+    if !app.tokens.is_derived_secret(&token.secret, PURPOSE, &parts) {
         return Ok(None);
     }
     let only_reads = booking.extras.money.as_ref().is_some_and(|money| money.direct);
-    Ok(Some(Visit { caller: Caller::of_order(booking.id, booking.user), only_reads }))
+    Ok(Some(GuestAccess {
+        caller: Caller::of_order(booking.id, booking.user),
+        is_read_only: only_reads,
+    }))
 }
 
 /// Returns the booking of a token, whether the token is valid or not.
-pub fn booking_of(text: &str) -> Option<BookingId> {
+pub fn booking_of_token(text: &str) -> Option<BookingId> {
     OrderToken::parse(text).map(|token| token.booking)
 }
 
 /// True if a path, of the API or of the shop, is about this booking or a ticket of it. The booking's token opens no
 /// other path.
-pub fn is_about(path: &str, booking: BookingId) -> bool {
+pub fn is_path_of_booking(path: &str, booking: BookingId) -> bool {
     let mut parts = path.trim_matches('/').split('/');
     match (parts.next(), parts.next(), parts.next()) {
         (Some("bookings"), Some(id), _) => id.parse() == Ok(booking),
@@ -100,7 +103,7 @@ pub fn is_about(path: &str, booking: BookingId) -> bool {
 }
 
 /// Refuses guests if the shop sells only to users with a confirmed email address.
-pub fn may_buy(app: &App) -> Result<(), Problem> {
+pub fn require_guest_checkout(app: &App) -> Result<(), Problem> {
     if app.verified_buyers {
         let what = "this shop sells to users with a confirmed email address: sign in, or register";
         return Err(Problem::new(ErrorCode::NotSignedIn, what));
@@ -109,13 +112,13 @@ pub fn may_buy(app: &App) -> Result<(), Problem> {
 }
 
 /// Returns a buyer without an account as a caller, and the identity of their request.
-pub fn welcome(
+pub fn guest_caller(
     app: &App,
     email: &str,
     sent: &IdempotencyKey,
     route: &str,
 ) -> Result<(Caller, Request), Problem> {
-    may_buy(app)?;
+    require_guest_checkout(app)?;
     if sent.0.as_ref().is_some_and(|key| key.len() < KEY_CHARS_MIN) {
         let what =
             format!("without a token, Idempotency-Key needs {KEY_CHARS_MIN} random characters");
@@ -129,7 +132,7 @@ pub fn welcome(
 
 /// Refuses a hold that exceeds the limit of places per person, counting earlier purchases with the address. Two orders
 /// that are paid at once don't see each other: a buyer who wants more can use another address anyway.
-pub async fn within_limit(
+pub async fn check_purchase_limit(
     app: &App,
     email: &str,
     event: &Event,
@@ -140,7 +143,9 @@ pub async fn within_limit(
         return Ok(());
     }
     let bought = match app.inventory.guest(email).await? {
-        Some(guest) => app.inventory.user_list(guest, None, 0, COUNTED).await?.value.items,
+        Some(guest) => {
+            app.inventory.user_list(guest, None, 0, COUNTED_BOOKINGS_MAX).await?.value.items
+        }
         None => Vec::new(),
     };
     let paid = |it: &&Listing| {
@@ -159,7 +164,7 @@ pub async fn within_limit(
 
 /// Returns the guest bookings with the address of the caller's account, each with its token. Returns none until the
 /// address is confirmed: otherwise anybody could open an account with it and take the tickets.
-pub async fn of_account(
+pub async fn guest_bookings_of_account(
     app: &App,
     caller: &Caller,
     most: u32,
@@ -202,7 +207,7 @@ mod tests {
             ("/users/me".to_owned(), false),
             (format!("/events/{booking}"), false),
         ] {
-            assert_eq!(is_about(&path, booking), about, "{path}");
+            assert_eq!(is_path_of_booking(&path, booking), about, "{path}");
         }
     }
 }

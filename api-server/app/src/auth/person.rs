@@ -1,6 +1,6 @@
 //! Checks of personal details: email address, name and telephone number.
 
-use api_base::invisible::is_unseen;
+use api_base::invisible::is_invisible;
 use api_base::problem::Problem;
 use lettre::Address;
 
@@ -12,7 +12,7 @@ pub fn check_email(email: &str) -> Result<(), Problem> {
     if email.len() > EMAIL_CHARS_MAX {
         return Err(Problem::field("email", format!("may have {EMAIL_CHARS_MAX} bytes")));
     }
-    if email.contains(is_unseen) {
+    if email.contains(is_invisible) {
         return Err(Problem::field("email", "has a character that can't be seen; type it anew"));
     }
     let plain = !email.contains(|letter: char| letter.is_whitespace() || letter.is_control());

@@ -8,7 +8,7 @@
 //! - It changes while they are being switched on: whoever comes last looks again, and switches them off.
 
 use api_base::problem::Problem;
-use api_base::sms::{self, Text, dialled};
+use api_base::sms::{self, Sms, to_e164};
 use api_base::time;
 use rowlock_client::key;
 use rowlock_client::types::{UserEntry, UserId, UserPatch};
@@ -20,20 +20,20 @@ use crate::http::rate_limit::{self, Policy};
 
 const MINUTE_MS: u64 = 60_000;
 /// Lifetime of a code.
-const GOOD_MINUTES: u64 = 15;
+const CODE_TTL_MINUTES: u64 = 15;
 const CODE_CHARS: usize = 8;
 /// Without I, L, O and U, which are easily misread.
 const ALPHABET: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
-fn code(app: &App, user: UserId, number: &str, minute: u64) -> String {
+fn derive_code(app: &App, user: UserId, number: &str, minute: u64) -> String {
     let parts: [&[u8]; 3] = [&user.to_bytes(), number.as_bytes(), &minute.to_be_bytes()];
-    let secret = app.tokens.derived("telephone", &parts);
+    let secret = app.tokens.derive_secret("telephone", &parts);
     let letters = secret.iter().take(CODE_CHARS).map(|byte| ALPHABET[usize::from(byte % 32)]);
     letters.map(char::from).collect()
 }
 
 /// Reads a code as people type it.
-fn read(code: &str) -> String {
+fn normalise_code(code: &str) -> String {
     let letters = code.chars().filter(char::is_ascii_alphanumeric).take(CODE_CHARS + 1);
     let letters = letters.map(|letter| match letter.to_ascii_uppercase() {
         'O' => '0',
@@ -43,8 +43,8 @@ fn read(code: &str) -> String {
     letters.collect()
 }
 
-fn number_of(phone: &str) -> Result<String, Problem> {
-    dialled(phone).ok_or_else(|| {
+fn sms_number(phone: &str) -> Result<String, Problem> {
+    to_e164(phone).ok_or_else(|| {
         let what = "must begin with + and the country code to get text messages";
         Problem::field("phone", what)
     })
@@ -52,25 +52,25 @@ fn number_of(phone: &str) -> Result<String, Problem> {
 
 /// Sends a code to the user's number.
 pub async fn send_code(app: &App, user: &UserEntry) -> Result<(), Problem> {
-    let Some(texter) = &app.texter else {
+    let Some(texter) = &app.sms_sender else {
         return Err(Problem::new(ErrorCode::NotFound, "this server sends no text messages"));
     };
-    let number = number_of(&user.user.phone)?;
-    rate_limit::of_account(&app.limiter, Policy::MailAccount, &user.user.email)?;
-    rate_limit::of_account(&app.limiter, Policy::MailAccount, &number)?;
-    rate_limit::of_account(&app.limiter, Policy::PhoneCode, "").inspect_err(|_| {
+    let number = sms_number(&user.user.phone)?;
+    rate_limit::check_account(&app.limiter, Policy::MailAccount, &user.user.email)?;
+    rate_limit::check_account(&app.limiter, Policy::MailAccount, &number)?;
+    rate_limit::check_account(&app.limiter, Policy::PhoneCode, "").inspect_err(|_| {
         tracing::error!(
             "too many codes are sent by text message today; users are told to come back"
         );
     })?;
-    let link = code(app, user.id, &number, time::now_ms() / MINUTE_MS);
+    let link = derive_code(app, user.id, &number, time::now_ms() / MINUTE_MS);
     let words = format!("Your code for text messages from {}:", app.public_url);
-    texter.send(Text { to: number, words, link }).await.map_err(|error| match error {
+    texter.send(Sms { to: number, text: words, link }).await.map_err(|error| match error {
         sms::Error::Refused(_) => Problem::field("phone", "can't receive text messages"),
-        sms::Error::Enough => {
+        sms::Error::DailyLimit => {
             Problem::new(ErrorCode::RateLimited, error.to_string()).retry_after(60 * 60)
         }
-        sms::Error::Later(_) => {
+        sms::Error::Temporary(_) => {
             tracing::warn!(%error, "send a code");
             Problem::new(ErrorCode::Unavailable, "text messages can't be sent now")
         }
@@ -78,29 +78,29 @@ pub async fn send_code(app: &App, user: &UserEntry) -> Result<(), Problem> {
 }
 
 fn check_code(app: &App, user: UserId, number: &str, given: &str) -> Result<(), Problem> {
-    rate_limit::of_account(&app.limiter, Policy::CodeAccount, &user.to_string())?;
-    let (now, given) = (time::now_ms() / MINUTE_MS, read(given));
-    let good = (0..=GOOD_MINUTES).any(|ago| code(app, user, number, now - ago) == given);
+    rate_limit::check_account(&app.limiter, Policy::CodeAccount, &user.to_string())?;
+    let (now, given) = (time::now_ms() / MINUTE_MS, normalise_code(given));
+    let good = (0..=CODE_TTL_MINUTES).any(|ago| derive_code(app, user, number, now - ago) == given);
     let what = "must be the code that POST /users/me/phone-code has sent to the phone number in the last \
                 15 minutes";
     if good { Ok(()) } else { Err(Problem::field("phoneCode", what)) }
 }
 
 /// Changes a user, and whether they want text messages (`texts`).
-pub async fn change(
+pub async fn update_user(
     app: &App,
     user: &UserEntry,
     patch: UserPatch,
     texts: Option<bool>,
     given: &str,
 ) -> Result<(), Problem> {
-    let before = dialled(&user.user.phone);
-    let after = patch.phone.as_deref().map_or_else(|| before.clone(), dialled);
+    let before = to_e164(&user.user.phone);
+    let after = patch.phone.as_deref().map_or_else(|| before.clone(), to_e164);
     let is_other = before != after;
     let is_on = app.inventory.account(user.id).await?.value.texts && !is_other;
     let switch_on = texts == Some(true) && !is_on;
     if switch_on {
-        let number = number_of(patch.phone.as_deref().unwrap_or(&user.user.phone))?;
+        let number = sms_number(patch.phone.as_deref().unwrap_or(&user.user.phone))?;
         check_code(app, user.id, &number, given)?;
     }
     // Text messages must not go to an unconfirmed number even for a moment, and another request may have switched them
@@ -110,7 +110,7 @@ pub async fn change(
     }
     app.inventory.update_user(user.id, patch, user.id, key::request_key()).await?;
     if is_other {
-        emails::send_change(app, user.id, Change::PhoneChanged);
+        emails::send_change_alert(app, user.id, Change::PhoneChanged);
     }
     if is_other || texts == Some(false) {
         app.inventory.set_texts(user.id, false).await?;
@@ -118,7 +118,7 @@ pub async fn change(
     if switch_on {
         app.inventory.set_texts(user.id, true).await?;
         let now = app.inventory.user(user.id).await?.value;
-        if dialled(&now.user.phone) != after {
+        if to_e164(&now.user.phone) != after {
             app.inventory.set_texts(user.id, false).await?;
         }
     }
@@ -131,8 +131,8 @@ mod tests {
 
     #[test]
     fn a_code_is_read_as_people_type_it() {
-        assert_eq!(read(" k7qm-2xpt "), "K7QM2XPT");
-        assert_eq!(read("oil1 0000"), "01110000");
-        assert_eq!(read(&"9".repeat(1 << 16)).len(), CODE_CHARS + 1);
+        assert_eq!(normalise_code(" k7qm-2xpt "), "K7QM2XPT");
+        assert_eq!(normalise_code("oil1 0000"), "01110000");
+        assert_eq!(normalise_code(&"9".repeat(1 << 16)).len(), CODE_CHARS + 1);
     }
 }

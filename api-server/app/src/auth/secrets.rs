@@ -8,7 +8,7 @@ use rowlock_proto::{BookingId, OrganisationId, UserId};
 use sha2::{Digest, Sha256};
 
 const REFRESH_PREFIX: &str = "rwr1.";
-const LETTER_PREFIX: &str = "rwl1.";
+const EMAIL_PREFIX: &str = "rwl1.";
 const INVITATION_PREFIX: &str = "rwi1.";
 const API_KEY_PREFIX: &str = "rwk1.";
 const ORGANISATION_KEY_PREFIX: &str = "rwo1.";
@@ -28,7 +28,7 @@ pub(crate) struct RefreshToken {
 
 /// `rwl1.` and, in base64url, the user and the secret.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct LetterToken {
+pub(crate) struct EmailToken {
     pub(crate) user: UserId,
     pub(crate) secret: [u8; 32],
 }
@@ -62,7 +62,7 @@ pub(crate) struct OrderToken {
 }
 
 /// True if a bearer's text is the token of one booking.
-pub(crate) fn is_order(text: &str) -> bool {
+pub(crate) fn is_order_token(text: &str) -> bool {
     text.starts_with(ORDER_PREFIX)
 }
 
@@ -152,14 +152,14 @@ fn encode_plain(prefix: &str, owner: [u8; 16], secret: &[u8; 32]) -> String {
     format!("{prefix}{}", URL_SAFE_NO_PAD.encode([owner.as_slice(), secret].concat()))
 }
 
-impl LetterToken {
+impl EmailToken {
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        let (user, secret) = decode_plain(text, LETTER_PREFIX)?;
+        let (user, secret) = decode_plain(text, EMAIL_PREFIX)?;
         Some(Self { user: UserId::from_bytes(user), secret })
     }
 
     pub(crate) fn text(&self) -> String {
-        encode_plain(LETTER_PREFIX, self.user.to_bytes(), &self.secret)
+        encode_plain(EMAIL_PREFIX, self.user.to_bytes(), &self.secret)
     }
 }
 
@@ -183,12 +183,12 @@ mod tests {
         let token = RefreshToken { user: UserId(5), session: 7, secret: [9; 32] };
         let text = token.text();
         assert!(RefreshToken::parse(&text).is_some_and(|read| read == token));
-        let letter = LetterToken { user: UserId(5), secret: [9; 32] };
-        assert!(LetterToken::parse(&letter.text()).is_some_and(|read| read == letter));
-        assert!(LetterToken::parse(&text).is_none());
+        let letter = EmailToken { user: UserId(5), secret: [9; 32] };
+        assert!(EmailToken::parse(&letter.text()).is_some_and(|read| read == letter));
+        assert!(EmailToken::parse(&text).is_none());
         let order = OrderToken { booking: BookingId(5), secret: [9; 32] };
         assert!(OrderToken::parse(&order.text()).is_some_and(|read| read == order));
-        assert!(OrderToken::parse(&letter.text()).is_none() && is_order(&order.text()));
+        assert!(OrderToken::parse(&letter.text()).is_none() && is_order_token(&order.text()));
         let key = ApiKeyToken { user: UserId(5), key: 7, secret: [9; 32] };
         assert!(ApiKeyToken::parse(&key.text()).is_some_and(|read| read == key));
         assert!(ApiKeyToken::parse(&text).is_none());

@@ -32,10 +32,14 @@ pub struct Session {
 }
 
 impl Session {
-    fn of(app: &App, user: UserEntry, refresh: &RefreshToken) -> Self {
+    fn new(app: &App, user: UserEntry, refresh: &RefreshToken) -> Self {
         let subject = user.id.to_string();
         Self {
-            access: app.tokens.access_in(&subject, Role::Customer, Some(refresh.session)),
+            access: app.tokens.session_access_token(
+                &subject,
+                Role::Customer,
+                Some(refresh.session),
+            ),
             refresh: refresh.text(),
             expires_in_s: ACCESS_SECONDS,
             user,
@@ -53,10 +57,10 @@ pub(crate) async fn open(
     let mut id = [0; 16];
     id.copy_from_slice(&Sha256::digest(seed)[..16]);
     let session = u128::from_be_bytes(id);
-    let secret = app.tokens.derived("first refresh secret", &[&seed]);
+    let secret = app.tokens.derive_secret("first refresh secret", &[&seed]);
     let token = RefreshToken { user: user.id, session, secret };
     app.inventory.start_session(user.id, session, hash(&secret), SESSION_MS, passwords).await?;
-    Ok(Session::of(app, user, &token))
+    Ok(Session::new(app, user, &token))
 }
 
 /// Exchanges a refresh token for new tokens. The next refresh token is derived from the old one and the
@@ -65,7 +69,7 @@ pub async fn refresh(app: &App, text: &str, key: &IdempotencyKey) -> Result<Sess
     let refused = |words: &str| Problem::new(ErrorCode::NotSignedIn, words);
     let shown = RefreshToken::parse(text).ok_or_else(|| refused("the token is not valid here"))?;
     let named = key.0.as_deref().unwrap_or("");
-    let next = app.tokens.derived("next refresh secret", &[&shown.secret, named.as_bytes()]);
+    let next = app.tokens.derive_secret("next refresh secret", &[&shown.secret, named.as_bytes()]);
     let rotation = Rotation {
         from: hash(&shown.secret),
         to: hash(&next),
@@ -73,27 +77,27 @@ pub async fn refresh(app: &App, text: &str, key: &IdempotencyKey) -> Result<Sess
         keyed: key.0.is_some(),
     };
     if !app.inventory.rotate_session(shown.user, shown.session, rotation).await?.value {
-        return Err(ended());
+        return Err(session_ended());
     }
     match app.inventory.user(shown.user).await {
-        Ok(found) => Ok(Session::of(app, found.value, &RefreshToken { secret: next, ..shown })),
+        Ok(found) => Ok(Session::new(app, found.value, &RefreshToken { secret: next, ..shown })),
         Err(Error::Refused(_)) => Err(refused("the account is no more")),
-        Err(error) => Err(Problem::from(error).once_done()),
+        Err(error) => Err(Problem::from(error).after_side_effect()),
     }
 }
 
-fn ended() -> Problem {
+fn session_ended() -> Problem {
     Problem::new(ErrorCode::SessionEnded, "the session has ended; sign in again")
 }
 
 /// Refuses callers who were signed out. Their access token stays valid for up to an hour, and a thief must not use it
 /// to create something that lasts longer.
-pub async fn must_live(app: &App, caller: &Caller) -> Result<(), Problem> {
-    if lives(app, caller).await? { Ok(()) } else { Err(ended()) }
+pub async fn require_active(app: &App, caller: &Caller) -> Result<(), Problem> {
+    if is_active(app, caller).await? { Ok(()) } else { Err(session_ended()) }
 }
 
 /// Returns false if the session of the caller's token has ended.
-pub async fn lives(app: &App, caller: &Caller) -> Result<bool, Problem> {
+pub async fn is_active(app: &App, caller: &Caller) -> Result<bool, Problem> {
     // Tokens that were issued manually have no session.
     let Some(session) = caller.session else { return Ok(true) };
     match app.inventory.account(caller.user).await {
@@ -120,7 +124,7 @@ pub(crate) async fn check_password(
     entry: &UserEntry,
     password: String,
 ) -> Result<(), Problem> {
-    rate_limit::of_account(&app.limiter, Policy::SignInAccount, &entry.user.email)?;
+    rate_limit::check_account(&app.limiter, Policy::SignInAccount, &entry.user.email)?;
     let hash = Some(entry.user.password_hash.clone());
     if password.len() <= BYTES_MAX && app.passwords.verify(password, hash).await? {
         return Ok(());

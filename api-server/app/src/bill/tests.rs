@@ -62,7 +62,7 @@ fn fee(name: &str, sum: Sum, categories: &[u32]) -> Fee {
 
 /// Asserts the lines besides the places, and that they add up.
 #[track_caller]
-fn reads(booking: &Booking, fees: &[Fee], expected: &[&str]) {
+fn assert_lines(booking: &Booking, fees: &[Fee], expected: &[&str]) {
     let lines = lines(booking, &layout(), fees);
     let shown = lines.iter().map(|line| format!("{} {}", line.name, line.amount("GBP")));
     assert_eq!(shown.collect::<Vec<_>>(), expected);
@@ -79,29 +79,29 @@ fn every_fee_has_a_line_with_its_name() {
         fee("Parking", Sum::PerPlace(100), &[9]),
     ];
     let expected = ["Service £12.50", "Order £1.95", "Restoration £4.35"];
-    reads(&booking(0, 1_880), &fees, &expected);
-    let words = on_top(&fees[1..3], &layout(), "GBP");
+    assert_lines(&booking(0, 1_880), &fees, &expected);
+    let words = fee_note(&fees[1..3], &layout(), "GBP");
     assert_eq!(words, "Plus fees: Order £1.95 an order · Restoration 7.25 % (Stalls)");
-    assert_eq!(on_top(&[], &layout(), "GBP"), "");
+    assert_eq!(fee_note(&[], &layout(), "GBP"), "");
 }
 
 #[test]
 fn a_share_is_of_what_is_left_after_the_discount() {
     let fees = [fee("Levy", Sum::Share(1_000), &[])];
-    reads(&booking(1_550, 1_000), &fees, &["Discount SPRING -£15.50", "Levy £10.00"]);
+    assert_lines(&booking(1_550, 1_000), &fees, &["Discount SPRING -£15.50", "Levy £10.00"]);
 }
 
 #[test]
 fn fees_that_nobody_can_tell_apart_have_one_line() {
-    reads(&booking(0, 1_445), &[], &["Fees £14.45"]);
+    assert_lines(&booking(0, 1_445), &[], &["Fees £14.45"]);
     // The event's fees have changed since.
     let now = [fee("Service", Sum::PerPlace(300), &[])];
-    reads(&booking(0, 1_445), &now, &["Fees £14.45"]);
+    assert_lines(&booking(0, 1_445), &now, &["Fees £14.45"]);
     let shared = [fee("Levy", Sum::Share(1_000), &[0])];
-    reads(&booking(1_000, 500), &shared, &["Discount SPRING -£10.00", "Fees £5.00"]);
+    assert_lines(&booking(1_000, 500), &shared, &["Discount SPRING -£10.00", "Fees £5.00"]);
 }
 
 #[test]
 fn what_was_given_away_is_taken_off() {
-    reads(&Booking { total: 0, ..booking(0, 0) }, &[], &["Complimentary -£115.50"]);
+    assert_lines(&Booking { total: 0, ..booking(0, 0) }, &[], &["Complimentary -£115.50"]);
 }

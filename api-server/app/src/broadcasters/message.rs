@@ -21,16 +21,16 @@ pub struct Message {
 
 /// The seats of an event at one revision.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Picture {
+pub struct Snapshot {
     pub event: EventId,
     pub status: &'static str,
     /// One letter for each seat, in the order of the map.
-    letters: Vec<u8>,
+    states: Vec<u8>,
     /// Free places of each area.
     areas: Vec<u32>,
 }
 
-const fn letter(state: SeatState) -> u8 {
+const fn state_code(state: SeatState) -> u8 {
     match state {
         SeatState::Available => b'A',
         SeatState::Held => b'R',
@@ -39,41 +39,41 @@ const fn letter(state: SeatState) -> u8 {
     }
 }
 
-impl Picture {
+impl Snapshot {
     pub fn of(seats: &Seats, now_ms: u64) -> Self {
         Self {
             event: seats.event.id,
             status: events::status(&seats.event, places_left(&seats.event, now_ms), now_ms),
-            letters: seats.states.iter().copied().map(letter).collect(),
+            states: seats.states.iter().copied().map(state_code).collect(),
             areas: seats.event.areas.iter().map(AreaCounts::available).collect(),
         }
     }
 
     #[cfg(test)]
-    pub fn named(letters: &str) -> Self {
+    pub fn from_states(letters: &str) -> Self {
         let letters = letters.as_bytes().to_vec();
-        Self { event: EventId(7), status: "ON_SALE", letters, areas: Vec::new() }
+        Self { event: EventId(7), status: "ON_SALE", states: letters, areas: Vec::new() }
     }
 
-    pub fn whole(&self, revision: u64) -> Value {
+    pub fn full_state(&self, revision: u64) -> Value {
         json!({
             "type": "state",
             "eventId": self.event.to_string(),
             "revision": revision,
             "status": self.status,
-            "seats": String::from_utf8_lossy(&self.letters),
-            "areas": self.areas_since(&[]),
+            "seats": String::from_utf8_lossy(&self.states),
+            "areas": self.changed_areas(&[]),
         })
     }
 
     /// Returns the message for viewers who have `before`; `None` if nothing differs.
-    pub fn since(&self, before: &Self, revision: u64) -> Option<Message> {
-        let seats = (0_u32..).zip(self.letters.iter().zip(&before.letters));
+    pub fn diff_since(&self, before: &Self, revision: u64) -> Option<Message> {
+        let seats = (0_u32..).zip(self.states.iter().zip(&before.states));
         let seats: Vec<Value> = seats
             .filter(|(_, (now, then))| now != then)
             .map(|(seat, (now, _))| json!([seat, char::from(*now).to_string()]))
             .collect();
-        let areas = self.areas_since(&before.areas);
+        let areas = self.changed_areas(&before.areas);
         let same = self.status == before.status;
         if seats.is_empty() && areas.is_empty() && same {
             return None;
@@ -86,7 +86,7 @@ impl Picture {
         Some(Message { revision, kind: "change", text: value.to_string().into() })
     }
 
-    fn areas_since(&self, before: &[u32]) -> Vec<Value> {
+    fn changed_areas(&self, before: &[u32]) -> Vec<Value> {
         let areas = (0_u32..).zip(&self.areas);
         let changed = areas.filter(|(area, free)| {
             usize::try_from(*area).ok().and_then(|area| before.get(area)) != Some(*free)
@@ -100,17 +100,17 @@ impl Picture {
 mod tests {
     use super::*;
 
-    fn picture(letters: &str, areas: &[u32], status: &'static str) -> Picture {
+    fn snapshot(letters: &str, areas: &[u32], status: &'static str) -> Snapshot {
         let (letters, areas) = (letters.as_bytes().to_vec(), areas.to_vec());
-        Picture { event: EventId(7), status, letters, areas }
+        Snapshot { event: EventId(7), status, states: letters, areas }
     }
 
     #[test]
     fn only_what_differs_is_said() {
-        let before = picture("AARS", &[5, 9], "ON_SALE");
-        assert_eq!(before.since(&before, 4), None);
-        let after = picture("ARRA", &[5, 8], "SOLD_OUT");
-        let said = after.since(&before, 4).unwrap();
+        let before = snapshot("AARS", &[5, 9], "ON_SALE");
+        assert_eq!(before.diff_since(&before, 4), None);
+        let after = snapshot("ARRA", &[5, 8], "SOLD_OUT");
+        let said = after.diff_since(&before, 4).unwrap();
         assert_eq!((said.revision, said.kind), (4, "change"));
         let value: Value = serde_json::from_str(&said.text).unwrap();
         assert_eq!(value["seats"], json!([[1, "R"], [3, "A"]]));
@@ -119,7 +119,7 @@ mod tests {
             json!([{"id": AreaId::new(EventId(7), 1).to_string(), "available": 8}])
         );
         assert_eq!(value["status"], "SOLD_OUT");
-        let whole = after.whole(4);
+        let whole = after.full_state(4);
         assert_eq!((&whole["seats"], &whole["revision"]), (&json!("ARRA"), &json!(4)));
         assert_eq!(whole["areas"].as_array().unwrap().len(), 2);
     }

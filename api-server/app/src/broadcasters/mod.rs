@@ -13,27 +13,27 @@ use rowlock_client::types::{ChangeKind, EventId, SeatsReturned};
 use rowlock_proto::ErrorCode;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use self::seats::Board;
-use self::waiting_room::Line;
+use self::seats::SeatBroadcaster;
+use self::waiting_room::WaitingRoomBroadcaster;
 use crate::http::serve::CONNECTIONS_MAX;
 
 /// Limit of events that are followed at once.
 const EVENTS_MAX: usize = 1_000;
 /// Largest number of viewers at once. Each may keep a connection, and buyers need connections too.
-const LOOKERS_MAX: usize = 8_000;
-const _: () = assert!(LOOKERS_MAX < CONNECTIONS_MAX as usize);
+const VIEWERS_MAX: usize = 8_000;
+const _: () = assert!(VIEWERS_MAX < CONNECTIONS_MAX as usize);
 
 /// State of each event that has viewers.
 #[derive(Debug)]
-pub struct Kept<T>(Mutex<HashMap<EventId, Arc<T>>>);
+pub struct Registry<T>(Mutex<HashMap<EventId, Arc<T>>>);
 
-impl<T> Default for Kept<T> {
+impl<T> Default for Registry<T> {
     fn default() -> Self {
         Self(Mutex::default())
     }
 }
 
-impl<T> Kept<T> {
+impl<T> Registry<T> {
     fn with<R>(&self, act: impl FnOnce(&mut HashMap<EventId, Arc<T>>) -> R) -> R {
         act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
@@ -48,7 +48,7 @@ impl<T> Kept<T> {
 
     /// Adds a viewer of an event. Also returns what is kept for the event, if it is new and has to be kept up to date
     /// from now on. `None`: there is no room for one more event.
-    pub fn look<L>(
+    pub fn subscribe<L>(
         &self,
         event: EventId,
         new: impl FnOnce() -> T,
@@ -68,7 +68,7 @@ impl<T> Kept<T> {
     }
 
     /// Drops what is kept for an event if nobody follows it.
-    pub fn close(&self, event: EventId, is_idle: impl FnOnce() -> bool) -> bool {
+    pub fn remove_if_idle(&self, event: EventId, is_idle: impl FnOnce() -> bool) -> bool {
         // Checked under the lock that new viewers take.
         self.with(|kept| {
             let idle = is_idle();
@@ -82,49 +82,49 @@ impl<T> Kept<T> {
 
 /// All boards and lines of this server.
 #[derive(Debug)]
-pub struct Boards {
-    pub boards: Kept<Board>,
-    pub lines: Kept<Line>,
-    lookers: Arc<Semaphore>,
+pub struct Broadcasters {
+    pub seats: Registry<SeatBroadcaster>,
+    pub waiting_rooms: Registry<WaitingRoomBroadcaster>,
+    viewers: Arc<Semaphore>,
 }
 
-impl Default for Boards {
+impl Default for Broadcasters {
     fn default() -> Self {
-        let lookers = Arc::new(Semaphore::new(LOOKERS_MAX));
-        Self { boards: Kept::default(), lines: Kept::default(), lookers }
+        let lookers = Arc::new(Semaphore::new(VIEWERS_MAX));
+        Self { seats: Registry::default(), waiting_rooms: Registry::default(), viewers: lookers }
     }
 }
 
-impl Boards {
+impl Broadcasters {
     /// Returns the number of connections that follow anything now.
-    pub fn open(&self) -> usize {
-        LOOKERS_MAX.saturating_sub(self.lookers.available_permits())
+    pub fn open_streams(&self) -> usize {
+        VIEWERS_MAX.saturating_sub(self.viewers.available_permits())
     }
 
     /// True if somebody follows the queue of this event here.
-    pub fn has_line(&self, event: EventId) -> bool {
-        self.lines.get(event).is_some()
+    pub fn has_waiting_room(&self, event: EventId) -> bool {
+        self.waiting_rooms.get(event).is_some()
     }
 
     pub(crate) fn permit(&self) -> Result<OwnedSemaphorePermit, Problem> {
-        Arc::clone(&self.lookers).try_acquire_owned().map_err(|_| full())
+        Arc::clone(&self.viewers).try_acquire_owned().map_err(|_| too_many_viewers())
     }
 
     /// Tells the board that the seats of this event may have changed.
-    fn touch(&self, event: EventId) {
-        if let Some(board) = self.boards.get(event) {
-            board.touch();
+    fn mark_dirty(&self, event: EventId) {
+        if let Some(board) = self.seats.get(event) {
+            board.mark_dirty();
         }
     }
 
     /// Tells all boards and lines that they may have missed changes.
-    pub(crate) fn touch_all(&self) {
-        self.boards.all().iter().for_each(|board| board.touch());
-        self.lines.all().iter().for_each(|line| line.touch());
+    pub(crate) fn mark_all_dirty(&self) {
+        self.seats.all().iter().for_each(|board| board.mark_dirty());
+        self.waiting_rooms.all().iter().for_each(|line| line.mark_dirty());
     }
 
     /// Takes a change from the feed.
-    pub(crate) fn see(&self, kind: &ChangeKind) {
+    pub(crate) fn observe(&self, kind: &ChangeKind) {
         match kind {
             ChangeKind::EventChanged { event, .. }
             | ChangeKind::SeatsHeld { event, .. }
@@ -141,11 +141,13 @@ impl Boards {
                     | TermsChange::SeatsKept { .. }
                     | TermsChange::SeatsFreed(_)
                     | TermsChange::ChannelReleased(_),
-            } => self.touch(*event),
-            ChangeKind::HoldsExpired(holds) => holds.iter().for_each(|hold| self.touch(hold.event)),
+            } => self.mark_dirty(*event),
+            ChangeKind::HoldsExpired(holds) => {
+                holds.iter().for_each(|hold| self.mark_dirty(hold.event))
+            }
             ChangeKind::Queue { event, change } => {
-                if let Some(line) = self.lines.get(*event) {
-                    line.see(change);
+                if let Some(line) = self.waiting_rooms.get(*event) {
+                    line.observe(change);
                 }
             }
             // These change no seats, or a separate change says what they did to them.
@@ -174,7 +176,7 @@ impl Boards {
     }
 }
 
-pub(crate) fn full() -> Problem {
+pub(crate) fn too_many_viewers() -> Problem {
     Problem::new(ErrorCode::Overloaded, "too many clients follow events on this server")
 }
 
@@ -187,8 +189,9 @@ mod tests {
     /// Seats that are kept for a channel are blocked for all others.
     #[test]
     fn a_board_is_read_again_when_other_seats_are_kept() {
-        let (boards, event) = (Boards::default(), EventId(7));
-        let ((), board) = boards.boards.look(event, || Board::new(event), |_| ()).unwrap();
+        let (boards, event) = (Broadcasters::default(), EventId(7));
+        let ((), board) =
+            boards.seats.subscribe(event, || SeatBroadcaster::new(event), |_| ()).unwrap();
         let board = board.unwrap();
         let presale = || "presale".to_owned();
         let is_read = [
@@ -200,8 +203,8 @@ mod tests {
         ];
         for (change, is_read) in is_read {
             let what = format!("{change:?}");
-            boards.see(&ChangeKind::Terms { event, change });
-            assert_eq!(board.touched.notified().now_or_never().is_some(), is_read, "{what}");
+            boards.observe(&ChangeKind::Terms { event, change });
+            assert_eq!(board.dirty.notified().now_or_never().is_some(), is_read, "{what}");
         }
     }
 }

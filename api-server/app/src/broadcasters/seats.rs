@@ -9,128 +9,149 @@ use rowlock_client::Client;
 use rowlock_client::types::EventId;
 use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
 
-use super::message::{Message, Picture};
+use super::message::{Message, Snapshot};
 
 /// Shortest time between two reads of the seats.
-pub(crate) const GAP: Duration = Duration::from_millis(200);
+pub(crate) const READ_INTERVAL_MIN: Duration = Duration::from_millis(200);
 /// Changes that are remembered for viewers who reconnect.
-const CHANGES_KEPT: usize = 256;
+const HISTORY_MAX: usize = 256;
 
 #[derive(Debug)]
-pub struct Board {
+pub struct SeatBroadcaster {
     pub event: EventId,
-    pub(crate) touched: Notify,
-    now: watch::Sender<Option<Arc<Now>>>,
+    pub(crate) dirty: Notify,
+    state: watch::Sender<Option<Arc<State>>>,
 }
 
 /// State that the board shows.
 #[derive(Debug)]
-struct Now {
+struct State {
     /// The first revision at which the seats were in this state.
     revision: u64,
     /// The last revision at which the seats were known to be in this state.
-    read: u64,
+    read_revision: u64,
     /// Number of changes so far. The status also changes with time, which has no revision.
     count: u64,
-    picture: Picture,
-    whole: OnceLock<Message>,
+    snapshot: Snapshot,
+    full_message: OnceLock<Message>,
     /// Changes, the oldest first, each with the revision before it.
     changes: VecDeque<(u64, Message)>,
 }
 
-impl Now {
-    fn whole(&self) -> Message {
-        let message = self.whole.get_or_init(|| Message {
+impl State {
+    fn full_message(&self) -> Message {
+        let message = self.full_message.get_or_init(|| Message {
             revision: self.revision,
             kind: "state",
-            text: self.picture.whole(self.revision).to_string().into(),
+            text: self.snapshot.full_state(self.revision).to_string().into(),
         });
         message.clone()
     }
 
     /// Returns the messages that lead from revision `seen` to this state.
-    fn since(&self, seen: Option<u64>) -> Vec<Message> {
+    fn messages_since_revision(&self, seen: Option<u64>) -> Vec<Message> {
         // Only from a revision that the board itself has shown: between two of them seats may have changed and changed
         // back, and a viewer who saw that has to be told.
         let from = seen.and_then(|seen| self.changes.iter().position(|(from, _)| *from == seen));
         match from {
             Some(from) => self.changes.iter().skip(from).map(|(_, it)| it.clone()).collect(),
             None if seen == Some(self.revision) => Vec::new(),
-            None => vec![self.whole()],
+            None => vec![self.full_message()],
         }
     }
 
     /// Returns the messages for a viewer who was sent all but the changes after the first `count`.
-    fn after(&self, count: u64) -> Vec<Message> {
+    fn messages_after_count(&self, count: u64) -> Vec<Message> {
         let new = usize::try_from(self.count.saturating_sub(count)).unwrap_or(usize::MAX);
         match self.changes.len().checked_sub(new) {
             Some(old) => self.changes.iter().skip(old).map(|(_, it)| it.clone()).collect(),
-            None => vec![self.whole()],
+            None => vec![self.full_message()],
         }
     }
 
     /// Returns the state to show after the seats were read again.
-    fn then(before: Option<&Self>, picture: Picture, read: u64) -> Self {
+    fn advance(before: Option<&Self>, picture: Snapshot, read: u64) -> Self {
         let Some(before) = before else {
             let (whole, changes) = (OnceLock::new(), VecDeque::new());
-            return Self { revision: read, read, count: 0, picture, whole, changes };
+            return Self {
+                revision: read,
+                read_revision: read,
+                count: 0,
+                snapshot: picture,
+                full_message: whole,
+                changes,
+            };
         };
         let mut changes = before.changes.clone();
-        match picture.since(&before.picture, read) {
+        match picture.diff_since(&before.snapshot, read) {
             None => {
                 let (revision, count) = (before.revision, before.count);
-                Self { revision, read, count, picture, whole: before.whole.clone(), changes }
+                Self {
+                    revision,
+                    read_revision: read,
+                    count,
+                    snapshot: picture,
+                    full_message: before.full_message.clone(),
+                    changes,
+                }
             }
             Some(change) => {
-                if changes.len() >= CHANGES_KEPT {
+                if changes.len() >= HISTORY_MAX {
                     changes.pop_front();
                 }
                 changes.push_back((before.revision, change));
                 let (count, whole) = (before.count + 1, OnceLock::new());
-                Self { revision: read, read, count, picture, whole, changes }
+                Self {
+                    revision: read,
+                    read_revision: read,
+                    count,
+                    snapshot: picture,
+                    full_message: whole,
+                    changes,
+                }
             }
         }
     }
 }
 
-impl Board {
+impl SeatBroadcaster {
     pub fn new(event: EventId) -> Self {
-        Self { event, touched: Notify::new(), now: watch::Sender::new(None) }
+        Self { event, dirty: Notify::new(), state: watch::Sender::new(None) }
     }
 
-    pub(crate) fn touch(&self) {
-        self.touched.notify_one();
+    pub(crate) fn mark_dirty(&self) {
+        self.dirty.notify_one();
     }
 
     pub(crate) fn is_idle(&self) -> bool {
-        self.now.receiver_count() == 0
+        self.state.receiver_count() == 0
     }
 
-    pub fn looker(board: &Arc<Self>, seen: Option<u64>, permit: OwnedSemaphorePermit) -> Looker {
-        Looker {
-            board: Arc::clone(board),
-            now: board.now.subscribe(),
+    pub fn subscribe(board: &Arc<Self>, seen: Option<u64>, permit: OwnedSemaphorePermit) -> Viewer {
+        Viewer {
+            broadcaster: Arc::clone(board),
+            state: board.state.subscribe(),
             seen,
             count: None,
-            asked: false,
-            told: VecDeque::new(),
+            requested_refresh: false,
+            outbox: VecDeque::new(),
             _permit: permit,
         }
     }
 
-    pub async fn read(&self, inventory: &Client) -> Result<(), rowlock_client::Error> {
+    pub async fn refresh(&self, inventory: &Client) -> Result<(), rowlock_client::Error> {
         let found = inventory.seats(self.event).await?;
         let now_ms = found.at.log_time_ms.max(time::now_ms());
-        self.show(Picture::of(&found.value, now_ms), found.at.revision);
+        self.publish(Snapshot::of(&found.value, now_ms), found.at.revision);
         Ok(())
     }
 
-    fn show(&self, picture: Picture, revision: u64) {
-        self.now.send_modify(|now| {
+    fn publish(&self, picture: Snapshot, revision: u64) {
+        self.state.send_modify(|now| {
             // Answers of two leaders may arrive in any order.
-            let is_newer = now.as_ref().is_none_or(|now| revision >= now.read);
+            let is_newer = now.as_ref().is_none_or(|now| revision >= now.read_revision);
             if is_newer {
-                *now = Some(Arc::new(Now::then(now.as_deref(), picture, revision)));
+                *now = Some(Arc::new(State::advance(now.as_deref(), picture, revision)));
             }
         });
     }
@@ -138,44 +159,47 @@ impl Board {
 
 /// A viewer of a board.
 #[derive(Debug)]
-pub struct Looker {
-    board: Arc<Board>,
-    now: watch::Receiver<Option<Arc<Now>>>,
+pub struct Viewer {
+    broadcaster: Arc<SeatBroadcaster>,
+    state: watch::Receiver<Option<Arc<State>>>,
     seen: Option<u64>,
     /// Number of the board's changes that the viewer knows; `None` until the board has told it anything.
     count: Option<u64>,
     /// The board was asked to catch up with what the viewer has seen.
-    asked: bool,
-    told: VecDeque<Message>,
+    requested_refresh: bool,
+    outbox: VecDeque<Message>,
     _permit: OwnedSemaphorePermit,
 }
 
-impl Looker {
+impl Viewer {
     /// Returns the next message; `None`: there will be no more. Cancel-safe.
     pub async fn next(&mut self) -> Option<Message> {
         loop {
-            if let Some(message) = self.told.pop_front() {
+            if let Some(message) = self.outbox.pop_front() {
                 return Some(message);
             }
-            let now = self.now.borrow_and_update().clone();
+            let now = self.state.borrow_and_update().clone();
             match now {
                 // Another server has shown the viewer a revision that this board has not read yet. The viewer is not
                 // sent back in time.
-                Some(now) if !self.asked && self.seen.is_some_and(|seen| seen > now.read) => {
-                    self.asked = true;
-                    self.board.touch();
+                Some(now)
+                    if !self.requested_refresh
+                        && self.seen.is_some_and(|seen| seen > now.read_revision) =>
+                {
+                    self.requested_refresh = true;
+                    self.broadcaster.mark_dirty();
                 }
                 Some(now) if self.count != Some(now.count) => {
-                    self.told.extend(match self.count {
-                        Some(count) => now.after(count),
-                        None => now.since(self.seen),
+                    self.outbox.extend(match self.count {
+                        Some(count) => now.messages_after_count(count),
+                        None => now.messages_since_revision(self.seen),
                     });
                     (self.seen, self.count) = (Some(now.revision), Some(now.count));
                     continue;
                 }
                 Some(_) | None => {}
             }
-            self.now.changed().await.ok()?;
+            self.state.changed().await.ok()?;
         }
     }
 }
@@ -187,8 +211,8 @@ mod tests {
 
     use super::*;
 
-    fn shown(before: Option<&Now>, letters: &str, read: u64) -> Now {
-        Now::then(before, Picture::named(letters), read)
+    fn published(before: Option<&State>, letters: &str, read: u64) -> State {
+        State::advance(before, Snapshot::from_states(letters), read)
     }
 
     fn kinds(messages: &[Message]) -> Vec<(&'static str, u64)> {
@@ -197,30 +221,36 @@ mod tests {
 
     #[test]
     fn who_comes_back_gets_what_changed_and_others_get_all() {
-        let first = shown(None, "AAA", 3);
-        let same = shown(Some(&first), "AAA", 5);
-        let second = shown(Some(&same), "ARA", 8);
-        let third = shown(Some(&second), "AAA", 9);
-        assert_eq!((same.revision, same.read), (3, 5));
-        assert_eq!(kinds(&third.since(Some(3))), [("change", 8), ("change", 9)]);
-        assert_eq!(kinds(&third.since(Some(8))), [("change", 9)]);
+        let first = published(None, "AAA", 3);
+        let same = published(Some(&first), "AAA", 5);
+        let second = published(Some(&same), "ARA", 8);
+        let third = published(Some(&second), "AAA", 9);
+        assert_eq!((same.revision, same.read_revision), (3, 5));
+        assert_eq!(kinds(&third.messages_since_revision(Some(3))), [("change", 8), ("change", 9)]);
+        assert_eq!(kinds(&third.messages_since_revision(Some(8))), [("change", 9)]);
         // This board has shown nothing at revision 5, but another server may have.
         for seen in [None, Some(5), Some(1), Some(20)] {
-            assert_eq!(kinds(&third.since(seen)), [("state", 9)], "{seen:?}");
+            assert_eq!(kinds(&third.messages_since_revision(seen)), [("state", 9)], "{seen:?}");
         }
     }
 
     #[test]
     fn a_sale_that_opens_is_told_though_no_seat_has_changed() {
-        let (board, permits) = (Arc::new(Board::new(EventId(7))), Arc::new(Semaphore::new(3)));
-        let looker =
-            |seen| Board::looker(&board, seen, Arc::clone(&permits).try_acquire_owned().unwrap());
-        let show = |letters: &str, status: &'static str, read: u64| {
-            let mut picture = Picture::named(letters);
-            picture.status = status;
-            board.show(picture, read);
+        let (board, permits) =
+            (Arc::new(SeatBroadcaster::new(EventId(7))), Arc::new(Semaphore::new(3)));
+        let looker = |seen| {
+            SeatBroadcaster::subscribe(
+                &board,
+                seen,
+                Arc::clone(&permits).try_acquire_owned().unwrap(),
+            )
         };
-        let told = |looker: &mut Looker| {
+        let show = |letters: &str, status: &'static str, read: u64| {
+            let mut picture = Snapshot::from_states(letters);
+            picture.status = status;
+            board.publish(picture, read);
+        };
+        let told = |looker: &mut Viewer| {
             let mut told = Vec::new();
             while let Some(Some(message)) = looker.next().now_or_never() {
                 told.push(message);
@@ -240,11 +270,11 @@ mod tests {
 
     #[test]
     fn old_changes_are_let_go() {
-        let mut now = shown(None, "A", 1);
+        let mut now = published(None, "A", 1);
         for (read, letters) in (2..600).zip(["R", "A"].iter().cycle()) {
-            now = shown(Some(&now), letters, read);
+            now = published(Some(&now), letters, read);
         }
-        assert_eq!(now.changes.len(), CHANGES_KEPT);
-        assert_eq!(kinds(&now.since(Some(2))), [("state", 599)]);
+        assert_eq!(now.changes.len(), HISTORY_MAX);
+        assert_eq!(kinds(&now.messages_since_revision(Some(2))), [("state", 599)]);
     }
 }

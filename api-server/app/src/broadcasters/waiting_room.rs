@@ -19,23 +19,23 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
 use tokio::time::Instant;
 
 /// Shortest time between two reads of the queue.
-pub(crate) const GAP: Duration = Duration::from_millis(500);
+pub(crate) const READ_INTERVAL_MIN: Duration = Duration::from_millis(500);
 /// Pause after the cluster did not answer.
-pub(crate) const RETRY: Duration = Duration::from_secs(1);
+pub(crate) const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Limits for the lifetime of a place that was read: users ahead may give up, which no read of the queue shows. The
 /// nearer the place, the shorter.
-const GOOD_MIN: Duration = Duration::from_secs(5);
-const GOOD_MAX: Duration = Duration::from_secs(5 * 60);
+const POSITION_TTL_MIN: Duration = Duration::from_secs(5);
+const POSITION_TTL_MAX: Duration = Duration::from_secs(5 * 60);
 /// Lifetime of the place of users who don't wait: the feed reports whatever happens to them.
-const GOOD_AT_REST: Duration = Duration::from_secs(10 * 60);
+const POSITION_TTL_IDLE: Duration = Duration::from_secs(10 * 60);
 /// After a draw all users want to know their places: limit of reads per millisecond.
 const DRAWN_READS_PER_MS: u64 = 4;
 /// Longest time between two messages that only report progress.
-const STEP_MAX: Duration = Duration::from_secs(30);
+const UPDATE_INTERVAL_MAX: Duration = Duration::from_secs(30);
 
 /// One read of the queue, for all who wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Look {
+struct Snapshot {
     revision: u64,
     phase: QueuePhase,
     /// Number of users ever let in.
@@ -45,44 +45,47 @@ struct Look {
     entries: u32,
 }
 
-impl Look {
+impl Snapshot {
     const fn of(queue: &Queue, revision: u64) -> Self {
         let (paused, entries) = (queue.rules.admission.paused, queue.entries);
         Self { revision, phase: queue.phase, admitted: queue.admitted, paused, entries }
     }
 
     /// True if all users have to be told at once.
-    fn is_news_after(&self, before: &Self) -> bool {
+    fn is_urgent_after(&self, before: &Self) -> bool {
         (self.phase, self.paused) != (before.phase, before.paused)
     }
 }
 
 #[derive(Debug)]
-pub struct Line {
+pub struct WaitingRoomBroadcaster {
     pub event: EventId,
-    pub(crate) touched: Notify,
+    pub(crate) dirty: Notify,
     /// The latest read. Wakes the waiting users only if there is news for all of them.
-    now: watch::Sender<Option<Look>>,
+    snapshot: watch::Sender<Option<Snapshot>>,
     /// Wakes a user when something has happened to their own entry.
-    own: Mutex<HashMap<UserId, watch::Sender<()>>>,
+    user_signals: Mutex<HashMap<UserId, watch::Sender<()>>>,
 }
 
-impl Line {
+impl WaitingRoomBroadcaster {
     pub fn new(event: EventId) -> Self {
         let (now, own) = (watch::Sender::new(None), Mutex::default());
-        Self { event, touched: Notify::new(), now, own }
+        Self { event, dirty: Notify::new(), snapshot: now, user_signals: own }
     }
 
-    pub(crate) fn touch(&self) {
-        self.touched.notify_one();
+    pub(crate) fn mark_dirty(&self) {
+        self.dirty.notify_one();
     }
 
-    fn with_own<T>(&self, act: impl FnOnce(&mut HashMap<UserId, watch::Sender<()>>) -> T) -> T {
-        act(&mut self.own.lock().unwrap_or_else(PoisonError::into_inner))
+    fn with_user_signals<T>(
+        &self,
+        act: impl FnOnce(&mut HashMap<UserId, watch::Sender<()>>) -> T,
+    ) -> T {
+        act(&mut self.user_signals.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Takes a change from the feed.
-    pub(crate) fn see(&self, change: &QueueChange) {
+    pub(crate) fn observe(&self, change: &QueueChange) {
         let told = match change {
             QueueChange::Joined(entry) | QueueChange::Left(entry) => std::slice::from_ref(entry),
             QueueChange::Admitted { entries, .. } | QueueChange::PassesEnded { entries, .. } => {
@@ -95,58 +98,59 @@ impl Line {
             | QueueChange::Drawn { .. }
             | QueueChange::Closed => &[],
         };
-        self.with_own(|own| {
+        self.with_user_signals(|own| {
             for (user, _) in told {
                 if let Some(user) = own.get(user) {
                     user.send_replace(());
                 }
             }
         });
-        self.touch();
+        self.mark_dirty();
     }
 
-    pub fn waiter(line: &Arc<Self>, user: UserId, permit: OwnedSemaphorePermit) -> Waiter {
-        let own = line
-            .with_own(|own| own.entry(user).or_insert_with(|| watch::Sender::new(())).subscribe());
+    pub fn subscribe(line: &Arc<Self>, user: UserId, permit: OwnedSemaphorePermit) -> Waiter {
+        let own = line.with_user_signals(|own| {
+            own.entry(user).or_insert_with(|| watch::Sender::new(())).subscribe()
+        });
         Waiter {
-            line: Arc::clone(line),
+            broadcaster: Arc::clone(line),
             user,
-            looks: line.now.subscribe(),
-            own,
-            known: None,
-            due: Instant::now(),
-            look_at: Instant::now() + GOOD_AT_REST,
-            told: None,
+            snapshots: line.snapshot.subscribe(),
+            user_signal: own,
+            cached: None,
+            reload_at: Instant::now(),
+            update_at: Instant::now() + POSITION_TTL_IDLE,
+            last_sent: None,
             ended: false,
             _permit: permit,
         }
     }
 
-    pub async fn read(&self, inventory: &Client) -> Result<(), Error> {
+    pub async fn refresh(&self, inventory: &Client) -> Result<(), Error> {
         let found = inventory.queue(self.event).await?;
-        let look = Look::of(&found.value, found.at.revision);
-        self.now.send_if_modified(|now| {
+        let look = Snapshot::of(&found.value, found.at.revision);
+        self.snapshot.send_if_modified(|now| {
             // Answers of two leaders may come in any order.
             let before = *now;
             if before.is_none_or(|before| look.revision >= before.revision) {
                 *now = Some(look);
             }
             before.is_none_or(|before| {
-                look.revision >= before.revision && look.is_news_after(&before)
+                look.revision >= before.revision && look.is_urgent_after(&before)
             })
         });
         Ok(())
     }
 
     pub(crate) fn is_idle(&self) -> bool {
-        self.with_own(|own| own.retain(|_, user| user.receiver_count() > 0));
-        self.now.receiver_count() == 0
+        self.with_user_signals(|own| own.retain(|_, user| user.receiver_count() > 0));
+        self.snapshot.receiver_count() == 0
     }
 }
 
 /// A place as it was read.
 #[derive(Clone, Debug)]
-struct Known {
+struct CachedPosition {
     place: QueuePlace,
     revision: u64,
     /// Number of users ever let in, by the first read of the queue that is as new as the place.
@@ -155,9 +159,9 @@ struct Known {
     drawn: bool,
 }
 
-impl Known {
+impl CachedPosition {
     /// Returns the place, updated by a later read of the queue.
-    fn by(&mut self, look: Option<Look>) -> QueuePlace {
+    fn extrapolate(&mut self, look: Option<Snapshot>) -> QueuePlace {
         let mut place = self.place.clone();
         let Some(look) = look.filter(|look| look.revision >= self.revision) else { return place };
         let before = *self.admitted.get_or_insert(look.admitted);
@@ -177,36 +181,36 @@ impl Known {
     }
 
     /// Returns the time from one read of the queue to the next.
-    fn step(&self) -> Duration {
+    fn update_interval(&self) -> Duration {
         match (self.place.standing, self.admitted) {
             (QueueStanding::Waiting, Some(_)) => {
                 let wait = self.place.wait_ms.map_or(Duration::MAX, Duration::from_millis);
-                (wait / 60).clamp(GAP, STEP_MAX)
+                (wait / 60).clamp(READ_INTERVAL_MIN, UPDATE_INTERVAL_MAX)
             }
             // The position can only be updated after a read of the queue that is as new as the place.
-            (QueueStanding::Waiting, None) => GAP,
-            _ => GOOD_AT_REST,
+            (QueueStanding::Waiting, None) => READ_INTERVAL_MIN,
+            _ => POSITION_TTL_IDLE,
         }
     }
 
     /// Returns how long the place is accurate enough.
-    fn good(&self) -> Duration {
+    fn ttl(&self) -> Duration {
         match self.place.standing {
             QueueStanding::Waiting => {
                 let wait = self.place.wait_ms.map_or(Duration::MAX, Duration::from_millis);
-                (wait / 4).clamp(GOOD_MIN, GOOD_MAX)
+                (wait / 4).clamp(POSITION_TTL_MIN, POSITION_TTL_MAX)
             }
             QueueStanding::InDraw
             | QueueStanding::Admitted
             | QueueStanding::Over
-            | QueueStanding::Left => GOOD_AT_REST,
+            | QueueStanding::Left => POSITION_TTL_IDLE,
         }
     }
 }
 
 /// Message to a waiting user.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Told {
+pub struct PositionUpdate {
     /// Revision at which the place was read.
     pub revision: u64,
     /// `None`: the event has no waiting room any more, so there is nothing to wait for.
@@ -216,29 +220,29 @@ pub struct Told {
 /// A user who waits, and is told of changes.
 #[derive(Debug)]
 pub struct Waiter {
-    line: Arc<Line>,
+    broadcaster: Arc<WaitingRoomBroadcaster>,
     user: UserId,
-    looks: watch::Receiver<Option<Look>>,
-    own: watch::Receiver<()>,
-    known: Option<Known>,
+    snapshots: watch::Receiver<Option<Snapshot>>,
+    user_signal: watch::Receiver<()>,
+    cached: Option<CachedPosition>,
     /// Time of the next read of the place.
-    due: Instant,
+    reload_at: Instant,
     /// Time of the next read of the queue.
-    look_at: Instant,
-    told: Option<QueuePlace>,
+    update_at: Instant,
+    last_sent: Option<QueuePlace>,
     ended: bool,
     _permit: OwnedSemaphorePermit,
 }
 
 impl Waiter {
     /// Waits for news and returns it; `None`: there will be nothing more.
-    pub async fn next(&mut self, inventory: &Client) -> Option<Told> {
+    pub async fn next(&mut self, inventory: &Client) -> Option<PositionUpdate> {
         while !self.ended {
-            if Instant::now() >= self.due {
-                self.read(inventory).await;
+            if Instant::now() >= self.reload_at {
+                self.reload_position(inventory).await;
             }
-            let look = *self.looks.borrow_and_update();
-            if let Some(known) = &mut self.known {
+            let look = *self.snapshots.borrow_and_update();
+            if let Some(known) = &mut self.cached {
                 let later = look.filter(|look| look.revision > known.revision);
                 let phase = later.map(|look| look.phase);
                 self.ended |= phase == Some(QueuePhase::Closed);
@@ -249,57 +253,58 @@ impl Waiter {
                     known.drawn = true;
                     let entries = later.map_or(0, |look| u64::from(look.entries));
                     let turn = u64::from(known.place.entry) % (entries / DRAWN_READS_PER_MS).max(1);
-                    self.due = self.due.min(Instant::now() + Duration::from_millis(turn));
+                    self.reload_at =
+                        self.reload_at.min(Instant::now() + Duration::from_millis(turn));
                 }
                 if look.is_none_or(|look| look.revision < known.revision) {
                     // The position is counted from a read of the queue that is as new as the place.
-                    self.line.touch();
+                    self.broadcaster.mark_dirty();
                 }
-                let place = known.by(look);
-                self.look_at = Instant::now() + known.step();
-                if !self.ended && self.told.as_ref() != Some(&place) {
-                    self.told = Some(place.clone());
-                    return Some(Told { revision: known.revision, place: Some(place) });
+                let place = known.extrapolate(look);
+                self.update_at = Instant::now() + known.update_interval();
+                if !self.ended && self.last_sent.as_ref() != Some(&place) {
+                    self.last_sent = Some(place.clone());
+                    return Some(PositionUpdate { revision: known.revision, place: Some(place) });
                 }
             }
             if self.ended {
-                let revision = self.known.as_ref().map_or(0, |known| known.revision);
-                return Some(Told { revision, place: None });
+                let revision = self.cached.as_ref().map_or(0, |known| known.revision);
+                return Some(PositionUpdate { revision, place: None });
             }
             tokio::select! {
-                told = self.own.changed() => {
+                told = self.user_signal.changed() => {
                     told.ok()?;
-                    self.due = Instant::now();
+                    self.reload_at = Instant::now();
                 }
-                look = self.looks.changed() => look.ok()?,
-                () = tokio::time::sleep_until(self.due.min(self.look_at)) => {}
+                look = self.snapshots.changed() => look.ok()?,
+                () = tokio::time::sleep_until(self.reload_at.min(self.update_at)) => {}
             }
         }
         None
     }
 
     /// Reads the place for the first time. An error: there is none.
-    pub async fn begin(&mut self, inventory: &Client) -> Result<(), Error> {
-        let found = inventory.queue_place(self.line.event, self.user, false).await?;
-        self.know(found);
+    pub async fn load_position(&mut self, inventory: &Client) -> Result<(), Error> {
+        let found = inventory.queue_place(self.broadcaster.event, self.user, false).await?;
+        self.cache_position(found);
         Ok(())
     }
 
-    fn know(&mut self, found: Answered<QueuePlace>) {
+    fn cache_position(&mut self, found: Answered<QueuePlace>) {
         let (place, revision) = (found.value, found.at.revision);
-        let known = Known { place, revision, admitted: None, drawn: false };
-        self.due = Instant::now() + known.good();
-        self.known = Some(known);
+        let known = CachedPosition { place, revision, admitted: None, drawn: false };
+        self.reload_at = Instant::now() + known.ttl();
+        self.cached = Some(known);
     }
 
-    async fn read(&mut self, inventory: &Client) {
-        match inventory.queue_place(self.line.event, self.user, false).await {
-            Ok(found) => self.know(found),
+    async fn reload_position(&mut self, inventory: &Client) {
+        match inventory.queue_place(self.broadcaster.event, self.user, false).await {
+            Ok(found) => self.cache_position(found),
             // All entries went with the queue.
             Err(Error::Refused(_)) => self.ended = true,
             Err(error) => {
-                tracing::debug!(event = %self.line.event, %error, "read a place in a queue");
-                self.due = Instant::now() + RETRY;
+                tracing::debug!(event = %self.broadcaster.event, %error, "read a place in a queue");
+                self.reload_at = Instant::now() + RETRY_PAUSE;
             }
         }
     }
@@ -309,7 +314,7 @@ impl Waiter {
 mod tests {
     use super::*;
 
-    fn known(position: u32, revision: u64) -> Known {
+    fn cached(position: u32, revision: u64) -> CachedPosition {
         let place = QueuePlace {
             event: EventId(7),
             user: UserId(1),
@@ -320,55 +325,59 @@ mod tests {
             wait_ms: Some(u64::from(position) * 60),
             admitted_until_ms: 0,
         };
-        Known { place, revision, admitted: None, drawn: false }
+        CachedPosition { place, revision, admitted: None, drawn: false }
     }
 
-    const fn look(revision: u64, admitted: u64) -> Option<Look> {
+    const fn snapshot(revision: u64, admitted: u64) -> Option<Snapshot> {
         let phase = QueuePhase::Admitting;
-        Some(Look { revision, phase, admitted, paused: false, entries: 9_000 })
+        Some(Snapshot { revision, phase, admitted, paused: false, entries: 9_000 })
     }
 
     #[test]
     fn a_position_is_what_it_was_less_those_who_were_let_in() {
-        let mut known = known(5_000, 40);
-        let mut at = |look| known.by(look).position;
+        let mut known = cached(5_000, 40);
+        let mut at = |look| known.extrapolate(look).position;
         assert_eq!(at(None), 5_000);
         // A read that is older than the place says nothing of later changes.
-        assert_eq!(at(look(39, 900)), 5_000);
-        assert_eq!(at(look(41, 1_000)), 5_000);
-        assert_eq!(at(look(50, 1_400)), 4_600);
-        assert_eq!(at(look(60, 90_000)), 1);
-        let place = known.by(look(70, 3_500));
+        assert_eq!(at(snapshot(39, 900)), 5_000);
+        assert_eq!(at(snapshot(41, 1_000)), 5_000);
+        assert_eq!(at(snapshot(50, 1_400)), 4_600);
+        assert_eq!(at(snapshot(60, 90_000)), 1);
+        let place = known.extrapolate(snapshot(70, 3_500));
         assert_eq!((place.ahead, place.wait_ms), (2_499, Some(150_000)));
-        let paused = look(80, 3_500).map(|look| Look { paused: true, ..look });
-        assert_eq!(known.by(paused).wait_ms, None);
+        let paused = snapshot(80, 3_500).map(|look| Snapshot { paused: true, ..look });
+        assert_eq!(known.extrapolate(paused).wait_ms, None);
     }
 
     #[test]
     fn who_is_near_asks_more_often() {
-        assert_eq!(known(1, 1).good(), GOOD_MIN);
-        assert_eq!(known(1_000, 1).good(), Duration::from_secs(15));
-        assert_eq!(known(100_000, 1).good(), GOOD_MAX);
+        assert_eq!(cached(1, 1).ttl(), POSITION_TTL_MIN);
+        assert_eq!(cached(1_000, 1).ttl(), Duration::from_secs(15));
+        assert_eq!(cached(100_000, 1).ttl(), POSITION_TTL_MAX);
     }
 
     #[test]
     fn who_is_near_hears_more_often() {
         let step = |position| {
-            let mut known = known(position, 1);
-            assert_eq!(known.step(), GAP, "there is no look to count from");
-            known.by(look(1, 0));
-            known.step()
+            let mut known = cached(position, 1);
+            assert_eq!(
+                known.update_interval(),
+                READ_INTERVAL_MIN,
+                "there is no look to count from"
+            );
+            known.extrapolate(snapshot(1, 0));
+            known.update_interval()
         };
-        assert_eq!(step(100), GAP);
+        assert_eq!(step(100), READ_INTERVAL_MIN);
         assert_eq!(step(10_000), Duration::from_secs(10));
-        assert_eq!(step(100_000), STEP_MAX);
+        assert_eq!(step(100_000), UPDATE_INTERVAL_MAX);
     }
 
     #[test]
     fn only_news_wakes_all() {
-        let [before, after] = [look(1, 100), look(2, 300)].map(Option::unwrap);
-        assert!(!after.is_news_after(&before));
-        assert!(Look { paused: true, ..after }.is_news_after(&before));
-        assert!(Look { phase: QueuePhase::Closed, ..after }.is_news_after(&before));
+        let [before, after] = [snapshot(1, 100), snapshot(2, 300)].map(Option::unwrap);
+        assert!(!after.is_urgent_after(&before));
+        assert!(Snapshot { paused: true, ..after }.is_urgent_after(&before));
+        assert!(Snapshot { phase: QueuePhase::Closed, ..after }.is_urgent_after(&before));
     }
 }

@@ -11,9 +11,9 @@ use rowlock_client::{Client, Error};
 const EVENTS_MAX: usize = 4_096;
 
 #[derive(Debug, Default)]
-pub struct KnownEvents(RwLock<HashMap<EventId, Arc<Event>>>);
+pub struct EventCache(RwLock<HashMap<EventId, Arc<Event>>>);
 
-impl KnownEvents {
+impl EventCache {
     /// Returns the cached event, or reads it.
     pub async fn get(&self, inventory: &Client, id: EventId) -> Result<Arc<Event>, Error> {
         let known = self.0.read().unwrap_or_else(PoisonError::into_inner).get(&id).cloned();
@@ -30,7 +30,7 @@ impl KnownEvents {
     }
 
     /// Updates the cached event after it was read.
-    pub fn renew(&self, event: &Event) {
+    pub fn refresh(&self, event: &Event) {
         let is_known =
             self.0.read().unwrap_or_else(PoisonError::into_inner).contains_key(&event.id);
         if is_known {

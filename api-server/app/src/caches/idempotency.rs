@@ -28,25 +28,25 @@ const FEED_TIME_MAX: Duration = Duration::from_secs(3);
 const CREATE_EVENT: &str = "create-event";
 
 #[derive(Debug, Default)]
-pub struct Effects {
-    told: Mutex<Told>,
-    news: Notify,
+pub struct IdempotencyCache {
+    applied: Mutex<Applied>,
+    advanced: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Told {
+struct Applied {
     keys: HashSet<RequestKey>,
     order: VecDeque<RequestKey>,
     /// The revision up to which the feed of each shard was read.
-    read: BTreeMap<u32, u64>,
+    revisions: BTreeMap<u32, u64>,
 }
 
-impl Effects {
-    fn told(&self) -> MutexGuard<'_, Told> {
-        self.told.lock().unwrap_or_else(PoisonError::into_inner)
+impl IdempotencyCache {
+    fn applied(&self) -> MutexGuard<'_, Applied> {
+        self.applied.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn see(&self, change: &Change) {
+    pub(crate) fn observe(&self, change: &Change) {
         let is_kept = match &change.kind {
             ChangeKind::HoldExtended { .. }
             | ChangeKind::TicketUnredeemed { .. }
@@ -56,7 +56,7 @@ impl Effects {
             _ => false,
         };
         let Some(key) = change.key.filter(|_| is_kept) else { return };
-        let mut told = self.told();
+        let mut told = self.applied();
         if !told.keys.insert(key) {
             return;
         }
@@ -69,22 +69,22 @@ impl Effects {
     }
 
     /// Records that the shard's feed was read up to `revision`.
-    pub(crate) fn is_at(&self, shard: ShardId, revision: u64) {
-        self.told().read.insert(shard.0, revision);
-        self.news.notify_waiters();
+    pub(crate) fn advance_to(&self, shard: ShardId, revision: u64) {
+        self.applied().revisions.insert(shard.0, revision);
+        self.advanced.notify_waiters();
     }
 
     /// Returns true if the request with this key had taken effect by position `at`.
-    pub async fn has(&self, key: RequestKey, at: Position) -> Result<bool, Problem> {
+    pub async fn was_applied(&self, key: RequestKey, at: Position) -> Result<bool, Problem> {
         let reading = async {
             loop {
-                let news = self.news.notified();
+                let news = self.advanced.notified();
                 {
-                    let told = self.told();
+                    let told = self.applied();
                     if told.keys.contains(&key) {
                         return true;
                     }
-                    if told.read.get(&at.shard).is_some_and(|&read| read >= at.revision) {
+                    if told.revisions.get(&at.shard).is_some_and(|&read| read >= at.revision) {
                         return false;
                     }
                 }
@@ -100,7 +100,7 @@ impl Effects {
 
     /// Answers a request that was refused: with the state `now` if that is the request's own work, else with the
     /// refusal.
-    pub async fn answer<T>(
+    pub async fn replay_or_refuse<T>(
         &self,
         request: &Request,
         refused: Error,
@@ -110,7 +110,7 @@ impl Effects {
             return Err(refused.into());
         }
         let now = now.await?;
-        if self.has(request.key(), now.at).await? { Ok(now) } else { Err(refused.into()) }
+        if self.was_applied(request.key(), now.at).await? { Ok(now) } else { Err(refused.into()) }
     }
 }
 
@@ -130,39 +130,44 @@ mod tests {
 
     #[tokio::test]
     async fn who_asks_waits_for_the_feed() {
-        let effects = Arc::new(Effects::default());
+        let effects = Arc::new(IdempotencyCache::default());
         let at = Position { shard: 2, revision: 7, ..Position::default() };
         let ask = |key| {
             let effects = Arc::clone(&effects);
-            tokio::spawn(async move { effects.has(RequestKey(key), at).await.ok() })
+            tokio::spawn(async move { effects.was_applied(RequestKey(key), at).await.ok() })
         };
         let (done, other) = (ask(1), ask(2));
         tokio::task::yield_now().await;
-        effects.is_at(ShardId(3), 9);
-        effects.is_at(ShardId(2), 6);
+        effects.advance_to(ShardId(3), 9);
+        effects.advance_to(ShardId(2), 6);
         let extended = ChangeKind::HoldExtended { booking: BookingId(1), expires_ms: 1 };
-        effects.see(&change(1, "extend-hold", extended));
+        effects.observe(&change(1, "extend-hold", extended));
         tokio::task::yield_now().await;
         assert!(!other.is_finished());
-        effects.is_at(ShardId(2), 7);
+        effects.advance_to(ShardId(2), 7);
         assert_eq!((done.await.unwrap(), other.await.unwrap()), (Some(true), Some(false)));
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_feed_that_is_silent_says_neither() {
-        assert!(Effects::default().has(RequestKey(1), Position::default()).await.is_err());
+        assert!(
+            IdempotencyCache::default()
+                .was_applied(RequestKey(1), Position::default())
+                .await
+                .is_err()
+        );
     }
 
     #[test]
     fn edits_are_no_creations_and_the_oldest_keys_go() {
-        let effects = Effects::default();
+        let effects = IdempotencyCache::default();
         let changed = || ChangeKind::EventChanged { event: EventId(1), state: EventState::Draft };
-        effects.see(&change(1, "update-event", changed()));
-        assert!(effects.told().keys.is_empty());
+        effects.observe(&change(1, "update-event", changed()));
+        assert!(effects.applied().keys.is_empty());
         for key in 0..=KEYS_MAX as u128 {
-            effects.see(&change(key, CREATE_EVENT, changed()));
+            effects.observe(&change(key, CREATE_EVENT, changed()));
         }
-        let told = effects.told();
+        let told = effects.applied();
         assert_eq!((told.keys.len(), told.order.len()), (KEYS_MAX, KEYS_MAX));
         assert!(!told.keys.contains(&RequestKey(0)));
     }

@@ -11,36 +11,36 @@ use tokio::time::Instant;
 
 /// Lifetime of a cached organisation: a member who is removed, or gets another role, may go on as before for so long
 /// on servers other than the one that was asked to do it.
-const FRESH: Duration = Duration::from_secs(5);
+const TTL: Duration = Duration::from_secs(5);
 /// Size of the cache. Beyond it all organisations are evicted, and read again when they are needed.
 const ORGANISATIONS_MAX: usize = 4_096;
 
 /// A cached organisation, or that there is none, and the time since which it may have changed.
-type Known = (Option<Arc<Organisation>>, Instant);
+type Entry = (Option<Arc<Organisation>>, Instant);
 
 #[derive(Debug, Default)]
-pub struct Members(RwLock<Kept>);
+pub struct OrganisationCache(RwLock<Entries>);
 
 #[derive(Debug, Default)]
-struct Kept {
-    known: HashMap<OrganisationId, Known>,
+struct Entries {
+    by_id: HashMap<OrganisationId, Entry>,
     /// Number of invalidations so far.
-    forgotten: u64,
+    invalidations: u64,
 }
 
-impl Members {
+impl OrganisationCache {
     /// Returns the organisation as it was at most [`FRESH`] ago.
-    pub async fn of(
+    pub async fn get(
         &self,
         inventory: &Client,
         id: OrganisationId,
     ) -> Result<Option<Arc<Organisation>>, Error> {
         let (known, forgotten) = {
             let kept = self.0.read().unwrap_or_else(PoisonError::into_inner);
-            (kept.known.get(&id).cloned(), kept.forgotten)
+            (kept.by_id.get(&id).cloned(), kept.invalidations)
         };
         if let Some((organisation, read)) = known
-            && read.elapsed() < FRESH
+            && read.elapsed() < TTL
         {
             return Ok(organisation);
         }
@@ -53,19 +53,19 @@ impl Members {
         };
         let mut kept = self.0.write().unwrap_or_else(PoisonError::into_inner);
         // A change made here meanwhile may be newer than what was read: a removed member would be back in.
-        if kept.forgotten == forgotten {
-            if kept.known.len() >= ORGANISATIONS_MAX {
-                kept.known.clear();
+        if kept.invalidations == forgotten {
+            if kept.by_id.len() >= ORGANISATIONS_MAX {
+                kept.by_id.clear();
             }
-            kept.known.insert(id, (organisation.clone(), read));
+            kept.by_id.insert(id, (organisation.clone(), read));
         }
         Ok(organisation)
     }
 
     /// Evicts an organisation that was changed here, so that the next request reads it again.
-    pub fn forget(&self, id: OrganisationId) {
+    pub fn invalidate(&self, id: OrganisationId) {
         let mut kept = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        kept.known.remove(&id);
-        kept.forgotten += 1;
+        kept.by_id.remove(&id);
+        kept.invalidations += 1;
     }
 }

@@ -8,19 +8,19 @@ use bytes::Bytes;
 use tokio::sync::Mutex;
 
 /// Limit of the cache in bytes. Beyond it all maps are evicted, and drawn again when they are needed.
-const DRAWN_BYTES_MAX: usize = 256 << 20;
+const CACHE_BYTES_MAX: usize = 256 << 20;
 
 #[derive(Debug, Default)]
-pub struct Drawings(Mutex<Drawn>);
+pub struct SeatMapCache(Mutex<Entries>);
 
 #[derive(Debug, Default)]
-struct Drawn {
+struct Entries {
     by_tag: HashMap<String, Bytes>,
     /// Size of all maps together.
     bytes: usize,
 }
 
-impl Drawings {
+impl SeatMapCache {
     /// Returns the map with this entity tag.
     pub async fn get(
         &self,
@@ -37,8 +37,8 @@ impl Drawings {
             tracing::error!(%error, "write a seat map");
             Problem::internal()
         })?);
-        if drawn.bytes + map.len() > DRAWN_BYTES_MAX {
-            *drawn = Drawn::default();
+        if drawn.bytes + map.len() > CACHE_BYTES_MAX {
+            *drawn = Entries::default();
         }
         drawn.bytes += map.len();
         drawn.by_tag.insert(tag.to_owned(), map.clone());
@@ -55,7 +55,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_map_is_drawn_once_for_all_who_ask() {
-        let (drawings, drawn) = (Drawings::default(), Arc::new(AtomicUsize::new(0)));
+        let (drawings, drawn) = (SeatMapCache::default(), Arc::new(AtomicUsize::new(0)));
         let ask = async |tag: &str| {
             let drawn = Arc::clone(&drawn);
             let draw =

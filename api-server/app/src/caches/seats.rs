@@ -18,112 +18,116 @@ use rowlock_client::{Answered, Client, Error};
 use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
 
 /// Limit of large answers that are still being sent, in KiB.
-const KEPT_KIB_MAX: u32 = 512 << 10;
+const IN_FLIGHT_KIB_MAX: u32 = 512 << 10;
 /// Smaller answers are not counted.
 const LARGE_BYTES: usize = 256 << 10;
 
 /// The seats of an event at one moment.
 #[derive(Debug)]
-pub struct Reading {
+pub struct SeatSnapshot {
     pub seats: Answered<Seats>,
     /// JSON of all seats, as the API lists them.
     pub list: OnceCell<Bytes>,
 }
 
-type Found = Result<Arc<Reading>, Error>;
+type Found = Result<Arc<SeatSnapshot>, Error>;
 
 /// Reads of one event, which concurrent requests share.
 #[derive(Debug, Default)]
-struct Desk {
+struct SharedRead {
     begun: AtomicU64,
     /// Number and result of the latest read. Locked while the next one runs.
     latest: tokio::sync::Mutex<Option<(u64, Found)>>,
 }
 
 #[derive(Debug)]
-pub struct Readings {
+pub struct SeatCache {
     /// Events that are being requested now.
-    desks: Mutex<HashMap<EventId, Arc<Desk>>>,
-    room: Arc<Semaphore>,
+    reads: Mutex<HashMap<EventId, Arc<SharedRead>>>,
+    budget: Arc<Semaphore>,
 }
 
-impl Default for Readings {
+impl Default for SeatCache {
     fn default() -> Self {
-        let room = Semaphore::new(usize::try_from(KEPT_KIB_MAX).unwrap_or(usize::MAX));
-        Self { desks: Mutex::default(), room: Arc::new(room) }
+        let room = Semaphore::new(usize::try_from(IN_FLIGHT_KIB_MAX).unwrap_or(usize::MAX));
+        Self { reads: Mutex::default(), budget: Arc::new(room) }
     }
 }
 
 /// A request for an event's seats. When the last one ends, the event's desk is removed.
-struct Asker<'a> {
-    readings: &'a Readings,
+struct ReadGuard<'a> {
+    cache: &'a SeatCache,
     event: EventId,
-    desk: Arc<Desk>,
+    shared: Arc<SharedRead>,
 }
 
-impl Drop for Asker<'_> {
+impl Drop for ReadGuard<'_> {
     fn drop(&mut self) {
-        let mut desks = self.readings.desks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut desks = self.cache.reads.lock().unwrap_or_else(PoisonError::into_inner);
         // The map's reference and this one. New ones are only made under the lock.
-        if Arc::strong_count(&self.desk) == 2 {
+        if Arc::strong_count(&self.shared) == 2 {
             desks.remove(&self.event);
         }
     }
 }
 
-impl Readings {
+impl SeatCache {
     /// Returns the seats as they are at some moment after the call.
-    pub async fn get(&self, inventory: &Client, event: EventId) -> Result<Arc<Reading>, Error> {
-        self.shared(event, || inventory.seats(event)).await
+    pub async fn get(
+        &self,
+        inventory: &Client,
+        event: EventId,
+    ) -> Result<Arc<SeatSnapshot>, Error> {
+        self.get_with(event, || inventory.seats(event)).await
     }
 
     /// Returns the same as [`get`](Self::get), with another way to `read` the seats.
-    pub(crate) async fn shared<F>(
+    pub(crate) async fn get_with<F>(
         &self,
         event: EventId,
         read: impl FnOnce() -> F,
-    ) -> Result<Arc<Reading>, Error>
+    ) -> Result<Arc<SeatSnapshot>, Error>
     where
         F: Future<Output = Result<Answered<Seats>, Error>>,
     {
         let desk = {
-            let mut desks = self.desks.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut desks = self.reads.lock().unwrap_or_else(PoisonError::into_inner);
             Arc::clone(desks.entry(event).or_default())
         };
-        let asker = Asker { readings: self, event, desk };
-        let begun = asker.desk.begun.load(Ordering::SeqCst);
-        let mut latest = asker.desk.latest.lock().await;
+        let asker = ReadGuard { cache: self, event, shared: desk };
+        let begun = asker.shared.begun.load(Ordering::SeqCst);
+        let mut latest = asker.shared.latest.lock().await;
         if let Some((number, found)) = latest.as_ref()
             && *number > begun
         {
             return found.clone();
         }
-        let number = asker.desk.begun.fetch_add(1, Ordering::SeqCst) + 1;
+        let number = asker.shared.begun.fetch_add(1, Ordering::SeqCst) + 1;
         let found = read().await;
-        let found = found.map(|seats| Arc::new(Reading { seats, list: OnceCell::new() }));
+        let found = found.map(|seats| Arc::new(SeatSnapshot { seats, list: OnceCell::new() }));
         *latest = Some((number, found.clone()));
         found
     }
 
     /// Returns an answer to send. A large one waits for room, and counts towards the limit until every client has
     /// received it.
-    pub async fn counted(&self, answer: Vec<u8>) -> Result<Bytes, Problem> {
+    pub async fn reserve_memory(&self, answer: Vec<u8>) -> Result<Bytes, Problem> {
         if answer.len() < LARGE_BYTES {
             return Ok(answer.into());
         }
-        let kib = u32::try_from(answer.len() >> 10).unwrap_or(u32::MAX).min(KEPT_KIB_MAX);
-        let room = Arc::clone(&self.room).acquire_many_owned(kib).await;
+        let kib = u32::try_from(answer.len() >> 10).unwrap_or(u32::MAX).min(IN_FLIGHT_KIB_MAX);
+        let room = Arc::clone(&self.budget).acquire_many_owned(kib).await;
         let room = room.map_err(|_| Problem::internal())?;
-        Ok(Bytes::from_owner(Counted { answer, _room: room }))
+        Ok(Bytes::from_owner(Reserved { answer, _permit: room }))
     }
 }
 
-struct Counted {
+struct Reserved {
     answer: Vec<u8>,
-    _room: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
-impl AsRef<[u8]> for Counted {
+impl AsRef<[u8]> for Reserved {
     fn as_ref(&self) -> &[u8] {
         &self.answer
     }

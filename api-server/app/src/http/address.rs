@@ -36,18 +36,18 @@ impl FromStr for Network {
             return Err(NotANetwork);
         }
         // All addresses are compared as IPv6, which has a range for IPv4.
-        Ok(Self { address: number(address), bits: 128 - most + bits })
+        Ok(Self { address: to_bits(address), bits: 128 - most + bits })
     }
 }
 
 impl Network {
     fn contains(self, address: IpAddr) -> bool {
-        let differ = self.address ^ number(address);
+        let differ = self.address ^ to_bits(address);
         differ.leading_zeros() >= self.bits
     }
 }
 
-fn number(address: IpAddr) -> u128 {
+fn to_bits(address: IpAddr) -> u128 {
     match address {
         IpAddr::V4(v4) => v4.to_ipv6_mapped().to_bits(),
         IpAddr::V6(v6) => v6.to_bits(),
@@ -56,7 +56,7 @@ fn number(address: IpAddr) -> u128 {
 
 /// Returns the part of an address that identifies one caller: all of an IPv4 address, or the first 64 bits of an IPv6
 /// address, since a provider's customer can make up the rest.
-pub(crate) fn household(address: IpAddr) -> u128 {
+pub(crate) fn client_prefix(address: IpAddr) -> u128 {
     match address.to_canonical() {
         IpAddr::V4(v4) => v4.to_ipv6_mapped().to_bits(),
         IpAddr::V6(v6) => v6.to_bits() & !u128::from(u64::MAX),
@@ -64,16 +64,16 @@ pub(crate) fn household(address: IpAddr) -> u128 {
 }
 
 /// The address that a request comes from, as far as our proxies can tell.
-pub(crate) fn of(request: &Request, proxies: &[Network]) -> Option<IpAddr> {
+pub(crate) fn client_address(request: &Request, proxies: &[Network]) -> Option<IpAddr> {
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>()?.0.ip().to_canonical();
-    Some(behind(peer, request.headers(), proxies))
+    Some(resolve_forwarded(peer, request.headers(), proxies))
 }
 
 /// True if this machine itself asks. Requests from a proxy on this machine don't count: they usually say whom they are
 /// for.
-pub fn is_this_machine(request: &Request) -> bool {
+pub fn is_local_request(request: &Request) -> bool {
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>();
-    peer.is_some_and(|peer| peer.0.ip().to_canonical().is_loopback()) && !is_passed_on(request)
+    peer.is_some_and(|peer| peer.0.ip().to_canonical().is_loopback()) && !is_forwarded(request)
 }
 
 /// True if a proxy on this machine or in a private network has passed the request on. A client elsewhere can write the
@@ -84,17 +84,17 @@ pub(crate) fn is_from_a_proxy(request: &Request) -> bool {
         IpAddr::V4(v4) => v4.is_loopback() || v4.is_private() || v4.is_link_local(),
         IpAddr::V6(v6) => v6.is_loopback() || v6.is_unique_local() || v6.is_unicast_link_local(),
     };
-    peer.is_some_and(|peer| is_inside(peer.0.ip().to_canonical())) && is_passed_on(request)
+    peer.is_some_and(|peer| is_inside(peer.0.ip().to_canonical())) && is_forwarded(request)
 }
 
-fn is_passed_on(request: &Request) -> bool {
+fn is_forwarded(request: &Request) -> bool {
     let names = ["forwarded", "x-forwarded-for", "x-forwarded-host", "x-real-ip", "via"];
     names.iter().any(|name| request.headers().contains_key(*name))
 }
 
 /// Follows the forwarding header back from the peer, through our own proxies. Everything before those was written by
 /// the client.
-fn behind(peer: IpAddr, headers: &HeaderMap, proxies: &[Network]) -> IpAddr {
+fn resolve_forwarded(peer: IpAddr, headers: &HeaderMap, proxies: &[Network]) -> IpAddr {
     let ours = |address: IpAddr| proxies.iter().any(|network| network.contains(address));
     let mut seen = peer;
     let lines = headers.get_all("x-forwarded-for").iter().filter_map(|line| line.to_str().ok());
@@ -149,7 +149,7 @@ mod tests {
         let seen = |peer, forwarded: &str| {
             let mut headers = HeaderMap::new();
             headers.insert("x-forwarded-for", forwarded.parse().unwrap());
-            behind(ip(peer), &headers, &proxies).to_string()
+            resolve_forwarded(ip(peer), &headers, &proxies).to_string()
         };
         assert_eq!(seen("203.0.113.9", "198.51.100.1"), "203.0.113.9");
         assert_eq!(seen("10.0.0.1", "198.51.100.1"), "198.51.100.1");
@@ -158,7 +158,7 @@ mod tests {
         assert_eq!(seen("10.0.0.1", "nonsense"), "10.0.0.1");
         assert_eq!(seen("10.0.0.1", "198.51.100.1:4711"), "198.51.100.1");
         assert_eq!(seen("10.0.0.1", "[2001:db8::1]"), "2001:db8::1");
-        assert_eq!(behind(ip("10.0.0.1"), &HeaderMap::new(), &proxies), ip("10.0.0.1"));
+        assert_eq!(resolve_forwarded(ip("10.0.0.1"), &HeaderMap::new(), &proxies), ip("10.0.0.1"));
     }
 
     #[test]
@@ -168,7 +168,7 @@ mod tests {
             if !peer.is_empty() {
                 request = request.extension(ConnectInfo(peer.parse::<SocketAddr>().unwrap()));
             }
-            is_this_machine(&request.body(axum::body::Body::empty()).unwrap())
+            is_local_request(&request.body(axum::body::Body::empty()).unwrap())
         };
         assert!(from("127.0.0.1:9", "accept"));
         assert!(from("[::1]:9", "accept"));
@@ -181,9 +181,9 @@ mod tests {
 
     #[test]
     fn a_household_is_one_caller() {
-        assert_eq!(household(ip("2001:db8::1")), household(ip("2001:db8::ffff:1")));
-        assert_ne!(household(ip("2001:db8:0:1::1")), household(ip("2001:db8::1")));
-        assert_ne!(household(ip("1.2.3.4")), household(ip("1.2.3.5")));
-        assert_eq!(household(ip("::ffff:1.2.3.4")), household(ip("1.2.3.4")));
+        assert_eq!(client_prefix(ip("2001:db8::1")), client_prefix(ip("2001:db8::ffff:1")));
+        assert_ne!(client_prefix(ip("2001:db8:0:1::1")), client_prefix(ip("2001:db8::1")));
+        assert_ne!(client_prefix(ip("1.2.3.4")), client_prefix(ip("1.2.3.5")));
+        assert_eq!(client_prefix(ip("::ffff:1.2.3.4")), client_prefix(ip("1.2.3.4")));
     }
 }

@@ -19,8 +19,8 @@ use serde_json::de::StrRead;
 use serde_path_to_error::Track;
 use sha2::{Digest, Sha256};
 
-use self::fields::{Described, Place, UNKNOWN_MAX};
-use super::numbers::whole;
+use self::fields::{FieldPath, RequestSchema, UNKNOWN_MAX};
+use super::numbers::strip_zero_fractions;
 use super::scan::{Cards, DEPTH_MAX, Found, scan};
 
 pub use self::fields::layer;
@@ -104,7 +104,7 @@ pub async fn read(body: Body, max: usize) -> Result<Bytes, Problem> {
 }
 
 /// True if `bytes` are a body of this kind.
-pub fn is_of<T: DeserializeOwned>(bytes: &[u8]) -> bool {
+pub fn parses_as<T: DeserializeOwned>(bytes: &[u8]) -> bool {
     parse::<T>(bytes, Cards::Within, None).is_ok()
 }
 
@@ -144,7 +144,7 @@ fn check(
     request: Option<&Parts>,
     deserialize: &mut dyn FnMut(Deserializer<'_, '_>) -> serde_json::Result<()>,
 ) -> Result<(), Problem> {
-    let described = || request.and_then(Described::of);
+    let described = || request.and_then(RequestSchema::of);
     let text =
         std::str::from_utf8(bytes).map_err(|_| Problem::malformed("the body is not UTF-8"))?;
     // Some editors and shells begin every file with a byte order mark.
@@ -161,12 +161,13 @@ fn check(
     })?;
     // Serde would take the items of an array for the fields of the object, in their order.
     if text.trim_start().starts_with('[') {
-        let object = described().map_or_else(|| "an object".to_owned(), |it| it.object(&[]));
+        let object =
+            described().map_or_else(|| "an object".to_owned(), |it| it.describe_object(&[]));
         return Err(Problem::malformed(format!("expected {object}, not an array")));
     }
-    let text = whole(text);
+    let text = strip_zero_fractions(text);
     let mut json = serde_json::Deserializer::from_str(&text);
-    let mut unknown: Vec<Place> = Vec::new();
+    let mut unknown: Vec<FieldPath> = Vec::new();
     let mut see = |path: serde_ignored::Path<'_>| {
         if unknown.len() < UNKNOWN_MAX {
             unknown.push(fields::place_of(&path));

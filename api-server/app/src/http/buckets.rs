@@ -23,7 +23,7 @@ impl Quota {
     }
 
     /// Returns the share of the window that one request takes.
-    fn share_us(self) -> u64 {
+    fn cost_us(self) -> u64 {
         (self.window_us() / u64::from(self.requests)).max(1)
     }
 }
@@ -56,7 +56,7 @@ impl<K: Eq + Hash> Buckets<K> {
     pub(crate) fn take(&mut self, key: K, quota: Quota, now_us: u64) -> Taken {
         let known = self.young.get(&key).copied().or_else(|| self.old.remove(&key));
         let full_us = known.unwrap_or(0).max(now_us);
-        let (window_us, share_us) = (quota.window_us(), quota.share_us());
+        let (window_us, share_us) = (quota.window_us(), quota.cost_us());
         let then_us = full_us.saturating_add(share_us);
         let short_us = then_us.saturating_sub(now_us).saturating_sub(window_us);
         let (kept_us, wait_s) = match short_us {
@@ -76,9 +76,9 @@ impl<K: Eq + Hash> Buckets<K> {
     }
 
     /// Undoes a request that was taken.
-    pub(crate) fn give_back(&mut self, key: &K, quota: Quota) {
+    pub(crate) fn refund(&mut self, key: &K, quota: Quota) {
         if let Some(full_us) = self.young.get_mut(key) {
-            *full_us = full_us.saturating_sub(quota.share_us());
+            *full_us = full_us.saturating_sub(quota.cost_us());
         }
     }
 
@@ -114,7 +114,7 @@ mod tests {
         assert!(buckets.take("alice", QUOTA, 11 * SECOND).wait_s.is_some());
         assert_eq!(buckets.take("bob", QUOTA, 11 * SECOND).left, 5);
         assert_eq!(buckets.take("alice", QUOTA, 500 * SECOND).left, 5);
-        buckets.give_back(&"alice", QUOTA);
+        buckets.refund(&"alice", QUOTA);
         assert_eq!(buckets.take("alice", QUOTA, 500 * SECOND).left, 5);
     }
 

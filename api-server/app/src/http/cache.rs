@@ -7,9 +7,9 @@ use sha2::{Digest as _, Sha256};
 
 /// For how long a reply is good.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Keep {
+pub enum CachePolicy {
     /// Lists and details: places that are left may be wrong by seconds, as they are on any screen.
-    Moments,
+    Seconds,
     /// Replies that hardly ever change.
     Minutes,
     /// Replies that are named by their content.
@@ -20,10 +20,10 @@ pub enum Keep {
     Never,
 }
 
-impl Keep {
-    const fn control(self) -> &'static str {
+impl CachePolicy {
+    const fn cache_control(self) -> &'static str {
         match self {
-            Self::Moments => "public, max-age=5, stale-while-revalidate=30",
+            Self::Seconds => "public, max-age=5, stale-while-revalidate=30",
             Self::Minutes => "public, max-age=300, stale-while-revalidate=3600",
             Self::Forever => "public, max-age=31536000, immutable",
             Self::Private => "private, no-cache",
@@ -38,14 +38,14 @@ impl Keep {
 }
 
 /// Returns the entity tag of a body.
-pub(crate) fn tag(body: &[u8]) -> String {
+pub(crate) fn etag(body: &[u8]) -> String {
     let hash = Sha256::digest(body);
     let (head, _) = hash.split_at(16);
     format!("\"{}\"", hex::encode(head))
 }
 
 /// Returns true if the caller has the version that `tag` names.
-pub fn has(request: &HeaderMap, tag: &str) -> bool {
+pub fn matches_etag(request: &HeaderMap, tag: &str) -> bool {
     let values = request.get_all(header::IF_NONE_MATCH).iter();
     values.filter_map(|value| value.to_str().ok()).flat_map(|value| value.split(',')).any(|given| {
         let given = given.trim();
@@ -54,18 +54,23 @@ pub fn has(request: &HeaderMap, tag: &str) -> bool {
 }
 
 /// Makes `response` cacheable, with this entity tag, or without a body if the caller has it already.
-pub fn keep(request: &HeaderMap, mut response: Response, tag: &str, keep: Keep) -> Response {
+pub fn apply(
+    request: &HeaderMap,
+    mut response: Response,
+    tag: &str,
+    keep: CachePolicy,
+) -> Response {
     let headers = response.headers_mut();
-    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static(keep.control()));
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static(keep.cache_control()));
     // A reply for an organiser must not be served to others.
     headers.insert(header::VARY, HeaderValue::from_static("authorization, accept"));
-    if keep == Keep::Never {
+    if keep == CachePolicy::Never {
         return response;
     }
     if let Ok(tag) = HeaderValue::from_str(tag) {
         headers.insert(header::ETAG, tag);
     }
-    if has(request, tag) {
+    if matches_etag(request, tag) {
         headers.remove(header::CONTENT_TYPE);
         *response.status_mut() = StatusCode::NOT_MODIFIED;
         *response.body_mut() = Body::empty();
@@ -79,15 +84,15 @@ mod tests {
 
     #[test]
     fn a_tag_is_found_among_others_and_weak_or_not() {
-        let tag = tag(b"text");
+        let tag = etag(b"text");
         let asks = |value: &str| {
             let mut headers = HeaderMap::new();
             headers.insert(header::IF_NONE_MATCH, HeaderValue::from_str(value).unwrap());
-            has(&headers, &tag)
+            matches_etag(&headers, &tag)
         };
         assert!(asks(&tag) && asks("*") && asks(&format!("W/{tag}")));
         assert!(asks(&format!("\"other\", {tag}")));
         assert!(!asks("\"other\"") && !asks("text"));
-        assert!(!has(&HeaderMap::new(), &tag));
+        assert!(!matches_etag(&HeaderMap::new(), &tag));
     }
 }

@@ -11,7 +11,7 @@ use rowlock_proto::{BookingId, ErrorCode, OrganisationId, UserId};
 use serde_json::json;
 
 use super::scopes::Scope;
-use crate::tokens::oidc::{Outsider, Profile};
+use crate::tokens::oidc::{ExternalUser, Profile};
 use crate::tokens::{Claims, Role};
 
 /// Someone with a valid token.
@@ -27,7 +27,7 @@ pub struct Caller {
     /// Scopes of a program; `None`: people, who may do all that their role may.
     pub scopes: Option<Vec<Scope>>,
     /// The organisation of a program that belongs to no user, and the program's role there.
-    pub(crate) works_for: Option<(OrganisationId, MemberRole)>,
+    pub(crate) organisation_role: Option<(OrganisationId, MemberRole)>,
     /// The user's profile, from the token of an outside issuer.
     pub profile: Option<Box<Profile>>,
     /// The one booking that the caller has access to: they came by its secret link, and have no account here.
@@ -49,18 +49,18 @@ impl Caller {
             token_issued_s: None,
             session: None,
             scopes: None,
-            works_for: None,
+            organisation_role: None,
             profile: None,
             order: None,
         }
     }
 
     /// True if the booking is the caller's.
-    pub fn has(&self, booking: &Booking) -> bool {
+    pub fn owns(&self, booking: &Booking) -> bool {
         booking.user == self.user && self.order.is_none_or(|order| order == booking.id)
     }
 
-    pub fn of(claims: Claims) -> Self {
+    pub fn from_claims(claims: Claims) -> Self {
         let user = subject::user_id(&claims.sub);
         let session = claims.session();
         let (role, token_issued_s) = (claims.role, Some(claims.issued_s()));
@@ -71,15 +71,15 @@ impl Caller {
             token_issued_s,
             session,
             scopes: None,
-            works_for: None,
+            organisation_role: None,
             profile: None,
             order: None,
         }
     }
 
     /// Users of other issuers are customers here, whatever role they have there.
-    pub(crate) fn from_outside(outsider: Outsider) -> Self {
-        let Outsider { subject, profile } = outsider;
+    pub(crate) fn from_external(outsider: ExternalUser) -> Self {
+        let ExternalUser { subject, profile } = outsider;
         let user = subject::user_id(&subject);
         let (role, profile) = (Role::Customer, Some(Box::new(profile)));
         Self {
@@ -89,7 +89,7 @@ impl Caller {
             token_issued_s: None,
             session: None,
             scopes: None,
-            works_for: None,
+            organisation_role: None,
             profile,
             order: None,
         }
@@ -101,7 +101,7 @@ impl Caller {
     }
 
     /// Refuses a `userId` in a body that names another user: callers can't act for others.
-    pub fn must_be(&self, id: Option<&str>) -> Result<(), Problem> {
+    pub fn require_user_id(&self, id: Option<&str>) -> Result<(), Problem> {
         if id.is_none_or(|id| id == self.subject || id == self.user.to_string()) {
             return Ok(());
         }
@@ -120,11 +120,11 @@ pub struct CallerOrGuest(pub Option<Caller>);
 
 /// Credentials that the layer found in the request.
 #[derive(Clone, Debug)]
-pub enum Presented {
-    Nothing,
+pub enum Credentials {
+    Missing,
     Invalid(&'static str),
     /// A valid key that may not make this request, and the reason.
-    Outside(String),
+    OutOfScope(String),
     Valid(Caller),
 }
 
@@ -132,13 +132,13 @@ impl<S: Send + Sync> FromRequestParts<S> for Caller {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Problem> {
-        let words = match parts.extensions.get::<Presented>() {
-            Some(Presented::Valid(caller)) => return Ok(caller.clone()),
-            Some(Presented::Outside(words)) => {
+        let words = match parts.extensions.get::<Credentials>() {
+            Some(Credentials::Valid(caller)) => return Ok(caller.clone()),
+            Some(Credentials::OutOfScope(words)) => {
                 return Err(Problem::new(ErrorCode::NotAllowed, words.clone()));
             }
-            Some(Presented::Invalid(words)) => words,
-            Some(Presented::Nothing) | None => "send a token as Authorization: Bearer",
+            Some(Credentials::Invalid(words)) => words,
+            Some(Credentials::Missing) | None => "send a token as Authorization: Bearer",
         };
         Err(Problem::new(ErrorCode::NotSignedIn, words))
     }
@@ -148,8 +148,8 @@ impl<S: Send + Sync> FromRequestParts<S> for CallerOrGuest {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Problem> {
-        match parts.extensions.get::<Presented>() {
-            Some(Presented::Nothing) | None => Ok(Self(None)),
+        match parts.extensions.get::<Credentials>() {
+            Some(Credentials::Missing) | None => Ok(Self(None)),
             Some(_) => Ok(Self(Some(Caller::from_request_parts(parts, state).await?))),
         }
     }
@@ -159,9 +159,10 @@ impl<S: Send + Sync> FromRequestParts<S> for MaybeCaller {
     type Rejection = std::convert::Infallible;
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Self::Rejection> {
-        Ok(Self(match parts.extensions.get::<Presented>() {
-            Some(Presented::Valid(caller)) => Some(caller.clone()),
-            Some(Presented::Invalid(_) | Presented::Outside(_) | Presented::Nothing) | None => None,
+        Ok(Self(match parts.extensions.get::<Credentials>() {
+            Some(Credentials::Valid(caller)) => Some(caller.clone()),
+            Some(Credentials::Invalid(_) | Credentials::OutOfScope(_) | Credentials::Missing)
+            | None => None,
         }))
     }
 }

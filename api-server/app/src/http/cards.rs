@@ -9,7 +9,7 @@ const GROUP_DIGITS_MAX: usize = 6;
 /// True if `text` has a card number in it: 13 to 19 digits, perhaps in groups with single spaces or
 /// hyphens between, that pass Luhn's check and touch no other letter or digit. A number after a `+`
 /// is a telephone number.
-pub fn within(text: &str) -> bool {
+pub fn contains_card_number(text: &str) -> bool {
     let bytes = text.as_bytes();
     let mut at = 0;
     while at < bytes.len() {
@@ -31,7 +31,7 @@ pub fn within(text: &str) -> bool {
         let joined = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_' || byte >= 0x80;
         let free = before.is_none_or(|byte| byte != b'+' && byte != b'.' && !joined(byte))
             && bytes.get(at).is_none_or(|&byte| !joined(byte));
-        if free && is_grouped(&bytes[start..at]) && is_number(&digits) {
+        if free && is_grouped(&bytes[start..at]) && is_valid_number(&digits) {
             return true;
         }
     }
@@ -46,7 +46,7 @@ fn is_grouped(written: &[u8]) -> bool {
 }
 
 /// True if all of `text` is a card number: the narrower check, for texts that are full of ids.
-pub(super) fn whole(text: &str) -> bool {
+pub(super) fn is_card_number(text: &str) -> bool {
     let mut digits = Vec::new();
     for byte in text.trim().bytes() {
         match byte {
@@ -55,16 +55,16 @@ pub(super) fn whole(text: &str) -> bool {
             _ => return false,
         }
     }
-    is_number(&digits)
+    is_valid_number(&digits)
 }
 
 /// True if any field of a form contains a card number.
 pub fn in_form(fields: &[(String, String)]) -> bool {
-    fields.iter().any(|(_, value)| within(value))
+    fields.iter().any(|(_, value)| contains_card_number(value))
 }
 
 /// No card number begins with 0. Telephone numbers that are dialled abroad do.
-fn is_number(digits: &[u8]) -> bool {
+fn is_valid_number(digits: &[u8]) -> bool {
     (DIGITS_MIN..=DIGITS_MAX).contains(&digits.len())
         && digits.first().is_some_and(|&digit| digit != 0)
         && luhn(digits)
@@ -98,7 +98,7 @@ mod tests {
             "3782 822463 10005",
             "6011111111111117",
         ] {
-            assert!(within(text), "{text}");
+            assert!(contains_card_number(text), "{text}");
         }
     }
 
@@ -115,9 +115,9 @@ mod tests {
             "42424242-4242-4242-a7f0-9c1d2e3f4a5b",
             "0049 170 123 45 60",
         ] {
-            assert!(!within(text), "{text}");
+            assert!(!contains_card_number(text), "{text}");
         }
-        assert!(whole("4242 4242 4242 4242"));
-        assert!(!whole("x4242424242424242"));
+        assert!(is_card_number("4242 4242 4242 4242"));
+        assert!(!is_card_number("x4242424242424242"));
     }
 }

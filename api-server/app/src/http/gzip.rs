@@ -7,7 +7,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 
 /// True if the caller reads gzip.
-pub fn is_read(request: &HeaderMap) -> bool {
+pub fn is_accepted(request: &HeaderMap) -> bool {
     let values = request.get_all(header::ACCEPT_ENCODING).iter();
     values.filter_map(|value| value.to_str().ok()).flat_map(|value| value.split(',')).any(|one| {
         let mut parts = one.split(';').map(str::trim);
@@ -17,7 +17,7 @@ pub fn is_read(request: &HeaderMap) -> bool {
     })
 }
 
-pub fn pack(bytes: &[u8], level: Compression) -> Vec<u8> {
+pub fn compress(bytes: &[u8], level: Compression) -> Vec<u8> {
     let mut packed = GzEncoder::new(Vec::with_capacity(bytes.len() / 3), level);
     let written = packed.write_all(bytes).and_then(|()| packed.finish());
     written.expect("a vector takes all that is written to it")
@@ -34,10 +34,10 @@ mod tests {
         let asks = |value: &'static str| {
             let mut headers = HeaderMap::new();
             headers.insert(header::ACCEPT_ENCODING, HeaderValue::from_static(value));
-            is_read(&headers)
+            is_accepted(&headers)
         };
         assert!(asks("gzip") && asks("br, GZIP;q=0.5, deflate"));
         assert!(!asks("br") && !asks("gzip;q=0, identity") && !asks("gzip; q=0.0"));
-        assert!(!is_read(&HeaderMap::new()));
+        assert!(!is_accepted(&HeaderMap::new()));
     }
 }

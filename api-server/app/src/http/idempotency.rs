@@ -42,7 +42,7 @@ pub struct Request {
 
 impl Request {
     /// Returns a request that its caller has numbered.
-    pub fn named(number: u128) -> Self {
+    pub fn from_number(number: u128) -> Self {
         let mut digest = [0; 32];
         digest[..16].copy_from_slice(&number.to_be_bytes());
         Self { digest, repeatable: true }
@@ -102,7 +102,7 @@ fn digest(parts: &[&str]) -> [u8; 32] {
 
 /// Bodies of the latest requests by key.
 #[derive(Debug, Default)]
-pub struct Recent(Mutex<Remembered>);
+pub struct RecentRequests(Mutex<Remembered>);
 
 #[derive(Debug, Default)]
 struct Remembered {
@@ -110,7 +110,7 @@ struct Remembered {
     order: VecDeque<[u8; 32]>,
 }
 
-impl Recent {
+impl RecentRequests {
     /// Refuses a key that was used with another body before.
     pub fn check(&self, request: &Request, body: [u8; 32]) -> Result<(), Problem> {
         if !request.repeatable {
@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn another_body_under_a_key_is_refused() {
-        let recent = Recent::default();
+        let recent = RecentRequests::default();
         let request = IdempotencyKey(Some("k".to_owned())).request("a", "r");
         assert!(recent.check(&request, [1; 32]).is_ok());
         assert!(recent.check(&request, [1; 32]).is_ok());

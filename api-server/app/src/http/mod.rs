@@ -24,7 +24,7 @@ pub use self::body::read as read_body;
 pub use self::caller::Caller;
 pub use self::caller::CallerOrGuest;
 pub use self::caller::MaybeCaller;
+pub use self::cards::contains_card_number as card_in_text;
 pub use self::cards::in_form as card_in_form;
-pub use self::cards::within as card_in_text;
 pub use self::idempotency::IdempotencyKey;
 pub use self::path::Path;

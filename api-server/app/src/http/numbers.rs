@@ -4,21 +4,21 @@
 use std::borrow::Cow;
 
 /// Returns the text without the `.0` of its whole numbers. Invalid JSON stays invalid.
-pub(super) fn whole(text: &str) -> Cow<'_, str> {
+pub(super) fn strip_zero_fractions(text: &str) -> Cow<'_, str> {
     let bytes = text.as_bytes();
-    let Some(first) = next(bytes, 0) else { return Cow::Borrowed(text) };
+    let Some(first) = next_zero_fraction(bytes, 0) else { return Cow::Borrowed(text) };
     let mut out = String::with_capacity(text.len());
     let (mut from, mut fraction) = (0, Some(first));
     while let Some((start, end)) = fraction {
         out.push_str(&text[from..start]);
-        (from, fraction) = (end, next(bytes, end));
+        (from, fraction) = (end, next_zero_fraction(bytes, end));
     }
     out.push_str(&text[from..]);
     Cow::Owned(out)
 }
 
 /// Returns the range of the next fraction that is all zeros.
-fn next(text: &[u8], from: usize) -> Option<(usize, usize)> {
+fn next_zero_fraction(text: &[u8], from: usize) -> Option<(usize, usize)> {
     let mut at = from;
     while let Some(&byte) = text.get(at) {
         if byte == b'"' {
@@ -74,7 +74,7 @@ mod tests {
             ("\"open\\", "\"open\\"),
             ("", ""),
         ] {
-            assert_eq!(whole(given), wanted, "{given}");
+            assert_eq!(strip_zero_fractions(given), wanted, "{given}");
         }
     }
 }

@@ -18,7 +18,7 @@ use sha2::{Digest, Sha256};
 
 use super::address::{self, Network};
 use super::buckets::{Buckets, Quota, Taken};
-use super::caller::Presented;
+use super::caller::Credentials;
 use super::path::BASE;
 
 pub(crate) const RATE_LIMIT: HeaderName = HeaderName::from_static("ratelimit");
@@ -27,9 +27,9 @@ pub(crate) const RATE_LIMIT_POLICY: HeaderName = HeaderName::from_static("rateli
 const BUCKETS_MAX: usize = 100_000;
 /// Route of signed webhooks, which have no limit: the provider sends many from one address, and is known by its
 /// signature.
-const SIGNED_NOTICES: &str = "/webhooks/stripe";
+const SIGNED_WEBHOOK_ROUTE: &str = "/webhooks/stripe";
 /// Route of unsigned webhooks, by which anybody can make us ask a provider.
-const UNSIGNED_NOTICES: &str = "/webhooks/paypal";
+const UNSIGNED_WEBHOOK_ROUTE: &str = "/webhooks/paypal";
 
 /// A quota by name. Each has buckets of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -64,7 +64,7 @@ pub enum Policy {
     /// API keys that one address sends.
     Key,
     /// Unsigned webhooks from one address.
-    Notice,
+    ProviderWebhook,
 }
 
 impl Policy {
@@ -86,7 +86,7 @@ impl Policy {
             Self::MailAccount => "mail-account",
             Self::ChangeAccount => "change-account",
             Self::Key => "key",
-            Self::Notice => "notice",
+            Self::ProviderWebhook => "notice",
         }
     }
 
@@ -96,7 +96,7 @@ impl Policy {
             Self::User | Self::Anonymous => Quota::new(100, 60),
             // All users in a school or an office may share one address, as all phones at the doors may.
             Self::Address | Self::Door | Self::Key => Quota::new(1_000, 60),
-            Self::Notice => Quota::new(600, 60),
+            Self::ProviderWebhook => Quota::new(600, 60),
             Self::SignIn | Self::CodeAccount | Self::WrongCode => Quota::new(20, 10 * 60),
             // More than one address gets, so that guesses from there can't lock the user out.
             Self::SignInAccount => Quota::new(100, 10 * 60),
@@ -154,15 +154,15 @@ fn route_of(request: &Request) -> &str {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Who {
+enum Client {
     User(UserId),
-    Household(u128),
+    Address(u128),
     Account([u8; 16]),
     /// The address is unknown: only in tests, which have no sockets.
     Unknown,
 }
 
-impl Who {
+impl Client {
     fn account(name: &str) -> Self {
         let digest = Sha256::digest(name);
         let mut name = [0; 16];
@@ -176,17 +176,17 @@ pub struct Limiter {
     started: Instant,
     /// Trusted proxies. `None`: only accounts have limits, not users and addresses.
     proxies: Option<Vec<Network>>,
-    unnamed_proxy: Once,
-    buckets: Mutex<Buckets<(Policy, Who)>>,
+    untrusted_proxy_warning: Once,
+    buckets: Mutex<Buckets<(Policy, Client)>>,
 }
 
 impl Limiter {
     pub fn new(proxies: Option<Vec<Network>>) -> Self {
         let buckets = Mutex::new(Buckets::new(BUCKETS_MAX));
-        Self { started: Instant::now(), proxies, unnamed_proxy: Once::new(), buckets }
+        Self { started: Instant::now(), proxies, untrusted_proxy_warning: Once::new(), buckets }
     }
 
-    fn take(&self, policy: Policy, who: Who) -> Taken {
+    fn take(&self, policy: Policy, who: Client) -> Taken {
         let now_us = u64::try_from(self.started.elapsed().as_micros()).unwrap_or(u64::MAX);
         let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
         buckets.take((policy, who), policy.quota(), now_us)
@@ -195,42 +195,41 @@ impl Limiter {
     /// Returns the address that a request comes from. `None` if addresses have no limits, or if the request comes
     /// through a proxy that is not in `--trusted-proxies`: all users would share its address, and lock one another
     /// out.
-    fn source(&self, request: &Request) -> Option<Who> {
+    fn source(&self, request: &Request) -> Option<Client> {
         let proxies = self.proxies.as_ref()?;
         if proxies.is_empty() && address::is_from_a_proxy(request) {
-            self.unnamed_proxy.call_once(|| {
+            self.untrusted_proxy_warning.call_once(|| {
                 tracing::warn!("a proxy sends requests; limits by address need --trusted-proxies");
             });
             return None;
         }
-        let from = address::of(request, proxies);
-        Some(from.map_or(Who::Unknown, |from| Who::Household(address::household(from))))
+        let from = address::client_address(request, proxies);
+        Some(from.map_or(Client::Unknown, |from| Client::Address(address::client_prefix(from))))
     }
 
     /// The household that a request comes from, as far as that is known.
-    pub(crate) fn household(&self, request: &Request) -> Option<u128> {
+    pub(crate) fn client_prefix(&self, request: &Request) -> Option<u128> {
         match self.source(request) {
-            Some(Who::Household(household)) => Some(household),
-            Some(Who::User(_) | Who::Account(_) | Who::Unknown) | None => None,
+            Some(Client::Address(household)) => Some(household),
+            Some(Client::User(_) | Client::Account(_) | Client::Unknown) | None => None,
         }
     }
 
     /// Returns the buckets that a request takes from.
-    fn meant(&self, request: &Request) -> Vec<(Policy, Who)> {
+    fn buckets_for(&self, request: &Request) -> Vec<(Policy, Client)> {
         let (from, route) = (self.source(request), route_of(request));
         let by_address = |policy| from.clone().map(|from| (policy, from));
-        if route == UNSIGNED_NOTICES {
-            return by_address(Policy::Notice).into_iter().collect();
+        if route == UNSIGNED_WEBHOOK_ROUTE {
+            return by_address(Policy::ProviderWebhook).into_iter().collect();
         }
         let mut has_account = false;
-        let (user, address) = match request.extensions().get::<Presented>() {
-            Some(Presented::Valid(caller)) => {
+        let (user, address) = match request.extensions().get::<Credentials>() {
+            Some(Credentials::Valid(caller)) => {
                 has_account = caller.order.is_none();
-                (Some((Policy::of_user(route), Who::User(caller.user))), Policy::Address)
+                (Some((Policy::of_user(route), Client::User(caller.user))), Policy::Address)
             }
-            Some(Presented::Invalid(_) | Presented::Outside(_) | Presented::Nothing) | None => {
-                (None, Policy::Anonymous)
-            }
+            Some(Credentials::Invalid(_) | Credentials::OutOfScope(_) | Credentials::Missing)
+            | None => (None, Policy::Anonymous),
         };
         let special = match Policy::of_route(request.method(), route) {
             Some(Policy::Guest) if has_account => None,
@@ -243,27 +242,27 @@ impl Limiter {
 /// Refuses one guess too many at an account, or one letter too many to it, whatever address the request comes from.
 /// The account is named by its email address, its id or its telephone number. The answer doesn't reveal whether it
 /// exists.
-pub fn of_account(limiter: &Limiter, policy: Policy, account: &str) -> Result<(), Problem> {
-    match limiter.take(policy, Who::account(account)).wait_s {
+pub fn check_account(limiter: &Limiter, policy: Policy, account: &str) -> Result<(), Problem> {
+    match limiter.take(policy, Client::account(account)).wait_s {
         Some(wait_s) => Err(refusal(policy, wait_s)),
         None => Ok(()),
     }
 }
 
 /// Undoes `of_account`, for a request that had no effect.
-pub fn give_back(limiter: &Limiter, policy: Policy, account: &str) {
+pub fn refund(limiter: &Limiter, policy: Policy, account: &str) {
     let mut buckets = limiter.buckets.lock().unwrap_or_else(PoisonError::into_inner);
-    buckets.give_back(&(policy, Who::account(account)), policy.quota());
+    buckets.refund(&(policy, Client::account(account)), policy.quota());
 }
 
 /// Does `work` with an access or promotion code that `user` has entered. Users who have entered too many unknown codes
 /// have to wait: codes are words that people can remember, and so can be guessed.
-pub async fn with_code<T>(
+pub async fn limit_code_guesses<T>(
     limiter: &Limiter,
     user: UserId,
     work: impl Future<Output = Result<T, Problem>>,
 ) -> Result<T, Problem> {
-    let (policy, who) = (Policy::WrongCode, Who::User(user));
+    let (policy, who) = (Policy::WrongCode, Client::User(user));
     // Taken before the answer is known: otherwise a thousand concurrent guesses would all be allowed.
     if let Some(wait_s) = limiter.take(policy, who.clone()).wait_s {
         return Err(refusal(policy, wait_s));
@@ -274,14 +273,14 @@ pub async fn with_code<T>(
     });
     if !is_unknown {
         let mut buckets = limiter.buckets.lock().unwrap_or_else(PoisonError::into_inner);
-        buckets.give_back(&(policy, who), policy.quota());
+        buckets.refund(&(policy, who), policy.quota());
     }
     done
 }
 
 /// Refuses one API key too many from an address. The key has to be looked up in the cluster before the caller is
 /// known, even if it is invented.
-pub(crate) fn of_key(limiter: &Limiter, request: &Request) -> Result<(), Problem> {
+pub(crate) fn check_api_key(limiter: &Limiter, request: &Request) -> Result<(), Problem> {
     let Some(from) = limiter.source(request) else { return Ok(()) };
     match limiter.take(Policy::Key, from).wait_s {
         Some(wait_s) => Err(refusal(Policy::Key, wait_s)),
@@ -302,11 +301,11 @@ fn refusal(policy: Policy, wait_s: u64) -> Problem {
 
 /// Refuses requests beyond the limits of their user or address.
 pub async fn layer(State(limiter): State<Arc<Limiter>>, request: Request, next: Next) -> Response {
-    if limiter.proxies.is_none() || route_of(&request) == SIGNED_NOTICES {
+    if limiter.proxies.is_none() || route_of(&request) == SIGNED_WEBHOOK_ROUTE {
         return next.run(request).await;
     }
     let (mut taken, mut refused) = (Vec::new(), None);
-    for (policy, who) in limiter.meant(&request) {
+    for (policy, who) in limiter.buckets_for(&request) {
         let one = limiter.take(policy, who);
         taken.push((policy, one));
         if let Some(wait_s) = one.wait_s {
@@ -318,12 +317,12 @@ pub async fn layer(State(limiter): State<Arc<Limiter>>, request: Request, next: 
         Some(problem) => problem.into_response(),
         None => next.run(request).await,
     };
-    tell(response.headers_mut(), &taken);
+    set_headers(response.headers_mut(), &taken);
     response
 }
 
 /// `RateLimit-Policy: "user";q=100;w=60` and `RateLimit: "user";r=99;t=1`.
-fn tell(headers: &mut HeaderMap, taken: &[(Policy, Taken)]) {
+fn set_headers(headers: &mut HeaderMap, taken: &[(Policy, Taken)]) {
     let policies: Vec<_> = taken
         .iter()
         .map(|(policy, _)| {

@@ -9,53 +9,53 @@ use bytes::Bytes;
 use rowlock_client::Position;
 use serde::Serialize;
 
-use super::cache::{self, Keep};
+use super::cache::{self, CachePolicy};
 use super::path::BASE;
 
 /// `value` as JSON.
 pub fn json(status: StatusCode, value: &impl Serialize) -> Response {
     match serde_json::to_vec(value) {
-        Ok(text) => of_text(status, text),
-        Err(error) => not_encoded(&error),
+        Ok(text) => json_response(status, text),
+        Err(error) => encoding_failed(&error),
     }
 }
 
-fn of_text(status: StatusCode, text: impl Into<Body>) -> Response {
+fn json_response(status: StatusCode, text: impl Into<Body>) -> Response {
     let mut response = (status, text.into()).into_response();
     let json = HeaderValue::from_static("application/json");
     response.headers_mut().insert(header::CONTENT_TYPE, json);
     response
 }
 
-fn not_encoded(error: &serde_json::Error) -> Response {
+fn encoding_failed(error: &serde_json::Error) -> Response {
     tracing::error!(%error, "encode a reply");
     Problem::internal().into_response()
 }
 
 /// Returns `value` as JSON that may be cached, or only the headers if the caller has it already.
-pub fn kept(request: &HeaderMap, value: &impl Serialize, keep: Keep) -> Response {
+pub fn cacheable(request: &HeaderMap, value: &impl Serialize, keep: CachePolicy) -> Response {
     match serde_json::to_vec(value) {
         Ok(text) => {
-            let tag = cache::tag(&text);
-            cache::keep(request, of_text(StatusCode::OK, text), &tag, keep)
+            let tag = cache::etag(&text);
+            cache::apply(request, json_response(StatusCode::OK, text), &tag, keep)
         }
-        Err(error) => not_encoded(&error),
+        Err(error) => encoding_failed(&error),
     }
 }
 
 /// Returns `value` as JSON, with the headers for its position in the shard's history.
-pub fn at(status: StatusCode, position: Position, value: &impl Serialize) -> Response {
+pub fn json_at(status: StatusCode, position: Position, value: &impl Serialize) -> Response {
     with_position(json(status, value), position)
 }
 
 /// Returns finished JSON, with the headers for its position in the shard's history.
-pub fn written(position: Position, text: Bytes) -> Response {
-    with_position(of_text(StatusCode::OK, text), position)
+pub fn raw_json_at(position: Position, text: Bytes) -> Response {
+    with_position(json_response(StatusCode::OK, text), position)
 }
 
 /// Returns the JSON of a thing that was just created, with its address at `path` of the API.
 pub fn created(position: Position, value: &impl Serialize, path: &str) -> Response {
-    let mut response = at(StatusCode::CREATED, position, value);
+    let mut response = json_at(StatusCode::CREATED, position, value);
     if let Ok(location) = HeaderValue::from_str(&format!("{BASE}{path}")) {
         response.headers_mut().insert(header::LOCATION, location);
     }

@@ -52,7 +52,7 @@ pub(super) fn scan(text: &str, cards: Cards) -> Result<(), Found> {
                     at += 1;
                 }
                 let number = text.get(start..at).unwrap_or("");
-                if cards == Cards::Within && cards::whole(number) {
+                if cards == Cards::Within && cards::is_card_number(number) {
                     return Err(Found::CardNumber);
                 }
             }
@@ -76,8 +76,8 @@ fn end_of_string(bytes: &[u8], mut at: usize) -> usize {
 
 fn is_card(raw: &str, cards: Cards) -> bool {
     let judge = |text: &str| match cards {
-        Cards::Within => cards::within(text),
-        Cards::Whole => cards::whole(text),
+        Cards::Within => cards::contains_card_number(text),
+        Cards::Whole => cards::is_card_number(text),
     };
     if !raw.contains('\\') {
         return raw.len() >= 13 && judge(raw);

@@ -43,7 +43,7 @@ impl Scope {
 
 /// Permission that a key needs for a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Need {
+pub(crate) enum Requirement {
     /// The route is public, or only says who the caller is.
     Nothing,
     Scope(Scope),
@@ -52,24 +52,28 @@ pub(crate) enum Need {
 }
 
 /// Returns what a key needs for `route`, which is named as in the router, without the API's base.
-pub(crate) fn needed(method: &Method, route: &str) -> Need {
+pub(crate) fn requirement(method: &Method, route: &str) -> Requirement {
     let reads = *method == Method::GET || *method == Method::HEAD;
-    let either = |read, write| Need::Scope(if reads { read } else { write });
+    let either = |read, write| Requirement::Scope(if reads { read } else { write });
     let parts: Vec<&str> = route.trim_matches('/').split('/').collect();
     match parts.as_slice() {
-        ["openapi.json"] => Need::Nothing,
-        ["users", "me"] if reads => Need::Nothing,
-        ["users", "me", "bookings"] if reads => Need::Scope(Scope::BookingsRead),
+        ["openapi.json"] => Requirement::Nothing,
+        ["users", "me"] if reads => Requirement::Nothing,
+        ["users", "me", "bookings"] if reads => Requirement::Scope(Scope::BookingsRead),
         ["bookings", _, "refund" | "refunds" | "chargebacks" | "judgement", ..] => {
-            Need::Scope(Scope::RefundsWrite)
+            Requirement::Scope(Scope::RefundsWrite)
         }
         ["bookings" | "payments", ..] => either(Scope::BookingsRead, Scope::BookingsWrite),
         ["tickets", "redeem" | "leave"]
         | ["tickets", _, "unredeem"]
-        | ["events", _, "scans" | "admissions" | "door-list"] => Need::Scope(Scope::TicketsRedeem),
-        ["tickets", _, "void"] => Need::Scope(Scope::EventsWrite),
+        | ["events", _, "scans" | "admissions" | "door-list"] => {
+            Requirement::Scope(Scope::TicketsRedeem)
+        }
+        ["tickets", _, "void"] => Requirement::Scope(Scope::EventsWrite),
         ["tickets", ..] => either(Scope::BookingsRead, Scope::BookingsWrite),
-        ["events", _, "waitlist"] if *method == Method::PUT => Need::Scope(Scope::EventsWrite),
+        ["events", _, "waitlist"] if *method == Method::PUT => {
+            Requirement::Scope(Scope::EventsWrite)
+        }
         ["events", _, "waitlist"]
         | ["events", _, "waitlist", "accept"]
         | ["events", _, "queue", "place" | "stream" | "socket"] => {
@@ -82,13 +86,13 @@ pub(crate) fn needed(method: &Method, route: &str) -> Need {
         | ["events", _, "waitlist", "entries"]
             if reads =>
         {
-            Need::Scope(Scope::EventsRead)
+            Requirement::Scope(Scope::EventsRead)
         }
-        ["reports", ..] => Need::Scope(Scope::EventsRead),
+        ["reports", ..] => Requirement::Scope(Scope::EventsRead),
         ["shifts", ..] => either(Scope::BookingsRead, Scope::BookingsWrite),
-        ["events" | "venues", ..] if reads => Need::Nothing,
-        ["events" | "venues", ..] => Need::Scope(Scope::EventsWrite),
-        _ => Need::Person,
+        ["events" | "venues", ..] if reads => Requirement::Nothing,
+        ["events" | "venues", ..] => Requirement::Scope(Scope::EventsWrite),
+        _ => Requirement::Person,
     }
 }
 
@@ -110,7 +114,10 @@ pub(crate) fn needs_session(method: &Method, route: &str) -> bool {
         | ["events", _, "waitlist", "accept"]
         | ["tickets", _, "transfer"]
         | ["organisations" | "invitations", ..] => true,
-        _ => matches!(needed(method, route), Need::Scope(Scope::EventsWrite | Scope::RefundsWrite)),
+        _ => matches!(
+            requirement(method, route),
+            Requirement::Scope(Scope::EventsWrite | Scope::RefundsWrite)
+        ),
     }
 }
 
@@ -160,11 +167,11 @@ mod tests {
             (Method::GET, "/something/new"),
             (Method::GET, ""),
         ] {
-            assert_eq!(needed(&method, route), Need::Person, "{method} {route}");
+            assert_eq!(requirement(&method, route), Requirement::Person, "{method} {route}");
         }
-        assert_eq!(needed(&Method::GET, "/events/{eventId}/seats"), Need::Nothing);
-        let refund = needed(&Method::POST, "/bookings/{bookingId}/refund");
-        assert_eq!(refund, Need::Scope(Scope::RefundsWrite));
+        assert_eq!(requirement(&Method::GET, "/events/{eventId}/seats"), Requirement::Nothing);
+        let refund = requirement(&Method::POST, "/bookings/{bookingId}/refund");
+        assert_eq!(refund, Requirement::Scope(Scope::RefundsWrite));
         for scope in Scope::ALL {
             assert_eq!(Scope::parse(scope.as_str()), Some(scope));
         }

@@ -25,7 +25,7 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
-use super::slow_client::Patient;
+use super::slow_client::SlowClientTimeout;
 
 /// Default limit of concurrent connections.
 pub(crate) const CONNECTIONS_MAX: u32 = 10_000;
@@ -95,9 +95,9 @@ pub async fn serve(listener: TcpListener, router: Router, limits: Limits, stop: 
         if let Err(error) = stream.set_nodelay(true) {
             tracing::debug!(%error, "set up a connection");
         }
-        let stream = Patient::new(stream, limits.write_time);
+        let stream = SlowClientTimeout::new(stream, limits.write_time);
         tokio::spawn(async move {
-            talk(stream, peer, router, &builder, &stop).await;
+            serve_connection(stream, peer, router, &builder, &stop).await;
             drop(permit);
         });
     }
@@ -110,8 +110,8 @@ pub async fn serve(listener: TcpListener, router: Router, limits: Limits, stop: 
     }
 }
 
-async fn talk(
-    stream: Patient<TcpStream>,
+async fn serve_connection(
+    stream: SlowClientTimeout<TcpStream>,
     peer: SocketAddr,
     router: Router,
     builder: &http1::Builder,

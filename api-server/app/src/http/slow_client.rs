@@ -11,55 +11,55 @@ use tokio::time::{Sleep, sleep};
 
 /// Bytes that the peer has to read in each `time_max` while more wait. A phone on a bad network reads ten times as
 /// much; smaller answers fit into the kernel's buffer and never wait.
-const TAKEN_MIN: usize = 256 << 10;
+const WINDOW_BYTES_MIN: usize = 256 << 10;
 
 #[derive(Debug)]
-pub(super) struct Patient<S> {
+pub(super) struct SlowClientTimeout<S> {
     stream: S,
     time_max: Duration,
     /// Set while data waits for the peer.
-    patience: Option<Patience>,
+    window: Option<Window>,
 }
 
 #[derive(Debug)]
-struct Patience {
+struct Window {
     until: Pin<Box<Sleep>>,
-    taken: usize,
+    written: usize,
 }
 
-impl<S> Patient<S> {
+impl<S> SlowClientTimeout<S> {
     pub(super) const fn new(stream: S, time_max: Duration) -> Self {
-        Self { stream, time_max, patience: None }
+        Self { stream, time_max, window: None }
     }
 
     /// Returns the result of a write, or an error if the peer read too little for too long.
-    fn judge(
+    fn check_progress(
         &mut self,
         context: &mut Context<'_>,
         written: Poll<io::Result<usize>>,
     ) -> Poll<io::Result<usize>> {
-        match (&written, &mut self.patience) {
-            (Poll::Ready(Ok(bytes)), Some(patience)) => patience.taken += bytes,
+        match (&written, &mut self.window) {
+            (Poll::Ready(Ok(bytes)), Some(patience)) => patience.written += bytes,
             (Poll::Ready(_), _) => return written,
             (Poll::Pending, _) => {}
         }
         loop {
             let time_max = self.time_max;
-            let fresh = || Patience { until: Box::pin(sleep(time_max)), taken: 0 };
-            let patience = self.patience.get_or_insert_with(fresh);
+            let fresh = || Window { until: Box::pin(sleep(time_max)), written: 0 };
+            let patience = self.window.get_or_insert_with(fresh);
             if patience.until.as_mut().poll(context).is_pending() {
                 return written;
             }
-            if patience.taken < TAKEN_MIN {
+            if patience.written < WINDOW_BYTES_MIN {
                 let what = "the answer is taken too slowly";
                 return Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, what)));
             }
-            self.patience = None;
+            self.window = None;
         }
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Patient<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for SlowClientTimeout<S> {
     fn poll_read(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -69,7 +69,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Patient<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Patient<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for SlowClientTimeout<S> {
     fn poll_write(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -77,7 +77,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Patient<S> {
     ) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
         let written = Pin::new(&mut this.stream).poll_write(context, bytes);
-        this.judge(context, written)
+        this.check_progress(context, written)
     }
     fn poll_write_vectored(
         self: Pin<&mut Self>,
@@ -86,7 +86,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Patient<S> {
     ) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
         let written = Pin::new(&mut this.stream).poll_write_vectored(context, bytes);
-        this.judge(context, written)
+        this.check_progress(context, written)
     }
     fn is_write_vectored(&self) -> bool {
         self.stream.is_write_vectored()
@@ -94,7 +94,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Patient<S> {
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         // Flushing starts once the kernel has everything that was written, so the next write is measured from zero.
         let this = self.get_mut();
-        this.patience = None;
+        this.window = None;
         Pin::new(&mut this.stream).poll_flush(context)
     }
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -114,7 +114,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let lazy = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (stream, _) = listener.accept().await.unwrap();
-        let mut stream = Patient::new(stream, Duration::from_millis(50));
+        let mut stream = SlowClientTimeout::new(stream, Duration::from_millis(50));
         let answer = vec![0; 64 << 20];
         let error = stream.write_all(&answer).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
@@ -123,7 +123,7 @@ mod tests {
     /// Writes a mebibyte to a peer that reads so many bytes a second.
     async fn write_at(bytes_a_second: usize) -> io::Result<()> {
         let (stream, mut reader) = tokio::io::duplex(1_024);
-        let mut stream = Patient::new(stream, Duration::from_secs(30));
+        let mut stream = SlowClientTimeout::new(stream, Duration::from_secs(30));
         let reading = async {
             let mut taken = vec![0; bytes_a_second];
             while reader.read_exact(&mut taken).await.is_ok() {

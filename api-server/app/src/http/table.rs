@@ -26,7 +26,7 @@ impl Csv {
     pub(crate) const PLAIN: Self = Self { separator: ",", is_for_excel: false };
 
     /// Returns the dialect that the query asks for; `None` means JSON.
-    pub fn wanted(query: &Query) -> Result<Option<Self>, Problem> {
+    pub fn from_query(query: &Query) -> Result<Option<Self>, Problem> {
         let separator = query.get("separator").map(|wanted| {
             let known = SEPARATORS.into_iter().find(|known| *known == wanted);
             known.ok_or_else(|| Problem::field("separator", "must be , or ;"))
@@ -46,7 +46,7 @@ impl Csv {
     }
 
     /// Returns the header line. Excel recognises UTF-8 by the byte order mark before it.
-    pub fn head(self, names: &[&str]) -> String {
+    pub fn header(self, names: &[&str]) -> String {
         let mark = if self.is_for_excel { "\u{feff}" } else { "" };
         format!("{mark}{}\r\n", names.join(self.separator))
     }
@@ -63,7 +63,7 @@ impl Csv {
 
     /// Writes text from users as one cell that no spreadsheet takes for a formula.
     pub fn text(self, text: &str) -> String {
-        let marked = marked(text);
+        let marked = escape_formulas(text);
         if marked.contains(['"', '\n', '\r']) || marked.contains(self.separator) {
             format!("\"{}\"", marked.replace('"', "\"\""))
         } else {
@@ -73,7 +73,7 @@ impl Csv {
 }
 
 /// Marks formulas as text, also after a semicolon: some spreadsheets begin a new cell there, even inside quotes.
-fn marked(text: &str) -> String {
+fn escape_formulas(text: &str) -> String {
     let mut marked = String::with_capacity(text.len() + 1);
     let mut begins = true;
     for letter in text.chars() {
@@ -89,7 +89,7 @@ fn marked(text: &str) -> String {
 }
 
 /// Returns a reply that browsers save as a file and caches don't keep.
-pub fn as_file(table: impl Into<Body>, name: &str) -> Response {
+pub fn download(table: impl Into<Body>, name: &str) -> Response {
     let mut response = Response::new(table.into());
     let headers = response.headers_mut();
     let kind = HeaderValue::from_static("text/csv; charset=utf-8; header=present");
@@ -123,17 +123,17 @@ mod tests {
 
     #[test]
     fn excel_gets_the_letters_and_columns_of_its_country() {
-        let wanted = |query| Csv::wanted(&Query::parse(query).unwrap());
+        let wanted = |query| Csv::from_query(&Query::parse(query).unwrap());
         let german = wanted("format=csv&separator=;").unwrap().unwrap();
-        assert_eq!(german.head(&["name", "gross"]), "\u{feff}name;gross\r\n");
+        assert_eq!(german.header(&["name", "gross"]), "\u{feff}name;gross\r\n");
         let cells = [german.text("Müller; Zoë"), german.amount("-12.05".to_owned())];
         assert_eq!(german.line(&cells), "\"Müller; Zoë\";-12,05\r\n");
         let british = wanted("format=csv&separator=,").unwrap().unwrap();
-        assert_eq!(british.head(&["a", "b"]), "\u{feff}a,b\r\n");
+        assert_eq!(british.header(&["a", "b"]), "\u{feff}a,b\r\n");
         assert_eq!(british.amount("12.05".to_owned()), "12.05");
         // Programs would take the byte order mark for a part of the first column's name.
         assert_eq!(wanted("format=csv").unwrap(), Some(Csv::PLAIN));
-        assert_eq!(Csv::PLAIN.head(&["a", "b"]), "a,b\r\n");
+        assert_eq!(Csv::PLAIN.header(&["a", "b"]), "a,b\r\n");
         for odd in ["format=csv&separator=x", "separator=;", "format=json&separator=;"] {
             assert!(wanted(odd).is_err(), "{odd}");
         }

@@ -8,32 +8,33 @@ use tokio_util::sync::CancellationToken;
 use crate::app::App;
 
 /// Interval between the beginnings of two commits. With the duration of a commit, it bounds the lag of searches.
-const EVERY: Duration = Duration::from_millis(200);
+const COMMIT_INTERVAL: Duration = Duration::from_millis(200);
 /// The same while shards are being read for the first time: fewer and larger segments.
-const EVERY_WHILE_READING: Duration = Duration::from_secs(3);
+const COMMIT_INTERVAL_WHILE_LOADING: Duration = Duration::from_secs(3);
 
 /// Commits until `stop`, and once more then.
-pub(crate) async fn keep(app: App, stop: CancellationToken) {
+pub(crate) async fn run(app: App, stop: CancellationToken) {
     let mut is_tidy = false;
     loop {
-        let told = stop.run_until_cancelled(app.index.news.notified()).await;
+        let told = stop.run_until_cancelled(app.index.commit_needed.notified()).await;
         let began = Instant::now();
         if !commit(&app).await || told.is_none() {
             app.index.close();
             return;
         }
-        if !is_tidy && app.index.is_whole() {
+        if !is_tidy && app.index.is_ready() {
             is_tidy = true;
             let index = app.clone();
-            tokio::task::spawn_blocking(move || tidy(&index));
+            tokio::task::spawn_blocking(move || merge_segments(&index));
         }
-        let pause = if app.index.is_whole() { EVERY } else { EVERY_WHILE_READING };
+        let pause =
+            if app.index.is_ready() { COMMIT_INTERVAL } else { COMMIT_INTERVAL_WHILE_LOADING };
         // The longer pause ends early if a commit is urgent, as when all shards were read.
         let rest = async {
-            tokio::time::sleep_until(began + EVERY).await;
+            tokio::time::sleep_until(began + COMMIT_INTERVAL).await;
             tokio::select! {
                 () = tokio::time::sleep_until(began + pause) => {}
-                () = app.index.hurry.notified() => {}
+                () = app.index.commit_urgent.notified() => {}
             }
         };
         stop.run_until_cancelled(rest).await;
@@ -42,8 +43,8 @@ pub(crate) async fn keep(app: App, stop: CancellationToken) {
 
 /// Merges the segments of the first read once all shards were read. If another merge is running, they stay as they
 /// are.
-fn tidy(app: &App) {
-    if let Err(error) = app.index.tidy() {
+fn merge_segments(app: &App) {
+    if let Err(error) = app.index.merge_segments() {
         tracing::debug!(%error, "the search index stays in several segments");
     }
 }
@@ -55,12 +56,12 @@ async fn commit(app: &App) -> bool {
         Ok(Ok(())) => true,
         Ok(Err(error)) => {
             tracing::error!(%error, "the search index can't be written; it stays as it is");
-            app.index.fail();
+            app.index.mark_failed();
             false
         }
         Err(error) => {
             tracing::error!(%error, "writing the search index");
-            app.index.fail();
+            app.index.mark_failed();
             false
         }
     }

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use api_base::place_counts::places;
+use api_base::place_counts::count_places;
 use rowlock_client::WatchError;
 use rowlock_client::terms::TermsChange;
 use rowlock_client::types::{BookingState, Change, ChangeKind, EventId, SeatsReturned, ShardId};
@@ -40,17 +40,17 @@ pub(crate) async fn follow(
         // An index on disk continues from its revision of the feed.
         if let Some(revision) = app.index.position(shard).filter(|_| !anew) {
             tracing::debug!(shard = shard.0, revision, "goes on with the changes of a shard");
-            app.index.shard_is_read(shard);
-            read_back(&app, shard, revision).await;
+            app.index.mark_shard_loaded(shard);
+            replay_recent(&app, shard, revision).await;
             follow_from(&app, shard, revision, &reconciler).await;
         }
         loop {
-            match read_all(&app, shard, &reconciler).await {
+            match load_shard(&app, shard, &reconciler).await {
                 Ok(revision) => {
-                    read_back(&app, shard, revision).await;
-                    app.index.shard_is_read(shard);
-                    app.index.is_at(shard, revision);
-                    app.boards.touch_all();
+                    replay_recent(&app, shard, revision).await;
+                    app.index.mark_shard_loaded(shard);
+                    app.index.advance_to(shard, revision);
+                    app.broadcasters.mark_all_dirty();
                     follow_from(&app, shard, revision, &reconciler).await;
                 }
                 Err(error) => tracing::warn!(shard = shard.0, %error, "read events of a shard"),
@@ -64,7 +64,7 @@ pub(crate) async fn follow(
 }
 
 /// Reads every event of the shard. Returns the revision from which the feed has to continue.
-async fn read_all(
+async fn load_shard(
     app: &App,
     shard: ShardId,
     reconciler: &Reconciler,
@@ -72,16 +72,16 @@ async fn read_all(
     let mut after = None;
     let mut from = u64::MAX;
     loop {
-        app.index.room().await;
+        app.index.wait_for_room().await;
         let page = app.replicas.events_of(shard, after, PAGE_EVENTS).await?;
         // The first page is the oldest: the feed goes on from there, and counts what is newer.
         from = from.min(page.at.revision);
         after = page.value.items.last().map(|event| event.id);
         for event in page.value.items {
-            if places(&event).held > 0 {
-                reconciler.look_through(event.id);
+            if count_places(&event).held > 0 {
+                reconciler.schedule_event_scan(event.id);
             }
-            app.events.renew(&event);
+            app.events.refresh(&event);
             app.index.put(event, page.at.revision);
         }
         if !page.value.more || after.is_none() {
@@ -92,7 +92,7 @@ async fn read_all(
 
 /// Reads the last changes before `revision` for the requests in them: a client that asked another server a moment ago
 /// may come here next.
-async fn read_back(app: &App, shard: ShardId, revision: u64) {
+async fn replay_recent(app: &App, shard: ShardId, revision: u64) {
     let after = revision.saturating_sub(READ_BACK_MAX);
     let mut feed = app.inventory.watch(shard, after);
     let reading = async {
@@ -101,7 +101,7 @@ async fn read_back(app: &App, shard: ShardId, revision: u64) {
             && let Ok(batch) = feed.next().await
         {
             let before = batch.changes.iter().take_while(|change| change.revision <= revision);
-            before.for_each(|change| app.effects.see(change));
+            before.for_each(|change| app.idempotency_cache.observe(change));
             // A batch without changes proves nothing: its sender may lag behind.
             read = batch.changes.last().map_or(read, |change| change.revision);
         }
@@ -109,36 +109,36 @@ async fn read_back(app: &App, shard: ShardId, revision: u64) {
     if tokio::time::timeout(READ_BACK_TIME_MAX, reading).await.is_err() {
         tracing::debug!(shard = shard.0, "the last changes of a shard take too long to read");
     }
-    app.effects.is_at(shard, revision);
+    app.idempotency_cache.advance_to(shard, revision);
 }
 
 /// Follows the feed until it has a gap.
 async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reconciler) {
     // Debts from before `revision` are in no index.
-    reconciler.look_through_all(shard);
+    reconciler.schedule_shard_scan(shard);
     let mut feed = app.inventory.watch(shard, revision);
-    let mut pending = Pending::new(app.index.is_kept());
+    let mut pending = Pending::new(app.index.is_persistent());
     let mut seen = revision;
     let mut next_refresh = Instant::now() + REFRESH_EVERY;
     loop {
         match tokio::time::timeout_at(next_refresh, feed.next()).await {
             Ok(Ok(batch)) => {
-                app.index.heard(shard);
+                app.index.record_heartbeat(shard);
                 let mut changed = BTreeSet::new();
                 for change in &batch.changes {
-                    take(app, change, &mut changed, &mut pending);
-                    app.boards.see(&change.kind);
-                    reconciler.see(change);
-                    app.effects.see(change);
-                    app.metrics.lapsed(app.lapses.see(&change.kind));
-                    app.risk.watch.see(change);
+                    apply_change(app, change, &mut changed, &mut pending);
+                    app.broadcasters.observe(&change.kind);
+                    reconciler.observe(change);
+                    app.idempotency_cache.observe(change);
+                    app.metrics.holds_expired(app.expiry_tracker.observe(&change.kind));
+                    app.risk.tracker.observe(change);
                     seen = seen.max(change.revision);
                 }
-                app.effects.is_at(shard, seen);
+                app.idempotency_cache.advance_to(shard, seen);
                 for event in changed {
                     // Seats may have changed hands in the same batch, before the event was known here.
                     let is_sold = pending.is_stale(event);
-                    read_one(app, event, &mut pending, Why::Changed).await;
+                    reload_event(app, event, &mut pending, ReloadReason::Changed).await;
                     if is_sold {
                         app.index.adjust(event, 0, |_| {});
                     }
@@ -146,8 +146,8 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reco
                 let changes = batch.changes.iter();
                 let events =
                     changes.filter(|it| matches!(it.kind, ChangeKind::EventChanged { .. }));
-                events.for_each(|change| app.index.made(change.time_ms));
-                app.index.is_at(shard, pending.position(seen));
+                events.for_each(|change| app.index.record_change_time(change.time_ms));
+                app.index.advance_to(shard, pending.position(seen));
             }
             Ok(Err(WatchError::Compacted { .. })) => {
                 tracing::info!(shard = shard.0, "the feed was compacted; reads the shard again");
@@ -160,48 +160,53 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reco
             Err(_) => {}
         }
         if Instant::now() >= next_refresh {
-            for event in pending.next(REFRESH_MAX) {
-                read_one(app, event, &mut pending, Why::Counts).await;
+            for event in pending.next_batch(REFRESH_MAX) {
+                reload_event(app, event, &mut pending, ReloadReason::Counts).await;
             }
-            app.index.is_at(shard, pending.position(seen));
+            app.index.advance_to(shard, pending.position(seen));
             next_refresh = Instant::now() + REFRESH_EVERY;
         }
     }
 }
 
 /// Applies a change to the index. Events in `changed` are read again at once, stale ones when there is time.
-fn take(app: &App, change: &Change, changed: &mut BTreeSet<EventId>, pending: &mut Pending) {
+fn apply_change(
+    app: &App,
+    change: &Change,
+    changed: &mut BTreeSet<EventId>,
+    pending: &mut Pending,
+) {
     let revision = change.revision;
     let returned = |back: &SeatsReturned, pending: &mut Pending| {
-        let count = seats(&back.seats);
+        let count = seat_count(&back.seats);
         let known = app.index.adjust(back.event, revision, |counts| {
             counts.held = counts.held.saturating_sub(count);
             counts.free = counts.free.saturating_add(count).min(counts.total);
         });
-        pending.changed(back.event, revision);
+        pending.mark_changed(back.event, revision);
         if !known {
-            pending.stale(back.event);
+            pending.mark_stale(back.event);
         }
     };
     match &change.kind {
         ChangeKind::EventChanged { event, .. } => {
-            pending.changed(*event, revision);
+            pending.mark_changed(*event, revision);
             changed.insert(*event);
         }
         ChangeKind::SeatsHeld { event, seats: held, .. } => {
-            let count = seats(held);
+            let count = seat_count(held);
             let known = app.index.adjust(*event, revision, |counts| {
                 counts.free = counts.free.saturating_sub(count);
                 counts.held = counts.held.saturating_add(count);
             });
-            pending.changed(*event, revision);
+            pending.mark_changed(*event, revision);
             if !known {
-                pending.stale(*event);
+                pending.mark_stale(*event);
             }
         }
         ChangeKind::SeatsReturned(back) if back.state == BookingState::Refunded => {
-            pending.changed(back.event, revision);
-            pending.stale(back.event);
+            pending.mark_changed(back.event, revision);
+            pending.mark_stale(back.event);
         }
         ChangeKind::SeatsReturned(back) => returned(back, pending),
         ChangeKind::HoldsExpired(holds) => {
@@ -221,8 +226,8 @@ fn take(app: &App, change: &Change, changed: &mut BTreeSet<EventId>, pending: &m
         ChangeKind::SeatsSold { event, .. } => {
             // The seats were held, or free if the payment came late: the event is read again to know.
             app.index.adjust(*event, 0, |_| {});
-            pending.changed(*event, revision);
-            pending.stale(*event);
+            pending.mark_changed(*event, revision);
+            pending.mark_stale(*event);
         }
         // Sold seats came back, free ones were taken out of sale, or other places are on public sale: the event is
         // read again to know.
@@ -239,8 +244,8 @@ fn take(app: &App, change: &Change, changed: &mut BTreeSet<EventId>, pending: &m
                 | TermsChange::ChannelReleased(_),
         } => {
             app.index.adjust(*event, 0, |_| {});
-            pending.changed(*event, revision);
-            pending.stale(*event);
+            pending.mark_changed(*event, revision);
+            pending.mark_stale(*event);
         }
         ChangeKind::PaymentStarted { .. }
         | ChangeKind::Terms { .. }
@@ -267,35 +272,37 @@ fn take(app: &App, change: &Change, changed: &mut BTreeSet<EventId>, pending: &m
     }
 }
 
-fn seats(seats: &[u32]) -> u32 {
+fn seat_count(seats: &[u32]) -> u32 {
     u32::try_from(seats.len()).unwrap_or(u32::MAX)
 }
 
 /// Why an event is read again.
 #[derive(Clone, Copy)]
-enum Why {
+enum ReloadReason {
     /// Its data has changed.
     Changed,
     /// Only its seats have changed hands.
     Counts,
 }
 
-async fn read_one(app: &App, event: EventId, pending: &mut Pending, why: Why) {
+async fn reload_event(app: &App, event: EventId, pending: &mut Pending, why: ReloadReason) {
     match app.replicas.event(event).await {
         Ok(found) => {
-            app.events.renew(&found.value);
+            app.events.refresh(&found.value);
             match why {
                 // On disk the document needs the new counts too, or the stored position could not advance.
-                Why::Counts if !app.index.is_kept() => {
-                    app.index.count(found.value, found.at.revision)
+                ReloadReason::Counts if !app.index.is_persistent() => {
+                    app.index.update_counts(found.value, found.at.revision)
                 }
-                Why::Changed | Why::Counts => app.index.put(found.value, found.at.revision),
+                ReloadReason::Changed | ReloadReason::Counts => {
+                    app.index.put(found.value, found.at.revision)
+                }
             }
-            pending.written(event);
+            pending.mark_written(event);
         }
         Err(error) => {
             tracing::debug!(%event, %error, "read an event that changed");
-            pending.stale(event);
+            pending.mark_stale(event);
         }
     }
 }

@@ -18,8 +18,8 @@ use crate::supervisor::supervise;
 
 /// Follows every shard until `stop`; the handle ends when the last commit is done.
 pub fn start(app: &App, reconciler: &Reconciler, stop: &CancellationToken) -> JoinHandle<()> {
-    for event in app.index.held() {
-        reconciler.look_through(event);
+    for event in app.index.events_with_holds() {
+        reconciler.schedule_event_scan(event);
     }
     for shard in (0..app.inventory.shard_count()).map(ShardId) {
         let (of, reconciler, stop) = (app.clone(), reconciler.clone(), stop.clone());
@@ -29,6 +29,6 @@ pub fn start(app: &App, reconciler: &Reconciler, stop: &CancellationToken) -> Jo
     }
     let (of, stop) = (app.clone(), stop.clone());
     tokio::spawn(supervise(app.clone(), "search-commits", move |_| {
-        committer::keep(of.clone(), stop.clone()).boxed()
+        committer::run(of.clone(), stop.clone()).boxed()
     }))
 }

@@ -15,23 +15,23 @@ pub(crate) struct Pending {
     stale: BTreeSet<EventId>,
     /// For each event, the revision of the first change that its document lacks; not used by an index in memory.
     unwritten: BTreeMap<EventId, u64>,
-    is_kept: bool,
+    is_persistent: bool,
 }
 
 impl Pending {
     pub(crate) fn new(is_kept: bool) -> Self {
-        Self { is_kept, ..Self::default() }
+        Self { is_persistent: is_kept, ..Self::default() }
     }
 
     /// Records that the seats of an event changed.
-    pub(crate) fn changed(&mut self, event: EventId, revision: u64) {
-        if self.is_kept {
+    pub(crate) fn mark_changed(&mut self, event: EventId, revision: u64) {
+        if self.is_persistent {
             self.unwritten.entry(event).or_insert(revision);
         }
     }
 
     /// Records that the event has to be read again.
-    pub(crate) fn stale(&mut self, event: EventId) {
+    pub(crate) fn mark_stale(&mut self, event: EventId) {
         self.stale.insert(event);
     }
 
@@ -40,7 +40,7 @@ impl Pending {
     }
 
     /// Returns up to `most` events to read next: those that may be wrong before those that are not written.
-    pub(crate) fn next(&self, most: usize) -> Vec<EventId> {
+    pub(crate) fn next_batch(&self, most: usize) -> Vec<EventId> {
         let mut next: Vec<EventId> = self.stale.iter().copied().take(most).collect();
         let mut oldest: Vec<_> =
             self.unwritten.iter().filter(|(event, _)| !self.stale.contains(event)).collect();
@@ -50,7 +50,7 @@ impl Pending {
     }
 
     /// Records that the event was read after every change so far, and that its document will be written.
-    pub(crate) fn written(&mut self, event: EventId) {
+    pub(crate) fn mark_written(&mut self, event: EventId) {
         self.stale.remove(&event);
         self.unwritten.remove(&event);
     }
@@ -72,24 +72,24 @@ mod tests {
     fn the_position_waits_for_the_oldest_change_that_is_not_written() {
         let mut pending = Pending::new(true);
         assert_eq!(pending.position(9), 9);
-        pending.changed(TWO, 10);
-        pending.changed(ONE, 11);
-        pending.changed(TWO, 12);
+        pending.mark_changed(TWO, 10);
+        pending.mark_changed(ONE, 11);
+        pending.mark_changed(TWO, 12);
         assert_eq!(pending.position(12), 9);
         // The event with the oldest change comes first, unless another is stale.
-        assert_eq!(pending.next(1), [TWO]);
-        pending.stale(ONE);
-        assert_eq!(pending.next(5), [ONE, TWO]);
-        pending.written(TWO);
+        assert_eq!(pending.next_batch(1), [TWO]);
+        pending.mark_stale(ONE);
+        assert_eq!(pending.next_batch(5), [ONE, TWO]);
+        pending.mark_written(TWO);
         assert_eq!(pending.position(12), 10);
-        pending.written(ONE);
-        assert_eq!((pending.position(13), pending.next(5)), (13, vec![]));
+        pending.mark_written(ONE);
+        assert_eq!((pending.position(13), pending.next_batch(5)), (13, vec![]));
     }
 
     #[test]
     fn an_index_in_memory_writes_nothing_for_its_position() {
         let mut pending = Pending::new(false);
-        pending.changed(ONE, 3);
-        assert_eq!((pending.position(3), pending.next(5)), (3, vec![]));
+        pending.mark_changed(ONE, 3);
+        assert_eq!((pending.position(3), pending.next_batch(5)), (3, vec![]));
     }
 }

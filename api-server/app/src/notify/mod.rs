@@ -29,8 +29,8 @@ use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use api_base::email::{self, Letter};
-use api_base::sms::{self, Texter, dialled};
+use api_base::email::{self, Email};
+use api_base::sms::{self, SmsSender, to_e164};
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use rowlock_client::consume::{Consumer, Handle};
@@ -41,11 +41,11 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use self::templates::Story;
-use self::trigger::{Move, News, Occasion, Turn};
+use self::templates::Notification;
+use self::trigger::{Batch, PassedOver, Reschedule, Trigger};
 use crate::app::App;
 use crate::auth::orders;
-use crate::language::language_of;
+use crate::language::email_language;
 use crate::supervisor::supervise;
 use crate::{bill, find, receipts};
 
@@ -56,26 +56,26 @@ const STEP_MAX: usize = 64;
 /// Bookings of an event that are told together.
 const PAGE_BOOKINGS: u32 = 256;
 /// Users that are told at once.
-const AT_ONCE: usize = 16;
+const CONCURRENCY_MAX: usize = 16;
 /// The pause after some work is so many times as long as the work, up to a limit: sales come first.
-const REST_FACTOR: u32 = 2;
-const REST_MAX: Duration = Duration::from_secs(1);
+const PAUSE_FACTOR: u32 = 2;
+const PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// Means by which messages are sent.
 #[derive(Clone, Debug)]
-pub enum Carrier {
+pub enum Transport {
     /// Letters by the app's mailer, to everybody.
-    Letters,
+    Email,
     /// Text messages, to users who want them and have a number.
-    Texts(Arc<dyn Texter>),
+    Sms(Arc<dyn SmsSender>),
 }
 
-impl Carrier {
+impl Transport {
     /// Returns the name of the feed's consumer, the same in every shard.
     const fn consumer(&self) -> &'static str {
         match self {
-            Self::Letters => "letters",
-            Self::Texts(_) => "texts",
+            Self::Email => "letters",
+            Self::Sms(_) => "texts",
         }
     }
 }
@@ -83,178 +83,190 @@ impl Carrier {
 /// Tells the users of one shard's bookings, by one carrier. All clones share their state: if one panics, the next does
 /// not tell the same users again.
 #[derive(Clone, Debug)]
-pub struct Teller {
+pub struct Notifier {
     app: App,
-    carrier: Carrier,
-    told: Arc<Mutex<Told>>,
+    transport: Transport,
+    sent: Arc<Mutex<SentKeys>>,
 }
 
 /// Names of the messages that were sent: some changes come again because others failed, and some sales are two
 /// changes.
 #[derive(Debug, Default)]
-struct Told {
-    now: BTreeSet<String>,
-    before: BTreeSet<String>,
+struct SentKeys {
+    current: BTreeSet<String>,
+    previous: BTreeSet<String>,
 }
 
-impl Told {
+impl SentKeys {
     /// Starts the next batch of changes.
-    fn turn(&mut self) {
-        self.before = std::mem::take(&mut self.now);
+    fn rotate(&mut self) {
+        self.previous = std::mem::take(&mut self.current);
     }
 }
 
-impl Teller {
-    pub fn new(app: App, carrier: Carrier) -> Self {
-        Self { app, carrier, told: Arc::default() }
+impl Notifier {
+    pub fn new(app: App, carrier: Transport) -> Self {
+        Self { app, transport: carrier, sent: Arc::default() }
     }
 
-    fn told(&self) -> std::sync::MutexGuard<'_, Told> {
-        self.told.lock().unwrap_or_else(PoisonError::into_inner)
+    fn sent(&self) -> std::sync::MutexGuard<'_, SentKeys> {
+        self.sent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn was_told(&self, name: &str) -> bool {
-        let told = self.told();
-        told.now.contains(name) || told.before.contains(name)
+    fn was_sent(&self, name: &str) -> bool {
+        let told = self.sent();
+        told.current.contains(name) || told.previous.contains(name)
     }
 
     /// Tells the users of a booking about an occasion. `Ok`: nothing is left to do for it.
-    async fn tell(&self, id: BookingId, occasion: Occasion) -> Result<(), Error> {
-        let Some(booking) = known(self.app.inventory.booking(id).await)? else { return Ok(()) };
-        let event = known(self.app.inventory.event(booking.event).await)?;
+    async fn notify(&self, id: BookingId, occasion: Trigger) -> Result<(), Error> {
+        let Some(booking) = if_exists(self.app.inventory.booking(id).await)? else { return Ok(()) };
+        let event = if_exists(self.app.inventory.event(booking.event).await)?;
         let Some(event) = event else { return Ok(()) };
-        self.tell_readers(&booking, &event, occasion).await
+        self.notify_recipients(&booking, &event, occasion).await
     }
 
-    async fn tell_readers(
+    async fn notify_recipients(
         &self,
         booking: &Booking,
         event: &Event,
-        occasion: Occasion,
+        occasion: Trigger,
     ) -> Result<(), Error> {
-        if !occasion.holds(booking, event) {
+        if !occasion.still_applies(booking, event) {
             return Ok(());
         }
-        for reader in occasion.readers(booking, event) {
-            let name = occasion.name(booking, reader);
-            if self.was_told(&name) {
+        for reader in occasion.recipients(booking, event) {
+            let name = occasion.dedup_key(booking, reader);
+            if self.was_sent(&name) {
                 continue;
             }
             let public_url = &self.app.public_url;
             // A booking from the desk belongs to the clerk, but its tickets to the buyer.
             let is_buyer = reader == booking.user;
-            let buyer = orders::address(booking).filter(|_| is_buyer);
+            let buyer = orders::buyer_email(booking).filter(|_| is_buyer);
             let order = buyer.and_then(|_| orders::link(&self.app, booking));
             // The page behind a secret link has the receipts.
             let receipts = match &order {
                 Some(_) => Vec::new(),
                 None => receipts::subjects(&self.app, booking, event),
             };
-            let story = Story { occasion, booking, event, reader, public_url, order, receipts };
+            let story = Notification {
+                trigger: occasion,
+                booking,
+                event,
+                recipient: reader,
+                public_url,
+                order,
+                receipts,
+            };
             if let Some(buyer) = buyer {
-                if matches!(self.carrier, Carrier::Letters) {
-                    self.write(&story, buyer).await?;
+                if matches!(self.transport, Transport::Email) {
+                    self.email_booking(&story, buyer).await?;
                 }
-            } else if let Some(user) = known(self.app.inventory.user(reader).await)? {
-                match &self.carrier {
-                    Carrier::Letters => self.write(&story, &user.user.email).await?,
-                    Carrier::Texts(texter) => self.text(&**texter, &story, &user).await?,
+            } else if let Some(user) = if_exists(self.app.inventory.user(reader).await)? {
+                match &self.transport {
+                    Transport::Email => self.email_booking(&story, &user.user.email).await?,
+                    Transport::Sms(texter) => self.send_sms(&**texter, &story, &user).await?,
                 }
             }
-            self.told().now.insert(name);
+            self.sent().current.insert(name);
         }
         Ok(())
     }
 
     /// Tells everybody who had tickets when the event was moved to another date.
-    async fn tell_moved(&self, id: EventId, moved: Move) -> Result<(), Error> {
-        let Some(event) = known(self.app.inventory.event(id).await)? else { return Ok(()) };
+    async fn notify_rescheduled(&self, id: EventId, moved: Reschedule) -> Result<(), Error> {
+        let Some(event) = if_exists(self.app.inventory.event(id).await)? else { return Ok(()) };
         let mut after = 0;
         loop {
             let began = Instant::now();
             let page = self.app.inventory.bookings(id, after, PAGE_BOOKINGS).await?.value;
             let last = page.items.last().map(|last| last.id.locator().seq());
-            let (event, occasion) = (&event, Occasion::Moved(moved));
+            let (event, occasion) = (&event, Trigger::Rescheduled(moved));
             let tell = |booking: Booking| {
-                async move { self.tell_readers(&booking, event, occasion).await }.boxed()
+                async move { self.notify_recipients(&booking, event, occasion).await }.boxed()
             };
-            all(page.items.into_iter().map(tell).collect()).await?;
+            run_all(page.items.into_iter().map(tell).collect()).await?;
             match last {
                 Some(last) if page.more => after = last,
                 Some(_) | None => return Ok(()),
             }
-            rest(began).await;
+            throttle(began).await;
         }
     }
 
     /// Tells a user why they no longer wait. That is not worth a text message.
-    async fn tell_turn(&self, turn: Turn) -> Result<(), Error> {
-        if !matches!(self.carrier, Carrier::Letters) || self.was_told(&turn.name()) {
+    async fn notify_passed_over(&self, turn: PassedOver) -> Result<(), Error> {
+        if !matches!(self.transport, Transport::Email) || self.was_sent(&turn.dedup_key()) {
             return Ok(());
         }
-        let Some(user) = known(self.app.inventory.user(turn.user).await)? else { return Ok(()) };
-        let waiter = known(self.app.inventory.waiter(turn.event, turn.user).await)?;
+        let Some(user) = if_exists(self.app.inventory.user(turn.user).await)? else {
+            return Ok(());
+        };
+        let waiter = if_exists(self.app.inventory.waiter(turn.event, turn.user).await)?;
         // A user who waits again has seen it.
         let is_last = |entry, standing| entry == turn.entry && standing == WaitStanding::PassedOver;
         if !waiter.is_some_and(|waiter| is_last(waiter.entry, waiter.standing)) {
             return Ok(());
         }
-        let Some(event) = known(self.app.inventory.event(turn.event).await)? else { return Ok(()) };
+        let Some(event) = if_exists(self.app.inventory.event(turn.event).await)? else {
+            return Ok(());
+        };
         let (to, public_url) = (&user.user.email, &self.app.public_url);
-        let language = language_of(&self.app, &event).await;
-        let letter = language.say(|| templates::passed_over(turn, &event, to, public_url));
-        self.send(letter, turn.event).await?;
-        self.told().now.insert(turn.name());
+        let language = email_language(&self.app, &event).await;
+        let letter = language.sync_scope(|| templates::passed_over(turn, &event, to, public_url));
+        self.send_email(letter, turn.event).await?;
+        self.sent().current.insert(turn.dedup_key());
         Ok(())
     }
 
-    async fn write(&self, story: &Story<'_>, to: &str) -> Result<(), Error> {
+    async fn email_booking(&self, story: &Notification<'_>, to: &str) -> Result<(), Error> {
         let layout = find::layout_of(&self.app, story.event.id).await;
-        let layout = layout.map_err(|problem| later(problem.code().as_str()))?;
+        let layout = layout.map_err(|problem| unavailable(problem.code().as_str()))?;
         let fees = bill::fees_of(&self.app.inventory, story.booking).await;
-        let language = language_of(&self.app, story.event).await;
-        let letter = language.say(|| story.letter(to, &layout, &fees));
-        self.send(letter, story.booking.id).await
+        let language = email_language(&self.app, story.event).await;
+        let letter = language.sync_scope(|| story.email(to, &layout, &fees));
+        self.send_email(letter, story.booking.id).await
     }
 
     /// Sends a letter. `about` describes it in logs, which never name the recipient.
-    async fn send(&self, letter: Letter, about: impl Display) -> Result<(), Error> {
+    async fn send_email(&self, letter: Email, about: impl Display) -> Result<(), Error> {
         match self.app.mailer.send(letter).await {
-            Err(error) if email::is_final(&error) => {
+            Err(error) if email::is_permanent(&error) => {
                 tracing::warn!(%about, %error, "a letter is refused");
                 Ok(())
             }
-            sent => sent.map_err(later),
+            sent => sent.map_err(unavailable),
         }
     }
 
-    async fn text(
+    async fn send_sms(
         &self,
-        texter: &dyn Texter,
-        story: &Story<'_>,
+        texter: &dyn SmsSender,
+        story: &Notification<'_>,
         user: &UserEntry,
     ) -> Result<(), Error> {
         let wanted = self.app.inventory.account(user.id).await?.value.texts;
-        let Some(number) = dialled(&user.user.phone).filter(|_| wanted) else { return Ok(()) };
-        let language = language_of(&self.app, story.event).await;
-        let Some(text) = language.say(|| story.text(number)) else { return Ok(()) };
+        let Some(number) = to_e164(&user.user.phone).filter(|_| wanted) else { return Ok(()) };
+        let language = email_language(&self.app, story.event).await;
+        let Some(text) = language.sync_scope(|| story.sms(number)) else { return Ok(()) };
         match texter.send(text).await {
             Ok(()) => Ok(()),
-            Err(error @ (sms::Error::Refused(_) | sms::Error::Enough)) => {
+            Err(error @ (sms::Error::Refused(_) | sms::Error::DailyLimit)) => {
                 tracing::warn!(booking = %story.booking.id, %error, "send a text message");
                 Ok(())
             }
-            Err(error @ sms::Error::Later(_)) => Err(later(error)),
+            Err(error @ sms::Error::Temporary(_)) => Err(unavailable(error)),
         }
     }
 }
 
 /// Runs all futures, several at once, whatever becomes of the others; returns an error if one failed. A panic has to
 /// wait for the others too: if they were cut off, their users would be told again, with each panic.
-async fn all(telling: Vec<BoxFuture<'_, Result<(), Error>>>) -> Result<(), Error> {
+async fn run_all(telling: Vec<BoxFuture<'_, Result<(), Error>>>) -> Result<(), Error> {
     let telling: Vec<_> =
         telling.into_iter().map(|telling| AssertUnwindSafe(telling).catch_unwind()).collect();
-    let outcomes: Vec<_> = stream::iter(telling).buffer_unordered(AT_ONCE).collect().await;
+    let outcomes: Vec<_> = stream::iter(telling).buffer_unordered(CONCURRENCY_MAX).collect().await;
     let mut told = Ok(());
     for outcome in outcomes {
         match outcome {
@@ -265,12 +277,12 @@ async fn all(telling: Vec<BoxFuture<'_, Result<(), Error>>>) -> Result<(), Error
     told
 }
 
-async fn rest(began: Instant) {
-    tokio::time::sleep((began.elapsed() * REST_FACTOR).min(REST_MAX)).await;
+async fn throttle(began: Instant) {
+    tokio::time::sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
 }
 
 /// Returns what was found, or `None` if it no longer exists.
-fn known<T>(found: Result<rowlock_client::Answered<T>, Error>) -> Result<Option<T>, Error> {
+fn if_exists<T>(found: Result<rowlock_client::Answered<T>, Error>) -> Result<Option<T>, Error> {
     match found {
         Ok(found) => Ok(Some(found.value)),
         Err(Error::Refused(_)) => Ok(None),
@@ -278,11 +290,11 @@ fn known<T>(found: Result<rowlock_client::Answered<T>, Error>) -> Result<Option<
     }
 }
 
-fn later(error: impl Display) -> Error {
+fn unavailable(error: impl Display) -> Error {
     Error::Unavailable { reason: error.to_string() }
 }
 
-impl Handle for Teller {
+impl Handle for Notifier {
     type Error = Error;
 
     const STEP_MAX: usize = STEP_MAX;
@@ -292,28 +304,28 @@ impl Handle for Teller {
 
     async fn changes(&mut self, _: ShardId, changes: &[Change]) -> Result<(), Error> {
         let began = Instant::now();
-        let news = News::of(changes);
+        let news = Batch::of(changes);
         if news.is_empty() {
             return Ok(());
         }
         let this = &*self;
         let bookings = news.bookings.into_iter();
-        let telling = bookings.map(|(booking, occasion)| this.tell(booking, occasion).boxed());
-        let turns = news.turns.into_iter().map(|turn| this.tell_turn(turn).boxed());
-        let told = all(telling.chain(turns).collect()).await;
-        for (event, moved) in news.moves {
-            this.tell_moved(event, moved).await?;
+        let telling = bookings.map(|(booking, occasion)| this.notify(booking, occasion).boxed());
+        let turns = news.passed_over.into_iter().map(|turn| this.notify_passed_over(turn).boxed());
+        let told = run_all(telling.chain(turns).collect()).await;
+        for (event, moved) in news.reschedules {
+            this.notify_rescheduled(event, moved).await?;
         }
         told?;
         // These changes are done, but a sale of two changes may have its second one in the next batch.
-        self.told().turn();
-        rest(began).await;
+        self.sent().rotate();
+        throttle(began).await;
         Ok(())
     }
 
     /// Skips the changes that are gone: they are old news, and nobody is told of them twice or late.
     async fn read_anew(&mut self, shard: ShardId, oldest: Option<u64>) -> Result<u64, Error> {
-        tracing::error!(shard = shard.0, by = self.carrier.consumer(), "users were not told");
+        tracing::error!(shard = shard.0, by = self.transport.consumer(), "users were not told");
         match oldest {
             Some(oldest) => Ok(oldest),
             None => Ok(self.app.inventory.events_of(shard, None, 1).await?.at.revision),
@@ -322,15 +334,15 @@ impl Handle for Teller {
 }
 
 /// Sends the tickets of an order that had to wait for a review.
-pub async fn tickets_are_good(app: &App, booking: BookingId) -> Result<(), Error> {
-    if !app.mailer.carries() {
+pub async fn send_approved_tickets(app: &App, booking: BookingId) -> Result<(), Error> {
+    if !app.mailer.is_configured() {
         return Ok(());
     }
-    Teller::new(app.clone(), Carrier::Letters).tell(booking, Occasion::Sold).await
+    Notifier::new(app.clone(), Transport::Email).notify(booking, Trigger::Sold).await
 }
 
 /// Starts one loop for each shard and carrier. Each returns its lease once it is told to stop.
-pub fn start(app: &App, carriers: &[Carrier], stop: &CancellationToken) -> JoinSet<()> {
+pub fn start(app: &App, carriers: &[Transport], stop: &CancellationToken) -> JoinSet<()> {
     let mut loops = JoinSet::new();
     // Identifies this run of this process.
     let holder = format!("api-{}-{:016x}", std::process::id(), rand::random::<u64>());
@@ -338,7 +350,7 @@ pub fn start(app: &App, carriers: &[Carrier], stop: &CancellationToken) -> JoinS
         for carrier in carriers {
             let name = carrier.consumer();
             let consumer = Consumer { name: name.to_owned(), holder: holder.clone(), lease: LEASE };
-            let teller = Teller::new(app.clone(), carrier.clone());
+            let teller = Notifier::new(app.clone(), carrier.clone());
             let (client, stop) = (app.inventory.clone(), stop.clone());
             loops.spawn(supervise(app.clone(), name, move |_| {
                 let (consumer, teller) = (consumer.clone(), teller.clone());
@@ -353,7 +365,7 @@ async fn follow(
     client: Client,
     shard: ShardId,
     consumer: Consumer,
-    mut teller: Teller,
+    mut teller: Notifier,
     stop: CancellationToken,
 ) {
     Box::pin(client.consume(shard, &consumer, &mut teller, stop.cancelled())).await;

@@ -1,14 +1,14 @@
 //! Texts about bookings for users, as letters and as text messages.
 
-use api_base::email::Letter;
+use api_base::email::Email;
 use api_base::i18n::t;
-use api_base::places::{BookedPlace, item, places};
-use api_base::sms::Text;
+use api_base::places::{BookedPlace, places, ticket_item};
+use api_base::sms::Sms;
 use api_base::{money, time};
 use rowlock_client::terms::Fee;
 use rowlock_client::types::{Booking, BookingState, Event, EventState, UserId};
 
-use super::trigger::{Move, Occasion, Turn, paid_back};
+use super::trigger::{PassedOver, Reschedule, Trigger, refunded_amount};
 use crate::bill;
 use crate::layout::{Layout, SeatLabel};
 use crate::receipts::Subject;
@@ -17,11 +17,11 @@ use crate::receipts::Subject;
 const NAME_CHARS_MAX: usize = 60;
 
 /// Content of a message, and its reader.
-pub(super) struct Story<'a> {
-    pub(super) occasion: Occasion,
+pub(super) struct Notification<'a> {
+    pub(super) trigger: Trigger,
     pub(super) booking: &'a Booking,
     pub(super) event: &'a Event,
-    pub(super) reader: UserId,
+    pub(super) recipient: UserId,
     pub(super) public_url: &'a str,
     /// The secret link of a buyer who may have no account.
     pub(super) order: Option<String>,
@@ -29,9 +29,9 @@ pub(super) struct Story<'a> {
     pub(super) receipts: Vec<Subject>,
 }
 
-impl Story<'_> {
+impl Notification<'_> {
     fn is_buyer(&self) -> bool {
-        self.reader == self.booking.user
+        self.recipient == self.booking.user
     }
 
     fn is_cancelled(&self) -> bool {
@@ -40,21 +40,24 @@ impl Story<'_> {
 
     /// Returns the places that the message is about: a buyer's, or those that the reader has tickets for.
     fn places(&self) -> impl Iterator<Item = BookedPlace<'_>> {
-        places(self.booking).filter(move |place| match self.occasion {
-            Occasion::Received { place: number, .. } => place.number == number,
-            Occasion::Sold
-            | Occasion::Offered
-            | Occasion::Refunded { .. }
-            | Occasion::PaidBack { .. }
-            | Occasion::TooLate
-            | Occasion::Moved(_) => self.is_buyer() || place.holder(self.booking) == self.reader,
+        places(self.booking).filter(move |place| match self.trigger {
+            Trigger::Received { place: number, .. } => place.number == number,
+            Trigger::Sold
+            | Trigger::Offered
+            | Trigger::Refunded { .. }
+            | Trigger::PaidBack { .. }
+            | Trigger::TooLate
+            | Trigger::Rescheduled(_) => {
+                self.is_buyer() || place.holder(self.booking) == self.recipient
+            }
         })
     }
 
     /// Returns the link to more information. No two text messages to one number have the same.
     fn link(&self) -> String {
         let base = self.public_url;
-        let ticket = self.places().next().map(|place| self.booking.id.ticket(item(place.number)));
+        let ticket =
+            self.places().next().map(|place| self.booking.id.ticket(ticket_item(place.number)));
         let page = match ticket {
             // Only the buyer has access to the page of a booking.
             Some(_) if self.is_cancelled() && !self.is_buyer() => {
@@ -66,60 +69,59 @@ impl Story<'_> {
                 None => format!("{base}/bookings/{}", self.booking.id),
             },
         };
-        match self.occasion {
-            Occasion::Offered => format!("{page}?offer"),
+        match self.trigger {
+            Trigger::Offered => format!("{page}?offer"),
             // Tickets that are passed back to the buyer all lead to one page.
-            Occasion::Received { place, version } => format!("{page}?passed={place}-{version}"),
-            Occasion::Refunded { .. } if self.is_cancelled() => format!("{page}?cancelled"),
-            Occasion::Moved(Move { revision, .. }) => format!("{page}?moved={revision}"),
-            Occasion::Sold
-            | Occasion::Refunded { .. }
-            | Occasion::PaidBack { .. }
-            | Occasion::TooLate => page,
+            Trigger::Received { place, version } => format!("{page}?passed={place}-{version}"),
+            Trigger::Refunded { .. } if self.is_cancelled() => format!("{page}?cancelled"),
+            Trigger::Rescheduled(Reschedule { revision, .. }) => format!("{page}?moved={revision}"),
+            Trigger::Sold
+            | Trigger::Refunded { .. }
+            | Trigger::PaidBack { .. }
+            | Trigger::TooLate => page,
         }
     }
 
     /// Link to the receipt or credit note for the money in this letter. Empty: there is none.
-    fn receipt(&self) -> String {
-        let (name, wanted) = match self.occasion {
-            Occasion::Sold => (t!("Your receipt:"), Some(Subject::Sale)),
-            Occasion::PaidBack { refund } => {
+    fn receipt_link(&self) -> String {
+        let (name, wanted) = match self.trigger {
+            Trigger::Sold => (t!("Your receipt:"), Some(Subject::Sale)),
+            Trigger::PaidBack { refund } => {
                 (t!("Your credit note:"), u16::try_from(refund).ok().map(Subject::Refund))
             }
-            Occasion::Offered
-            | Occasion::Received { .. }
-            | Occasion::Refunded { .. }
-            | Occasion::TooLate
-            | Occasion::Moved(_) => return String::new(),
+            Trigger::Offered
+            | Trigger::Received { .. }
+            | Trigger::Refunded { .. }
+            | Trigger::TooLate
+            | Trigger::Rescheduled(_) => return String::new(),
         };
         let known = wanted.filter(|it| self.is_buyer() && self.receipts.contains(it));
         let Some(subject) = known else { return String::new() };
         let (base, booking) = (self.public_url, self.booking.id);
-        format!("\n{name}\n{base}/bookings/{booking}/{}\n", subject.file())
+        format!("\n{name}\n{base}/bookings/{booking}/{}\n", subject.pdf_path())
     }
 
     /// True if the letter names the booking's total, and so everything that adds up to it.
     fn has_bill(&self) -> bool {
-        match self.occasion {
-            Occasion::Sold | Occasion::Offered | Occasion::TooLate => true,
-            Occasion::Moved(_) => self.is_buyer(),
-            Occasion::Received { .. } | Occasion::Refunded { .. } | Occasion::PaidBack { .. } => {
-                false
-            }
+        match self.trigger {
+            Trigger::Sold | Trigger::Offered | Trigger::TooLate => true,
+            Trigger::Rescheduled(_) => self.is_buyer(),
+            Trigger::Received { .. } | Trigger::Refunded { .. } | Trigger::PaidBack { .. } => false,
         }
     }
 
     /// Writes the letter. The event's `fees` provide the names of fees.
-    pub(super) fn letter(&self, to: &str, layout: &Layout, fees: &[Fee]) -> Letter {
+    pub(super) fn email(&self, to: &str, layout: &Layout, fees: &[Fee]) -> Email {
         let Self { booking, event, .. } = self;
         let spec = &event.spec;
-        let date = time::in_words(spec.date_ms, &spec.time_zone);
+        let date = time::display_long(spec.date_ms, &spec.time_zone);
         let places = self.places().map(|place| {
             let label = SeatLabel::of_place(layout, place.kind);
-            let seat = if label.row.is_empty() { String::new() } else { label.marked_words() };
+            let seat =
+                if label.row.is_empty() { String::new() } else { label.display_text_with_notes() };
             let words = format!("  {} {seat}", label.section).trim_end().to_owned();
             if self.has_bill() {
-                format!("{words} · {}", money::for_people(place.price, &booking.currency))
+                format!("{words} · {}", money::display(place.price, &booking.currency))
             } else {
                 words
             }
@@ -128,12 +130,12 @@ impl Story<'_> {
         let bill =
             bill.iter().map(|it| format!("  {} · {}", it.name, it.amount(&booking.currency)));
         let places = places.chain(bill).collect::<Vec<_>>().join("\n");
-        let (subject, before, after) = self.words();
+        let (subject, before, after) = self.email_parts();
         let before = if before.is_empty() { before } else { format!("{before}\n\n") };
         let (name, venue, city, link) = (&spec.name, &spec.venue_name, &spec.city, self.link());
-        let receipt = self.receipt();
-        Letter {
-            name: Some(self.occasion.name(booking, self.reader)),
+        let receipt = self.receipt_link();
+        Email {
+            dedup_key: Some(self.trigger.dedup_key(booking, self.recipient)),
             to: to.to_owned(),
             subject: format!("{subject}: {name}"),
             text: format!(
@@ -143,12 +145,12 @@ impl Story<'_> {
     }
 
     /// Returns the letter's subject, and the text before and after the places.
-    fn words(&self) -> (&'static str, String, String) {
+    fn email_parts(&self) -> (&'static str, String, String) {
         let Self { booking, event, .. } = self;
-        let money = |amount| money::for_people(amount, &booking.currency);
+        let money = |amount| money::display(amount, &booking.currency);
         let (reference, total) = (booking.id.reference(), money(booking.total));
-        match self.occasion {
-            Occasion::Sold => (
+        match self.trigger {
+            Trigger::Sold => (
                 t!("Your tickets"),
                 String::new(),
                 t!(
@@ -157,21 +159,21 @@ impl Story<'_> {
                     total
                 ),
             ),
-            Occasion::Offered => (
+            Trigger::Offered => (
                 t!("Places for you"),
                 t!("You waited for places, and these came free:").to_owned(),
                 t!(
                     "They are yours until {0}, for {1}; then the next in line is asked. Take them here:",
-                    time::in_words(booking.expires_ms, &event.spec.time_zone),
+                    time::display_long(booking.expires_ms, &event.spec.time_zone),
                     total
                 ),
             ),
-            Occasion::Received { .. } => (
+            Trigger::Received { .. } => (
                 t!("A ticket for you"),
                 t!("This ticket was passed on to you:").to_owned(),
                 t!("It is here, to print or to show:").to_owned(),
             ),
-            Occasion::Refunded { amount, .. } if self.is_cancelled() => (
+            Trigger::Refunded { amount, .. } if self.is_cancelled() => (
                 t!("Cancelled"),
                 t!("This event was cancelled. These tickets are no longer valid:").to_owned(),
                 match amount {
@@ -184,9 +186,9 @@ impl Story<'_> {
                     ),
                 },
             ),
-            Occasion::Refunded { amount, .. } => (
+            Trigger::Refunded { amount, .. } => (
                 t!("Given back"),
-                self.given_back(),
+                self.refund_intro(),
                 match amount {
                     0 => t!("Booking {0}", reference),
                     amount => t!(
@@ -196,16 +198,16 @@ impl Story<'_> {
                     ),
                 },
             ),
-            Occasion::PaidBack { refund } => (
+            Trigger::PaidBack { refund } => (
                 t!("Your money is on its way"),
-                self.given_back(),
+                self.refund_intro(),
                 t!(
                     "Booking {0}\n\n{1} was paid back, the way you paid. Banks may take some days to show it.",
                     reference,
-                    money(paid_back(booking, refund))
+                    money(refunded_amount(booking, refund))
                 ),
             ),
-            Occasion::TooLate => (
+            Trigger::TooLate => (
                 t!("Your payment came too late"),
                 t!("Your payment came when the time for these places was over, and others have them:")
                     .to_owned(),
@@ -215,12 +217,12 @@ impl Story<'_> {
                     total
                 ),
             ),
-            Occasion::Moved(Move { from_ms, .. }) => (
+            Trigger::Rescheduled(Reschedule { from_ms, .. }) => (
                 t!("Another date"),
                 t!(
                     "This event was to be on {0}. It is on {1} now, and these tickets are valid for it:",
-                    time::in_words(from_ms, &event.spec.time_zone),
-                    time::in_words(event.spec.date_ms, &event.spec.time_zone)
+                    time::display_long(from_ms, &event.spec.time_zone),
+                    time::display_long(event.spec.date_ms, &event.spec.time_zone)
                 ),
                 if self.is_buyer() {
                     t!("Booking {0}, {1}", reference, total)
@@ -232,7 +234,7 @@ impl Story<'_> {
     }
 
     /// Returns the sentence that introduces the places which a refund leaves on record.
-    fn given_back(&self) -> String {
+    fn refund_intro(&self) -> String {
         let words = if self.booking.state == BookingState::Refunded {
             t!("These places were returned:")
         } else if self.booking.state == BookingState::RefundDue {
@@ -244,36 +246,36 @@ impl Story<'_> {
     }
 
     /// Writes the text message. Only for what can't wait: users on their way to the event must know.
-    pub(super) fn text(&self, to: String) -> Option<Text> {
+    pub(super) fn sms(&self, to: String) -> Option<Sms> {
         let name: String = self.event.spec.name.chars().take(NAME_CHARS_MAX).collect();
         let zone = &self.event.spec.time_zone;
-        let date = time::for_people(self.event.spec.date_ms, zone);
-        let words = match self.occasion {
-            Occasion::Sold => t!("Your tickets for {0}:", name),
-            Occasion::Offered => {
-                let until = time::for_people(self.booking.expires_ms, zone);
+        let date = time::display(self.event.spec.date_ms, zone);
+        let words = match self.trigger {
+            Trigger::Sold => t!("Your tickets for {0}:", name),
+            Trigger::Offered => {
+                let until = time::display(self.booking.expires_ms, zone);
                 t!("Places for {0} are yours until {1}:", name, until)
             }
-            Occasion::Received { .. } => t!("A ticket for {0} was passed on to you:", name),
-            Occasion::Refunded { .. } if self.is_cancelled() => {
+            Trigger::Received { .. } => t!("A ticket for {0} was passed on to you:", name),
+            Trigger::Refunded { .. } if self.is_cancelled() => {
                 t!("{0}, {1}, is cancelled:", name, date)
             }
-            Occasion::Moved(_) => t!("{0} is on another date, {1}:", name, date),
-            Occasion::Refunded { .. } | Occasion::PaidBack { .. } | Occasion::TooLate => {
+            Trigger::Rescheduled(_) => t!("{0} is on another date, {1}:", name, date),
+            Trigger::Refunded { .. } | Trigger::PaidBack { .. } | Trigger::TooLate => {
                 return None;
             }
         };
-        Some(Text { to, words, link: self.link() })
+        Some(Sms { to, text: words, link: self.link() })
     }
 }
 
 /// Writes to a user who may not have the places that they waited for.
-pub(super) fn passed_over(turn: Turn, event: &Event, to: &str, public_url: &str) -> Letter {
+pub(super) fn passed_over(turn: PassedOver, event: &Event, to: &str, public_url: &str) -> Email {
     let spec = &event.spec;
     let (name, venue, city, id) = (&spec.name, &spec.venue_name, &spec.city, event.id);
-    let date = time::in_words(spec.date_ms, &spec.time_zone);
-    Letter {
-        name: Some(turn.name()),
+    let date = time::display_long(spec.date_ms, &spec.time_zone);
+    Email {
+        dedup_key: Some(turn.dedup_key()),
         to: to.to_owned(),
         subject: t!("Places that you can't have: {0}", name),
         text: format!(

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api_base::places::{is_barred, places};
+use api_base::places::{are_tickets_withheld, places};
 use rowlock_client::exchange;
 use rowlock_client::terms::TermsChange;
 use rowlock_client::types::{
@@ -12,7 +12,7 @@ use rowlock_client::waitlist::WaitlistChange;
 
 /// Reason to tell a user something.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Occasion {
+pub(super) enum Trigger {
     /// They have tickets.
     Sold,
     /// Places became free, and are held for the user.
@@ -26,12 +26,12 @@ pub(super) enum Occasion {
     /// The user paid when the places were gone, and gets the money back.
     TooLate,
     /// The event was moved to another date.
-    Moved(Move),
+    Rescheduled(Reschedule),
 }
 
 /// Move of an event to another date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Move {
+pub(super) struct Reschedule {
     /// Revision of the change: the same dates may come again.
     pub(super) revision: u64,
     /// Time of the change: later buyers have read of the new date.
@@ -42,30 +42,30 @@ pub(super) struct Move {
 
 /// News to tell, each item once.
 #[derive(Debug, Default)]
-pub(super) struct News {
-    pub(super) bookings: BTreeSet<(BookingId, Occasion)>,
+pub(super) struct Batch {
+    pub(super) bookings: BTreeSet<(BookingId, Trigger)>,
     /// Moved events, whose ticket holders are all told. Only the last move counts.
-    pub(super) moves: BTreeMap<EventId, Move>,
+    pub(super) reschedules: BTreeMap<EventId, Reschedule>,
     /// Waitlist entries that were passed over.
-    pub(super) turns: BTreeSet<Turn>,
+    pub(super) passed_over: BTreeSet<PassedOver>,
 }
 
 /// A user who waited for places, and may not have them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Turn {
+pub(super) struct PassedOver {
     pub(super) event: EventId,
     pub(super) entry: u32,
     pub(super) user: UserId,
 }
 
-impl Turn {
+impl PassedOver {
     /// Returns a name that no other turn has.
-    pub(super) fn name(self) -> String {
+    pub(super) fn dedup_key(self) -> String {
         format!("turn-{}-{}", self.event, self.entry)
     }
 }
 
-impl News {
+impl Batch {
     pub(super) fn of(changes: &[Change]) -> Self {
         let mut news = Self::default();
         // Exchanges sell places and pay back too, but users need not be told of what they have just done here.
@@ -74,64 +74,64 @@ impl News {
                 && let TermsChange::DateMoved { from_ms, to_ms } = *moved
             {
                 let (revision, at_ms) = (change.revision, change.time_ms);
-                news.moves.insert(*event, Move { revision, at_ms, from_ms, to_ms });
+                news.reschedules.insert(*event, Reschedule { revision, at_ms, from_ms, to_ms });
             }
             if let ChangeKind::Waitlist { event, change } = &change.kind
                 && let WaitlistChange::PassedOver { user, entry } = *change
             {
-                news.turns.insert(Turn { event: *event, entry, user });
+                news.passed_over.insert(PassedOver { event: *event, entry, user });
             }
-            news.bookings.extend(of_booking(&change.kind));
+            news.bookings.extend(booking_trigger(&change.kind));
         }
         news
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.bookings.is_empty() && self.moves.is_empty() && self.turns.is_empty()
+        self.bookings.is_empty() && self.reschedules.is_empty() && self.passed_over.is_empty()
     }
 }
 
-fn of_booking(change: &ChangeKind) -> Option<(BookingId, Occasion)> {
+fn booking_trigger(change: &ChangeKind) -> Option<(BookingId, Trigger)> {
     let (booking, occasion) = match change {
         // Places in areas have a change of their own.
         ChangeKind::SeatsSold { booking, .. }
         | ChangeKind::PlacesChanged { booking, state: BookingState::Confirmed, .. } => {
-            (booking, Occasion::Sold)
+            (booking, Trigger::Sold)
         }
         ChangeKind::Waitlist { change: WaitlistChange::Offered { booking, .. }, .. } => {
-            (booking, Occasion::Offered)
+            (booking, Trigger::Offered)
         }
         ChangeKind::TicketTransferred { booking, place, version, .. } => {
-            (booking, Occasion::Received { place: *place, version: *version })
+            (booking, Trigger::Received { place: *place, version: *version })
         }
         ChangeKind::PlacesRefunded { booking, refund, amount, .. } => {
-            (booking, Occasion::Refunded { refund: *refund, amount: *amount })
+            (booking, Trigger::Refunded { refund: *refund, amount: *amount })
         }
         ChangeKind::RefundSettled { booking, refund, .. } => {
-            (booking, Occasion::PaidBack { refund: *refund })
+            (booking, Trigger::PaidBack { refund: *refund })
         }
-        ChangeKind::RefundOwed { booking, .. } => (booking, Occasion::TooLate),
+        ChangeKind::RefundOwed { booking, .. } => (booking, Trigger::TooLate),
         _ => return None,
     };
     Some((*booking, occasion))
 }
 
-impl Occasion {
+impl Trigger {
     /// Returns true if it is still so; else nobody is told.
-    pub(super) fn holds(self, booking: &Booking, event: &Event) -> bool {
+    pub(super) fn still_applies(self, booking: &Booking, event: &Event) -> bool {
         let is_on = event.state != EventState::Cancelled;
         let is_sold = is_on && booking.state == BookingState::Confirmed;
         match self {
             // Tickets that wait for a review are sent once they are good.
-            Self::Sold => is_sold && !is_barred(booking),
+            Self::Sold => is_sold && !are_tickets_withheld(booking),
             Self::Offered => booking.state == BookingState::Held,
             Self::Received { place, version } => {
                 is_sold && places(booking).any(|it| (it.number, it.version()) == (place, version))
             }
             Self::Refunded { .. } => true,
-            Self::PaidBack { refund } => paid_back(booking, refund) > 0,
+            Self::PaidBack { refund } => refunded_amount(booking, refund) > 0,
             Self::TooLate => booking.state == BookingState::RefundDue,
-            Self::Moved(Move { at_ms, to_ms, .. }) => {
+            Self::Rescheduled(Reschedule { at_ms, to_ms, .. }) => {
                 let is_there = event.spec.date_ms == to_ms;
                 is_sold && booking.confirmed_ms <= at_ms && is_there
             }
@@ -140,7 +140,7 @@ impl Occasion {
 
     /// Returns the users to tell: the new holder of a ticket, else the buyer, and the ticket holders too if they would
     /// stand before a closed door.
-    pub(super) fn readers(self, booking: &Booking, event: &Event) -> Vec<UserId> {
+    pub(super) fn recipients(self, booking: &Booking, event: &Event) -> Vec<UserId> {
         let mut readers = vec![booking.user];
         match self {
             Self::Received { place, .. } => {
@@ -148,7 +148,7 @@ impl Occasion {
                 readers = ticket.iter().map(|ticket| ticket.holder(booking)).collect();
             }
             Self::Refunded { .. } if event.state != EventState::Cancelled => {}
-            Self::Refunded { .. } | Self::Moved(_) => {
+            Self::Refunded { .. } | Self::Rescheduled(_) => {
                 readers.extend(places(booking).map(|ticket| ticket.holder(booking)));
             }
             Self::Sold | Self::Offered | Self::PaidBack { .. } | Self::TooLate => {}
@@ -159,7 +159,7 @@ impl Occasion {
     }
 
     /// Returns a name that no other occasion has, and that stays the same if the occasion comes again.
-    pub(super) fn name(self, booking: &Booking, reader: UserId) -> String {
+    pub(super) fn dedup_key(self, booking: &Booking, reader: UserId) -> String {
         let id = booking.id;
         let name = match self {
             Self::Sold => format!("tickets-{id}"),
@@ -168,14 +168,14 @@ impl Occasion {
             Self::Refunded { refund, .. } => format!("refund-{id}-{refund}"),
             Self::PaidBack { refund } => format!("paid-back-{id}-{refund}"),
             Self::TooLate => format!("too-late-{id}"),
-            Self::Moved(Move { revision, .. }) => format!("moved-{id}-{revision}"),
+            Self::Rescheduled(Reschedule { revision, .. }) => format!("moved-{id}-{revision}"),
         };
         if reader == booking.user { name } else { format!("{name}-{reader}") }
     }
 }
 
 /// Returns the amount that this refund paid back to the buyer.
-pub(super) fn paid_back(booking: &Booking, refund: u32) -> u64 {
+pub(super) fn refunded_amount(booking: &Booking, refund: u32) -> u64 {
     let refund = usize::try_from(refund).ok().and_then(|refund| booking.extras.refunds.get(refund));
     refund.filter(|refund| !refund.reference.is_empty()).map_or(0, |refund| refund.amount)
 }
@@ -211,14 +211,14 @@ mod tests {
         let areas = vec![(0, 1)];
         let state = BookingState::Confirmed;
         let standing = ChangeKind::PlacesChanged { event, booking, areas, state };
-        let news = News::of(&[
+        let news = Batch::of(&[
             change(1, "confirm-payment", standing),
             change(2, "confirm-payment", sold(UserId(3))),
             change(3, exchange::COMMAND, sold(UserId(4))),
         ]);
         let told: Vec<_> = news.bookings.into_iter().collect();
-        assert_eq!(told, [(booking, Occasion::Sold)]);
-        assert!(news.moves.is_empty());
+        assert_eq!(told, [(booking, Trigger::Sold)]);
+        assert!(news.reschedules.is_empty());
     }
 
     #[test]
@@ -230,9 +230,9 @@ mod tests {
         };
         let state = EventState::Published;
         let other = change(3, "update-event", ChangeKind::EventChanged { event, state });
-        let news = News::of(&[moved(1, 10_000, 20_000), moved(2, 20_000, 30_000), other.clone()]);
-        let last = Move { revision: 2, at_ms: 7, from_ms: 20_000, to_ms: 30_000 };
-        assert_eq!(news.moves.into_iter().collect::<Vec<_>>(), [(event, last)]);
-        assert!(News::of(&[other]).is_empty());
+        let news = Batch::of(&[moved(1, 10_000, 20_000), moved(2, 20_000, 30_000), other.clone()]);
+        let last = Reschedule { revision: 2, at_ms: 7, from_ms: 20_000, to_ms: 30_000 };
+        assert_eq!(news.reschedules.into_iter().collect::<Vec<_>>(), [(event, last)]);
+        assert!(Batch::of(&[other]).is_empty());
     }
 }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use api_payments::provider::{Before, Error, NewIntent, NewRefund, in_time};
-use api_payments::saga::{self, Outcome, Seen, Step};
+use api_payments::provider::{Error, NewIntent, NewRefund, PriorRefunds, with_timeout};
+use api_payments::saga::{self, Outcome, Step, StepResult};
 use rowlock_client::types::{Booking, BookingState, Confirmed, RequestKey};
 use rowlock_client::{Answered, Error as ClusterError, key};
 use rowlock_proto::ErrorCode;
@@ -29,7 +29,7 @@ pub(crate) struct Attempt {
 
 impl Attempt {
     /// Returns the current attempt of a booking, for a server that continues it.
-    pub(crate) fn found(booking: Booking) -> Self {
+    pub(crate) fn current(booking: Booking) -> Self {
         Self {
             number: booking.attempt,
             booking,
@@ -63,20 +63,20 @@ pub(crate) async fn drive(app: &App, attempt: &Attempt, mut step: Step) -> Ended
             });
             return Ended { outcome, booking };
         }
-        let seen = carry_out(app, attempt, &step, &mut booking).await;
-        if let (Step::Record { .. }, Seen::Fenced | Seen::SeatsGone) = (&step, &seen) {
+        let seen = execute(app, attempt, &step, &mut booking).await;
+        if let (Step::Record { .. }, StepResult::Fenced | StepResult::SeatsGone) = (&step, &seen) {
             tracing::error!(booking = %attempt.booking.id, ?seen, "charged without seats; refunds");
         }
         step = saga::next(step, seen);
     }
 }
 
-async fn carry_out(
+async fn execute(
     app: &App,
     attempt: &Attempt,
     step: &Step,
     last: &mut Option<Answered<Booking>>,
-) -> Seen {
+) -> StepResult {
     let provider = &app.provider;
     match step {
         Step::Create => {
@@ -92,28 +92,28 @@ async fn carry_out(
                 fingerprint: attempt.fingerprint.clone(),
                 previous: attempt.previous.clone(),
             };
-            intent(attempt, provider.create(new)).await
+            await_intent(attempt, provider.create(new)).await
         }
-        Step::Charge { intent: id } => intent(attempt, provider.confirm(id)).await,
-        Step::Capture { intent: id } => intent(attempt, provider.capture(id)).await,
-        Step::Cancel { intent: id, .. } => intent(attempt, provider.cancel(id)).await,
+        Step::Charge { intent: id } => await_intent(attempt, provider.confirm(id)).await,
+        Step::Capture { intent: id } => await_intent(attempt, provider.capture(id)).await,
+        Step::Cancel { intent: id, .. } => await_intent(attempt, provider.cancel(id)).await,
         Step::Refund { intent: id } => {
             let key = format!("{}:{id}:late", attempt.booking.id);
-            let before = Before::default();
+            let before = PriorRefunds::default();
             let new = NewRefund { key, intent: id.clone(), amount: None, before };
-            let reference = match in_time(provider.refund(new)).await {
+            let reference = match with_timeout(provider.refund(new)).await {
                 Ok(reference) => reference,
                 Err(Error::Pending(_)) => {
-                    app.waiting_refunds.insert(attempt.booking.id);
-                    return Seen::NoProvider;
+                    app.pending_refunds.insert(attempt.booking.id);
+                    return StepResult::NoProvider;
                 }
-                Err(error) => return silent(attempt, &error),
+                Err(error) => return provider_failure(attempt, &error),
             };
             let booking = last.as_ref().map_or(&attempt.booking, |answered| &answered.value);
             // If the log does not get the refund now, the next server to look asks for the same refund again.
             match refunds::settle_late(app, booking, id, &reference).await {
-                true => Seen::Refunded,
-                false => Seen::NoCluster,
+                true => StepResult::Refunded,
+                false => StepResult::NoCluster,
             }
         }
         Step::Attach { .. }
@@ -123,14 +123,14 @@ async fn carry_out(
         | Step::Fail { .. } => {
             let key = key::request_key();
             for _ in 1..TRIES_MAX {
-                match tell(app, attempt, step, key, last).await {
-                    Seen::NoCluster => tokio::time::sleep(PAUSE).await,
+                match execute_on_cluster(app, attempt, step, key, last).await {
+                    StepResult::NoCluster => tokio::time::sleep(PAUSE).await,
                     seen => return seen,
                 }
             }
-            tell(app, attempt, step, key, last).await
+            execute_on_cluster(app, attempt, step, key, last).await
         }
-        Step::End(_) => Seen::NoCluster,
+        Step::End(_) => StepResult::NoCluster,
     }
 }
 
@@ -158,22 +158,26 @@ async fn attach(
 }
 
 /// Carries out the steps that are commands to the cluster.
-async fn tell(
+async fn execute_on_cluster(
     app: &App,
     attempt: &Attempt,
     step: &Step,
     key: RequestKey,
     last: &mut Option<Answered<Booking>>,
-) -> Seen {
+) -> StepResult {
     let (id, number, user) = (attempt.booking.id, attempt.number, attempt.booking.user);
     let told = match step {
-        Step::Attach { intent } => attach(app, attempt, intent, key).await.map(|()| Seen::Attached),
-        Step::Close => attach(app, attempt, saga::NO_INTENT, key).await.map(|()| Seen::Attached),
+        Step::Attach { intent } => {
+            attach(app, attempt, intent, key).await.map(|()| StepResult::Attached)
+        }
+        Step::Close => {
+            attach(app, attempt, saga::NO_INTENT, key).await.map(|()| StepResult::Attached)
+        }
         Step::Commit { intent } => {
             let committed = app.inventory.commit_authorized(id, number, intent, user, key).await;
             committed.map(|booking| {
                 *last = Some(booking);
-                Seen::Committed
+                StepResult::Committed
             })
         }
         Step::Record { intent } => {
@@ -181,8 +185,8 @@ async fn tell(
             confirmed.map(|answered| {
                 let at = answered.at;
                 let (seen, value) = match answered.value {
-                    Confirmed::Sold(booking) => (Seen::Sold, booking),
-                    Confirmed::RefundDue(booking) => (Seen::SeatsGone, booking),
+                    Confirmed::Sold(booking) => (StepResult::Sold, booking),
+                    Confirmed::RefundDue(booking) => (StepResult::SeatsGone, booking),
                 };
                 *last = Some(Answered { value, at });
                 seen
@@ -192,7 +196,7 @@ async fn tell(
             let failed = app.inventory.fail_payment(id, number, reason, user, key).await;
             failed.map(|booking| {
                 *last = Some(booking);
-                Seen::LetGo
+                StepResult::Failed
             })
         }
         Step::Create
@@ -200,38 +204,38 @@ async fn tell(
         | Step::Capture { .. }
         | Step::Cancel { .. }
         | Step::Refund { .. }
-        | Step::End(_) => Ok(Seen::NoCluster),
+        | Step::End(_) => Ok(StepResult::NoCluster),
     };
     told.unwrap_or_else(|error| match error {
         ClusterError::Refused(refusal) => {
             if refusal.code != ErrorCode::PaymentFenced {
                 tracing::error!(booking = %id, %refusal, ?step, "a payment's step was refused");
             }
-            Seen::Fenced
+            StepResult::Fenced
         }
-        ClusterError::Unknown | ClusterError::Unavailable { .. } => Seen::NoCluster,
+        ClusterError::Unknown | ClusterError::Unavailable { .. } => StepResult::NoCluster,
     })
 }
 
-async fn intent(
+async fn await_intent(
     attempt: &Attempt,
     answer: api_payments::provider::Answer<'_, api_payments::provider::Intent>,
-) -> Seen {
-    match in_time(answer).await {
-        Ok(intent) => Seen::Intent(intent),
-        Err(error) => silent(attempt, &error),
+) -> StepResult {
+    match with_timeout(answer).await {
+        Ok(intent) => StepResult::Intent(intent),
+        Err(error) => provider_failure(attempt, &error),
     }
 }
 
-fn silent(attempt: &Attempt, error: &Error) -> Seen {
+fn provider_failure(attempt: &Attempt, error: &Error) -> StepResult {
     match error {
         Error::Refused(reason) => {
             tracing::warn!(booking = %attempt.booking.id, reason, "the payment provider refuses");
-            Seen::Refused(reason.clone())
+            StepResult::Refused(reason.clone())
         }
-        Error::Silent(_) | Error::Down(_) | Error::NoIntent(_) | Error::Pending(_) => {
+        Error::NoResponse(_) | Error::Down(_) | Error::NoIntent(_) | Error::Pending(_) => {
             tracing::error!(booking = %attempt.booking.id, %error, "ask the payment provider");
-            Seen::NoProvider
+            StepResult::NoProvider
         }
     }
 }

@@ -5,10 +5,10 @@ use std::time::Duration;
 use api_base::money::{self, Decimal};
 use api_base::problem::Problem;
 use api_base::trace;
-use api_payments::provider::{Action, Intent, IntentState, in_time};
+use api_payments::provider::{Action, Intent, IntentState, with_timeout};
 use api_payments::saga::{
-    ABANDONED, CANCELED, Look, METHOD_UNKNOWN, NOT_AUTHENTICATED, NOT_CHARGEABLE, OVERTAKEN,
-    Outcome, PROVIDER_DOWN, Step, attached,
+    ABANDONED, CANCELED, METHOD_UNKNOWN, NOT_AUTHENTICATED, NOT_CHARGEABLE, OVERTAKEN, Outcome,
+    PROVIDER_DOWN, ResumeReason, Step, attached,
 };
 use rowlock_client::types::{Booking, BookingId, BookingState, DirectSale, Tender};
 use rowlock_client::{Answered, Error, key};
@@ -17,7 +17,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::drive::{Attempt, Ended, drive};
-use super::reconcile::go_on;
+use super::reconcile::resume_step;
 use crate::app::App;
 use crate::http::idempotency::Request;
 use crate::risk_checks;
@@ -27,7 +27,7 @@ const JOIN_TIME_MAX: Duration = Duration::from_secs(15);
 const JOIN_PAUSE_MIN: Duration = Duration::from_millis(20);
 const JOIN_PAUSE_MAX: Duration = Duration::from_millis(250);
 /// Interval at which a waiting request asks the provider for news.
-const NEWS_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Reasons of attempts that ended without a refusal: another attempt may begin.
 const INTERRUPTED: [&str; 3] = [ABANDONED, CANCELED, OVERTAKEN];
@@ -58,11 +58,11 @@ pub async fn pay(app: &App, payment: Payment) -> Result<Paid, Problem> {
     let (app, trace) = (app.clone(), trace::current());
     let work = async move {
         let started = Instant::now();
-        let paid = match pay_here(&app, payment).await {
+        let paid = match pay_inline(&app, payment).await {
             Ok(Paid::Done(paid)) => Ok(Paid::Done(risk_checks::after_payment(&app, paid).await)),
             paid => paid,
         };
-        app.metrics.payment_took(started.elapsed());
+        app.metrics.payment_duration(started.elapsed());
         paid
     };
     let work = tokio::spawn(trace::within(trace, work));
@@ -72,17 +72,17 @@ pub async fn pay(app: &App, payment: Payment) -> Result<Paid, Problem> {
     })
 }
 
-pub async fn pay_here(app: &App, payment: Payment) -> Result<Paid, Problem> {
-    let found = own(app, payment.booking, payment.user).await?;
+pub async fn pay_inline(app: &App, payment: Payment) -> Result<Paid, Problem> {
+    let found = own_booking(app, payment.booking, payment.user).await?;
     check_amount(&payment, &found.value)?;
     match (found.value.total, found.value.state) {
-        (0, BookingState::Held) => return take(app, &payment, &found.value).await,
+        (0, BookingState::Held) => return confirm_free(app, &payment, &found.value).await,
         (0, _) => {}
         (_, _) => check_method(app, &payment.method, &found.value)?,
     }
     if payment.request.repeatable
-        && let Some(earlier) = recall(app, &payment, &found.value).await?
-        && let Some(reason) = how_it_ended(&earlier, &found.value)
+        && let Some(earlier) = find_earlier_intent(app, &payment, &found.value).await?
+        && let Some(reason) = earlier_decline_reason(&earlier, &found.value)
     {
         return Err(declined(&reason, &found.value));
     }
@@ -105,7 +105,7 @@ pub async fn pay_here(app: &App, payment: Payment) -> Result<Paid, Problem> {
                 match join(app, &payment, booking.attempt, deadline).await? {
                     Some(paid) => return Ok(paid),
                     None => {
-                        found = own_in_payment(app, &payment).await?;
+                        found = own_booking_in_payment(app, &payment).await?;
                         continue;
                     }
                 }
@@ -116,7 +116,7 @@ pub async fn pay_here(app: &App, payment: Payment) -> Result<Paid, Problem> {
         if let Some(wait) = app.provider.down_for(&payment.method) {
             return Err(provider_down(wait));
         }
-        let _work = app.running.enter(booking.id);
+        let _work = app.running_payments.enter(booking.id);
         let previous = attached(&booking.intent).unwrap_or_default().to_owned();
         let amount = booking.total;
         match app.inventory.begin_payment(booking.id, amount, payment.user, begin_key).await {
@@ -133,7 +133,7 @@ pub async fn pay_here(app: &App, payment: Payment) -> Result<Paid, Problem> {
                     booking: begun.value.booking,
                     number: begun.value.attempt,
                     method: payment.method.clone(),
-                    request: request_name(&payment),
+                    request: request_id(&payment),
                     fingerprint: hex::encode(payment.fingerprint),
                     previous,
                 };
@@ -152,7 +152,7 @@ pub async fn pay_here(app: &App, payment: Payment) -> Result<Paid, Problem> {
         if Instant::now() >= deadline {
             return Err(in_progress());
         }
-        found = own_in_payment(app, &payment).await?;
+        found = own_booking_in_payment(app, &payment).await?;
         if found.value.state == BookingState::Held {
             tokio::time::sleep(JOIN_PAUSE_MIN).await;
         }
@@ -160,7 +160,7 @@ pub async fn pay_here(app: &App, payment: Payment) -> Result<Paid, Problem> {
 }
 
 /// Confirms what costs nothing: no provider is asked, since none takes such a payment.
-async fn take(app: &App, payment: &Payment, booking: &Booking) -> Result<Paid, Problem> {
+async fn confirm_free(app: &App, payment: &Payment, booking: &Booking) -> Result<Paid, Problem> {
     let (reference, reason) = (String::new(), String::new());
     let free = DirectSale { tender: Tender::Free, amount: 0, reference, reason };
     let key = payment.request.with_body(&payment.fingerprint).key();
@@ -178,7 +178,7 @@ async fn finish(
     match (ended.outcome, ended.booking) {
         (Outcome::Paid, Some(booking)) => Ok(Paid::Done(booking)),
         (Outcome::Action { action, .. }, _) => {
-            let booking = own_in_payment(app, payment).await?;
+            let booking = own_booking_in_payment(app, payment).await?;
             Ok(Paid::Action { booking, action })
         }
         (Outcome::Declined { reason }, booking) => {
@@ -195,7 +195,7 @@ async fn finish(
                 None => Err(interrupted()),
             }
         }
-        (Outcome::Open, _) => Err(not_known_yet()),
+        (Outcome::Open, _) => Err(outcome_unknown()),
     }
 }
 
@@ -211,7 +211,7 @@ async fn join(
     let mut pause = JOIN_PAUSE_MIN;
     let mut news_at = Instant::now();
     loop {
-        let found = own_in_payment(app, payment).await?;
+        let found = own_booking_in_payment(app, payment).await?;
         let booking = &found.value;
         match booking.state {
             BookingState::Confirmed => return Ok(Some(Paid::Done(found))),
@@ -234,12 +234,14 @@ async fn join(
             BookingState::Paying | BookingState::Capturing | BookingState::Held => {}
         }
         let in_payment = booking.state != BookingState::Held && attached(&booking.intent).is_some();
-        if in_payment && !app.running.has(booking.id) && Instant::now() >= news_at {
-            news_at = Instant::now() + NEWS_EVERY;
-            match ask_for_news(app, payment, booking).await {
-                News::None => {}
-                News::Moved => continue,
-                News::Action(action) => return Ok(Some(Paid::Action { booking: found, action })),
+        if in_payment && !app.running_payments.contains(booking.id) && Instant::now() >= news_at {
+            news_at = Instant::now() + POLL_INTERVAL;
+            match poll_provider(app, payment, booking).await {
+                Progress::None => {}
+                Progress::Moved => continue,
+                Progress::Action(action) => {
+                    return Ok(Some(Paid::Action { booking: found, action }));
+                }
             }
         }
         if Instant::now() + pause >= deadline {
@@ -250,37 +252,39 @@ async fn join(
     }
 }
 
-enum News {
+enum Progress {
     None,
     /// The booking has changed its state.
     Moved,
     Action(Action),
 }
 
-async fn ask_for_news(app: &App, payment: &Payment, booking: &Booking) -> News {
-    let Some((step, method)) = go_on(app, booking, Look::News).await else { return News::None };
+async fn poll_provider(app: &App, payment: &Payment, booking: &Booking) -> Progress {
+    let Some((step, method)) = resume_step(app, booking, ResumeReason::Poll).await else {
+        return Progress::None;
+    };
     let step = match step {
         Step::End(Outcome::Action { action, .. }) if method == payment.method => {
-            return News::Action(action);
+            return Progress::Action(action);
         }
         // The customer has chosen another method, so the waiting attempt is given up.
         Step::End(Outcome::Action { intent, .. }) => {
             Step::Cancel { intent, reason: CANCELED.to_owned() }
         }
-        Step::End(_) => return News::None,
+        Step::End(_) => return Progress::None,
         step => step,
     };
-    let _work = app.running.enter(booking.id);
-    match drive(app, &Attempt::found(booking.clone()), step).await.outcome {
-        Outcome::Open | Outcome::Action { .. } => News::None,
+    let _work = app.running_payments.enter(booking.id);
+    match drive(app, &Attempt::current(booking.clone()), step).await.outcome {
+        Outcome::Open | Outcome::Action { .. } => Progress::None,
         Outcome::Paid | Outcome::Declined { .. } | Outcome::Overtaken | Outcome::Refunded => {
-            News::Moved
+            Progress::Moved
         }
     }
 }
 
 /// The booking, if it is the user's own.
-pub(crate) async fn own(
+pub(crate) async fn own_booking(
     app: &App,
     id: BookingId,
     user: UserId,
@@ -291,8 +295,11 @@ pub(crate) async fn own(
 
 /// Like `own`, once a payment of the booking may have begun: if the cluster can't be reached now, something may have
 /// been done all the same.
-async fn own_in_payment(app: &App, payment: &Payment) -> Result<Answered<Booking>, Problem> {
-    own(app, payment.booking, payment.user).await.map_err(|problem| match problem.code() {
+async fn own_booking_in_payment(
+    app: &App,
+    payment: &Payment,
+) -> Result<Answered<Booking>, Problem> {
+    own_booking(app, payment.booking, payment.user).await.map_err(|problem| match problem.code() {
         ErrorCode::Unavailable | ErrorCode::Overloaded => Error::Unknown.into(),
         _ => problem,
     })
@@ -313,9 +320,9 @@ fn check_method(app: &App, method: &str, booking: &Booking) -> Result<(), Proble
         BookingState::Held | BookingState::Paying | BookingState::Capturing
     );
     if is_unpaid && !app.provider.can_charge(method, booking.total, &booking.currency) {
-        let least = app.provider.least_charge(method, &booking.currency);
+        let least = app.provider.minimum_charge(method, &booking.currency);
         return Err(if booking.total < least {
-            too_little(booking, least)
+            below_minimum(booking, least)
         } else {
             not_chargeable(booking)
         });
@@ -340,20 +347,20 @@ fn check_amount(payment: &Payment, booking: &Booking) -> Result<(), Problem> {
 }
 
 /// Returns the last intent that this same request has created, on any server.
-async fn recall(
+async fn find_earlier_intent(
     app: &App,
     payment: &Payment,
     booking: &Booking,
 ) -> Result<Option<Intent>, Problem> {
-    let name = request_name(payment);
+    let name = request_id(payment);
     let last = attached(&booking.intent).unwrap_or_default();
-    let earlier = match in_time(app.provider.find(&name, last)).await {
+    let earlier = match with_timeout(app.provider.find(&name, last)).await {
         Ok(earlier) => earlier,
         // A paid booking can be answered without the provider.
         Err(_) if booking.state == BookingState::Confirmed => return Ok(None),
         // This same request may have begun the payment, and may have been charged.
         Err(_) if matches!(booking.state, BookingState::Paying | BookingState::Capturing) => {
-            return Err(not_known_yet());
+            return Err(outcome_unknown());
         }
         Err(api_payments::provider::Error::Down(wait)) => return Err(provider_down(wait)),
         Err(error) => {
@@ -371,7 +378,7 @@ async fn recall(
 
 /// Returns why an earlier attempt was declined, if it was. The log knows that of the last attempt, and the provider of
 /// all others.
-fn how_it_ended(earlier: &Intent, booking: &Booking) -> Option<String> {
+fn earlier_decline_reason(earlier: &Intent, booking: &Booking) -> Option<String> {
     if booking.state == BookingState::Confirmed {
         return None;
     }
@@ -392,7 +399,7 @@ fn how_it_ended(earlier: &Intent, booking: &Booking) -> Option<String> {
     }
 }
 
-fn request_name(payment: &Payment) -> String {
+fn request_id(payment: &Payment) -> String {
     if payment.request.repeatable { payment.request.key().to_string() } else { String::new() }
 }
 
@@ -435,14 +442,14 @@ pub fn declined(reason: &str, booking: &Booking) -> Problem {
 }
 
 fn not_chargeable(booking: &Booking) -> Problem {
-    let price = money::for_people(booking.total, &booking.currency);
+    let price = money::display(booking.total, &booking.currency);
     Problem::invalid(format!("this way of paying can't take exactly {price}; choose another"))
         .with("field", json!("paymentMethodId"))
 }
 
-fn too_little(booking: &Booking, least: u64) -> Problem {
-    let price = money::for_people(booking.total, &booking.currency);
-    let from = money::for_people(least, &booking.currency);
+fn below_minimum(booking: &Booking, least: u64) -> Problem {
+    let price = money::display(booking.total, &booking.currency);
+    let from = money::display(least, &booking.currency);
     let least = money::Amount::new(least, &booking.currency);
     Problem::invalid(format!(
         "this way of paying takes {from} or more, and this is {price}; choose another"
@@ -464,7 +471,7 @@ fn expired(app: &App) -> Problem {
     Problem::new(ErrorCode::BookingExpired, "the hold's time is over; nothing was charged")
 }
 
-fn not_known_yet() -> Problem {
+fn outcome_unknown() -> Problem {
     Problem::new(
         ErrorCode::UnknownOutcome,
         "the payment was begun and its outcome is not known yet; the seats are kept; \

@@ -3,8 +3,10 @@
 //! provider knows, such as a chargeback, it is asked to send it again until the cluster has it.
 
 use api_base::problem::Problem;
-use api_payments::provider::{Dispute, DisputeState, Error, Intent, IntentState, Notice, in_time};
-use api_payments::saga::{Look, Outcome, Step};
+use api_payments::provider::{
+    Dispute, DisputeState, Error, Intent, IntentState, ProviderWebhook, with_timeout,
+};
+use api_payments::saga::{Outcome, ResumeReason, Step};
 use rowlock_client::key::request_key;
 use rowlock_client::types::{Booking, BookingId, BookingState, ChargebackOrder};
 use rowlock_client::{Answered, CLUSTER, Error as ClusterError};
@@ -12,40 +14,42 @@ use rowlock_proto::ErrorCode;
 
 use super::drive::{Attempt, drive};
 use super::reconcile::settle;
-use super::refunds::{before, owes};
+use super::refunds::{owes_refund, prior_refunds};
 use crate::app::App;
 
 /// Acts on a notice. After an error the provider sends it again.
-pub async fn take(app: &App, notice: Notice) -> Result<(), Problem> {
+pub async fn handle(app: &App, notice: ProviderWebhook) -> Result<(), Problem> {
     match notice {
-        Notice::Intent { id, booking } => {
+        ProviderWebhook::Intent { id, booking } => {
             // Providers report each step of a payment, but allow few calls a second.
-            if is_over(app, &id, &booking).await? {
+            if is_already_paid(app, &id, &booking).await? {
                 return Ok(());
             }
-            match known(app, &id).await? {
-                Some((intent, booking)) => look_at(app, intent, booking).await,
+            match find_intent(app, &id).await? {
+                Some((intent, booking)) => handle_intent(app, intent, booking).await,
                 None => Ok(()),
             }
         }
-        Notice::Dispute(id) => match told(in_time(app.provider.dispute(&id)).await)? {
-            Some(dispute) => disputed(app, dispute).await,
+        ProviderWebhook::Dispute(id) => {
+            match if_found(with_timeout(app.provider.dispute(&id)).await)? {
+                Some(dispute) => handle_dispute(app, dispute).await,
+                None => Ok(()),
+            }
+        }
+        ProviderWebhook::Refunds(id) => match find_intent(app, &id).await? {
+            Some((intent, booking)) => handle_refunds(app, &intent, &booking.value).await,
             None => Ok(()),
         },
-        Notice::PaidBack(id) => match known(app, &id).await? {
-            Some((intent, booking)) => paid_back(app, &intent, &booking.value).await,
-            None => Ok(()),
-        },
-        Notice::Other => Ok(()),
+        ProviderWebhook::Other => Ok(()),
     }
 }
 
 /// Returns the provider's answer; `None` if it knows no such thing, which is then not ours.
-fn told<T>(answer: Result<T, Error>) -> Result<Option<T>, Problem> {
+fn if_found<T>(answer: Result<T, Error>) -> Result<Option<T>, Problem> {
     match answer {
         Ok(value) => Ok(Some(value)),
         Err(Error::NoIntent(_) | Error::Refused(_) | Error::Pending(_)) => Ok(None),
-        Err(error @ (Error::Silent(_) | Error::Down(_))) => {
+        Err(error @ (Error::NoResponse(_) | Error::Down(_))) => {
             tracing::warn!(%error, "look at what the payment provider told");
             let what = "the payment provider does not answer; send it again";
             Err(Problem::new(ErrorCode::PaymentProviderDown, what))
@@ -54,7 +58,7 @@ fn told<T>(answer: Result<T, Error>) -> Result<Option<T>, Problem> {
 }
 
 /// Returns true if the booking was paid with this intent: then nothing about it needs a look.
-async fn is_over(app: &App, intent: &str, booking: &str) -> Result<bool, Problem> {
+async fn is_already_paid(app: &App, intent: &str, booking: &str) -> Result<bool, Problem> {
     let Ok(booking) = booking.parse::<BookingId>() else { return Ok(false) };
     match app.inventory.booking(booking).await {
         Ok(found) => Ok(found.value.intent == intent && is_paid(&found.value)),
@@ -75,8 +79,10 @@ fn is_paid(booking: &Booking) -> bool {
 }
 
 /// An intent and its booking, if it is one of ours.
-async fn known(app: &App, id: &str) -> Result<Option<(Intent, Answered<Booking>)>, Problem> {
-    let Some(intent) = told(in_time(app.provider.retrieve(id)).await)? else { return Ok(None) };
+async fn find_intent(app: &App, id: &str) -> Result<Option<(Intent, Answered<Booking>)>, Problem> {
+    let Some(intent) = if_found(with_timeout(app.provider.retrieve(id)).await)? else {
+        return Ok(None);
+    };
     let Ok(booking) = intent.booking.parse::<BookingId>() else { return Ok(None) };
     match app.inventory.booking(booking).await {
         Ok(found) => Ok(Some((intent, found))),
@@ -86,14 +92,14 @@ async fn known(app: &App, id: &str) -> Result<Option<(Intent, Answered<Booking>)
     }
 }
 
-async fn look_at(app: &App, intent: Intent, found: Answered<Booking>) -> Result<(), Problem> {
+async fn handle_intent(app: &App, intent: Intent, found: Answered<Booking>) -> Result<(), Problem> {
     let booking = found.value;
     let its_own = booking.intent == intent.id;
     let in_payment = matches!(booking.state, BookingState::Paying | BookingState::Capturing);
     let paid = is_paid(&booking);
     if its_own && in_payment {
-        if !app.running.has(booking.id) {
-            settle(app, booking.id, |_| Look::News).await;
+        if !app.running_payments.contains(booking.id) {
+            settle(app, booking.id, |_| ResumeReason::Poll).await;
         }
         return Ok(());
     }
@@ -104,7 +110,7 @@ async fn look_at(app: &App, intent: Intent, found: Answered<Booking>) -> Result<
             tracing::error!(booking = %booking.id, intent = intent.id, "charged out of turn");
             let step = Step::Record { intent: intent.id };
             // If no booking records what is owed, only this notice does.
-            if drive(app, &Attempt::found(booking), step).await.outcome == Outcome::Open {
+            if drive(app, &Attempt::current(booking), step).await.outcome == Outcome::Open {
                 let what = "what was charged out of turn is not settled yet; send it again";
                 return Err(Problem::new(ErrorCode::PaymentProviderDown, what));
             }
@@ -112,7 +118,7 @@ async fn look_at(app: &App, intent: Intent, found: Answered<Booking>) -> Result<
         // Not for the intent of a paid booking, which was captured since the provider was asked.
         IntentState::Authorized if !(its_own && paid) => {
             tracing::error!(booking = %booking.id, intent = intent.id, "authorised out of turn");
-            told(in_time(app.provider.cancel(&intent.id)).await)?;
+            if_found(with_timeout(app.provider.cancel(&intent.id)).await)?;
         }
         IntentState::Succeeded
         | IntentState::Authorized
@@ -127,8 +133,8 @@ async fn look_at(app: &App, intent: Intent, found: Answered<Booking>) -> Result<
     Ok(())
 }
 
-async fn disputed(app: &App, dispute: Dispute) -> Result<(), Problem> {
-    let Some((_, found)) = known(app, &dispute.intent).await? else { return Ok(()) };
+async fn handle_dispute(app: &App, dispute: Dispute) -> Result<(), Problem> {
+    let Some((_, found)) = find_intent(app, &dispute.intent).await? else { return Ok(()) };
     let booking = found.value;
     if booking.intent != dispute.intent {
         tracing::error!(booking = %booking.id, dispute = dispute.id, "a dispute of another charge");
@@ -183,8 +189,8 @@ async fn disputed(app: &App, dispute: Dispute) -> Result<(), Problem> {
 }
 
 /// Refunds that were not made by this shop, and those that the provider could not carry out, need a person.
-async fn paid_back(app: &App, intent: &Intent, booking: &Booking) -> Result<(), Problem> {
-    let Some(back) = told(in_time(app.provider.paid_back(&intent.id)).await)? else {
+async fn handle_refunds(app: &App, intent: &Intent, booking: &Booking) -> Result<(), Problem> {
+    let Some(back) = if_found(with_timeout(app.provider.refund_summary(&intent.id)).await)? else {
         return Ok(());
     };
     let decided: u64 = match booking.state {
@@ -199,7 +205,7 @@ async fn paid_back(app: &App, intent: &Intent, booking: &Booking) -> Result<(), 
         | BookingState::Released
         | BookingState::Expired
         | BookingState::Refunded => {
-            let all = before(booking, u32::MAX);
+            let all = prior_refunds(booking, u32::MAX);
             all.refunded + if back.lists_chargebacks { all.charged_back } else { 0 }
         }
     };
@@ -213,8 +219,8 @@ async fn paid_back(app: &App, intent: &Intent, booking: &Booking) -> Result<(), 
         app.metrics.payment("refund_failed");
     }
     // A refund that was pending at the provider may be paid by now, or has to be paid again.
-    if owes(booking) && !app.running.has(booking.id) {
-        settle(app, booking.id, |_| Look::News).await;
+    if owes_refund(booking) && !app.running_payments.contains(booking.id) {
+        settle(app, booking.id, |_| ResumeReason::Poll).await;
     }
     Ok(())
 }

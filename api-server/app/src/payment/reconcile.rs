@@ -11,9 +11,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use api_base::place_counts::places;
-use api_payments::provider::in_time;
-use api_payments::saga::{self, Look, Outcome, Step};
+use api_base::place_counts::count_places;
+use api_payments::provider::with_timeout;
+use api_payments::saga::{self, Outcome, ResumeReason, Step};
 use futures_util::FutureExt as _;
 use futures_util::future::try_join_all;
 use rowlock_client::types::{
@@ -29,13 +29,13 @@ use super::refunds;
 use crate::app::App;
 use crate::supervisor::supervise;
 
-const EVERY: Duration = Duration::from_secs(2);
+const ROUND_INTERVAL: Duration = Duration::from_secs(2);
 /// Age at which an open payment counts as left behind.
 const STALE_AFTER: Duration = Duration::from_secs(30);
 /// Pause after a check that could not end a payment.
-const AGAIN_AFTER: Duration = Duration::from_secs(10);
+const RETRY_AFTER: Duration = Duration::from_secs(10);
 /// Pause after the provider has accepted a refund without paying it. The provider sends a notice once it has.
-const ACCEPTED_AFTER: Duration = Duration::from_secs(3_600);
+const PENDING_REFUND_RETRY_AFTER: Duration = Duration::from_secs(3_600);
 /// Longest time that a customer has to authenticate, from when a server first saw the need, whatever the log's clock
 /// says.
 const AUTHENTICATE_TIME_MAX: Duration = Duration::from_secs(3_600);
@@ -48,14 +48,14 @@ const PAGE_EVENTS: u32 = 200;
 
 /// Open payments and refunds, shared with the loops that read the feeds.
 #[derive(Clone, Debug, Default)]
-pub struct Reconciler(Arc<Mutex<Open>>);
+pub struct Reconciler(Arc<Mutex<Backlog>>);
 
 #[derive(Debug, Default)]
-struct Open {
+struct Backlog {
     /// Open payments, and the time of the next check of each.
     payments: BTreeMap<BookingId, Instant>,
     /// Payments that wait for their customer to authenticate, and the end of the time for that.
-    customers: BTreeMap<BookingId, Instant>,
+    authenticating: BTreeMap<BookingId, Instant>,
     /// Bookings that money has to go back for.
     owing: BTreeSet<BookingId>,
     /// Bookings whose refunds the provider had all accepted when it was last asked. Nobody can do more about them now,
@@ -68,14 +68,14 @@ struct Open {
 }
 
 impl Reconciler {
-    fn open(&self) -> MutexGuard<'_, Open> {
+    fn backlog(&self) -> MutexGuard<'_, Backlog> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Adds an event to search, since some of its bookings are from before this server followed it, and may be in
     /// payment.
-    pub fn look_through(&self, event: EventId) {
-        let mut open = self.open();
+    pub fn schedule_event_scan(&self, event: EventId) {
+        let mut open = self.backlog();
         if !open.events.contains(&event) {
             open.events.push_back(event);
         }
@@ -83,21 +83,23 @@ impl Reconciler {
 
     /// Adds all events of a shard that had changes unseen by this server: any of them may owe money, or have open
     /// payments.
-    pub(crate) fn look_through_all(&self, shard: ShardId) {
-        self.open().shards.insert(shard, None);
+    pub(crate) fn schedule_shard_scan(&self, shard: ShardId) {
+        self.backlog().shards.insert(shard, None);
     }
 
-    pub(crate) fn see(&self, change: &Change) {
+    pub(crate) fn observe(&self, change: &Change) {
         match &change.kind {
             // The new places of an exchange are paid for, but a refund of the old ones may still be owed.
             ChangeKind::SeatsSold { .. } if change.command == exchange::COMMAND => {}
-            ChangeKind::PaymentStarted { booking, .. } => self.look_at(*booking, STALE_AFTER),
+            ChangeKind::PaymentStarted { booking, .. } => {
+                self.schedule_check(*booking, STALE_AFTER)
+            }
             ChangeKind::Money { booking, change: MoneyChange::PaymentCommitted { .. } } => {
-                self.look_at(*booking, STALE_AFTER);
+                self.schedule_check(*booking, STALE_AFTER);
             }
             ChangeKind::RefundOwed { booking, .. } | ChangeKind::PlacesRefunded { booking, .. } => {
-                self.look_at(*booking, EVERY);
-                self.open().owing.insert(*booking);
+                self.schedule_check(*booking, ROUND_INTERVAL);
+                self.backlog().owing.insert(*booking);
             }
             ChangeKind::PaymentFailed { booking, .. } | ChangeKind::SeatsSold { booking, .. } => {
                 self.forget(*booking);
@@ -131,29 +133,29 @@ impl Reconciler {
         }
     }
 
-    fn look_at(&self, booking: BookingId, after: Duration) {
-        self.open().payments.insert(booking, Instant::now() + after);
+    fn schedule_check(&self, booking: BookingId, after: Duration) {
+        self.backlog().payments.insert(booking, Instant::now() + after);
     }
 
     fn forget(&self, booking: BookingId) {
-        let mut open = self.open();
+        let mut open = self.backlog();
         open.payments.remove(&booking);
-        open.customers.remove(&booking);
+        open.authenticating.remove(&booking);
         open.owing.remove(&booking);
         open.accepted.remove(&booking);
     }
 
     /// Returns the number of bookings with refunds that somebody may have to look after.
-    fn owed(&self) -> usize {
-        let open = self.open();
+    fn owed_count(&self) -> usize {
+        let open = self.backlog();
         open.owing.difference(&open.accepted).count()
     }
 
     /// Records that the last check found nothing left to do. Anything that was decided since has a check of its own,
     /// and is owed until then.
-    fn is_settled(&self, booking: BookingId) {
-        let mut open = self.open();
-        open.customers.remove(&booking);
+    fn mark_settled(&self, booking: BookingId) {
+        let mut open = self.backlog();
+        open.authenticating.remove(&booking);
         if !open.payments.contains_key(&booking) {
             open.owing.remove(&booking);
         }
@@ -164,27 +166,27 @@ impl Reconciler {
     fn is_overdue(&self, found: &Answered<Booking>, now: Instant) -> bool {
         let left = found.value.payment_deadline_ms.saturating_sub(found.at.log_time_ms);
         let left = Duration::from_millis(left).min(AUTHENTICATE_TIME_MAX);
-        let mut open = self.open();
-        left.is_zero() || *open.customers.entry(found.value.id).or_insert(now + left) <= now
+        let mut open = self.backlog();
+        left.is_zero() || *open.authenticating.entry(found.value.id).or_insert(now + left) <= now
     }
 
     /// Like `look_at`, but an earlier check that is due already stays.
-    fn look_at_least(&self, booking: BookingId, after: Duration) {
+    fn schedule_check_within(&self, booking: BookingId, after: Duration) {
         let at = Instant::now() + after;
-        let mut open = self.open();
+        let mut open = self.backlog();
         let due = open.payments.entry(booking).or_insert(at);
         *due = at.min(*due);
     }
 
-    fn owes(&self, booking: BookingId) {
-        self.look_at_least(booking, EVERY);
-        self.open().owing.insert(booking);
+    fn mark_owing(&self, booking: BookingId) {
+        self.schedule_check_within(booking, ROUND_INTERVAL);
+        self.backlog().owing.insert(booking);
     }
 
     /// Returns the bookings that are due, the longest waiting first: one that can't be settled is due again and again,
     /// and must not keep the others from their turn.
     fn due(&self, now: Instant) -> Vec<BookingId> {
-        let open = self.open();
+        let open = self.backlog();
         let due = open.payments.iter().filter(|(_, at)| **at <= now);
         let mut due: Vec<(Instant, BookingId)> = due.map(|(&booking, &at)| (at, booking)).collect();
         due.sort_unstable();
@@ -202,11 +204,11 @@ impl Reconciler {
     async fn work(self, app: App, stop: CancellationToken, again: bool) {
         if again {
             // Work that the failed round had in hand is on no list any more.
-            (0..app.inventory.shard_count()).for_each(|it| self.look_through_all(ShardId(it)));
+            (0..app.inventory.shard_count()).for_each(|it| self.schedule_shard_scan(ShardId(it)));
         }
         let endless = async {
             loop {
-                tokio::time::sleep(EVERY).await;
+                tokio::time::sleep(ROUND_INTERVAL).await;
                 self.round(&app, Instant::now()).await;
             }
         };
@@ -216,9 +218,9 @@ impl Reconciler {
     }
 
     pub async fn round(&self, app: &App, now: Instant) {
-        let shards = std::mem::take(&mut self.open().shards);
+        let shards = std::mem::take(&mut self.backlog().shards);
         for (shard, after) in shards {
-            let next = match self.ask_around(app, shard, after).await {
+            let next = match self.scan_shard_page(app, shard, after).await {
                 Ok(None) => continue,
                 Ok(last) => last,
                 Err(error) => {
@@ -227,46 +229,46 @@ impl Reconciler {
                 }
             };
             // Unless the shard has to be searched from the start again.
-            self.open().shards.entry(shard).or_insert(next);
+            self.backlog().shards.entry(shard).or_insert(next);
         }
         for _ in 0..EVENTS_MAX {
-            let Some(event) = self.open().events.pop_front() else { break };
-            if let Err(error) = self.look_for_open(app, event).await {
+            let Some(event) = self.backlog().events.pop_front() else { break };
+            if let Err(error) = self.scan_event(app, event).await {
                 tracing::debug!(%event, %error, "look for open payments");
-                self.look_through(event);
+                self.schedule_event_scan(event);
                 break;
             }
         }
         for booking in self.due(now) {
-            if app.running.has(booking) {
+            if app.running_payments.contains(booking) {
                 continue;
             }
             let look = |found: &Answered<Booking>| match self.is_overdue(found, now) {
-                true => Look::Overdue,
-                false => Look::Stale,
+                true => ResumeReason::Overdue,
+                false => ResumeReason::Stale,
             };
             // Removed first, so that a payment that begins during the check gets a check of its own.
-            self.open().payments.remove(&booking);
+            self.backlog().payments.remove(&booking);
             // Only the answers to this check count, not those to an earlier request or notice.
-            app.waiting_refunds.take(booking);
+            app.pending_refunds.remove(booking);
             let is_settled = settle(app, booking, look).await;
-            if !is_settled && app.waiting_refunds.take(booking) {
-                self.open().accepted.insert(booking);
-                self.look_at_least(booking, ACCEPTED_AFTER);
+            if !is_settled && app.pending_refunds.remove(booking) {
+                self.backlog().accepted.insert(booking);
+                self.schedule_check_within(booking, PENDING_REFUND_RETRY_AFTER);
                 continue;
             }
-            self.open().accepted.remove(&booking);
+            self.backlog().accepted.remove(&booking);
             if is_settled {
-                self.is_settled(booking);
+                self.mark_settled(booking);
             } else {
-                self.look_at_least(booking, AGAIN_AFTER);
+                self.schedule_check_within(booking, RETRY_AFTER);
             }
         }
-        app.metrics.refunds_owed(self.owed());
+        app.metrics.refunds_owed(self.owed_count());
     }
 
     /// Checks a page of a shard's events. Returns the last of them, if there are more.
-    async fn ask_around(
+    async fn scan_shard_page(
         &self,
         app: &App,
         shard: ShardId,
@@ -275,27 +277,27 @@ impl Reconciler {
         let page = app.inventory.events_of(shard, after, PAGE_EVENTS).await?.value;
         let mut asked = Vec::with_capacity(page.items.len());
         for event in &page.items {
-            asked.push(has_open(app, event));
+            asked.push(has_open_payments(app, event));
         }
         let open = try_join_all(asked).await?;
         for (event, _) in page.items.iter().zip(open).filter(|(_, is_open)| *is_open) {
-            self.look_through(event.id);
+            self.schedule_event_scan(event.id);
         }
         Ok(page.items.last().filter(|_| page.more).map(|last| last.id))
     }
 
-    async fn look_for_open(&self, app: &App, event: EventId) -> Result<(), Error> {
+    async fn scan_event(&self, app: &App, event: EventId) -> Result<(), Error> {
         let mut after = 0;
         loop {
             let page = app.inventory.bookings(event, after, PAGE_BOOKINGS).await?.value;
             for booking in &page.items {
                 match booking.state {
                     BookingState::Paying | BookingState::Capturing => {
-                        self.look_at_least(booking.id, STALE_AFTER)
+                        self.schedule_check_within(booking.id, STALE_AFTER)
                     }
                     BookingState::Confirmed | BookingState::Refunded | BookingState::RefundDue => {
-                        if refunds::owes(booking) {
-                            self.owes(booking.id);
+                        if refunds::owes_refund(booking) {
+                            self.mark_owing(booking.id);
                         }
                     }
                     BookingState::Held | BookingState::Released | BookingState::Expired => {}
@@ -310,11 +312,11 @@ impl Reconciler {
 }
 
 /// Returns true if an event may have bookings in payment, or owes money.
-async fn has_open(app: &App, event: &Event) -> Result<bool, Error> {
+async fn has_open_payments(app: &App, event: &Event) -> Result<bool, Error> {
     if event.state == EventState::Draft || event.life.archived_ms != 0 {
         return Ok(false);
     }
-    if places(event).held > 0 {
+    if count_places(event).held > 0 {
         return Ok(true);
     }
     match app.inventory.event_money(event.id).await {
@@ -328,7 +330,7 @@ async fn has_open(app: &App, event: &Event) -> Result<bool, Error> {
 pub async fn settle(
     app: &App,
     id: BookingId,
-    look: impl FnOnce(&Answered<Booking>) -> Look + Send,
+    look: impl FnOnce(&Answered<Booking>) -> ResumeReason + Send,
 ) -> bool {
     let found = match app.inventory.booking(id).await {
         Ok(found) => found,
@@ -338,13 +340,13 @@ pub async fn settle(
     let step = match found.value.state {
         BookingState::Held | BookingState::Released | BookingState::Expired => return true,
         BookingState::Confirmed | BookingState::Refunded => {
-            let _work = app.running.enter(id);
+            let _work = app.running_payments.enter(id);
             return refunds::pay_owed(app, &found.value).await.is_some();
         }
-        BookingState::RefundDue if !refunds::owes(&found.value) => return true,
+        BookingState::RefundDue if !refunds::owes_refund(&found.value) => return true,
         BookingState::RefundDue => Step::Refund { intent: found.value.intent.clone() },
         BookingState::Paying | BookingState::Capturing => {
-            match go_on(app, &found.value, look(&found)).await {
+            match resume_step(app, &found.value, look(&found)).await {
                 Some((step, _)) => step,
                 None => return false,
             }
@@ -354,8 +356,8 @@ pub async fn settle(
         return false;
     }
     tracing::info!(booking = %id, ?step, "goes on with a payment that another began");
-    let _work = app.running.enter(id);
-    let ended = drive(app, &Attempt::found(found.value), step).await;
+    let _work = app.running_payments.enter(id);
+    let ended = drive(app, &Attempt::current(found.value), step).await;
     match ended.outcome {
         Outcome::Open | Outcome::Action { .. } => false,
         Outcome::Paid | Outcome::Declined { .. } | Outcome::Overtaken | Outcome::Refunded => true,
@@ -364,15 +366,19 @@ pub async fn settle(
 
 /// Returns the step at which a booking in payment goes on, and the method that it is paid with; `None` while the
 /// provider is silent (its seats are kept, and this is an alarm).
-pub(crate) async fn go_on(app: &App, booking: &Booking, look: Look) -> Option<(Step, String)> {
+pub(crate) async fn resume_step(
+    app: &App,
+    booking: &Booking,
+    look: ResumeReason,
+) -> Option<(Step, String)> {
     let Some(attached) = saga::attached(&booking.intent) else {
         return Some((saga::resume(None, look), String::new()));
     };
     // Without a timeout, one call that never ends would hold up everybody's payments.
-    let told = in_time(app.provider.retrieve(attached)).await;
+    let told = with_timeout(app.provider.retrieve(attached)).await;
     if let Err(api_payments::provider::Error::NoIntent(_)) = told
-        && app.provider.forgets(attached)
-        && let Some(step) = saga::forgotten(booking.state == BookingState::Capturing, look)
+        && app.provider.expires_unapproved(attached)
+        && let Some(step) = saga::resume_expired(booking.state == BookingState::Capturing, look)
     {
         return Some((step, String::new()));
     }
@@ -401,11 +407,11 @@ mod tests {
     #[test]
     fn who_waits_longest_is_looked_at_first() {
         let (reconciler, start) = (Reconciler::default(), Instant::now());
-        let late = start + EVERY;
+        let late = start + ROUND_INTERVAL;
         let last = BookingId(u128::MAX);
-        reconciler.open().payments.insert(last, start);
+        reconciler.backlog().payments.insert(last, start);
         for id in (0..).take(2 * SETTLED_MAX) {
-            reconciler.open().payments.insert(BookingId(id), late);
+            reconciler.backlog().payments.insert(BookingId(id), late);
         }
         let due = reconciler.due(late);
         assert_eq!((due.len(), due.first()), (SETTLED_MAX, Some(&last)));

@@ -15,7 +15,7 @@
 //! - Somebody has given money back by hand, or the provider pays no fractions of this currency: `refund_plan` says
 //!   how much is asked for.
 
-use api_payments::provider::{Before, Error, NewRefund, in_time};
+use api_payments::provider::{Error, NewRefund, PriorRefunds, with_timeout};
 use api_payments::refund_plan::NOTHING_TO_PAY;
 use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
@@ -25,7 +25,7 @@ use rowlock_client::types::{Booking, Refund};
 use crate::app::App;
 
 /// Returns the refunds of a booking that a provider pays, with their numbers. Payments at the desk are refunded there.
-fn by_provider(booking: &Booking) -> impl Iterator<Item = (u32, &Refund)> {
+fn provider_refunds(booking: &Booking) -> impl Iterator<Item = (u32, &Refund)> {
     let money = booking.extras.money.as_deref();
     let at_desk = move |number: &u32| money.is_some_and(|it| it.desk_refunds.contains(number));
     (0..).zip(&booking.extras.refunds).filter(move |(number, _)| !at_desk(number))
@@ -33,11 +33,11 @@ fn by_provider(booking: &Booking) -> impl Iterator<Item = (u32, &Refund)> {
 
 /// Returns the refunds that are not paid yet.
 fn owed(booking: &Booking) -> impl Iterator<Item = (u32, &Refund)> {
-    by_provider(booking).filter(|(_, refund)| refund.reference.is_empty())
+    provider_refunds(booking).filter(|(_, refund)| refund.reference.is_empty())
 }
 
 /// Returns true if a provider has to pay anything back.
-pub(crate) fn owes(booking: &Booking) -> bool {
+pub(crate) fn owes_refund(booking: &Booking) -> bool {
     booking.owes_late() || owed(booking).next().is_some()
 }
 
@@ -65,25 +65,30 @@ pub(crate) async fn settle_late(
 }
 
 /// Returns what a provider was to pay back before the refund `number` was decided.
-pub(crate) fn before(booking: &Booking, number: u32) -> Before {
-    let earlier = by_provider(booking).take_while(|(other, _)| *other < number);
+pub(crate) fn prior_refunds(booking: &Booking, number: u32) -> PriorRefunds {
+    let earlier = provider_refunds(booking).take_while(|(other, _)| *other < number);
     let chargebacks = booking.extras.money.iter().flat_map(|money| &money.chargebacks);
     let standing = chargebacks.filter(|it| it.reversed_ms.is_none());
-    Before {
+    PriorRefunds {
         refunded: earlier.map(|(_, refund)| refund.amount).sum(),
         charged_back: standing.map(|it| it.order.amount).sum(),
     }
 }
 
 /// Asks the provider to pay a refund. Returns the provider's name for the refund, once it is paid.
-async fn ask(app: &App, booking: &Booking, number: u32, refund: &Refund) -> Result<String, Error> {
+async fn request_refund(
+    app: &App,
+    booking: &Booking,
+    number: u32,
+    refund: &Refund,
+) -> Result<String, Error> {
     let new = NewRefund {
         key: format!("{}:refund:{number}", booking.id),
         intent: booking.intent.clone(),
         amount: Some(refund.amount),
-        before: before(booking, number),
+        before: prior_refunds(booking, number),
     };
-    in_time(app.provider.refund(new)).await
+    with_timeout(app.provider.refund(new)).await
 }
 
 /// True if a refund that the provider has not paid for a day may be settled in another way. Only the provider can say
@@ -92,7 +97,10 @@ async fn ask(app: &App, booking: &Booking, number: u32, refund: &Refund) -> Resu
 pub async fn is_refused(app: &App, booking: &Booking, number: u32) -> bool {
     let found = owed(booking).find(|(of, _)| *of == number);
     let Some((_, refund)) = found else { return false };
-    matches!(ask(app, booking, number, refund).await, Err(Error::Refused(_) | Error::NoIntent(_)))
+    matches!(
+        request_refund(app, booking, number, refund).await,
+        Err(Error::Refused(_) | Error::NoIntent(_))
+    )
 }
 
 /// Pays what a booking owes. Returns the booking without its debts; `None` while some are left.
@@ -102,7 +110,7 @@ pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
         let reference = if refund.amount == 0 {
             NOTHING_TO_PAY.to_owned()
         } else {
-            match ask(app, booking, number, refund).await {
+            match request_refund(app, booking, number, refund).await {
                 Ok(reference) => reference,
                 Err(error @ Error::Pending(_)) => {
                     tracing::info!(booking = %booking.id, number, %error, "pay a refund");
@@ -132,7 +140,7 @@ pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
         app.metrics.payment("paid_back");
     }
     if is_pending && !is_refused {
-        app.waiting_refunds.insert(booking.id);
+        app.pending_refunds.insert(booking.id);
     }
     (!is_pending && !is_refused).then_some(settled)
 }

@@ -5,7 +5,7 @@ use api_base::i18n::{Language, t};
 use api_base::places::places;
 use api_base::problem::Problem;
 use api_base::time;
-use api_payments::test_mode::is_play_money;
+use api_payments::test_mode::is_test_payment;
 use rowlock_client::Error;
 use rowlock_client::organisations::Organisation;
 use rowlock_client::terms::Fee;
@@ -28,7 +28,7 @@ pub enum Subject {
 
 impl Subject {
     /// Returns the place of the paper among those of its booking.
-    pub fn place(self) -> u32 {
+    pub fn key(self) -> u32 {
         match self {
             Self::Sale => 0,
             Self::Payment(number) => 1 << 16 | u32::from(number),
@@ -37,7 +37,7 @@ impl Subject {
     }
 
     /// Returns the URL of the paper's PDF, relative to the booking's.
-    pub fn file(self) -> String {
+    pub fn pdf_path(self) -> String {
         match self {
             Self::Sale => "receipt.pdf".to_owned(),
             Self::Payment(number) => format!("receipt.pdf?payment={number}"),
@@ -45,10 +45,10 @@ impl Subject {
         }
     }
 
-    pub fn at(place: u32) -> Option<Self> {
+    pub fn from_key(place: u32) -> Option<Self> {
         let number = u16::try_from(place & 0xffff).ok()?;
         let all = [Self::Sale, Self::Payment(number), Self::Refund(number)];
-        all.into_iter().find(|it| it.place() == place)
+        all.into_iter().find(|it| it.key() == place)
     }
 }
 
@@ -152,7 +152,7 @@ impl Content {
 }
 
 /// Input for new papers of a booking.
-pub(super) struct Words<'a> {
+pub(super) struct Inputs<'a> {
     pub(super) event: &'a Event,
     pub(super) layout: &'a Layout,
     pub(super) fees: &'a [Fee],
@@ -162,21 +162,21 @@ pub(super) struct Words<'a> {
     pub(super) now_ms: u64,
 }
 
-impl Words<'_> {
+impl Inputs<'_> {
     /// Returns the content of a paper that is `due`. `before` are the taxes on the papers of all other payments of the
     /// booking; `None`: several have no paper yet.
-    pub(super) fn of(&self, booking: &Booking, due: &Due, before: Option<&[Tax]>) -> Content {
+    pub(super) fn content(&self, booking: &Booking, due: &Due, before: Option<&[Tax]>) -> Content {
         let (spec, amount) = (&self.event.spec, signed(due.amount));
         let language = self.language;
-        let lines = language.say(|| match due.subject {
-            Subject::Sale => self.sold(booking, amount),
+        let lines = language.sync_scope(|| match due.subject {
+            Subject::Sale => self.sale_lines(booking, amount),
             Subject::Payment(_) => vec![line(t!("Difference to dearer places"), 1, amount)],
             Subject::Refund(_) if due.reason.is_empty() => {
                 vec![line(t!("Refunded amount"), 1, amount)]
             }
             Subject::Refund(_) => vec![line(&t!("Refund: {0}", due.reason), 1, amount)],
         });
-        let payment = language.say(|| {
+        let payment = language.sync_scope(|| {
             let way = match (due.subject, due.tender) {
                 (Subject::Refund(_), None) => t!("Refunded the way it was paid"),
                 (Subject::Refund(_), Some(_)) => t!("Refunded at the desk"),
@@ -186,13 +186,13 @@ impl Words<'_> {
                 (_, Some(Tender::Invoice)) => t!("Paid on invoice"),
                 (_, Some(Tender::Free | Tender::Complimentary)) => t!("Paid with a free ticket"),
             };
-            format!("{way}, {}", time::date_in_words(due.at_ms, &spec.time_zone))
+            format!("{way}, {}", time::display_date(due.at_ms, &spec.time_zone))
         });
         Content {
             issued_ms: self.now_ms,
             time_zone: spec.time_zone.clone(),
             event: spec.name.clone(),
-            date: language.say(|| time::in_words(spec.date_ms, &spec.time_zone)),
+            date: language.sync_scope(|| time::display_long(spec.date_ms, &spec.time_zone)),
             venue: format!("{}, {}", spec.venue_name, spec.city),
             seller: self.seller.clone(),
             buyer: self.buyer.clone(),
@@ -202,14 +202,14 @@ impl Words<'_> {
             taxes: taxes(booking, due.subject, amount, before),
             total: amount,
             payment,
-            test: is_play_money(&booking.intent),
+            test: is_test_payment(&booking.intent),
             language: language.tag().to_owned(),
         }
     }
 
     /// Returns lines for the places, discounts and fees that make up the price. Places that the booking lost before
     /// anybody asked for its receipt are one line without their names.
-    fn sold(&self, booking: &Booking, paid: i64) -> Vec<Line> {
+    fn sale_lines(&self, booking: &Booking, paid: i64) -> Vec<Line> {
         let mut lines: Vec<Line> = Vec::new();
         for place in places(booking) {
             let label = SeatLabel::of_place(self.layout, place.kind);
@@ -284,28 +284,28 @@ fn signed(minor: u64) -> i64 {
     i64::try_from(minor).unwrap_or(i64::MAX)
 }
 
-fn filled<'a>(lines: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+fn non_empty_lines<'a>(lines: impl IntoIterator<Item = &'a str>) -> Vec<String> {
     let lines = lines.into_iter().map(str::trim).filter(|line| !line.is_empty());
     lines.map(str::to_owned).collect()
 }
 
 /// Returns the event's seller (its organisation, or the operator of this server), and the language of its receipts.
 pub(super) async fn seller(app: &App, event: &Event) -> Result<(Vec<String>, Language), Problem> {
-    let of_place = Language::of_place(event);
+    let of_place = Language::of_venue(event);
     let Some(id) = event.spec.organisation else {
-        return Ok((filled(app.seller.lines()), of_place));
+        return Ok((non_empty_lines(app.seller.lines()), of_place));
     };
     let Organisation { name, legal, language, .. } = find::organisation(app, id).await?.value;
     let language = Language::parse(&language).unwrap_or(of_place);
     let tax_id = if legal.tax_id.is_empty() {
         legal.tax_id
     } else {
-        language.say(|| t!("Tax ID {0}", legal.tax_id))
+        language.sync_scope(|| t!("Tax ID {0}", legal.tax_id))
     };
     let name = if legal.name.is_empty() { name } else { legal.name };
     let rest = [tax_id.as_str(), &legal.email];
     let lines = std::iter::once(name.as_str()).chain(legal.address.lines()).chain(rest);
-    Ok((filled(lines), language))
+    Ok((non_empty_lines(lines), language))
 }
 
 /// The buyer. A booking from the desk belongs to the clerk's account, so that is not theirs.
@@ -317,7 +317,7 @@ pub(super) async fn buyer(app: &App, booking: &Booking) -> Result<Vec<String>, P
         Ok(found) => {
             let user = found.value.user;
             let name = format!("{} {}", user.first_name, user.last_name);
-            Ok(filled([name.as_str(), &user.email]))
+            Ok(non_empty_lines([name.as_str(), &user.email]))
         }
         Err(Error::Refused(_)) => Ok(Vec::new()),
         Err(error) => Err(error.into()),

@@ -61,7 +61,7 @@ pub fn subjects(app: &App, booking: &Booking, event: &Event) -> Vec<Subject> {
     due.into_iter().map(|due| due.subject).collect()
 }
 
-fn number(PaperNumber { year, number, .. }: &PaperNumber) -> String {
+fn format_number(PaperNumber { year, number, .. }: &PaperNumber) -> String {
     format!("{year}-{number:05}")
 }
 
@@ -79,20 +79,20 @@ pub async fn of_booking(app: &App, found: &Answered<Booking>) -> Result<Vec<Issu
         let what = "there is no receipt, since nothing was paid";
         return Err(Problem::new(ErrorCode::BookingStateConflict, what));
     }
-    let papers = keep(app, found, &event, &due).await?;
+    let papers = store(app, found, &event, &due).await?;
     let seller = seller_of(&event);
     let mut numbers = app.inventory.paper_numbers(seller, booking.id).await?.value;
     let has_number = |place| numbers.iter().any(|it| it.place == place);
-    let rest: Vec<_> = papers.iter().filter(|(it, _)| !has_number(it.place())).collect();
+    let rest: Vec<_> = papers.iter().filter(|(it, _)| !has_number(it.key())).collect();
     if !rest.is_empty() {
         for (subject, content) in rest {
-            let paper = (booking.id, subject.place());
+            let paper = (booking.id, subject.key());
             app.inventory.number_paper(seller, paper, content.year()).await?;
         }
         numbers = app.inventory.paper_numbers(seller, booking.id).await?.value;
     }
     let number_of =
-        |subject: Subject| numbers.iter().find(|it| it.place == subject.place()).map(number);
+        |subject: Subject| numbers.iter().find(|it| it.place == subject.key()).map(format_number);
     let issued = papers.into_iter().filter_map(|(subject, content)| {
         let corrects = matches!(subject, Subject::Refund(_)).then(|| number_of(Subject::Sale));
         Some(Issued { subject, number: number_of(subject)?, corrects: corrects.flatten(), content })
@@ -102,21 +102,21 @@ pub async fn of_booking(app: &App, found: &Answered<Booking>) -> Result<Vec<Issu
 
 /// Stores the papers that are due for a paid booking, before its places are exchanged for dearer ones: afterwards the
 /// taxes of its payments can't be told apart.
-pub async fn keep_due(app: &App, found: &Answered<Booking>) -> Result<(), Problem> {
+pub async fn store_due(app: &App, found: &Answered<Booking>) -> Result<(), Problem> {
     let event = app.inventory.event(found.value.event).await?.value;
     let due = if has_seller(app, &event) { content::due(&found.value) } else { Vec::new() };
-    if due.is_empty() { Ok(()) } else { keep(app, found, &event, &due).await.map(drop) }
+    if due.is_empty() { Ok(()) } else { store(app, found, &event, &due).await.map(drop) }
 }
 
 /// Stores the papers that are due, and returns all papers of the booking in the order of their places.
-async fn keep(
+async fn store(
     app: &App,
     found: &Answered<Booking>,
     event: &Event,
     due: &[content::Due],
 ) -> Result<Vec<(Subject, Content)>, Problem> {
     let booking = &found.value;
-    let papers = read(app.inventory.papers(booking.id).await?.value)?;
+    let papers = decode(app.inventory.papers(booking.id).await?.value)?;
     let is_new = |subject| !papers.iter().any(|(known, _)| *known == subject);
     let new: Vec<_> = due.iter().filter(|due| is_new(due.subject)).collect();
     if new.is_empty() {
@@ -128,32 +128,32 @@ async fn keep(
     let buyer = content::buyer(app, booking).await?;
     let now_ms = found.at.log_time_ms.max(time::now_ms());
     let (layout, fees) = (&layout, &fees);
-    let words = content::Words { event, layout, fees, seller, buyer, language, now_ms };
+    let words = content::Inputs { event, layout, fees, seller, buyer, language, now_ms };
     let is_payment = |subject| !matches!(subject, Subject::Refund(_));
     let payments = papers.iter().filter(|(subject, _)| is_payment(*subject));
     let before: Vec<_> = payments.flat_map(|(_, content)| content.taxes.clone()).collect();
     let is_alone = new.iter().filter(|due| is_payment(due.subject)).count() == 1;
     for due in new {
-        let content = words.of(booking, due, is_alone.then_some(before.as_slice()));
-        let content = serde_json::to_vec(&content).map_err(|error| unreadable(&error))?;
-        let paper = Paper { place: due.subject.place(), content };
+        let content = words.content(booking, due, is_alone.then_some(before.as_slice()));
+        let content = serde_json::to_vec(&content).map_err(|error| serde_problem(&error))?;
+        let paper = Paper { place: due.subject.key(), content };
         app.inventory.keep_paper(booking.id, paper).await?;
     }
     // Another request may have stored one first.
-    read(app.inventory.papers(booking.id).await?.value)
+    decode(app.inventory.papers(booking.id).await?.value)
 }
 
-fn read(kept: Vec<Paper>) -> Result<Vec<(Subject, Content)>, Problem> {
+fn decode(kept: Vec<Paper>) -> Result<Vec<(Subject, Content)>, Problem> {
     let mut papers = Vec::with_capacity(kept.len());
     for Paper { place, content } in kept {
-        let content: Content = serde_json::from_slice(&content).map_err(|it| unreadable(&it))?;
-        papers.extend(Subject::at(place).map(|subject| (subject, content)));
+        let content: Content = serde_json::from_slice(&content).map_err(|it| serde_problem(&it))?;
+        papers.extend(Subject::from_key(place).map(|subject| (subject, content)));
     }
-    papers.sort_by_key(|(subject, _)| subject.place());
+    papers.sort_by_key(|(subject, _)| subject.key());
     Ok(papers)
 }
 
-fn unreadable(error: &serde_json::Error) -> Problem {
+fn serde_problem(error: &serde_json::Error) -> Problem {
     tracing::error!(%error, "read a receipt");
     Problem::internal()
 }

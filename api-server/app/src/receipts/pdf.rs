@@ -12,10 +12,10 @@ const LEFT: f32 = 56.0;
 const RIGHT: f32 = WIDTH - LEFT;
 const TOP: f32 = HEIGHT - 56.0;
 const BOTTOM: f32 = 64.0;
-const MEASURE: f32 = RIGHT - LEFT;
+const TEXT_WIDTH: f32 = RIGHT - LEFT;
 /// Right edge of quantities, and width of descriptions.
 const QUANTITY: f32 = RIGHT - 120.0;
-const DESCRIPTION: f32 = MEASURE - 180.0;
+const DESCRIPTION: f32 = TEXT_WIDTH - 180.0;
 const TEXT: (f32, bool) = (10.5, false);
 const STRONG: (f32, bool) = (10.5, true);
 const SMALL: (f32, bool) = (9.0, false);
@@ -25,10 +25,10 @@ const LINES_MAX: usize = 12;
 
 pub(super) fn pdf(issued: &Issued) -> Vec<u8> {
     let language = Language::parse(&issued.content.language).unwrap_or_default();
-    language.say(|| drawn(issued))
+    language.sync_scope(|| render(issued))
 }
 
-fn drawn(issued: &Issued) -> Vec<u8> {
+fn render(issued: &Issued) -> Vec<u8> {
     let (kind, content) = (kind(issued.subject), &issued.content);
     let title = format!("{kind} {}", issued.number);
     let mut page = Page { document: Document::new(WIDTH, HEIGHT), y: TOP };
@@ -42,14 +42,14 @@ fn drawn(issued: &Issued) -> Vec<u8> {
     }
     page.text(&t!("Date: {0}", content.day()), TEXT, INK);
     page.y -= 14.0;
-    page.sides((t!("Seller"), &content.seller), (t!("Buyer"), &content.buyer));
+    page.two_columns((t!("Seller"), &content.seller), (t!("Buyer"), &content.buyer));
     page.y -= 14.0;
     page.text(&content.event, (13.0, true), INK);
     page.text(&content.date, TEXT, INK);
     page.text(&content.venue, TEXT, INK);
     page.text(&t!("Booking {0}", content.booking), TEXT, INK);
     page.y -= 14.0;
-    let amount = |minor: i64| money::for_people(minor, &content.currency);
+    let amount = |minor: i64| money::display(minor, &content.currency);
     page.row(t!("Description"), t!("Quantity"), t!("Amount"), SMALL, PALE);
     page.rule();
     for line in &content.lines {
@@ -88,33 +88,33 @@ struct Page {
 
 impl Page {
     /// Begins the next page if this one has less than `height` points left.
-    fn need(&mut self, height: f32) {
+    fn ensure_space(&mut self, height: f32) {
         if self.y - height < BOTTOM {
-            self.document.turn();
+            self.document.new_page();
             self.y = TOP;
         }
     }
 
     fn text(&mut self, text: &str, style: (f32, bool), grey: f32) {
-        let lines = self.document.lines(text, style, MEASURE, LINES_MAX);
-        self.need(height(lines.len(), style));
+        let lines = self.document.layout_lines(text, style, TEXT_WIDTH, LINES_MAX);
+        self.ensure_space(height(lines.len(), style));
         let top = self.y;
         self.document.paragraph(|document| column(document, &lines, style, grey, (LEFT, top)));
         self.y -= height(lines.len(), style);
     }
 
     /// Writes two blocks side by side, each under its heading.
-    fn sides(&mut self, left: (&str, &[String]), right: (&str, &[String])) {
-        let half = MEASURE / 2.0 - 12.0;
+    fn two_columns(&mut self, left: (&str, &[String]), right: (&str, &[String])) {
+        let half = TEXT_WIDTH / 2.0 - 12.0;
         let (top, mut bottom) = (self.y, self.y);
-        for ((name, words), x) in [(left, LEFT), (right, LEFT + MEASURE / 2.0)] {
+        for ((name, words), x) in [(left, LEFT), (right, LEFT + TEXT_WIDTH / 2.0)] {
             if words.is_empty() {
                 continue;
             }
-            let name = self.document.lines(name, SMALL, half, 1);
+            let name = self.document.layout_lines(name, SMALL, half, 1);
             let lines: Vec<Line> = words
                 .iter()
-                .flat_map(|it| self.document.lines(it, TEXT, half, LINES_MAX))
+                .flat_map(|it| self.document.layout_lines(it, TEXT, half, LINES_MAX))
                 .collect();
             let below = top - height(name.len(), SMALL);
             self.document.paragraph(|document| {
@@ -127,10 +127,10 @@ impl Page {
     }
 
     fn row(&mut self, words: &str, quantity: &str, amount: &str, style: (f32, bool), grey: f32) {
-        let words = self.document.lines(words, style, DESCRIPTION, LINES_MAX);
+        let words = self.document.layout_lines(words, style, DESCRIPTION, LINES_MAX);
         let rest = [(quantity, QUANTITY), (amount, RIGHT)]
-            .map(|(text, end)| (self.document.lines(text, style, MEASURE, 1), end));
-        self.need(height(words.len().max(1), style));
+            .map(|(text, end)| (self.document.layout_lines(text, style, TEXT_WIDTH, 1), end));
+        self.ensure_space(height(words.len().max(1), style));
         let top = self.y;
         self.document.paragraph(|document| {
             column(document, &words, style, grey, (LEFT, top));
@@ -143,9 +143,9 @@ impl Page {
     }
 
     fn rule(&mut self) {
-        self.need(8.0);
+        self.ensure_space(8.0);
         let y = self.y - 3.0;
-        self.document.ornament(|content| {
+        self.document.decoration(|content| {
             content.set_line_width(0.6).set_stroke_gray(PALE);
             content.move_to(LEFT, y).line_to(RIGHT, y).stroke();
         });

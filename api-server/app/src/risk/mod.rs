@@ -13,7 +13,7 @@ use rowlock_client::types::EventId;
 use rowlock_client::{Client, Error};
 use tokio::time::Instant;
 
-use self::watch::Watch;
+use self::watch::Tracker;
 
 /// Time for which limits are cached: other servers may apply the old ones for so long.
 const LIMITS_TIME: Duration = Duration::from_secs(10);
@@ -21,7 +21,7 @@ const EVENTS_MAX: usize = 10_000;
 
 #[derive(Debug, Default)]
 pub struct Risk {
-    pub(crate) watch: Watch,
+    pub(crate) tracker: Tracker,
     limits: Mutex<HashMap<EventId, (Instant, RiskLimits)>>,
 }
 
@@ -35,12 +35,12 @@ impl Risk {
             return Ok(limits);
         }
         let limits = inventory.risk(event, 0, 1).await?.value.limits;
-        self.renew(event, limits);
+        self.cache_limits(event, limits);
         Ok(limits)
     }
 
     /// Caches limits that were set or read by this server.
-    pub fn renew(&self, event: EventId, limits: RiskLimits) {
+    pub fn cache_limits(&self, event: EventId, limits: RiskLimits) {
         let mut known = self.limits.lock().unwrap_or_else(PoisonError::into_inner);
         if known.len() >= EVENTS_MAX {
             known.clear();

@@ -34,7 +34,7 @@ pub(crate) struct Signals {
 pub struct Rule {
     pub name: &'static str,
     /// For organisers.
-    pub words: &'static str,
+    pub description: &'static str,
     points: fn(&Signals) -> u32,
 }
 
@@ -48,14 +48,14 @@ const SAME_CARD: &str = "same-card";
 const PROVIDER: &str = "payment-provider";
 
 /// Returns true if a rule uses data that the payment provider only has after the payment.
-pub(crate) fn is_of_provider(rule: &str) -> bool {
+pub(crate) fn uses_provider_data(rule: &str) -> bool {
     [SAME_CARD, PROVIDER].contains(&rule)
 }
 
 pub const RULES: &[Rule] = &[
     Rule {
         name: "unpaid-holds",
-        words: "The buyer held places for this event again and again within an hour, and did not pay for them",
+        description: "The buyer held places for this event again and again within an hour, and did not pay for them",
         points: |it| match it.unpaid {
             0..5 => 0,
             5..10 => 20,
@@ -65,7 +65,7 @@ pub const RULES: &[Rule] = &[
     },
     Rule {
         name: "unpaid-holds-at-address",
-        words: "Hardly any of the places that were held from the buyer's internet address within an hour were paid for",
+        description: "Hardly any of the places that were held from the buyer's internet address within an hour were paid for",
         points: |it| {
             let hardly_any = it.address_paid.saturating_mul(20) < it.address_unpaid;
             match it.address_unpaid {
@@ -77,17 +77,17 @@ pub const RULES: &[Rule] = &[
     },
     Rule {
         name: "speed",
-        words: "The places were paid for within two seconds",
+        description: "The places were paid for within two seconds",
         points: |it| if it.paid_after_ms.is_some_and(|ms| ms < 2_000) { 10 } else { 0 },
     },
     Rule {
         name: "throwaway-email",
-        words: "The email address is at a service for addresses that are used once",
+        description: "The email address is at a service for addresses that are used once",
         points: |it| if it.throwaway_email { 30 } else { 0 },
     },
     Rule {
         name: SAME_CARD,
-        words: "Several accounts paid with the same card within an hour",
+        description: "Several accounts paid with the same card within an hour",
         points: |it| match it.same_card {
             0..4 => 0,
             4..8 => 40,
@@ -96,7 +96,7 @@ pub const RULES: &[Rule] = &[
     },
     Rule {
         name: PROVIDER,
-        words: "The payment provider reckons with fraud",
+        description: "The payment provider reckons with fraud",
         points: |it| match it.provider {
             None | Some(0..65) => 0,
             Some(65..75) => 40,

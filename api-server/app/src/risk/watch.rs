@@ -17,16 +17,16 @@ use super::rules::Signals;
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
 /// Limit of entries of each kind; beyond it, the hour ends early.
-const KEPT_MAX: usize = 1 << 19;
+const ENTRIES_MAX: usize = 1 << 19;
 
 #[derive(Debug)]
 struct Hour {
     began: Instant,
     key: RandomState,
     /// Hash of the address that each user holds from.
-    from: HashMap<UserId, u64>,
+    address_by_user: HashMap<UserId, u64>,
     /// Number of unpaid and of paid holds from each address.
-    at: HashMap<u64, (u32, u32)>,
+    holds_by_address: HashMap<u64, (u32, u32)>,
     /// Accounts that paid with each card, by the card's hash.
     cards: HashMap<u64, HashSet<UserId>>,
     /// Number of holds that were not paid for.
@@ -38,33 +38,33 @@ impl Hour {
         Self {
             began: Instant::now(),
             key: RandomState::new(),
-            from: HashMap::new(),
-            at: HashMap::new(),
+            address_by_user: HashMap::new(),
+            holds_by_address: HashMap::new(),
             cards: HashMap::new(),
             unpaid: HashMap::new(),
         }
     }
 
     fn is_over(&self) -> bool {
-        let is_full = self.from.len().max(self.unpaid.len()) >= KEPT_MAX;
+        let is_full = self.address_by_user.len().max(self.unpaid.len()) >= ENTRIES_MAX;
         is_full || self.began.elapsed() >= HOUR
     }
 }
 
 #[derive(Debug)]
-pub(crate) struct Watch {
+pub(crate) struct Tracker {
     hour: Mutex<Hour>,
     /// Current holds, with their users and events.
     holds: Mutex<HashMap<BookingId, (UserId, EventId)>>,
 }
 
-impl Default for Watch {
+impl Default for Tracker {
     fn default() -> Self {
         Self { hour: Mutex::new(Hour::new()), holds: Mutex::default() }
     }
 }
 
-impl Watch {
+impl Tracker {
     fn hour(&self) -> MutexGuard<'_, Hour> {
         let mut hour = self.hour.lock().unwrap_or_else(PoisonError::into_inner);
         if hour.is_over() {
@@ -74,14 +74,14 @@ impl Watch {
     }
 
     /// Records the address from which a user wants to hold places.
-    pub(crate) fn met(&self, user: UserId, address: u128) {
+    pub(crate) fn record_address(&self, user: UserId, address: u128) {
         let mut hour = self.hour();
         let at = hour.key.hash_one(address);
-        hour.from.insert(user, at);
+        hour.address_by_user.insert(user, at);
     }
 
     /// Records that a user has paid with this card. Returns the number of users who did.
-    pub(crate) fn paid(&self, user: UserId, card: &str) -> u32 {
+    pub(crate) fn record_card(&self, user: UserId, card: &str) -> u32 {
         let mut hour = self.hour();
         let card = hour.key.hash_one(card);
         let users = hour.cards.entry(card).or_default();
@@ -90,21 +90,25 @@ impl Watch {
     }
 
     /// Takes a change from the feed of a shard.
-    pub(crate) fn see(&self, change: &Change) {
+    pub(crate) fn observe(&self, change: &Change) {
         match &change.kind {
             ChangeKind::SeatsHeld { event, booking, user, .. } => {
-                self.held(*booking, *user, *event);
+                self.record_hold(*booking, *user, *event);
             }
             ChangeKind::PlacesChanged { event, booking, state: BookingState::Held, .. } => {
                 if let Some(user) = change.principal {
-                    self.held(*booking, user, *event);
+                    self.record_hold(*booking, user, *event);
                 }
             }
-            ChangeKind::SeatsSold { booking, .. } => self.over(*booking, BookingState::Confirmed),
-            ChangeKind::PlacesChanged { booking, state, .. } => self.over(*booking, *state),
-            ChangeKind::SeatsReturned(back) => self.over(back.booking, back.state),
+            ChangeKind::SeatsSold { booking, .. } => {
+                self.record_hold_end(*booking, BookingState::Confirmed)
+            }
+            ChangeKind::PlacesChanged { booking, state, .. } => {
+                self.record_hold_end(*booking, *state)
+            }
+            ChangeKind::SeatsReturned(back) => self.record_hold_end(back.booking, back.state),
             ChangeKind::HoldsExpired(holds) => {
-                holds.iter().for_each(|hold| self.over(hold.booking, hold.state));
+                holds.iter().for_each(|hold| self.record_hold_end(hold.booking, hold.state));
             }
             _ => {}
         }
@@ -114,15 +118,15 @@ impl Watch {
         self.holds.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn held(&self, booking: BookingId, user: UserId, event: EventId) {
+    fn record_hold(&self, booking: BookingId, user: UserId, event: EventId) {
         let mut holds = self.holds();
-        if holds.len() >= KEPT_MAX {
+        if holds.len() >= ENTRIES_MAX {
             holds.clear();
         }
         holds.insert(booking, (user, event));
     }
 
-    fn over(&self, booking: BookingId, state: BookingState) {
+    fn record_hold_end(&self, booking: BookingId, state: BookingState) {
         let paid = match state {
             BookingState::Held | BookingState::Paying | BookingState::Capturing => return,
             BookingState::Confirmed | BookingState::RefundDue | BookingState::Refunded => true,
@@ -130,8 +134,8 @@ impl Watch {
         };
         let Some((user, event)) = self.holds().remove(&booking) else { return };
         let mut hour = self.hour();
-        if let Some(at) = hour.from.get(&user).copied() {
-            let (unpaid_there, paid_there) = hour.at.entry(at).or_default();
+        if let Some(at) = hour.address_by_user.get(&user).copied() {
+            let (unpaid_there, paid_there) = hour.holds_by_address.entry(at).or_default();
             *(if paid { paid_there } else { unpaid_there }) += 1;
         }
         if !paid {
@@ -142,7 +146,8 @@ impl Watch {
     /// Returns the risk signals of this user at this event.
     pub(crate) fn signals(&self, user: UserId, event: EventId) -> Signals {
         let hour = self.hour();
-        let there = hour.from.get(&user).and_then(|at| hour.at.get(at)).copied();
+        let there =
+            hour.address_by_user.get(&user).and_then(|at| hour.holds_by_address.get(at)).copied();
         let (address_unpaid, address_paid) = there.unwrap_or_default();
         let unpaid = hour.unpaid.get(&(user, event)).copied().unwrap_or(0);
         Signals { unpaid, address_unpaid, address_paid, ..Signals::default() }
@@ -170,7 +175,7 @@ mod tests {
         }
     }
 
-    fn hold(watch: &Watch, number: u128, user: UserId, ends: BookingState) {
+    fn hold(watch: &Tracker, number: u128, user: UserId, ends: BookingState) {
         let (booking, seats) = (BookingId(number), vec![1, 2]);
         let held = ChangeKind::SeatsHeld {
             event: EVENT,
@@ -179,16 +184,16 @@ mod tests {
             seats: seats.clone(),
             expires_ms: 1,
         };
-        watch.see(&change(held));
+        watch.observe(&change(held));
         let back = SeatsReturned { event: EVENT, booking, seats, state: ends };
-        watch.see(&change(ChangeKind::SeatsReturned(back)));
+        watch.observe(&change(ChangeKind::SeatsReturned(back)));
     }
 
     #[tokio::test(start_paused = true)]
     async fn what_was_not_paid_for_counts_for_an_hour() {
-        let (watch, robot, other) = (Watch::default(), UserId(1), UserId(2));
-        watch.met(robot, 99);
-        watch.met(other, 99);
+        let (watch, robot, other) = (Tracker::default(), UserId(1), UserId(2));
+        watch.record_address(robot, 99);
+        watch.record_address(other, 99);
         for number in 0..6 {
             hold(&watch, number, robot, BookingState::Released);
         }

@@ -21,7 +21,7 @@ use sha2::{Digest, Sha256};
 use self::verified::Verified;
 
 pub(crate) const ISSUER: &str = "rowlock";
-const ACCESS: Purpose = Purpose { typ: "at+jwt", audience: "rowlock-api", ends: true };
+const ACCESS: Purpose = Purpose { typ: "at+jwt", audience: "rowlock-api", checks_expiry: true };
 /// Longer tokens are not parsed.
 pub(crate) const TOKEN_CHARS_MAX: usize = 4_096;
 pub(crate) const SUBJECT_CHARS_MAX: usize = 255;
@@ -37,7 +37,7 @@ pub struct Purpose {
     pub(crate) typ: &'static str,
     pub(crate) audience: &'static str,
     /// True if this server decides when it has expired.
-    pub(crate) ends: bool,
+    pub(crate) checks_expiry: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -105,7 +105,7 @@ pub enum Invalid {
 }
 
 impl Invalid {
-    pub const fn words(self) -> &'static str {
+    pub const fn message(self) -> &'static str {
         match self {
             Self::Expired => "the token has expired",
             Self::Forged => "the token is not valid here",
@@ -168,13 +168,13 @@ impl Tokens {
         let mut der = PKCS8_HEAD.to_vec();
         der.extend_from_slice(key.as_bytes());
         let verifier = |key: &SigningKey| Verifier {
-            kid: signing_keys::name(key),
+            kid: signing_keys::id_hex(key),
             public: key.verifying_key().to_bytes(),
             decoding: DecodingKey::from_ed_der(key.verifying_key().as_bytes()),
         };
         Self {
             encoding: EncodingKey::from_ed_der(&der),
-            kid: signing_keys::name(key),
+            kid: signing_keys::id_hex(key),
             verifiers: std::iter::once(key).chain(older).map(verifier).collect(),
             secret: secret_of(key),
             older: older.iter().map(secret_of).collect(),
@@ -183,12 +183,17 @@ impl Tokens {
     }
 
     /// Returns a token for `subject`, valid for an hour.
-    pub fn access(&self, subject: &str, role: Role) -> String {
-        self.access_in(subject, role, None)
+    pub fn access_token(&self, subject: &str, role: Role) -> String {
+        self.session_access_token(subject, role, None)
     }
 
     /// Returns a token for `subject` in a session, valid for an hour.
-    pub(crate) fn access_in(&self, subject: &str, role: Role, session: Option<u128>) -> String {
+    pub(crate) fn session_access_token(
+        &self,
+        subject: &str,
+        role: Role,
+        session: Option<u128>,
+    ) -> String {
         let iat = time::now_ms() / 1_000;
         let claims = Claims {
             sub: subject.to_owned(),
@@ -226,7 +231,7 @@ impl Tokens {
         }
         let digest = verified::digest(purpose.typ, token);
         if let Some(exp) = self.verified.expiry(&digest) {
-            if purpose.ends && exp < time::now_ms() / 1_000 {
+            if purpose.checks_expiry && exp < time::now_ms() / 1_000 {
                 return Err(Invalid::Expired);
             }
             return insecure_decode_claims(token).map_err(|_| Invalid::Forged);
@@ -245,7 +250,7 @@ impl Tokens {
         validation.validate_nbf = true;
         validation.set_issuer(&[ISSUER]);
         validation.set_audience(&[purpose.audience]);
-        validation.validate_exp = purpose.ends;
+        validation.validate_exp = purpose.checks_expiry;
         validation.set_required_spec_claims(&["exp", "iss", "aud", "sub"]);
         match jsonwebtoken::decode(token, &verifier.decoding, &validation) {
             Ok(data) => {
@@ -274,12 +279,17 @@ impl Tokens {
     }
 
     /// A secret that only our servers can make of `parts`, and that all of them make alike.
-    pub fn derived(&self, purpose: &str, parts: &[&[u8]]) -> [u8; 32] {
+    pub fn derive_secret(&self, purpose: &str, parts: &[&[u8]]) -> [u8; 32] {
         derive(&self.secret, purpose, parts)
     }
 
     /// Returns true if `secret` was derived from `parts`, with any of the keys: links outlast the key that signs.
-    pub(crate) fn has_derived(&self, secret: &[u8; 32], purpose: &str, parts: &[&[u8]]) -> bool {
+    pub(crate) fn is_derived_secret(
+        &self,
+        secret: &[u8; 32],
+        purpose: &str,
+        parts: &[&[u8]],
+    ) -> bool {
         let all = std::iter::once(&self.secret).chain(&self.older);
         // Compares hashes, so that the time taken reveals nothing.
         let shown = Sha256::digest(secret);
@@ -305,12 +315,12 @@ mod tests {
     #[test]
     fn own_tokens_pass_and_others_do_not() {
         let ours = tokens(1);
-        let claims = ours.verify(&ours.access("alice", Role::Organiser)).unwrap();
+        let claims = ours.verify(&ours.access_token("alice", Role::Organiser)).unwrap();
         assert_eq!((claims.sub.as_str(), claims.role), ("alice", Role::Organiser));
         assert_eq!(claims.session(), None);
-        let signed_in = ours.access_in("alice", Role::Customer, Some(7));
+        let signed_in = ours.session_access_token("alice", Role::Customer, Some(7));
         assert_eq!(ours.verify(&signed_in).unwrap().session(), Some(7));
-        let foreign = tokens(2).access("alice", Role::Admin);
+        let foreign = tokens(2).access_token("alice", Role::Admin);
         assert_eq!(ours.verify(&foreign).unwrap_err(), Invalid::Forged);
         assert_eq!(ours.verify("a.b.c").unwrap_err(), Invalid::Forged);
         assert_eq!(ours.verify("").unwrap_err(), Invalid::Forged);
@@ -319,16 +329,16 @@ mod tests {
     #[test]
     fn a_key_is_replaced_while_tokens_of_the_old_one_live() {
         let (old, both) = (tokens(1), Tokens::with_older(&key(2), &[key(1)]));
-        let before = old.access("alice", Role::Customer);
+        let before = old.access_token("alice", Role::Customer);
         assert!(both.verify(&before).is_ok());
-        let after = both.access("alice", Role::Customer);
+        let after = both.access_token("alice", Role::Customer);
         assert!(both.verify(&after).is_ok());
         assert!(tokens(2).verify(&after).is_ok(), "the first key signs");
         assert!(tokens(2).verify(&before).is_err(), "the old key was let go");
         let jwks = both.jwks();
         let published = jwks["keys"].as_array().unwrap();
         let kids: Vec<_> = published.iter().map(|key| key["kid"].as_str().unwrap()).collect();
-        assert_eq!(kids, [signing_keys::name(&key(2)), signing_keys::name(&key(1))]);
+        assert_eq!(kids, [signing_keys::id_hex(&key(2)), signing_keys::id_hex(&key(1))]);
         let x = URL_SAFE_NO_PAD.decode(published[1]["x"].as_str().unwrap()).unwrap();
         assert_eq!(x, key(1).verifying_key().to_bytes());
         for private in ["\"d\"", &hex::encode([1; 32]), &URL_SAFE_NO_PAD.encode([1; 32])] {
@@ -340,8 +350,11 @@ mod tests {
     fn a_kid_of_ours_does_not_make_another_key_ours() {
         let ours = tokens(1);
         let mut theirs = tokens(2);
-        theirs.kid = signing_keys::name(&key(1));
-        assert_eq!(ours.verify(&theirs.access("a", Role::Admin)).unwrap_err(), Invalid::Forged);
+        theirs.kid = signing_keys::id_hex(&key(1));
+        assert_eq!(
+            ours.verify(&theirs.access_token("a", Role::Admin)).unwrap_err(),
+            Invalid::Forged
+        );
     }
 
     #[test]
@@ -357,10 +370,10 @@ mod tests {
             exp: 2,
         };
         assert_eq!(ours.verify(&ours.sign(ACCESS, &old)).unwrap_err(), Invalid::Expired);
-        let good = ours.access("alice", Role::Customer);
+        let good = ours.access_token("alice", Role::Customer);
         assert!(ours.verify(&good).is_ok());
         let mut parts: Vec<_> = good.split('.').map(str::to_owned).collect();
-        parts[1] = ours.access("bob", Role::Admin).split('.').nth(1).unwrap().to_owned();
+        parts[1] = ours.access_token("bob", Role::Admin).split('.').nth(1).unwrap().to_owned();
         assert_eq!(ours.verify(&parts.join(".")).unwrap_err(), Invalid::Forged);
         let none = format!("eyJhbGciOiJub25lIn0.{}.", parts[1]);
         assert_eq!(ours.verify(&none).unwrap_err(), Invalid::Forged);
@@ -370,11 +383,11 @@ mod tests {
     #[test]
     fn a_token_that_passed_passes_again_for_its_purpose_and_time_alone() {
         let ours = tokens(1);
-        let token = ours.access("alice", Role::Customer);
+        let token = ours.access_token("alice", Role::Customer);
         for _ in 0..2 {
             assert_eq!(ours.verify(&token).unwrap().sub, "alice");
         }
-        let other = Purpose { typ: "pass+jwt", audience: "rowlock-pass", ends: true };
+        let other = Purpose { typ: "pass+jwt", audience: "rowlock-pass", checks_expiry: true };
         assert_eq!(ours.read::<Claims>(other, &token).unwrap_err(), Invalid::Forged);
         assert_eq!(tokens(2).verify(&token).unwrap_err(), Invalid::Forged);
         ours.verified.add(verified::digest(ACCESS.typ, &token), 1);
@@ -384,18 +397,18 @@ mod tests {
     #[test]
     fn derived_secrets_differ_by_all_that_they_are_made_of() {
         let ours = tokens(1);
-        let one = ours.derived("a", &[b"bc", b"d"]);
-        assert_eq!(one, ours.derived("a", &[b"bc", b"d"]));
+        let one = ours.derive_secret("a", &[b"bc", b"d"]);
+        assert_eq!(one, ours.derive_secret("a", &[b"bc", b"d"]));
         for other in [
-            ours.derived("a", &[b"b", b"cd"]),
-            ours.derived("b", &[b"bc", b"d"]),
-            tokens(2).derived("a", &[b"bc", b"d"]),
+            ours.derive_secret("a", &[b"b", b"cd"]),
+            ours.derive_secret("b", &[b"bc", b"d"]),
+            tokens(2).derive_secret("a", &[b"bc", b"d"]),
         ] {
             assert_ne!(one, other);
         }
         let next = Tokens::with_older(&key(2), &[key(1)]);
-        assert!(next.has_derived(&one, "a", &[b"bc", b"d"]));
-        assert!(!next.has_derived(&one, "a", &[b"bc", b"e"]));
-        assert!(!tokens(2).has_derived(&one, "a", &[b"bc", b"d"]));
+        assert!(next.is_derived_secret(&one, "a", &[b"bc", b"d"]));
+        assert!(!next.is_derived_secret(&one, "a", &[b"bc", b"e"]));
+        assert!(!tokens(2).is_derived_secret(&one, "a", &[b"bc", b"d"]));
     }
 }

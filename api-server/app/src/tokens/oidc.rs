@@ -39,17 +39,17 @@ const LEEWAY_S: u64 = 30;
 /// Age at which the keys are fetched again, so that a withdrawn key is forgotten.
 const KEYS_AGE_MAX: Duration = Duration::from_secs(10 * 60);
 /// Shortest time between two fetches, so that tokens with unknown keys can't make us ask all the time.
-const ASK_EVERY: Duration = Duration::from_secs(30);
+const FETCH_INTERVAL_MIN: Duration = Duration::from_secs(30);
 const KEYS_MAX: usize = 64;
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(4);
 const ISSUER_CHARS_MAX: usize = 128;
 
 /// Fetches documents of issuers.
-pub trait Documents: Send + Sync + std::fmt::Debug {
+pub trait DocumentFetcher: Send + Sync + std::fmt::Debug {
     fn get<'a>(&'a self, url: &'a str) -> BoxFuture<'a, Result<Vec<u8>, String>>;
 }
 
-impl Documents for Outbound {
+impl DocumentFetcher for Outbound {
     fn get<'a>(&'a self, url: &'a str) -> BoxFuture<'a, Result<Vec<u8>, String>> {
         Box::pin(async move {
             let request = Request::get(url).header(header::ACCEPT, "application/json");
@@ -74,17 +74,17 @@ pub enum Error {
 /// The issuers that this server trusts.
 #[derive(Debug)]
 pub struct Issuers {
-    known: Vec<Known>,
+    trusted: Vec<Issuer>,
     audiences: Vec<String>,
-    documents: Arc<dyn Documents>,
+    documents: Arc<dyn DocumentFetcher>,
 }
 
 #[derive(Debug)]
-struct Known {
+struct Issuer {
     issuer: String,
     keys: RwLock<Arc<Keys>>,
     /// Held while the issuer is asked; all others wait for the result.
-    asking: tokio::sync::Mutex<Option<Instant>>,
+    last_fetch: tokio::sync::Mutex<Option<Instant>>,
 }
 
 #[derive(Default)]
@@ -114,7 +114,7 @@ struct Configuration {
 }
 
 #[derive(Clone, Deserialize)]
-struct Named {
+struct IssuerClaim {
     iss: String,
 }
 
@@ -127,7 +127,7 @@ struct Subject {
 
 /// User of an outside issuer, as described by the token.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Outsider {
+pub struct ExternalUser {
     /// The issuer, and its name for the user.
     pub subject: String,
     pub profile: Profile,
@@ -158,7 +158,7 @@ impl Profile {
 }
 
 /// Returns true for an address with https. Unencrypted http is only for tests, on this machine.
-fn is_address(url: &str) -> bool {
+fn is_allowed_url(url: &str) -> bool {
     let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://127.0.0.1:"));
     rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('?'))
         && url.len() <= ISSUER_CHARS_MAX
@@ -167,14 +167,14 @@ fn is_address(url: &str) -> bool {
 
 /// An issuer is named without a query. The address of its keys may have one.
 fn is_issuer(url: &str) -> bool {
-    is_address(url) && !url.contains('?')
+    is_allowed_url(url) && !url.contains('?')
 }
 
 impl Issuers {
     pub fn new(
         issuers: &[String],
         audiences: Vec<String>,
-        documents: Arc<dyn Documents>,
+        documents: Arc<dyn DocumentFetcher>,
     ) -> Result<Self, Error> {
         if audiences.is_empty() {
             return Err(Error::NoAudience);
@@ -184,13 +184,13 @@ impl Issuers {
                 return Err(Error::Address(issuer.clone()));
             }
             let keys = RwLock::new(Arc::new(Keys::default()));
-            Ok(Known { issuer: issuer.clone(), keys, asking: tokio::sync::Mutex::new(None) })
+            Ok(Issuer { issuer: issuer.clone(), keys, last_fetch: tokio::sync::Mutex::new(None) })
         });
-        Ok(Self { known: known.collect::<Result<_, _>>()?, audiences, documents })
+        Ok(Self { trusted: known.collect::<Result<_, _>>()?, audiences, documents })
     }
 
     /// The user whose token this is.
-    pub async fn verify(&self, token: &str) -> Result<Outsider, Invalid> {
+    pub async fn verify(&self, token: &str) -> Result<ExternalUser, Invalid> {
         if token.len() > TOKEN_CHARS_MAX {
             return Err(Invalid::Forged);
         }
@@ -199,8 +199,8 @@ impl Issuers {
         if !ALGORITHMS.contains(&header.alg) || header.crit.is_some() {
             return Err(Invalid::Forged);
         }
-        let named: Named = unchecked(token).ok_or(Invalid::Forged)?;
-        let known = self.known.iter().find(|it| it.issuer == named.iss).ok_or(Invalid::Forged)?;
+        let named: IssuerClaim = unverified_claims(token).ok_or(Invalid::Forged)?;
+        let known = self.trusted.iter().find(|it| it.issuer == named.iss).ok_or(Invalid::Forged)?;
         let keys = self.keys_with(known, kid).await;
         let (only, key) = keys.find(kid).ok_or(Invalid::Forged)?;
         if only.is_some_and(|only| only != header.alg) {
@@ -225,11 +225,11 @@ impl Issuers {
         if sub.is_empty() || subject.len() > SUBJECT_CHARS_MAX {
             return Err(Invalid::Forged);
         }
-        Ok(Outsider { subject, profile: Profile::of(&more) })
+        Ok(ExternalUser { subject, profile: Profile::of(&more) })
     }
 
     /// The issuer's keys, asked for again if they are old or lack this one.
-    async fn keys_with(&self, known: &Known, kid: &str) -> Arc<Keys> {
+    async fn keys_with(&self, known: &Issuer, kid: &str) -> Arc<Keys> {
         let now = || Arc::clone(&known.keys.read().unwrap_or_else(PoisonError::into_inner));
         let good = |keys: &Keys| {
             let fresh = keys.read.is_some_and(|read| read.elapsed() < KEYS_AGE_MAX);
@@ -238,12 +238,12 @@ impl Issuers {
         if good(&now()) {
             return now();
         }
-        let mut asked = known.asking.lock().await;
-        if good(&now()) || asked.is_some_and(|asked| asked.elapsed() < ASK_EVERY) {
+        let mut asked = known.last_fetch.lock().await;
+        if good(&now()) || asked.is_some_and(|asked| asked.elapsed() < FETCH_INTERVAL_MIN) {
             return now();
         }
         *asked = Some(Instant::now());
-        match self.read(&known.issuer).await {
+        match self.fetch_keys(&known.issuer).await {
             Ok(keys) => {
                 let mut place = known.keys.write().unwrap_or_else(PoisonError::into_inner);
                 *place = Arc::new(keys);
@@ -254,7 +254,7 @@ impl Issuers {
         now()
     }
 
-    async fn read(&self, issuer: &str) -> Result<Keys, String> {
+    async fn fetch_keys(&self, issuer: &str) -> Result<Keys, String> {
         let base = issuer.trim_end_matches('/');
         let url = format!("{base}/.well-known/openid-configuration");
         let document = self.documents.get(&url).await?;
@@ -263,14 +263,14 @@ impl Issuers {
         if configuration.issuer != issuer {
             return Err("the configuration is another issuer's".to_owned());
         }
-        if !is_address(&configuration.jwks_uri) {
+        if !is_allowed_url(&configuration.jwks_uri) {
             return Err("the address of the keys is none".to_owned());
         }
         let document = self.documents.get(&configuration.jwks_uri).await?;
         let set: JwkSet = serde_json::from_slice(&document).map_err(|error| error.to_string())?;
         let mut by_kid = BTreeMap::new();
         for jwk in set.keys.iter().take(KEYS_MAX) {
-            if let Some((kid, key)) = usable(jwk) {
+            if let Some((kid, key)) = signing_key(jwk) {
                 by_kid.insert(kid, key);
             }
         }
@@ -279,7 +279,7 @@ impl Issuers {
 }
 
 /// A key that signs, of a kind that we know.
-fn usable(jwk: &Jwk) -> Option<(String, (Option<Algorithm>, DecodingKey))> {
+fn signing_key(jwk: &Jwk) -> Option<(String, (Option<Algorithm>, DecodingKey))> {
     let signs = jwk.common.public_key_use.as_ref().is_none_or(|of| *of == PublicKeyUse::Signature);
     let kid = Some(jwk.common.key_id.clone().unwrap_or_default()).filter(|_| signs)?;
     let only = match jwk.common.key_algorithm {
@@ -290,7 +290,7 @@ fn usable(jwk: &Jwk) -> Option<(String, (Option<Algorithm>, DecodingKey))> {
 }
 
 /// Returns the claims of a token before any of them is trusted.
-fn unchecked<T: serde::de::DeserializeOwned>(token: &str) -> Option<T> {
+fn unverified_claims<T: serde::de::DeserializeOwned>(token: &str) -> Option<T> {
     let payload = URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
     serde_json::from_slice(&payload).ok()
 }
@@ -315,7 +315,7 @@ mod tests {
         asked: AtomicU32,
     }
 
-    impl Documents for Web {
+    impl DocumentFetcher for Web {
         fn get<'a>(&'a self, url: &'a str) -> BoxFuture<'a, Result<Vec<u8>, String>> {
             self.asked.fetch_add(1, Ordering::Relaxed);
             let found = self.documents.lock().unwrap().get(url).map(ToString::to_string);
@@ -346,7 +346,7 @@ mod tests {
     }
 
     fn issuers(web: &Arc<Web>) -> Issuers {
-        let documents: Arc<dyn Documents> = Arc::<Web>::clone(web);
+        let documents: Arc<dyn DocumentFetcher> = Arc::<Web>::clone(web);
         Issuers::new(&[ISSUER.to_owned()], vec!["shop".to_owned()], documents).unwrap()
     }
 
@@ -426,7 +426,7 @@ mod tests {
             issuers(&web(&json!([jwk("a", 1), {"kty": "oct", "k": "c2VjcmV0", "kid": "s"}])));
         let good = token("a", 1, &json!({}));
         let payload = good.split('.').nth(1).unwrap();
-        let claims: Value = unchecked(&good).unwrap();
+        let claims: Value = unverified_claims(&good).unwrap();
         let public = key(1).verifying_key().to_bytes();
         for (kid, secret) in [("a", public.as_slice()), ("s", b"secret")] {
             let mut header = Header::new(Algorithm::HS256);
@@ -460,7 +460,7 @@ mod tests {
 
     #[test]
     fn issuers_have_addresses_and_an_audience() {
-        let documents: Arc<dyn Documents> = Arc::new(Web::default());
+        let documents: Arc<dyn DocumentFetcher> = Arc::new(Web::default());
         let make = |issuer: &str, audiences: Vec<String>| {
             Issuers::new(&[issuer.to_owned()], audiences, Arc::clone(&documents))
         };

@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{ISSUER, Invalid, Purpose, Tokens};
 
-const QUEUE: Purpose = Purpose { typ: "queue+jwt", audience: "rowlock-queue", ends: true };
+const QUEUE: Purpose = Purpose { typ: "queue+jwt", audience: "rowlock-queue", checks_expiry: true };
 /// A pass expires by the cluster's clock, not by this server's.
-const PASS: Purpose = Purpose { typ: "pass+jwt", audience: "rowlock-pass", ends: false };
+const PASS: Purpose = Purpose { typ: "pass+jwt", audience: "rowlock-pass", checks_expiry: false };
 
 #[derive(Serialize, Deserialize)]
 struct Claims {
@@ -27,12 +27,12 @@ struct Claims {
 impl Tokens {
     /// Returns a token that proves, until `until_ms`, which user asks for their place in the queue of `event`.
     pub fn queue_token(&self, event: EventId, user: UserId, until_ms: u64) -> String {
-        self.give(QUEUE, event, user, until_ms)
+        self.issue(QUEUE, event, user, until_ms)
     }
 
     /// Returns a token that says that `user` may hold in `event` until `until_ms`.
     pub fn pass(&self, event: EventId, user: UserId, until_ms: u64) -> String {
-        self.give(PASS, event, user, until_ms)
+        self.issue(PASS, event, user, until_ms)
     }
 
     /// Returns the user of a queue token.
@@ -45,7 +45,7 @@ impl Tokens {
         self.user_of(PASS, event, pass) == Ok(user)
     }
 
-    fn give(&self, purpose: Purpose, event: EventId, user: UserId, until_ms: u64) -> String {
+    fn issue(&self, purpose: Purpose, event: EventId, user: UserId, until_ms: u64) -> String {
         let claims = Claims {
             sub: user.to_string(),
             event: event.to_string(),
@@ -92,7 +92,7 @@ mod tests {
         for text in [&token, &pass] {
             assert_eq!(ours.verify(text).unwrap_err(), Invalid::Forged);
         }
-        let access = ours.access(&alice.to_string(), Role::Admin);
+        let access = ours.access_token(&alice.to_string(), Role::Admin);
         assert!(
             ours.queue_user(event, &access).is_err() && !ours.is_pass_of(alice, event, &access)
         );

@@ -20,16 +20,16 @@ const SEND_TIME_MAX: Duration = Duration::from_secs(10);
 /// The exporter could not be built, so no spans can be sent.
 #[derive(Debug, thiserror::Error)]
 #[error(transparent)]
-pub struct NotBuilt(#[from] opentelemetry_otlp::ExporterBuildError);
+pub struct BuildError(#[from] opentelemetry_otlp::ExporterBuildError);
 
 pub(super) fn provider(
     url: &str,
     percent: u8,
     outbound: Outbound,
-) -> Result<SdkTracerProvider, NotBuilt> {
+) -> Result<SdkTracerProvider, BuildError> {
     let exporter = SpanExporter::builder()
         .with_http()
-        .with_http_client(Carrier { outbound, runtime: Handle::current() })
+        .with_http_client(OtlpClient { outbound, runtime: Handle::current() })
         .with_endpoint(url)
         .with_protocol(Protocol::HttpBinary)
         .with_timeout(SEND_TIME_MAX)
@@ -42,14 +42,14 @@ pub(super) fn provider(
 
 /// HTTP client of the exporter. The library's thread has no runtime, so calls are made on ours.
 #[derive(Debug)]
-struct Carrier {
+struct OtlpClient {
     outbound: Outbound,
     runtime: Handle,
 }
 
 type Sending<'a> = Pin<Box<dyn Future<Output = Result<Response<Bytes>, HttpError>> + Send + 'a>>;
 
-impl HttpClient for Carrier {
+impl HttpClient for OtlpClient {
     fn send_bytes<'a, 'b>(&'a self, request: Request<Bytes>) -> Sending<'b>
     where
         'a: 'b,

@@ -35,7 +35,7 @@ use opentelemetry_sdk::trace::{SdkTracer, SdkTracerProvider};
 use api_base::outbound::Outbound;
 use api_base::trace::Trace;
 
-pub use self::export::NotBuilt;
+pub use self::export::BuildError;
 use crate::metrics::UNKNOWN;
 
 const PARENT: &str = "traceparent";
@@ -61,7 +61,7 @@ impl Extractor for Parent<'_> {
 
 impl Traces {
     /// Sends the spans of `percent` % of the requests to `url`, through `outbound`, on the current runtime.
-    pub fn new(url: &str, percent: u8, outbound: Outbound) -> Result<Self, NotBuilt> {
+    pub fn new(url: &str, percent: u8, outbound: Outbound) -> Result<Self, BuildError> {
         let provider = export::provider(url, percent, outbound)?;
         let tracer = provider.tracer("rowlock");
         Ok(Self { provider, tracer })

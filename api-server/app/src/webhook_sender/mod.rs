@@ -50,7 +50,7 @@ pub struct Target {
 pub struct Sender {
     keys: Vec<[u8; 32]>,
     outbound: Outbound,
-    clear: bool,
+    allow_http: bool,
     /// Times before which endpoints have asked not to be called (`Retry-After`), by organisation and number. Each
     /// server finds them out by itself.
     pauses: Mutex<BTreeMap<(OrganisationId, u128), u64>>,
@@ -58,7 +58,7 @@ pub struct Sender {
 
 impl std::fmt::Debug for Sender {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Sender").field("clear", &self.clear).finish_non_exhaustive()
+        f.debug_struct("Sender").field("clear", &self.allow_http).finish_non_exhaustive()
     }
 }
 
@@ -73,7 +73,7 @@ impl Sender {
     /// endpoints without TLS are called too.
     pub fn new(keys: &[SigningKey], outbound: Outbound, clear: bool) -> Self {
         let keys = keys.iter().map(SigningKey::to_bytes).collect();
-        Self { keys, outbound, clear, pauses: Mutex::default() }
+        Self { keys, outbound, allow_http: clear, pauses: Mutex::default() }
     }
 
     /// Refuses addresses that can't be endpoints. The host name is looked up when it is called.
@@ -84,7 +84,7 @@ impl Sender {
         }
         let Ok(uri) = url.parse::<Uri>() else { return refused("is no address") };
         let (scheme, host) = (uri.scheme_str().unwrap_or(""), uri.host().unwrap_or(""));
-        if scheme != "https" && !(self.clear && scheme == "http") {
+        if scheme != "https" && !(self.allow_http && scheme == "http") {
             return refused("must begin with https://");
         }
         // The caller is authenticated by the signature, not by a password.
@@ -125,7 +125,7 @@ impl Sender {
         self.pauses.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn note_pause(&self, target: &Target, pause_s: Option<u64>) {
+    fn record_pause(&self, target: &Target, pause_s: Option<u64>) {
         let (name, mut pauses) = ((target.organisation, target.webhook), self.pauses());
         match pause_s {
             Some(pause_s) => {
@@ -156,7 +156,7 @@ impl Sender {
         let Ok(request) = request else { return 0 };
         match self.outbound.exchange(request, CALL_TIME_MAX).await {
             Ok(answer) => {
-                self.note_pause(target, pause_s(answer.headers(), at_s));
+                self.record_pause(target, pause_s(answer.headers(), at_s));
                 answer.status().as_u16().into()
             }
             Err(error) => {
@@ -237,7 +237,7 @@ mod tests {
 
     #[test]
     fn only_public_addresses_with_tls_are_endpoints() {
-        let strict = sender(&[1], Outbound::to_public(false).unwrap(), false);
+        let strict = sender(&[1], Outbound::public_only(false).unwrap(), false);
         assert!(strict.check("https://example.org/hook?key=1").is_ok());
         for wrong in [
             "",

@@ -18,7 +18,7 @@ use crate::webhook_sender::message::Message;
 const GONE: u32 = 410;
 
 /// Returns true if an endpoint that asked for `kinds` gets messages of this `kind`.
-pub(super) fn is_wanted(kinds: &[String], kind: &str) -> bool {
+pub(super) fn is_subscribed(kinds: &[String], kind: &str) -> bool {
     kinds.is_empty() || kinds.iter().any(|it| it == kind)
 }
 
@@ -27,7 +27,7 @@ pub(super) fn is_wanted(kinds: &[String], kind: &str) -> bool {
 pub(super) struct Sent {
     pub(super) deliveries: Vec<Delivery>,
     /// Revision of the first message that was not accepted.
-    pub(super) left: Option<u64>,
+    pub(super) first_failed: Option<u64>,
     /// The endpoint wants no more messages.
     pub(super) is_gone: bool,
 }
@@ -44,7 +44,7 @@ pub(super) async fn send_all(
     let Some(sender) = &app.webhooks else { return false };
     for message in messages {
         if Instant::now() >= until {
-            sent.left = sent.left.or(Some(message.revision));
+            sent.first_failed = sent.first_failed.or(Some(message.revision));
             return false;
         }
         let status = sender.send(target, message).await;
@@ -58,11 +58,11 @@ pub(super) async fn send_all(
         });
         sent.deliveries.push(delivery);
         if was_taken {
-            sent.left = None;
+            sent.first_failed = None;
             continue;
         }
-        let is_second = sent.left.is_some();
-        sent.left = sent.left.or(Some(revision));
+        let is_second = sent.first_failed.is_some();
+        sent.first_failed = sent.first_failed.or(Some(revision));
         sent.is_gone = status == GONE;
         if is_second || !may_fail || sent.is_gone {
             return false;
@@ -86,8 +86,8 @@ pub(super) async fn disable(
     let (id, key) = (target.organisation, key::request_key());
     match app.inventory.change_organisation(id, order, CLUSTER, key).await {
         Ok(_) => {
-            app.members.forget(id);
-            tell_if_disabled(app, target).await?;
+            app.members.invalidate(id);
+            notify_if_disabled(app, target).await?;
             Ok(true)
         }
         Err(Error::Refused(_)) => Ok(false),
@@ -96,8 +96,8 @@ pub(super) async fn disable(
 }
 
 /// Sends a letter to the owners if an endpoint that was enabled is now disabled.
-async fn tell_if_disabled(app: &App, target: &Target) -> Result<(), Error> {
-    let Some(organisation) = app.members.of(&app.inventory, target.organisation).await? else {
+async fn notify_if_disabled(app: &App, target: &Target) -> Result<(), Error> {
+    let Some(organisation) = app.members.get(&app.inventory, target.organisation).await? else {
         return Ok(());
     };
     let known = organisation.webhooks.iter().find(|(webhook, _)| *webhook == target.webhook);
@@ -124,8 +124,8 @@ pub(super) async fn report(
     let is_in_step = progress == Progress::Taken;
     if !is_in_step {
         // The cached organisation says if the endpoint is late.
-        app.members.forget(id);
-        tell_if_disabled(app, target).await?;
+        app.members.invalidate(id);
+        notify_if_disabled(app, target).await?;
     }
     match told {
         Ok(_) | Err(Error::Refused(_)) => Ok(()),

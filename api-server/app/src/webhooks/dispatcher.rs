@@ -13,7 +13,7 @@ use rowlock_client::types::{Change, OrganisationId, ShardId};
 use rowlock_client::webhooks::Progress;
 use tokio::time::{Instant, timeout_at};
 
-use super::delivery::{Sent, disable, is_wanted, report, send_all};
+use super::delivery::{Sent, disable, is_subscribed, report, send_all};
 use super::reader::Reader;
 use crate::app::App;
 use crate::webhook_sender::Target;
@@ -29,31 +29,31 @@ const STEP_TIME_MAX: Duration = Duration::from_secs(3);
 const SLOW_TIME: Duration = Duration::from_secs(1);
 const SLOW_FOR: Duration = Duration::from_secs(10 * 60);
 /// Largest number of endpoints that are called concurrently.
-const AT_ONCE: usize = 64;
+const CONCURRENCY_MAX: usize = 64;
 
 /// An endpoint: its organisation, and its number there.
-type Name = (OrganisationId, u128);
-type Telling = BoxFuture<'static, Result<Option<Name>, Error>>;
+type EndpointId = (OrganisationId, u128);
+type DeliveryTask = BoxFuture<'static, Result<Option<EndpointId>, Error>>;
 
 /// Sends new messages to one endpoint. If it `is_late`, only records that it has missed these too. Returns the
 /// endpoint's name if it was slow.
-async fn tell(
+async fn deliver(
     app: App,
     (target, shard): (Target, ShardId),
     messages: Vec<Arc<Message>>,
     is_late: bool,
     until: Instant,
-) -> Result<Option<Name>, Error> {
+) -> Result<Option<EndpointId>, Error> {
     let (Some(first), Some(last)) = (messages.first(), messages.last()) else { return Ok(None) };
     let (began, mut sent) = (Instant::now(), Sent::default());
     if is_late {
-        sent.left = Some(first.revision);
+        sent.first_failed = Some(first.revision);
     } else {
         // `left` has the first message that was not taken.
         let sending = send_all(&app, (&target, shard), &messages, (until, false), &mut sent);
         if timeout_at(until, sending).await.is_err() {
             // A call was cut off. Its outcome is unknown, so that message is sent again.
-            sent.left = messages.get(sent.deliveries.len()).map(|it| it.revision);
+            sent.first_failed = messages.get(sent.deliveries.len()).map(|it| it.revision);
         }
     }
     if sent.is_gone {
@@ -64,7 +64,7 @@ async fn tell(
         // This server knew an old endpoint. The new one has missed the messages.
     }
     let is_slow = began.elapsed() >= SLOW_TIME;
-    let progress = match sent.left {
+    let progress = match sent.first_failed {
         Some(left) => Progress::Missed { after: left.saturating_sub(1), until: last.revision },
         None => Progress::Taken,
     };
@@ -74,31 +74,31 @@ async fn tell(
 
 /// Sends the changes of one shard's events to the endpoints of all organisations.
 #[derive(Debug)]
-pub struct Herald {
+pub struct Dispatcher {
     app: App,
     reader: Reader,
     /// Slow endpoints, and until when nobody waits for them.
-    slow: BTreeMap<Name, Instant>,
+    slow: BTreeMap<EndpointId, Instant>,
 }
 
-impl Herald {
+impl Dispatcher {
     pub fn new(app: App) -> Self {
         Self { reader: Reader::new(app.clone()), app, slow: BTreeMap::new() }
     }
 
     /// Returns the deliveries to make to the endpoints of one organisation.
-    async fn telling(
+    async fn delivery_tasks(
         &self,
         id: OrganisationId,
         shard: ShardId,
         messages: &[Arc<Message>],
         until: Instant,
-    ) -> Result<Vec<Telling>, Error> {
-        let organisation = self.app.members.of(&self.app.inventory, id).await?;
+    ) -> Result<Vec<DeliveryTask>, Error> {
+        let organisation = self.app.members.get(&self.app.inventory, id).await?;
         let mut telling = Vec::new();
         for (webhook, known) in organisation.iter().flat_map(|it| &it.webhooks) {
             let endpoint = &known.endpoint;
-            let wanted = messages.iter().filter(|it| is_wanted(&endpoint.kinds, it.kind));
+            let wanted = messages.iter().filter(|it| is_subscribed(&endpoint.kinds, it.kind));
             let wanted: Vec<_> = wanted.cloned().collect();
             if !endpoint.enabled || wanted.is_empty() {
                 continue;
@@ -106,14 +106,14 @@ impl Herald {
             let is_late = self.slow.contains_key(&(id, *webhook))
                 || known.late.iter().any(|(of, _)| *of == shard.0);
             let target = Target { organisation: id, webhook: *webhook, endpoint: endpoint.clone() };
-            let told = tell(self.app.clone(), (target, shard), wanted, is_late, until);
+            let told = deliver(self.app.clone(), (target, shard), wanted, is_late, until);
             telling.push(told.boxed());
         }
         Ok(telling)
     }
 }
 
-impl Handle for Herald {
+impl Handle for Dispatcher {
     type Error = Error;
 
     const STEP_MAX: usize = STEP_MAX;
@@ -130,9 +130,9 @@ impl Handle for Herald {
         let until = now + STEP_TIME_MAX;
         let mut telling = Vec::new();
         for (owner, messages) in by_owner {
-            telling.extend(self.telling(owner, shard, &messages, until).await?);
+            telling.extend(self.delivery_tasks(owner, shard, &messages, until).await?);
         }
-        let told: Vec<_> = stream::iter(telling).buffer_unordered(AT_ONCE).collect().await;
+        let told: Vec<_> = stream::iter(telling).buffer_unordered(CONCURRENCY_MAX).collect().await;
         let over = Instant::now() + SLOW_FOR;
         self.slow.extend(told.iter().flatten().flatten().map(|slow| (*slow, over)));
         told.into_iter().try_for_each(|told| told.map(drop))

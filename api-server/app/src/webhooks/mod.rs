@@ -32,8 +32,8 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use self::dispatcher::CONSUMER;
-pub use self::dispatcher::Herald;
-pub use self::retries::{Debts, Retries};
+pub use self::dispatcher::Dispatcher;
+pub use self::retries::{Backlog, Retries};
 use crate::app::App;
 use crate::supervisor::supervise;
 
@@ -53,14 +53,14 @@ pub fn start(app: &App, stop: &CancellationToken) -> JoinSet<()> {
         let consumer = Consumer { name, holder, lease: LEASE };
         let (client, its, stop) = (app.inventory.clone(), app.clone(), stop.clone());
         loops.spawn(supervise(app.clone(), CONSUMER, move |_| {
-            let herald = Herald::new(its.clone());
+            let herald = Dispatcher::new(its.clone());
             follow(client.clone(), shard, consumer.clone(), herald, stop.clone()).boxed()
         }));
     }
     let (client, its, stop) = (app.inventory.clone(), app.clone(), stop.clone());
     loops.spawn(supervise(app.clone(), retries::CONSUMER, move |_| {
         let retries = Retries::new(its.clone());
-        retries::keep(client.clone(), holder.clone(), retries, stop.clone()).boxed()
+        retries::run(client.clone(), holder.clone(), retries, stop.clone()).boxed()
     }));
     loops
 }
@@ -69,7 +69,7 @@ async fn follow(
     client: Client,
     shard: ShardId,
     consumer: Consumer,
-    mut herald: Herald,
+    mut herald: Dispatcher,
     stop: CancellationToken,
 ) {
     Box::pin(client.consume(shard, &consumer, &mut herald, stop.cancelled())).await;

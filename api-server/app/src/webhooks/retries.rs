@@ -19,7 +19,7 @@ use rowlock_proto::ErrorCode;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::delivery::{Sent, disable, is_wanted, report, send_all};
+use super::delivery::{Sent, disable, is_subscribed, report, send_all};
 use super::dispatcher;
 use super::reader::Reader;
 use crate::app::App;
@@ -29,17 +29,17 @@ use crate::webhook_sender::message::Message;
 /// Name of the consumer, in every shard.
 pub(super) const CONSUMER: &str = "webhook-retries";
 /// The process with the lease of [`CONSUMER`] in this shard sends the retries.
-const FIRST: ShardId = ShardId(0);
+const LEASE_SHARD: ShardId = ShardId(0);
 /// Lease timeout, which is longer than a turn.
 const LEASE: Duration = Duration::from_secs(60);
 /// Bounds of the pause between two turns, which otherwise ends when an endpoint is due: each turn reads all
 /// organisations.
-const REST_MIN: Duration = Duration::from_secs(5);
-const REST_MAX: Duration = Duration::from_secs(30);
+const ROUND_PAUSE_MIN: Duration = Duration::from_secs(5);
+const ROUND_PAUSE_MAX: Duration = Duration::from_secs(30);
 /// Time after which a turn calls no further endpoint.
-const TURN_TIME_MAX: Duration = Duration::from_secs(20);
+const ROUND_TIME_MAX: Duration = Duration::from_secs(20);
 /// Largest number of endpoints that are called concurrently.
-const AT_ONCE: usize = 64;
+const CONCURRENCY_MAX: usize = 64;
 /// Organisations that are read together.
 const PAGE_ORGANISATIONS: u32 = 200;
 
@@ -49,7 +49,7 @@ const PAUSE_MS_MAX: u64 = 60 * 60 * 1_000;
 /// After so many failed tries, over some hours, an endpoint may miss one message if it takes the next.
 const TRIES_MAX: u32 = 8;
 /// For how long a feed is kept for an endpoint that takes nothing.
-const KEPT_MS_MAX: u64 = 5 * 24 * 60 * 60 * 1_000;
+const RETENTION_MS_MAX: u64 = 5 * 24 * 60 * 60 * 1_000;
 
 /// The pause after so many tries.
 fn pause_ms(tries: u32) -> u64 {
@@ -64,18 +64,18 @@ fn jittered(pause_ms: u64, seed: u64) -> u64 {
 
 /// An endpoint that has yet to accept messages of a shard's feed.
 #[derive(Clone, Debug)]
-struct Owed {
+struct Lagging {
     target: Target,
     shard: ShardId,
-    late: Late,
+    lag: Late,
     /// The endpoint has asked not to be called before this time.
     paused_until_ms: u64,
 }
 
-impl Owed {
+impl Lagging {
     /// When its pause is over.
     fn due_ms(&self) -> u64 {
-        let Late { tried_ms, tries, .. } = self.late;
+        let Late { tried_ms, tries, .. } = self.lag;
         let seed = u64::try_from(self.target.webhook >> 64).unwrap_or(0);
         let pause_ms = jittered(pause_ms(tries), seed ^ tried_ms);
         tried_ms.saturating_add(pause_ms).max(self.paused_until_ms)
@@ -84,32 +84,36 @@ impl Owed {
 
 /// All late endpoints, and the time at which they were read.
 #[derive(Debug, Default)]
-pub struct Debts {
-    owed: Vec<Owed>,
+pub struct Backlog {
+    endpoints: Vec<Lagging>,
     now_ms: u64,
 }
 
-impl Debts {
+impl Backlog {
     /// Returns the revision up to which no endpoint needs a shard's feed any more, if the herald has sent everything
     /// up to `told`.
-    fn done(&self, shard: ShardId, told: u64) -> u64 {
-        let is_kept = |it: &&Owed| {
-            it.shard == shard && self.now_ms.saturating_sub(it.late.since_ms) < KEPT_MS_MAX
+    fn releasable_revision(&self, shard: ShardId, told: u64) -> u64 {
+        let is_kept = |it: &&Lagging| {
+            it.shard == shard && self.now_ms.saturating_sub(it.lag.since_ms) < RETENTION_MS_MAX
         };
-        self.owed.iter().filter(is_kept).map(|it| it.late.after).fold(told, u64::min)
+        self.endpoints.iter().filter(is_kept).map(|it| it.lag.after).fold(told, u64::min)
     }
 
     /// Returns the time until the next check.
-    fn rest(&self) -> Duration {
-        let waits = self.owed.iter().map(|it| it.due_ms().saturating_sub(self.now_ms));
-        waits.min().map_or(REST_MAX, Duration::from_millis).clamp(REST_MIN, REST_MAX)
+    fn next_pause(&self) -> Duration {
+        let waits = self.endpoints.iter().map(|it| it.due_ms().saturating_sub(self.now_ms));
+        waits
+            .min()
+            .map_or(ROUND_PAUSE_MAX, Duration::from_millis)
+            .clamp(ROUND_PAUSE_MIN, ROUND_PAUSE_MAX)
     }
 
     /// Returns the endpoints whose pause is over, the one that has waited longest first.
-    fn due(self) -> Vec<Owed> {
+    fn due(self) -> Vec<Lagging> {
         let now_ms = self.now_ms;
-        let mut due: Vec<_> = self.owed.into_iter().filter(|it| it.due_ms() <= now_ms).collect();
-        due.sort_by_key(|it| it.late.tried_ms);
+        let mut due: Vec<_> =
+            self.endpoints.into_iter().filter(|it| it.due_ms() <= now_ms).collect();
+        due.sort_by_key(|it| it.lag.tried_ms);
         due
     }
 }
@@ -126,8 +130,8 @@ impl Retries {
     }
 
     /// Finds the late endpoints of all organisations.
-    pub async fn debts(&self) -> Result<Debts, Error> {
-        let mut debts = Debts { owed: Vec::new(), now_ms: time::now_ms() };
+    pub async fn backlog(&self) -> Result<Backlog, Error> {
+        let mut debts = Backlog { endpoints: Vec::new(), now_ms: time::now_ms() };
         for shard in (0..self.app.inventory.shard_count()).map(ShardId) {
             let mut after = None;
             loop {
@@ -141,13 +145,13 @@ impl Retries {
                         let target = Target { organisation, webhook, endpoint };
                         let sender = self.app.webhooks.as_ref();
                         let paused_until_ms = sender.map_or(0, |it| it.paused_until_ms(&target));
-                        let owed = known.late.into_iter().map(|(shard, late)| Owed {
+                        let owed = known.late.into_iter().map(|(shard, late)| Lagging {
                             target: target.clone(),
                             shard: ShardId(shard),
-                            late,
+                            lag: late,
                             paused_until_ms,
                         });
-                        debts.owed.extend(owed);
+                        debts.endpoints.extend(owed);
                     }
                 }
                 if !page.value.more || after.is_none() {
@@ -159,8 +163,8 @@ impl Retries {
     }
 
     /// Calls the endpoints that are due.
-    pub async fn pay(&self, debts: Debts) {
-        let until = Instant::now() + TURN_TIME_MAX;
+    pub async fn retry_due(&self, debts: Backlog) {
+        let until = Instant::now() + ROUND_TIME_MAX;
         let trying = debts.due().into_iter().map(|owed| {
             let app = self.app.clone();
             async move {
@@ -172,13 +176,13 @@ impl Retries {
             .boxed()
         });
         let trying: Vec<_> = trying.collect();
-        stream::iter(trying).buffer_unordered(AT_ONCE).collect::<Vec<()>>().await;
+        stream::iter(trying).buffer_unordered(CONCURRENCY_MAX).collect::<Vec<()>>().await;
     }
 }
 
 /// Reads on where the endpoint stopped, and tells it what it missed.
-async fn catch_up(app: &App, owed: &Owed, until: Instant) -> Result<(), Error> {
-    let Owed { target, shard, late, .. } = owed;
+async fn catch_up(app: &App, owed: &Lagging, until: Instant) -> Result<(), Error> {
+    let Lagging { target, shard, lag: late, .. } = owed;
     let (mut to, mut sent) = (late.after, Sent::default());
     let mut reader = Reader::new(app.clone());
     let mut feed = app.inventory.watch(*shard, to);
@@ -201,7 +205,7 @@ async fn catch_up(app: &App, owed: &Owed, until: Instant) -> Result<(), Error> {
         let messages = reader.read(*shard, changes).await?.into_iter();
         let wanted: Vec<Arc<Message>> = messages
             .filter(|(owner, it)| {
-                *owner == target.organisation && is_wanted(&target.endpoint.kinds, it.kind)
+                *owner == target.organisation && is_subscribed(&target.endpoint.kinds, it.kind)
             })
             .map(|(_, message)| message)
             .collect();
@@ -215,7 +219,7 @@ async fn catch_up(app: &App, owed: &Owed, until: Instant) -> Result<(), Error> {
         // If the endpoint was changed meanwhile it is still late, and the new one is tried next.
         return disable(app, target, *shard, sent.deliveries).await.map(drop);
     }
-    let to = sent.left.map_or(to, |left| left.saturating_sub(1));
+    let to = sent.first_failed.map_or(to, |left| left.saturating_sub(1));
     if to == late.after && sent.deliveries.is_empty() {
         // Other endpoints took all the time. An endpoint that was not called has not failed, and is the first next
         // time.
@@ -225,55 +229,50 @@ async fn catch_up(app: &App, owed: &Owed, until: Instant) -> Result<(), Error> {
 }
 
 /// Works until `stop` whenever no other process does.
-pub(super) async fn keep(
-    client: Client,
-    holder: String,
-    retries: Retries,
-    stop: CancellationToken,
-) {
-    let keeper = Keeper { client, holder };
+pub(super) async fn run(client: Client, holder: String, retries: Retries, stop: CancellationToken) {
+    let keeper = Worker { client, holder };
     tokio::select! {
         biased;
         () = stop.cancelled() => {}
         () = keeper.work(&retries) => {}
     }
-    keeper.leave().await;
+    keeper.yield_leases().await;
 }
 
 /// Manages the leases, and how much of the feeds is kept.
-struct Keeper {
+struct Worker {
     client: Client,
     holder: String,
 }
 
-impl Keeper {
+impl Worker {
     async fn work(&self, retries: &Retries) {
         loop {
-            let rest = self.turn(retries).await.unwrap_or_else(|error| {
+            let rest = self.round(retries).await.unwrap_or_else(|error| {
                 tracing::warn!(%error, "look for webhooks that are late");
-                REST_MIN
+                ROUND_PAUSE_MIN
             });
             tokio::time::sleep(rest).await;
         }
     }
 
     /// Returns how long to rest.
-    async fn turn(&self, retries: &Retries) -> Result<Duration, Error> {
-        if self.lease(FIRST).await?.is_none() {
-            return Ok(REST_MAX);
+    async fn round(&self, retries: &Retries) -> Result<Duration, Error> {
+        if self.lease(LEASE_SHARD).await?.is_none() {
+            return Ok(ROUND_PAUSE_MAX);
         }
         // Read before the organisations: an endpoint that is recorded as late after that has missed only changes
         // behind these positions.
         let consumers = self.consumers().await;
-        let debts = retries.debts().await?;
+        let debts = retries.backlog().await?;
         for (shard, consumers) in consumers {
             // A shard that can't answer now must not hold up the others.
-            if let Err(error) = self.let_go(shard, &consumers, &debts).await {
+            if let Err(error) = self.release_feed(shard, &consumers, &debts).await {
                 tracing::debug!(shard = shard.0, %error, "keep a feed for webhooks");
             }
         }
-        let rest = debts.rest();
-        retries.pay(debts).await;
+        let rest = debts.next_pause();
+        retries.retry_due(debts).await;
         Ok(rest)
     }
 
@@ -308,15 +307,15 @@ impl Keeper {
     }
 
     /// Lets the shard delete the part of its feed that is no longer needed.
-    async fn let_go(
+    async fn release_feed(
         &self,
         shard: ShardId,
         consumers: &[Consumer],
-        debts: &Debts,
+        debts: &Backlog,
     ) -> Result<(), Error> {
         let at = |name: &str| consumers.iter().find(|it| it.name == name).map(|it| it.position);
         let Some(told) = at(dispatcher::CONSUMER) else { return Ok(()) };
-        let done = debts.done(shard, told);
+        let done = debts.releasable_revision(shard, told);
         if at(CONSUMER) >= Some(done) {
             return Ok(());
         }
@@ -325,7 +324,7 @@ impl Keeper {
         Ok(())
     }
 
-    async fn leave(&self) {
+    async fn yield_leases(&self) {
         for shard in (0..self.client.shard_count()).map(ShardId) {
             let Ok(Some(lease)) = self.lease(shard).await else { continue };
             let back = self.client.yield_consumer(shard, CONSUMER, &self.holder, lease).await;
@@ -345,38 +344,42 @@ mod tests {
 
     use super::*;
 
-    const NOW_MS: u64 = 10 * KEPT_MS_MAX;
+    const NOW_MS: u64 = 10 * RETENTION_MS_MAX;
 
     /// An endpoint of shard 3 that was last tried `ago_ms` ago, and `tries` times in all.
-    fn owed(after: u64, ago_ms: u64, tries: u32) -> Owed {
+    fn lagging(after: u64, ago_ms: u64, tries: u32) -> Lagging {
         let (url, kinds) = ("https://example.org/hook".to_owned(), Vec::new());
         let endpoint = Endpoint { edition: 1, url, kinds, enabled: true, secrets: vec![(1, 0)] };
         let target = Target { organisation: OrganisationId(7), webhook: 8, endpoint };
         let at_ms = NOW_MS - ago_ms;
         let late = Late { after, until: after + 1, since_ms: at_ms, tried_ms: at_ms, tries };
-        Owed { target, shard: ShardId(3), late, paused_until_ms: 0 }
+        Lagging { target, shard: ShardId(3), lag: late, paused_until_ms: 0 }
     }
 
     #[test]
     fn a_feed_is_kept_for_who_is_late_and_for_who_may_be_once_the_rest_is_told() {
-        let owed = vec![owed(60, 0, 0), owed(50, 0, 0), owed(40, KEPT_MS_MAX, 9)];
-        let debts = Debts { owed, now_ms: NOW_MS };
-        assert_eq!(debts.done(ShardId(3), 100), 50);
-        assert_eq!(debts.done(ShardId(3), 30), 30, "what comes behind this may be missed yet");
-        assert_eq!(debts.done(ShardId(4), 100), 100);
+        let owed = vec![lagging(60, 0, 0), lagging(50, 0, 0), lagging(40, RETENTION_MS_MAX, 9)];
+        let debts = Backlog { endpoints: owed, now_ms: NOW_MS };
+        assert_eq!(debts.releasable_revision(ShardId(3), 100), 50);
+        assert_eq!(
+            debts.releasable_revision(ShardId(3), 30),
+            30,
+            "what comes behind this may be missed yet"
+        );
+        assert_eq!(debts.releasable_revision(ShardId(4), 100), 100);
     }
 
     #[test]
     fn nobody_looks_often_while_nothing_is_due() {
-        let rest = |owed| Debts { owed, now_ms: NOW_MS }.rest();
-        let hourly = || owed(60, 1_000, 7);
-        assert_eq!(rest(vec![]), REST_MAX);
-        assert_eq!(rest(vec![hourly()]), REST_MAX);
-        let soon = rest(vec![hourly(), owed(60, 8_000, 1)]).as_secs();
+        let rest = |owed| Backlog { endpoints: owed, now_ms: NOW_MS }.next_pause();
+        let hourly = || lagging(60, 1_000, 7);
+        assert_eq!(rest(vec![]), ROUND_PAUSE_MAX);
+        assert_eq!(rest(vec![hourly()]), ROUND_PAUSE_MAX);
+        let soon = rest(vec![hourly(), lagging(60, 8_000, 1)]).as_secs();
         assert!((12..=17).contains(&soon), "{soon}");
-        let asked = Owed { paused_until_ms: NOW_MS + 25_000, ..owed(60, 20_000, 1) };
+        let asked = Lagging { paused_until_ms: NOW_MS + 25_000, ..lagging(60, 20_000, 1) };
         assert_eq!(rest(vec![asked]), Duration::from_secs(25));
-        assert_eq!(rest(vec![hourly(), owed(60, 26_000, 1)]), REST_MIN);
+        assert_eq!(rest(vec![hourly(), lagging(60, 26_000, 1)]), ROUND_PAUSE_MIN);
     }
 
     #[test]

@@ -9,22 +9,22 @@ use futures_util::future::BoxFuture;
 
 /// A letter in plain text.
 #[derive(Clone)]
-pub struct Letter {
+pub struct Email {
     /// Name of the letter's occasion, if the letter may be sent again: mail programs recognise the duplicate by it.
-    pub name: Option<String>,
+    pub dedup_key: Option<String>,
     pub to: String,
     pub subject: String,
     pub text: String,
 }
 
-impl std::fmt::Debug for Letter {
+impl std::fmt::Debug for Email {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Letter").finish_non_exhaustive()
     }
 }
 
 /// Returns true if a letter is refused for good, not only for now.
-pub fn is_final(error: &std::io::Error) -> bool {
+pub fn is_permanent(error: &std::io::Error) -> bool {
     error.kind() == std::io::ErrorKind::InvalidInput
 }
 
@@ -32,24 +32,24 @@ pub trait Mailer: Send + Sync + std::fmt::Debug {
     /// Accepts the letter, which does not prove that it arrives. A letter that can never be sent is refused with an
     /// error that [`is_final`]; any other error means that no letters are accepted now. Errors end up in logs, so they
     /// don't name the recipient.
-    fn send(&self, letter: Letter) -> BoxFuture<'_, std::io::Result<()>>;
+    fn send(&self, letter: Email) -> BoxFuture<'_, std::io::Result<()>>;
 
     /// Returns true if this mailer can send anything at all.
-    fn carries(&self) -> bool {
+    fn is_configured(&self) -> bool {
         true
     }
 }
 
 /// Sends nothing: for servers without a mailer.
 #[derive(Debug)]
-pub struct Nowhere;
+pub struct NullMailer;
 
-impl Mailer for Nowhere {
-    fn send(&self, _letter: Letter) -> BoxFuture<'_, std::io::Result<()>> {
+impl Mailer for NullMailer {
+    fn send(&self, _letter: Email) -> BoxFuture<'_, std::io::Result<()>> {
         Box::pin(async { Err(std::io::Error::other("no mail was set up")) })
     }
 
-    fn carries(&self) -> bool {
+    fn is_configured(&self) -> bool {
         false
     }
 }
@@ -68,7 +68,7 @@ impl Spool {
         Ok(Self { directory, from })
     }
 
-    fn render(&self, letter: &Letter, id: &str) -> String {
+    fn render(&self, letter: &Email, id: &str) -> String {
         let date = jiff::fmt::rfc2822::DateTimePrinter::new()
             .timestamp_to_string(&jiff::Timestamp::now())
             .unwrap_or_default();
@@ -77,23 +77,23 @@ impl Spool {
             "From: {}\r\nTo: <{}>\r\nSubject: {}\r\nDate: {date}\r\nMessage-ID: <{id}@rowlock>\r\n\
              MIME-Version: 1.0\r\nContent-Type: text/plain; charset=utf-8\r\n\
              Content-Transfer-Encoding: 8bit\r\n\r\n{text}",
-            line(&self.from),
-            line(&letter.to),
-            line(&letter.subject),
+            header_value(&self.from),
+            header_value(&letter.to),
+            header_value(&letter.subject),
         )
     }
 }
 
 /// A header must stay one line, whatever is in it.
-fn line(text: &str) -> String {
+fn header_value(text: &str) -> String {
     text.chars().filter(|letter| !letter.is_control()).collect()
 }
 
 impl Mailer for Spool {
-    fn send(&self, letter: Letter) -> BoxFuture<'_, std::io::Result<()>> {
+    fn send(&self, letter: Email) -> BoxFuture<'_, std::io::Result<()>> {
         Box::pin(async move {
             let fresh = || format!("{}-{:016x}", crate::time::now_ms(), rand::random::<u64>());
-            let id = letter.name.clone().unwrap_or_else(fresh);
+            let id = letter.dedup_key.clone().unwrap_or_else(fresh);
             let text = self.render(&letter, &id);
             let (part, whole) = (format!("{id}.part"), self.directory.join(format!("{id}.eml")));
             let part = self.directory.join(part);
@@ -112,8 +112,8 @@ mod tests {
     async fn a_letter_is_a_whole_file_whose_headers_are_its_own() {
         let dir = tempfile::tempdir().unwrap();
         let spool = Spool::open(dir.path().join("out"), "Shop <shop@example.org>".to_owned());
-        let letter = Letter {
-            name: None,
+        let letter = Email {
+            dedup_key: None,
             to: "ann@example.org>\r\nBcc: <all@example.org".to_owned(),
             subject: "Hello\nX-Evil: yes".to_owned(),
             text: "One\nTwo".to_owned(),

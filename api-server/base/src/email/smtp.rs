@@ -21,7 +21,7 @@ use lettre::{Address, AsyncSmtpTransport, AsyncTransport, Tokio1Executor};
 use percent_encoding::percent_decode_str;
 use tokio::sync::Semaphore;
 
-use super::{Letter, Mailer};
+use super::{Email, Mailer};
 use crate::secret::Secret;
 
 /// Timeout of one try, with the whole dialogue.
@@ -34,7 +34,7 @@ const PAUSES: [Duration; 4] = [
     Duration::from_secs(120),
 ];
 /// Pauses before each try of a letter that was put aside.
-const PAUSES_ASIDE: [Duration; 6] = [
+const DEFERRED_PAUSES: [Duration; 6] = [
     Duration::from_secs(5),
     Duration::from_secs(60),
     Duration::from_secs(5 * 60),
@@ -43,7 +43,7 @@ const PAUSES_ASIDE: [Duration; 6] = [
     Duration::from_secs(25 * 60),
 ];
 /// Limit of letters that are put aside at once.
-const ASIDE_MAX: usize = 1_024;
+const DEFERRED_MAX: usize = 1_024;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -52,7 +52,7 @@ pub enum Error {
     #[error("the address of the mail server can't be read")]
     Address(#[from] smtp::Error),
     #[error("a password would go over the network as it is: use smtps:// or ?tls=required")]
-    InTheOpen,
+    PlaintextPassword,
 }
 
 /// A mail server.
@@ -60,8 +60,8 @@ pub struct Smtp {
     transport: AsyncSmtpTransport<Tokio1Executor>,
     from: Mailbox,
     pauses: &'static [Duration],
-    pauses_aside: &'static [Duration],
-    aside: Arc<Semaphore>,
+    deferred_pauses: &'static [Duration],
+    deferred: Arc<Semaphore>,
 }
 
 impl std::fmt::Debug for Smtp {
@@ -73,85 +73,85 @@ impl std::fmt::Debug for Smtp {
 /// Reason why a letter was not accepted. The server's own words are not kept: they repeat the address, and errors end
 /// up in logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-enum Trouble {
+enum Failure {
     #[error("the mail server never takes this letter ({0})")]
-    Never(Answer),
+    Permanent(Cause),
     #[error("the mail server does not take this letter now ({0})")]
-    NotNow(Answer),
+    Temporary(Cause),
     #[error("the mail server takes no letters now ({0})")]
-    Server(Answer),
+    Server(Cause),
 }
 
 /// Outcome of an attempt, without the server's words.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-enum Answer {
+enum Cause {
     #[error("status {0}")]
     Status(u16),
     #[error("no answer in time")]
-    Late,
+    Timeout,
     #[error("no secure connection")]
     Tls,
     #[error("it lacks what the letter needs")]
-    Unable,
+    Unsupported,
     #[error("it was not understood")]
     Unreadable,
     #[error("no connection")]
-    Unreached,
+    Unreachable,
 }
 
-impl Answer {
+impl Cause {
     fn of(error: &smtp::Error) -> Self {
         if let Some(status) = error.status() {
             Self::Status(status.into())
         } else if error.is_client() {
-            Self::Unable
+            Self::Unsupported
         } else if error.is_timeout() {
-            Self::Late
+            Self::Timeout
         } else if error.is_tls() {
             Self::Tls
         } else if error.is_response() {
             Self::Unreadable
         } else {
-            Self::Unreached
+            Self::Unreachable
         }
     }
 }
 
-impl Trouble {
+impl Failure {
     fn of(error: &smtp::Error, address: &str) -> Self {
-        let answer = Answer::of(error);
-        let Answer::Status(status) = answer else {
+        let answer = Cause::of(error);
+        let Cause::Status(status) = answer else {
             // Few servers accept addresses in all scripts (RFC 6531). A letter without any answer may have been
             // accepted, and a duplicate does no harm.
-            let odd = answer == Answer::Unable && !address.is_ascii();
-            return if odd { Self::Never(answer) } else { Self::Server(answer) };
+            let odd = answer == Cause::Unsupported && !address.is_ascii();
+            return if odd { Self::Permanent(answer) } else { Self::Server(answer) };
         };
         let words = error.source().map(ToString::to_string).unwrap_or_default();
-        match (status, subject(&words)) {
+        match (status, status_subject(&words)) {
             // The server rejects our login, or the address that letters are from.
             (530 | 534 | 535 | 538, _) => Self::Server(answer),
-            _ if is_of_sender(&words) => Self::Server(answer),
+            _ if is_about_sender(&words) => Self::Server(answer),
             // Forbidden for now: somebody may still set it right, here or there.
-            (500.., Some(7)) => Self::NotNow(answer),
-            (500.., _) => Self::Never(answer),
+            (500.., Some(7)) => Self::Temporary(answer),
+            (500.., _) => Self::Permanent(answer),
             // Enhanced status codes say whose fault it is, if the server sends them.
-            (_, Some(1 | 2)) => Self::NotNow(answer),
+            (_, Some(1 | 2)) => Self::Temporary(answer),
             (_, Some(3)) | (421 | 432 | 452 | 454, _) => Self::Server(answer),
-            (_, _) => Self::NotNow(answer),
+            (_, _) => Self::Temporary(answer),
         }
     }
 }
 
 /// The second number of a status such as 4.1.2, which says what it is about (RFC 3463): 1 an address, 2 a
 /// mailbox, 3 the mail system, 7 what is allowed.
-fn subject(words: &str) -> Option<u8> {
+fn status_subject(words: &str) -> Option<u8> {
     let (class, rest) = words.split_once('.')?;
     let (subject, _) = rest.split_once('.')?;
     if matches!(class, "4" | "5") { subject.parse().ok() } else { None }
 }
 
 /// Returns true if a status is about the address that all our letters are from.
-fn is_of_sender(words: &str) -> bool {
+fn is_about_sender(words: &str) -> bool {
     let status = words.split_whitespace().next();
     matches!(status, Some("4.1.7" | "4.1.8" | "5.1.7" | "5.1.8"))
 }
@@ -164,45 +164,53 @@ impl Smtp {
         let mut builder = AsyncSmtpTransport::<Tokio1Executor>::from_url(url)?;
         if let Some(password) = password {
             if url.starts_with("smtp://") && !url.contains("tls=required") {
-                return Err(Error::InTheOpen);
+                return Err(Error::PlaintextPassword);
             }
             builder =
                 builder.credentials(Credentials::new(user_of(url), password.reveal().to_owned()));
         }
         let transport = builder.timeout(Some(TRY_TIME_MAX)).build();
-        let aside = Arc::new(Semaphore::new(ASIDE_MAX));
-        Ok(Self { transport, from, pauses: &PAUSES, pauses_aside: &PAUSES_ASIDE, aside })
+        let aside = Arc::new(Semaphore::new(DEFERRED_MAX));
+        Ok(Self {
+            transport,
+            from,
+            pauses: &PAUSES,
+            deferred_pauses: &DEFERRED_PAUSES,
+            deferred: aside,
+        })
     }
 
     /// Removes the pauses between tries.
     #[doc(hidden)]
-    pub fn hasty(self) -> Self {
-        Self { pauses: &[Duration::ZERO; 4], pauses_aside: &[Duration::ZERO; 6], ..self }
+    pub fn without_pauses(self) -> Self {
+        Self { pauses: &[Duration::ZERO; 4], deferred_pauses: &[Duration::ZERO; 6], ..self }
     }
 
-    fn message(&self, letter: &Letter, to: &Address) -> std::io::Result<Message> {
+    fn message(&self, letter: &Email, to: &Address) -> std::io::Result<Message> {
         let to = Mailbox::new(None, to.clone());
         let message = Message::builder().from(self.from.clone()).to(to).subject(&letter.subject);
-        let message = match &letter.name {
+        let message = match &letter.dedup_key {
             Some(name) => message.message_id(Some(format!("<{name}@rowlock>"))),
             None => message,
         };
         let message = message.header(ContentType::TEXT_PLAIN);
-        message.body(letter.text.clone()).map_err(|_| never("the letter can't be written"))
+        message
+            .body(letter.text.clone())
+            .map_err(|_| permanent_error("the letter can't be written"))
     }
 
     /// Keeps trying a letter that the server does not accept now. Returns false if too many letters wait already.
-    fn put_aside(&self, message: &Message, address: &str) -> bool {
-        let Ok(place) = Arc::clone(&self.aside).try_acquire_owned() else { return false };
-        let (transport, pauses) = (self.transport.clone(), self.pauses_aside);
+    fn defer(&self, message: &Message, address: &str) -> bool {
+        let Ok(place) = Arc::clone(&self.deferred).try_acquire_owned() else { return false };
+        let (transport, pauses) = (self.transport.clone(), self.deferred_pauses);
         let (message, address) = (message.clone(), address.to_owned());
         tokio::spawn(async move {
             for pause in pauses {
                 tokio::time::sleep(*pause).await;
                 match try_once(&transport, &message, &address).await {
                     Ok(()) => return drop(place),
-                    Err(Trouble::Never(_)) => break,
-                    Err(Trouble::NotNow(_) | Trouble::Server(_)) => {}
+                    Err(Failure::Permanent(_)) => break,
+                    Err(Failure::Temporary(_) | Failure::Server(_)) => {}
                 }
             }
             // Never to whom.
@@ -227,12 +235,12 @@ async fn try_once(
     transport: &AsyncSmtpTransport<Tokio1Executor>,
     message: &Message,
     address: &str,
-) -> Result<(), Trouble> {
+) -> Result<(), Failure> {
     let sent = transport.send(message.clone()).await;
-    sent.map(drop).map_err(|error| Trouble::of(&error, address))
+    sent.map(drop).map_err(|error| Failure::of(&error, address))
 }
 
-fn never(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> std::io::Error {
+fn permanent_error(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> std::io::Error {
     std::io::Error::new(std::io::ErrorKind::InvalidInput, error)
 }
 
@@ -245,9 +253,9 @@ fn user_of(url: &str) -> String {
 }
 
 impl Mailer for Smtp {
-    fn send(&self, letter: Letter) -> BoxFuture<'_, std::io::Result<()>> {
+    fn send(&self, letter: Email) -> BoxFuture<'_, std::io::Result<()>> {
         Box::pin(async move {
-            let to = address(&letter.to).ok_or_else(|| never("the address is none"))?;
+            let to = address(&letter.to).ok_or_else(|| permanent_error("the address is none"))?;
             let message = self.message(&letter, &to)?;
             let mut pauses = self.pauses.iter();
             loop {
@@ -256,12 +264,12 @@ impl Mailer for Smtp {
                     Err(trouble) => trouble,
                 };
                 match trouble {
-                    Trouble::Never(_) => return Err(never(trouble)),
-                    Trouble::NotNow(_) if self.put_aside(&message, to.as_ref()) => {
+                    Failure::Permanent(_) => return Err(permanent_error(trouble)),
+                    Failure::Temporary(_) if self.defer(&message, to.as_ref()) => {
                         tracing::info!(%trouble, "a letter is put aside");
                         return Ok(());
                     }
-                    Trouble::NotNow(_) | Trouble::Server(_) => {}
+                    Failure::Temporary(_) | Failure::Server(_) => {}
                 }
                 let Some(pause) = pauses.next() else { return Err(std::io::Error::other(trouble)) };
                 tracing::debug!(%trouble, "a letter is tried again");
@@ -279,7 +287,7 @@ mod tests {
     fn a_password_goes_over_no_open_line() {
         let secret = Secret::new("hidden");
         let with = |url: &str| Smtp::new(url, Some(&secret), "Shop <shop@example.org>");
-        assert!(matches!(with("smtp://shop@mail.example").unwrap_err(), Error::InTheOpen));
+        assert!(matches!(with("smtp://shop@mail.example").unwrap_err(), Error::PlaintextPassword));
         assert!(with("smtps://shop@mail.example").is_ok());
         assert!(with("smtp://shop@mail.example?tls=required").is_ok());
         assert!(Smtp::new("smtp://127.0.0.1", None, "Shop <shop@example.org>").is_ok());
@@ -305,10 +313,10 @@ mod tests {
 
     #[test]
     fn a_status_says_what_it_is_about() {
-        assert_eq!(subject("4.1.2 <x@y.example>: Domain not found"), Some(1));
-        assert_eq!(subject("5.7.8 Error: authentication failed"), Some(7));
+        assert_eq!(status_subject("4.1.2 <x@y.example>: Domain not found"), Some(1));
+        assert_eq!(status_subject("5.7.8 Error: authentication failed"), Some(7));
         for plain in ["not now", "", "mail.example.org says no", "4.x.2", "4. no"] {
-            assert_eq!(subject(plain), None, "{plain}");
+            assert_eq!(status_subject(plain), None, "{plain}");
         }
     }
 }

@@ -61,7 +61,7 @@ impl Language {
     }
 
     /// Returns the language that was chosen in this browser, or else the one that the browser asks for.
-    pub fn wanted(headers: &HeaderMap) -> Self {
+    pub fn from_headers(headers: &HeaderMap) -> Self {
         let lines = |name| headers.get_all(name).iter().filter_map(|value| value.to_str().ok());
         let cookies = lines(header::COOKIE).flat_map(|line| line.split(';'));
         let chosen = cookies.filter_map(|it| it.trim().strip_prefix(COOKIE)?.strip_prefix('='));
@@ -70,35 +70,35 @@ impl Language {
     }
 
     /// Returns the language of the event's place. `api_app::language::language_of` decides when it is used.
-    pub fn of_place(event: &Event) -> Self {
+    pub fn of_venue(event: &Event) -> Self {
         const GERMAN: [&str; 5] =
             ["Europe/Berlin", "Europe/Busingen", "Europe/Vaduz", "Europe/Vienna", "Europe/Zurich"];
         if GERMAN.contains(&event.spec.time_zone.as_str()) { Self::German } else { Self::English }
     }
 
     /// Returns the language of the current task.
-    pub fn now() -> Self {
+    pub fn current() -> Self {
         SPOKEN.try_with(|spoken| *spoken).unwrap_or_default()
     }
 
     /// Runs `work` in this language.
-    pub async fn spoken_by<F: Future>(self, work: F) -> F::Output {
+    pub async fn scope<F: Future>(self, work: F) -> F::Output {
         SPOKEN.scope(self, work).await
     }
 
     /// Does the same as [`spoken_by`](Self::spoken_by) for synchronous `work`.
-    pub fn say<T>(self, work: impl FnOnce() -> T) -> T {
+    pub fn sync_scope<T>(self, work: impl FnOnce() -> T) -> T {
         SPOKEN.sync_scope(self, work)
     }
 }
 
 /// Returns the text in the reader's language.
-pub fn find(text: &'static str) -> &'static str {
-    known(text).unwrap_or(text)
+pub fn translate(text: &'static str) -> &'static str {
+    lookup(text).unwrap_or(text)
 }
 
-fn known(text: &str) -> Option<&'static str> {
-    match Language::now() {
+fn lookup(text: &str) -> Option<&'static str> {
+    match Language::current() {
         Language::English => None,
         Language::German => GERMAN.get(text).map(String::as_str),
     }
@@ -129,14 +129,14 @@ pub fn fill(text: &str, values: &[&dyn Display]) -> String {
 /// Returns the reason for a refusal, for the reader of a page. Details are in English, and more exact than any
 /// translation; in other languages each code has one sentence.
 pub fn refusal(code: ErrorCode, detail: &str) -> String {
-    let sentence = || known(code.as_str()).map(|sentence| fill(sentence, &[&detail]));
-    known(detail).map(str::to_owned).or_else(sentence).unwrap_or_else(|| detail.to_owned())
+    let sentence = || lookup(code.as_str()).map(|sentence| fill(sentence, &[&detail]));
+    lookup(detail).map(str::to_owned).or_else(sentence).unwrap_or_else(|| detail.to_owned())
 }
 
 /// `12,851` in English, `12.851` in German.
 pub fn number(value: impl Into<u64>) -> String {
     let digits = value.into().to_string();
-    let mark = match Language::now() {
+    let mark = match Language::current() {
         Language::English => ',',
         Language::German => '.',
     };
@@ -152,7 +152,7 @@ pub fn number(value: impl Into<u64>) -> String {
 
 /// The digits `9.975` as they are, and `9,975` in German.
 pub fn decimal(digits: &str) -> String {
-    match Language::now() {
+    match Language::current() {
         Language::English => digits.to_owned(),
         Language::German => digits.replace('.', ","),
     }
@@ -162,10 +162,10 @@ pub fn decimal(digits: &str) -> String {
 #[macro_export]
 macro_rules! t {
     ($text:literal) => {
-        $crate::i18n::find($text)
+        $crate::i18n::translate($text)
     };
     ($text:literal, $($value:expr),+ $(,)?) => {
-        $crate::i18n::fill($crate::i18n::find($text), &[$(&$value),+])
+        $crate::i18n::fill($crate::i18n::translate($text), &[$(&$value),+])
     };
 }
 

@@ -98,11 +98,11 @@ fn plurals(code: &str, call: &str) -> BTreeSet<String> {
 }
 
 /// Returns the placeholders in a text.
-fn places(text: &str) -> BTreeSet<&str> {
+fn placeholders(text: &str) -> BTreeSet<&str> {
     text.split('{').skip(1).filter_map(|part| Some(part.split_once('}')?.0)).collect()
 }
 
-fn of_scripts() -> BTreeSet<String> {
+fn script_texts() -> BTreeSet<String> {
     let mut used = BTreeSet::new();
     for (_, code) in sources("../shop/web", ".js") {
         used.extend(texts(&code, &["t("]));
@@ -124,7 +124,7 @@ fn of_scripts() -> BTreeSet<String> {
     used
 }
 
-fn of_server() -> BTreeSet<String> {
+fn server_texts() -> BTreeSet<String> {
     let mut used = BTreeSet::new();
     for (_, code) in sources("..", ".rs").into_iter().filter(|(name, _)| name.contains("/src/")) {
         used.extend(texts(&code, &["t!("]));
@@ -136,7 +136,7 @@ fn of_server() -> BTreeSet<String> {
 #[test]
 fn every_text_is_there_in_every_language() {
     let (own, shared) = (table("src/i18n/german.json"), table("../shop/web/shared/german.json"));
-    let (scripts, server) = (of_scripts(), of_server());
+    let (scripts, server) = (script_texts(), server_texts());
     let codes: BTreeSet<String> =
         ErrorCode::ALL.iter().map(|code| code.as_str().to_owned()).collect();
     let missing = |used: &BTreeSet<String>, tables: &[&Table]| -> Vec<String> {
@@ -148,7 +148,7 @@ fn every_text_is_there_in_every_language() {
     assert_eq!(missing(&server, &[&own, &shared]), [""; 0], "in src/i18n/german.json");
     for (text, german) in own.iter().chain(&shared) {
         let is_code = codes.contains(text);
-        assert!(is_code || places(text) == places(german), "{text}: {german}");
+        assert!(is_code || placeholders(text) == placeholders(german), "{text}: {german}");
         assert!(!german.trim().is_empty(), "{text}");
     }
     let unused = |table: &Table, used: &[&BTreeSet<String>]| -> Vec<String> {
@@ -168,7 +168,7 @@ fn is_detail(text: &str) -> bool {
 }
 
 /// Texts that pages contain without translation: names, and texts for machines.
-const NO_TEXTS: &[&str] = &[
+const UNTRANSLATED: &[&str] = &[
     "Rowlock", "Accept", "GET ", "POST ", "PUT ", "DELETE ", "__Host-", "; Secure", "no-store",
     "noopener",
 ];
@@ -201,7 +201,7 @@ fn no_page_has_a_text_of_its_own() {
                 text.trim().contains(' ') && !text.contains(['{', '=', ';', ':', '/']);
             // Pages translate the code of a problem, and logs are for operators.
             let statement = before.rsplit([';', '{', '}']).next().unwrap_or("");
-            let is_known = NO_TEXTS.iter().any(|it| text.contains(it))
+            let is_known = UNTRANSLATED.iter().any(|it| text.contains(it))
                 || ["Problem::", "tracing::"].iter().any(|it| statement.contains(it));
             if !is_said && !is_known && (has_capital || is_sentence) {
                 own.push(format!("{name}: {text}"));
@@ -224,14 +224,14 @@ fn readers_hear_their_own_language() {
     let wanted = |lines: &[(header::HeaderName, &'static str)]| {
         let pairs = lines.iter().cloned();
         let headers = pairs.map(|(name, value)| (name, header::HeaderValue::from_static(value)));
-        Language::wanted(&headers.collect())
+        Language::from_headers(&headers.collect())
     };
     let asks = (header::ACCEPT_LANGUAGE, "fr, de-AT;q=0.8, en;q=0.5");
     assert_eq!(wanted(&[]), Language::English);
     assert_eq!(wanted(std::slice::from_ref(&asks)), Language::German);
     let chose = (header::COOKIE, "other=de; rowlock_language=en");
     assert_eq!(wanted(&[asks, chose]), Language::English);
-    assert_eq!(Language::German.say(|| t!("Sign in")), "Anmelden");
+    assert_eq!(Language::German.sync_scope(|| t!("Sign in")), "Anmelden");
     assert_eq!(t!("Sign in"), "Sign in");
 }
 
@@ -240,7 +240,7 @@ fn values_stay_as_they_are() {
     assert_eq!(fill("{1} of {0}, {2} {x}", &[&"{1}", &5]), "5 of {1}, {2} {x}");
     assert_eq!((number(999_u32), number(12_851_u32)), ("999".to_owned(), "12,851".to_owned()));
     assert_eq!(
-        (decimal("8.1"), Language::German.say(|| decimal("8.1"))),
+        (decimal("8.1"), Language::German.sync_scope(|| decimal("8.1"))),
         ("8.1".into(), "8,1".into())
     );
 }
@@ -249,5 +249,5 @@ fn values_stay_as_they_are() {
 fn refusals_have_a_sentence_in_every_language() {
     let say = || refusal(ErrorCode::CardDeclined, "the card was declined (lost card)");
     assert_eq!(say(), "the card was declined (lost card)");
-    assert!(Language::German.say(say).contains("abgelehnt"));
+    assert!(Language::German.sync_scope(say).contains("abgelehnt"));
 }

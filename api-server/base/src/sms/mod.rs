@@ -6,15 +6,15 @@ use futures_util::future::BoxFuture;
 
 /// A text message with a link.
 #[derive(Clone)]
-pub struct Text {
+pub struct Sms {
     /// Phone number with `+` and the country code, without spaces.
     pub to: String,
-    pub words: String,
+    pub text: String,
     /// End of the message. No other message to this number ends like it, so it shows if the message was sent.
     pub link: String,
 }
 
-impl std::fmt::Debug for Text {
+impl std::fmt::Debug for Sms {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Text").finish_non_exhaustive()
     }
@@ -28,19 +28,19 @@ pub enum Error {
     /// The number has reached its daily limit, which is there so that nobody pays for a number that earns money with
     /// each message.
     #[error("the number has got its messages of today")]
-    Enough,
+    DailyLimit,
     /// The message was not sent, or the result is unknown. Try again later.
     #[error("the message was not taken yet: {0}")]
-    Later(String),
+    Temporary(String),
 }
 
-pub trait Texter: Send + Sync + std::fmt::Debug {
+pub trait SmsSender: Send + Sync + std::fmt::Debug {
     /// Sends the message, unless it was sent before: so it is safe to call this again at any time.
-    fn send(&self, text: Text) -> BoxFuture<'_, Result<(), Error>>;
+    fn send(&self, text: Sms) -> BoxFuture<'_, Result<(), Error>>;
 }
 
 /// Returns the number in the format for sending, if it has a country code.
-pub fn dialled(phone: &str) -> Option<String> {
+pub fn to_e164(phone: &str) -> Option<String> {
     let phone = phone.trim();
     let rest = phone.strip_prefix('+').or_else(|| phone.strip_prefix("00"))?;
     let digits: String = rest.chars().filter(char::is_ascii_digit).collect();
@@ -55,10 +55,10 @@ mod tests {
 
     #[test]
     fn a_number_needs_its_country() {
-        assert_eq!(dialled("+46 70-123 45 67").as_deref(), Some("+46701234567"));
-        assert_eq!(dialled("0046 70 1234567").as_deref(), Some("+46701234567"));
+        assert_eq!(to_e164("+46 70-123 45 67").as_deref(), Some("+46701234567"));
+        assert_eq!(to_e164("0046 70 1234567").as_deref(), Some("+46701234567"));
         for wrong in ["070 123 45 67", "", "+", "+0701234567", "+46", "+1234567890123456"] {
-            assert_eq!(dialled(wrong), None, "{wrong}");
+            assert_eq!(to_e164(wrong), None, "{wrong}");
         }
     }
 }

@@ -14,7 +14,7 @@ use futures_util::future::BoxFuture;
 use http_body_util::Full;
 use serde::Deserialize;
 
-use super::{Error, Text, Texter};
+use super::{Error, Sms, SmsSender};
 use crate::outbound::Outbound;
 use crate::secret::Secret;
 use crate::time;
@@ -24,7 +24,7 @@ const VERSION: &str = "2010-04-01";
 /// Prefix of senders that are a pool of numbers (messaging services).
 const SERVICE_PREFIX: &str = "MG";
 /// Number of latest messages to a number that are checked.
-const LOOKED_AT: u32 = 50;
+const RECENT_MESSAGES_MAX: u32 = 50;
 /// Limit of messages to a number in a day: some numbers earn money with each.
 const DAY_MAX: usize = 20;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -65,7 +65,7 @@ struct Sent {
 
 impl Sent {
     /// Returns true if the message was sent within a day, or at an unknown time.
-    fn is_of_today(&self, now_ms: u64) -> bool {
+    fn is_within_last_day(&self, now_ms: u64) -> bool {
         let at_ms = self.date_created.as_deref().and_then(time::parse_rfc2822);
         at_ms.is_none_or(|at_ms| now_ms.saturating_sub(at_ms) < DAY_MS)
     }
@@ -78,7 +78,7 @@ struct Page {
 
 /// Twilio's error response.
 #[derive(Default, Deserialize)]
-struct Trouble {
+struct ErrorBody {
     #[serde(default)]
     code: Option<u32>,
 }
@@ -101,13 +101,13 @@ impl Twilio {
 
     /// Sends only to numbers that begin with one of these, such as `+46`: some countries are dear.
     #[must_use]
-    pub fn only_to(self, countries: Vec<String>) -> Self {
+    pub fn with_countries(self, countries: Vec<String>) -> Self {
         Self { countries, ..self }
     }
 
     /// Removes the pauses between tries.
     #[doc(hidden)]
-    pub fn hasty(self) -> Self {
+    pub fn without_pauses(self) -> Self {
         Self { pauses: &[Duration::ZERO; 3], ..self }
     }
 
@@ -125,12 +125,12 @@ impl Twilio {
             .body(Full::from(form));
         let request = request.map_err(|error| Error::Refused(error.to_string()))?;
         let answer = self.outbound.send(request, CALL_TIME_MAX).await;
-        let (status, body) = answer.map_err(|error| Error::Later(error.to_string()))?;
+        let (status, body) = answer.map_err(|error| Error::Temporary(error.to_string()))?;
         if status.is_success() {
             return Ok((status, body));
         }
         // Only the code of the error: its text may contain the phone number.
-        let trouble: Trouble = serde_json::from_slice(&body).unwrap_or_default();
+        let trouble: ErrorBody = serde_json::from_slice(&body).unwrap_or_default();
         let told = format!("{}, code {}", status.as_u16(), trouble.code.unwrap_or(0));
         let is_about_us = [
             StatusCode::UNAUTHORIZED,
@@ -142,31 +142,31 @@ impl Twilio {
         Err(if status.is_client_error() && !is_about_us.contains(&status) {
             Error::Refused(told)
         } else {
-            Error::Later(told)
+            Error::Temporary(told)
         })
     }
 
     /// Returns true if the number has got it. Fails if the number has reached its daily limit.
-    async fn was_sent(&self, text: &Text) -> Result<bool, Error> {
+    async fn was_sent(&self, text: &Sms) -> Result<bool, Error> {
         let query = form_urlencoded::Serializer::new(String::new())
             .append_pair("To", &text.to)
-            .append_pair("PageSize", &LOOKED_AT.to_string())
+            .append_pair("PageSize", &RECENT_MESSAGES_MAX.to_string())
             .finish();
         let url = format!("{}?{query}", self.messages);
         let (_, body) = self.call(Method::GET, &url, String::new()).await?;
         // The parse error is dropped, as it may contain a phone number.
         let page: Page = serde_json::from_slice(&body)
-            .map_err(|_| Error::Later("the list of messages can't be read".to_owned()))?;
+            .map_err(|_| Error::Temporary("the list of messages can't be read".to_owned()))?;
         let ends = |sent: &Sent| sent.body.as_ref().is_some_and(|body| body.ends_with(&text.link));
         if page.messages.iter().any(ends) {
             return Ok(true);
         }
         let now_ms = time::now_ms();
-        let today = page.messages.iter().filter(|sent| sent.is_of_today(now_ms)).count();
-        if today < DAY_MAX { Ok(false) } else { Err(Error::Enough) }
+        let today = page.messages.iter().filter(|sent| sent.is_within_last_day(now_ms)).count();
+        if today < DAY_MAX { Ok(false) } else { Err(Error::DailyLimit) }
     }
 
-    async fn try_once(&self, text: &Text) -> Result<(), Error> {
+    async fn try_once(&self, text: &Sms) -> Result<(), Error> {
         if self.was_sent(text).await? {
             return Ok(());
         }
@@ -175,14 +175,14 @@ impl Twilio {
         let form = form_urlencoded::Serializer::new(String::new())
             .append_pair("To", &text.to)
             .append_pair(sender, &self.from)
-            .append_pair("Body", &format!("{} {}", text.words, text.link))
+            .append_pair("Body", &format!("{} {}", text.text, text.link))
             .finish();
         self.call(Method::POST, &self.messages, form).await.map(drop)
     }
 }
 
-impl Texter for Twilio {
-    fn send(&self, text: Text) -> BoxFuture<'_, Result<(), Error>> {
+impl SmsSender for Twilio {
+    fn send(&self, text: Sms) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             let is_served = |country: &String| text.to.starts_with(country.as_str());
             if !self.countries.is_empty() && !self.countries.iter().any(is_served) {
@@ -191,7 +191,7 @@ impl Texter for Twilio {
             let mut pauses = self.pauses.iter();
             loop {
                 let error = match self.try_once(&text).await {
-                    Err(error @ Error::Later(_)) => error,
+                    Err(error @ Error::Temporary(_)) => error,
                     done => return done,
                 };
                 let Some(pause) = pauses.next() else { return Err(error) };

@@ -13,7 +13,7 @@ use read_fonts::{FontRef, TableProvider as _};
 use subsetter::GlyphRemapper;
 
 use super::fonts::{self, FaceNo, is_hidden};
-use super::typeset::{Glyph, Line, Setter};
+use super::typeset::{Glyph, Line, Typesetter};
 
 /// Width of the outline that makes letters bold, as a part of the font size.
 const OUTLINE: f32 = 0.03;
@@ -25,8 +25,8 @@ const IDENTITY: SystemInfo<'static> =
 pub struct Document {
     width: f32,
     height: f32,
-    setter: Setter,
-    used: BTreeMap<FaceNo, Used>,
+    setter: Typesetter,
+    used: BTreeMap<FaceNo, UsedGlyphs>,
     done: Vec<Page>,
     page: Page,
 }
@@ -50,22 +50,22 @@ enum Part {
 }
 
 /// Used glyphs of a font, by their new numbers: their widths, and the text that each stands for.
-struct Used {
+struct UsedGlyphs {
     glyphs: GlyphRemapper,
     widths: Vec<f32>,
     texts: Vec<String>,
 }
 
-impl Default for Used {
+impl Default for UsedGlyphs {
     fn default() -> Self {
         // Number 0 is the glyph for missing characters.
         Self { glyphs: GlyphRemapper::new(), widths: vec![0.0], texts: vec![String::new()] }
     }
 }
 
-impl Used {
+impl UsedGlyphs {
     /// Returns the new number of a glyph, and true if the glyph stands for exactly this text.
-    fn take(&mut self, glyph: &Glyph, text: String) -> (u16, bool) {
+    fn add_glyph(&mut self, glyph: &Glyph, text: String) -> (u16, bool) {
         let id = self.glyphs.remap(glyph.id);
         let known = self.texts.get(usize::from(id));
         let is_its = !text.is_empty() && known.is_none_or(|known| *known == text);
@@ -80,18 +80,18 @@ impl Used {
 impl Document {
     /// Returns a document with an empty first page.
     pub fn new(width: f32, height: f32) -> Self {
-        let (setter, used) = (Setter::default(), BTreeMap::new());
+        let (setter, used) = (Typesetter::default(), BTreeMap::new());
         Self { width, height, setter, used, done: Vec::new(), page: Page::new() }
     }
 
     /// Begins the next page.
-    pub fn turn(&mut self) {
+    pub fn new_page(&mut self) {
         self.done.push(std::mem::replace(&mut self.page, Page::new()));
     }
 
     /// Breaks text into lines of at most `measure` points. Text that needs more than `lines_max` lines is cut, and
     /// ends in `…`.
-    pub fn lines(
+    pub fn layout_lines(
         &mut self,
         text: &str,
         (size, bold): (f32, bool),
@@ -103,26 +103,26 @@ impl Document {
 
     /// Tags what `write` writes as one paragraph.
     pub fn paragraph(&mut self, write: impl FnOnce(&mut Self)) {
-        self.open(b"P", Part::Text);
+        self.begin_tag(b"P", Part::Text);
         write(self);
         self.page.content.end_marked_content();
     }
 
     /// Draws a picture, with a description for readers who can't see it.
     pub fn picture(&mut self, words: &str, draw: impl FnOnce(&mut Content)) {
-        self.open(b"Figure", Part::Picture(words.to_owned()));
+        self.begin_tag(b"Figure", Part::Picture(words.to_owned()));
         draw(&mut self.page.content);
         self.page.content.end_marked_content();
     }
 
     /// Draws lines and colours without meaning, which screen readers skip.
-    pub fn ornament(&mut self, draw: impl FnOnce(&mut Content)) {
+    pub fn decoration(&mut self, draw: impl FnOnce(&mut Content)) {
         self.page.content.begin_marked_content(Name(b"Artifact"));
         draw(&mut self.page.content);
         self.page.content.end_marked_content();
     }
 
-    fn open(&mut self, tag: &'static [u8], part: Part) {
+    fn begin_tag(&mut self, tag: &'static [u8], part: Part) {
         let number = number(self.page.parts.len());
         let mut mark = self.page.content.begin_marked_content_with_properties(Name(tag));
         mark.properties().identify(number);
@@ -135,9 +135,9 @@ impl Document {
         let mut is_exact = true;
         let glyphs = line.glyphs.iter().map(|glyph| {
             let used = self.used.entry(glyph.face).or_default();
-            let text = line.text.get(glyph.of.clone()).unwrap_or("");
+            let text = line.text.get(glyph.text_range.clone()).unwrap_or("");
             let text: String = text.chars().filter(|it| !is_hidden(*it)).collect();
-            let (id, is_its) = used.take(glyph, text);
+            let (id, is_its) = used.add_glyph(glyph, text);
             is_exact &= is_its;
             (glyph, id)
         });
@@ -173,12 +173,12 @@ impl Document {
     }
 
     pub fn finish(mut self, title: &str) -> Vec<u8> {
-        self.turn();
+        self.new_page();
         let mut next = Ref::new(1);
         let mut pdf = Pdf::new();
         let (catalog, tree, root, whole) = (next.bump(), next.bump(), next.bump(), next.bump());
         let mut entry = pdf.catalog(catalog);
-        entry.pages(tree).lang(TextStr(Language::now().tag()));
+        entry.pages(tree).lang(TextStr(Language::current().tag()));
         entry.viewer_preferences().display_doc_title(true);
         entry.mark_info().marked(true);
         entry.pair(Name(b"StructTreeRoot"), root);
@@ -282,7 +282,7 @@ fn show(content: &mut Content, glyphs: &[(&Glyph, u16)]) -> f32 {
 }
 
 /// Writes a font with the glyphs that are used of it.
-fn embed(pdf: &mut Pdf, next: &mut Ref, no: FaceNo, used: &Used) -> Ref {
+fn embed(pdf: &mut Pdf, next: &mut Ref, no: FaceNo, used: &UsedGlyphs) -> Ref {
     const OURS: &str = "the fonts are our own, and tests embed each";
     let face = fonts::face(no);
     let [font, glyphs, descriptor, to_unicode, file] = [(); 5].map(|()| next.bump());
@@ -351,7 +351,7 @@ mod tests {
         let mut document = Document::new(595.0, 842.0);
         for (row, bold) in [(0.0, false), (1.0, true)] {
             let text = "Бőשش下東西가힣ไहԱბ🎉";
-            let lines = document.lines(text, (12.0, bold), 500.0, 1);
+            let lines = document.layout_lines(text, (12.0, bold), 500.0, 1);
             document.paragraph(|it| it.write(&lines[0], 12.0, 0.0, (40.0, 700.0 - 20.0 * row)));
         }
         let bytes = document.finish("Every script");

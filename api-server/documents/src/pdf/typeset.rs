@@ -19,7 +19,7 @@ pub(super) struct Glyph {
     pub(super) face: FaceNo,
     pub(super) id: u16,
     /// Characters of the line that this glyph stands for. If several glyphs share them, empty for all but one.
-    pub(super) of: Range<usize>,
+    pub(super) text_range: Range<usize>,
     pub(super) advance: f32,
     pub(super) dx: f32,
     pub(super) dy: f32,
@@ -47,11 +47,11 @@ struct Run {
 
 /// Shapes text, and caches the plans for that.
 #[derive(Default)]
-pub(super) struct Setter {
+pub(super) struct Typesetter {
     plans: Vec<(FaceNo, bool, Script, ShapePlan)>,
 }
 
-impl Setter {
+impl Typesetter {
     /// Breaks text into lines of at most `measure` font sizes. Text that needs more than `lines_max` lines is cut.
     pub(super) fn set(
         &mut self,
@@ -63,7 +63,7 @@ impl Setter {
         let text = drawable(text);
         let bidi = ParagraphBidiInfo::new(&text, None);
         let runs = self.runs(&text, &bidi.levels, bold);
-        let ranges = broken(&text, &runs, measure);
+        let ranges = break_lines(&text, &runs, measure);
         let line = |range: &Range<usize>| line(&bidi, &runs, range, bold);
         if ranges.len() <= lines_max {
             return ranges.iter().map(line).collect();
@@ -71,12 +71,12 @@ impl Setter {
         let last = lines_max.saturating_sub(1);
         let mut lines: Vec<Line> = ranges.iter().take(last).map(line).collect();
         let last = ranges.get(last).and_then(|range| text.get(range.clone()));
-        lines.extend(last.and_then(|last| self.cut(last, bold, measure)));
+        lines.extend(last.and_then(|last| self.ellipsise(last, bold, measure)));
         lines
     }
 
     /// Returns as much of a text as fits into one line, followed by `…`.
-    fn cut(&mut self, text: &str, bold: bool, measure: f32) -> Option<Line> {
+    fn ellipsise(&mut self, text: &str, bold: bool, measure: f32) -> Option<Line> {
         let mut kept = text.trim_end();
         loop {
             let line = self.set(&format!("{kept}…"), bold, f32::INFINITY, 1).pop()?;
@@ -101,12 +101,12 @@ impl Setter {
             }
         }
         for run in &mut runs {
-            run.glyphs = self.shaped(text, run);
+            run.glyphs = self.shape(text, run);
         }
         runs
     }
 
-    fn shaped(&mut self, text: &str, run: &Run) -> Vec<Glyph> {
+    fn shape(&mut self, text: &str, run: &Run) -> Vec<Glyph> {
         let (face, is_rtl) = (fonts::face(run.face), run.level.is_rtl());
         let mut buffer = UnicodeBuffer::new();
         for (at, character) in text[run.range.clone()].char_indices() {
@@ -142,7 +142,7 @@ impl Setter {
             Glyph {
                 face: run.face,
                 id: u16::try_from(info.glyph_id).unwrap_or(0),
-                of: start..if is_first { end } else { start },
+                text_range: start..if is_first { end } else { start },
                 advance: face.length(position.x_advance),
                 dx: face.length(position.x_offset),
                 dy: face.length(position.y_offset),
@@ -173,10 +173,10 @@ fn drawable(text: &str) -> String {
 }
 
 /// Positions at which lines begin and end.
-fn broken(text: &str, runs: &[Run], measure: f32) -> Vec<Range<usize>> {
+fn break_lines(text: &str, runs: &[Run], measure: f32) -> Vec<Range<usize>> {
     let mut widths: Vec<Option<f32>> = vec![None; text.len()];
     for glyph in runs.iter().flat_map(|run| &run.glyphs) {
-        *widths[glyph.of.start].get_or_insert(0.0) += glyph.advance;
+        *widths[glyph.text_range.start].get_or_insert(0.0) += glyph.advance;
     }
     let characters: Vec<(usize, char)> = text.char_indices().collect();
     let mut lines = Vec::new();
@@ -229,10 +229,10 @@ fn line(bidi: &ParagraphBidiInfo<'_>, runs: &[Run], range: &Range<usize>, bold: 
             its.reverse();
         }
         let its = its.into_iter().flat_map(|run| &run.glyphs);
-        glyphs.extend(its.filter(|glyph| part.contains(&glyph.of.start)).cloned());
+        glyphs.extend(its.filter(|glyph| part.contains(&glyph.text_range.start)).cloned());
     }
     for glyph in &mut glyphs {
-        glyph.of = glyph.of.start - range.start..glyph.of.end - range.start;
+        glyph.text_range = glyph.text_range.start - range.start..glyph.text_range.end - range.start;
     }
     Line {
         text: bidi.text[range.clone()].to_owned(),
@@ -248,7 +248,7 @@ mod tests {
     use super::*;
 
     fn lines(text: &str, measure: f32, lines_max: usize) -> Vec<String> {
-        let lines = Setter::default().set(text, true, measure, lines_max);
+        let lines = Typesetter::default().set(text, true, measure, lines_max);
         assert!(lines.iter().all(|line| line.width <= measure), "{text}");
         lines.into_iter().map(|line| line.text).collect()
     }
@@ -274,13 +274,13 @@ mod tests {
 
     #[test]
     fn words_stand_from_right_to_left_and_are_shaped() {
-        let line = &Setter::default().set("قاعة 12", false, 40.0, 1)[0];
+        let line = &Typesetter::default().set("قاعة 12", false, 40.0, 1)[0];
         assert!(line.has_rtl);
-        let starts: Vec<usize> = line.glyphs.iter().map(|glyph| glyph.of.start).collect();
+        let starts: Vec<usize> = line.glyphs.iter().map(|glyph| glyph.text_range.start).collect();
         // The number is at the left, and reads from left to right.
         assert_eq!(starts, [9, 10, 8, 6, 4, 2, 0]);
         // A letter within a word has another form than alone.
-        let alone = &Setter::default().set("ع", false, 40.0, 1)[0];
+        let alone = &Typesetter::default().set("ع", false, 40.0, 1)[0];
         assert_ne!(line.glyphs[4].id, alone.glyphs[0].id);
     }
 }

@@ -7,20 +7,20 @@
 const LINE_BYTES_MAX: usize = 75;
 
 /// Assumed length of an event if nobody has said when it ends. Without an end an entry takes no time in a calendar.
-const LASTS_MS: u64 = 2 * 60 * 60 * 1_000;
+const DEFAULT_DURATION_MS: u64 = 2 * 60 * 60 * 1_000;
 
 /// One visit to one event.
 #[derive(Debug)]
-pub struct Visit<'a> {
+pub struct Entry<'a> {
     /// Globally unique, and the same in every download.
     pub uid: String,
     /// Grows whenever the event changes.
     pub revision: u64,
     /// Time at which the event was read.
-    pub made_ms: u64,
+    pub created_ms: u64,
     pub starts_ms: u64,
     /// 0: not known.
-    pub lasts_ms: u64,
+    pub duration_ms: u64,
     pub event: &'a str,
     pub venue: &'a str,
     pub city: &'a str,
@@ -29,7 +29,7 @@ pub struct Visit<'a> {
     pub cancelled: bool,
 }
 
-pub fn ics(visit: &Visit<'_>) -> String {
+pub fn ics(visit: &Entry<'_>) -> String {
     let mut out = String::new();
     let mut line = |name: &str, value: &str| fold(&mut out, &format!("{name}:{value}"));
     line("BEGIN", "VCALENDAR");
@@ -37,11 +37,11 @@ pub fn ics(visit: &Visit<'_>) -> String {
     line("PRODID", "-//Rowlock//Tickets//EN");
     line("BEGIN", "VEVENT");
     line("UID", &escaped(&visit.uid));
-    line("DTSTAMP", &utc(visit.made_ms));
+    line("DTSTAMP", &utc(visit.created_ms));
     // RFC 5545 integers have 31 bits and a sign.
     line("SEQUENCE", &(visit.revision & 0x7fff_ffff).to_string());
     line("DTSTART", &utc(visit.starts_ms));
-    let lasts_ms = if visit.lasts_ms == 0 { LASTS_MS } else { visit.lasts_ms };
+    let lasts_ms = if visit.duration_ms == 0 { DEFAULT_DURATION_MS } else { visit.duration_ms };
     line("DTEND", &utc(visit.starts_ms.saturating_add(lasts_ms)));
     line("SUMMARY", &escaped(visit.event));
     let place = [visit.venue, visit.city];
@@ -94,13 +94,13 @@ fn utc(ms: u64) -> String {
 mod tests {
     use super::*;
 
-    fn visit() -> Visit<'static> {
-        Visit {
+    fn visit() -> Entry<'static> {
+        Entry {
             uid: "BKG-7@rowlock".to_owned(),
             revision: 70_001,
-            made_ms: 1_500,
+            created_ms: 1_500,
             starts_ms: 86_400_000,
-            lasts_ms: 0,
+            duration_ms: 0,
             event: "Ariadne, auf Naxos; \\ und mehr",
             venue: "Größtes Haus am Platz mit einem sehr langen Namen, der nicht in eine Zeile passt",
             city: "Köln",
@@ -127,16 +127,16 @@ mod tests {
         assert!(whole.contains("passt\\, Köln\r\n"), "{whole}");
         assert!(whole.contains("BKG-7\\nStalls\\, row 4\\, seat 12\r\n"), "{whole}");
         assert!(whole.contains("STATUS:CONFIRMED\r\n"), "{whole}");
-        let off = ics(&Visit { cancelled: true, ..visit() });
+        let off = ics(&Entry { cancelled: true, ..visit() });
         assert!(off.contains("STATUS:CANCELLED\r\n"), "{off}");
-        let long = ics(&Visit { lasts_ms: 3 * 3_600_000 + 60_000, ..visit() });
+        let long = ics(&Entry { duration_ms: 3 * 3_600_000 + 60_000, ..visit() });
         assert!(long.contains("DTEND:19700102T030100Z\r\n"), "{long}");
     }
 
     #[test]
     fn nothing_that_is_put_in_makes_a_line_of_its_own() {
         let event = "Evil\r\nEND:VCALENDAR\r\nBEGIN:VCALENDAR";
-        let text = ics(&Visit { event, ..visit() });
+        let text = ics(&Entry { event, ..visit() });
         assert_eq!(text.matches("\r\nEND:VCALENDAR").count(), 1, "{text}");
     }
 }

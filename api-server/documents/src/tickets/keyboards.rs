@@ -108,7 +108,7 @@ impl Layout {
 }
 
 /// Returns every text that a scanner may have sent if `typed` came out.
-pub(super) fn readings(typed: &str) -> impl Iterator<Item = String> {
+pub(super) fn candidates(typed: &str) -> impl Iterator<Item = String> {
     let others = OTHERS.iter().flat_map(|other| [(&US, other), (other, &US)]);
     let pairs = std::iter::once((&US, &US)).chain(others);
     pairs.flat_map(move |(scanner, computer)| {
@@ -137,7 +137,7 @@ mod tests {
         let german = "RWL1.Yzß?0189aqwmiI";
         let french = "RZL&:Wy)°à&_çqaz,iI";
         for typed in [text, german, french] {
-            assert!(readings(typed).any(|it| it == text), "{typed}");
+            assert!(candidates(typed).any(|it| it == text), "{typed}");
         }
         for (scanner, computer) in OTHERS.iter().flat_map(|it| [(&US, it), (it, &US)]) {
             for caps in CAPS_LOCK {
@@ -148,7 +148,7 @@ mod tests {
                 };
                 let typed: Option<String> = text.chars().map(pressed).collect();
                 let typed = typed.unwrap();
-                assert!(readings(&typed).any(|it| it == text), "{typed}");
+                assert!(candidates(&typed).any(|it| it == text), "{typed}");
             }
         }
     }

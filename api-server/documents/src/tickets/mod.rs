@@ -28,15 +28,15 @@ use serde_json::{Value, json};
 
 use self::grid::Grid;
 
-const HEAD: &str = "RWL1";
-const HEAD_PASSED_ON: &str = "RWL2";
+const PREFIX: &str = "RWL1";
+const PREFIX_TRANSFERRED: &str = "RWL2";
 const PAYLOAD_BYTES: usize = 45;
 const VERSION_BYTES: usize = 4;
 const FLAG_TEST: u8 = 1;
 
 /// Contents of a ticket's code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Stub {
+pub struct Payload {
     pub ticket: TicketId,
     pub event: EventId,
     pub seat: u32,
@@ -75,7 +75,7 @@ impl Signer {
     }
 
     /// The text of the ticket's code.
-    pub fn code(&self, stub: &Stub) -> String {
+    pub fn code(&self, stub: &Payload) -> String {
         let mut payload = Vec::with_capacity(PAYLOAD_BYTES + VERSION_BYTES);
         payload.extend_from_slice(&stub.ticket.to_bytes());
         payload.extend_from_slice(&stub.event.to_bytes());
@@ -83,10 +83,10 @@ impl Signer {
         payload.push(if stub.test { FLAG_TEST } else { 0 });
         payload.extend_from_slice(&self.kid);
         let head = if stub.version == 0 {
-            HEAD
+            PREFIX
         } else {
             payload.extend_from_slice(&stub.version.to_be_bytes());
-            HEAD_PASSED_ON
+            PREFIX_TRANSFERRED
         };
         let signed = format!("{head}.{}", URL_SAFE_NO_PAD.encode(payload));
         let signature = self.key.sign(signed.as_bytes());
@@ -95,20 +95,20 @@ impl Signer {
 
     /// Reads a code that one of our keys has signed. Scanners that work as keyboards add a line break, and may change
     /// letters (see `keyboards`): the signature shows which reading is right.
-    pub fn read(&self, code: &str) -> Option<Stub> {
+    pub fn read(&self, code: &str) -> Option<Payload> {
         let code = code.trim();
-        let mut readings = keyboards::readings(code);
+        let mut readings = keyboards::candidates(code);
         self.read_exact(code).or_else(|| readings.find_map(|code| self.read_exact(&code)))
     }
 
-    fn read_exact(&self, code: &str) -> Option<Stub> {
-        let signed_by = keyed(code)?;
+    fn read_exact(&self, code: &str) -> Option<Payload> {
+        let signed_by = key_id_of(code)?;
         let (_, key) = self.public.iter().find(|(kid, _)| *kid == signed_by)?;
         read(code, key)
     }
 
     /// The code as a picture: `data:image/png;base64,…`.
-    pub fn picture(&self, stub: &Stub) -> String {
+    pub fn png_data_url(&self, stub: &Payload) -> String {
         match png(&self.code(stub)) {
             Ok(bytes) => format!("data:image/png;base64,{}", STANDARD.encode(bytes)),
             Err(error) => {
@@ -118,7 +118,7 @@ impl Signer {
         }
     }
 
-    pub fn public(&self) -> VerifyingKey {
+    pub fn public_key(&self) -> VerifyingKey {
         self.key.verifying_key()
     }
 
@@ -131,7 +131,7 @@ impl Signer {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub enum Undrawn {
+pub enum RenderError {
     #[error("the code does not fit")]
     Code(#[from] qrcode::types::QrError),
     #[error("the picture can't be written")]
@@ -139,35 +139,35 @@ pub enum Undrawn {
 }
 
 /// A code as a PNG.
-pub fn png(code: &str) -> Result<Vec<u8>, Undrawn> {
+pub fn png(code: &str) -> Result<Vec<u8>, RenderError> {
     Ok(picture::png(&Grid::of(code)?)?)
 }
 
 /// A code as an SVG.
-pub fn svg(code: &str) -> Result<String, Undrawn> {
+pub fn svg(code: &str) -> Result<String, RenderError> {
     Ok(picture::svg(&Grid::of(code)?))
 }
 
 /// Returns true if a text begins like a ticket's code, whatever its signature, and in upper or lower case.
 pub fn looks_like_code(text: &str) -> bool {
-    let head: String = text.trim().chars().take(HEAD.len() + 1).collect();
+    let head: String = text.trim().chars().take(PREFIX.len() + 1).collect();
     let is_head = |text: String| {
         let text = text.strip_suffix('.');
         text.is_some_and(|text| {
-            [HEAD, HEAD_PASSED_ON].iter().any(|it| it.eq_ignore_ascii_case(text))
+            [PREFIX, PREFIX_TRANSFERRED].iter().any(|it| it.eq_ignore_ascii_case(text))
         })
     };
-    keyboards::readings(&head).any(is_head)
+    keyboards::candidates(&head).any(is_head)
 }
 
 /// Returns the id of the key that a code claims to be signed by.
-fn keyed(code: &str) -> Option<Kid> {
+fn key_id_of(code: &str) -> Option<Kid> {
     let payload = URL_SAFE_NO_PAD.decode(code.split('.').nth(1)?).ok()?;
     payload.get(37..PAYLOAD_BYTES)?.try_into().ok()
 }
 
 /// Returns the contents of a code if `key` has signed it, as doors do.
-pub fn read(code: &str, key: &VerifyingKey) -> Option<Stub> {
+pub fn read(code: &str, key: &VerifyingKey) -> Option<Payload> {
     let (signed, signature) = code.rsplit_once('.')?;
     let (head, payload) = signed.split_once('.')?;
     let payload = URL_SAFE_NO_PAD.decode(payload).ok()?;
@@ -175,11 +175,11 @@ pub fn read(code: &str, key: &VerifyingKey) -> Option<Stub> {
     key.verify_strict(signed.as_bytes(), &signature).ok()?;
     let (payload, version) = payload.split_at_checked(PAYLOAD_BYTES)?;
     let version = match (head, version) {
-        (HEAD, []) => 0,
-        (HEAD_PASSED_ON, version) => u32::from_be_bytes(version.try_into().ok()?),
+        (PREFIX, []) => 0,
+        (PREFIX_TRANSFERRED, version) => u32::from_be_bytes(version.try_into().ok()?),
         _ => return None,
     };
-    Some(Stub {
+    Some(Payload {
         ticket: TicketId::from_slice(&payload[..16])?,
         event: EventId::from_slice(&payload[16..32])?,
         seat: u32::from_be_bytes(payload[32..36].try_into().ok()?),
@@ -196,32 +196,32 @@ mod tests {
     fn a_code_reads_back_and_no_other_does() {
         let signer = Signer::new(SigningKey::from_bytes(&[3; 32]));
         let stub =
-            Stub { ticket: TicketId(7), event: EventId(9), seat: 11, version: 0, test: true };
+            Payload { ticket: TicketId(7), event: EventId(9), seat: 11, version: 0, test: true };
         let code = signer.code(&stub);
-        assert_eq!(read(&code, &signer.public()), Some(stub));
+        assert_eq!(read(&code, &signer.public_key()), Some(stub));
         assert_eq!(code, signer.code(&stub));
         assert!(code.starts_with("RWL1."), "{code}");
-        let passed_on = Stub { version: 3, ..stub };
+        let passed_on = Payload { version: 3, ..stub };
         let later = signer.code(&passed_on);
         assert!(later.starts_with("RWL2."), "{later}");
-        assert_eq!(read(&later, &signer.public()), Some(passed_on));
-        assert_eq!(read(&later.replace("RWL2", "RWL1"), &signer.public()), None);
+        assert_eq!(read(&later, &signer.public_key()), Some(passed_on));
+        assert_eq!(read(&later.replace("RWL2", "RWL1"), &signer.public_key()), None);
         let other = Signer::new(SigningKey::from_bytes(&[4; 32]));
-        assert_eq!(read(&code, &other.public()), None);
-        let swapped = Stub { seat: 12, ..stub };
+        assert_eq!(read(&code, &other.public_key()), None);
+        let swapped = Payload { seat: 12, ..stub };
         let forged = format!(
             "{}.{}",
             signer.code(&swapped).rsplit_once('.').unwrap().0,
             code.rsplit_once('.').unwrap().1
         );
-        assert_eq!(read(&forged, &signer.public()), None);
+        assert_eq!(read(&forged, &signer.public_key()), None);
     }
 
     #[test]
     fn what_an_older_key_has_signed_is_read_while_it_is_kept() {
         let (old, new) = (SigningKey::from_bytes(&[3; 32]), SigningKey::from_bytes(&[4; 32]));
         let stub =
-            Stub { ticket: TicketId(7), event: EventId(9), seat: 11, version: 0, test: false };
+            Payload { ticket: TicketId(7), event: EventId(9), seat: 11, version: 0, test: false };
         let code = Signer::new(old.clone()).code(&stub);
         let both = Signer::with_older(new.clone(), std::slice::from_ref(&old));
         assert_eq!(both.read(&code), Some(stub));
@@ -230,7 +230,7 @@ mod tests {
         assert_eq!(Signer::new(new).read(&code), None);
         let published = both.jwks();
         assert_eq!(published["keys"].as_array().unwrap().len(), 2);
-        assert_eq!(published["keys"][1]["kid"], signing_keys::name(&old));
+        assert_eq!(published["keys"][1]["kid"], signing_keys::id_hex(&old));
         for odd in ["", "RWL1", "RWL1.", "RWL1..", "RWL1.AAAA.BBBB"] {
             assert_eq!(both.read(odd), None, "{odd}");
         }
@@ -240,7 +240,7 @@ mod tests {
     fn what_a_scanner_adds_or_swaps_does_no_harm() {
         let signer = Signer::new(SigningKey::from_bytes(&[3; 32]));
         let stub =
-            Stub { ticket: TicketId(7), event: EventId(9), seat: 11, version: 2, test: false };
+            Payload { ticket: TicketId(7), event: EventId(9), seat: 11, version: 2, test: false };
         let code = signer.code(&stub);
         let swap = |letter: char| match letter {
             'a'..='z' => letter.to_ascii_uppercase(),
@@ -271,8 +271,8 @@ mod tests {
     fn the_picture_is_a_png() {
         let signer = Signer::new(SigningKey::from_bytes(&[3; 32]));
         let stub =
-            Stub { ticket: TicketId(7), event: EventId(9), seat: 11, version: 0, test: false };
-        let picture = signer.picture(&stub);
+            Payload { ticket: TicketId(7), event: EventId(9), seat: 11, version: 0, test: false };
+        let picture = signer.png_data_url(&stub);
         let data = STANDARD.decode(picture.strip_prefix("data:image/png;base64,").unwrap());
         assert!(data.unwrap().starts_with(b"\x89PNG\r\n\x1a\n"));
     }

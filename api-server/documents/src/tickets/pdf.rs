@@ -6,17 +6,17 @@ use pdf_writer::Content;
 use qrcode::types::QrError;
 
 use super::grid::{Grid, QUIET};
-use super::printed::Printed;
+use super::printed::PrintedTicket;
 use crate::pdf::Document;
 
 /// Page size of the ticket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Paper {
+pub enum PageSize {
     A4,
     Phone,
 }
 
-impl Paper {
+impl PageSize {
     pub fn parse(text: &str) -> Option<Self> {
         match text {
             "a4" => Some(Self::A4),
@@ -37,32 +37,32 @@ impl Paper {
 const INK: f32 = 0.1;
 
 /// Returns a PDF of `tickets`, one page each.
-pub fn pdf(tickets: &[Printed], title: &str, paper: Paper) -> Result<Vec<u8>, QrError> {
+pub fn pdf(tickets: &[PrintedTicket], title: &str, paper: PageSize) -> Result<Vec<u8>, QrError> {
     let (width, height, _) = paper.size();
     let mut document = Document::new(width, height);
     for (number, ticket) in tickets.iter().enumerate() {
         if number > 0 {
-            document.turn();
+            document.new_page();
         }
         draw(&mut document, ticket, &Grid::of(&ticket.code)?, paper);
     }
     Ok(document.finish(title))
 }
 
-fn draw(document: &mut Document, ticket: &Printed, grid: &Grid, paper: Paper) {
+fn draw(document: &mut Document, ticket: &PrintedTicket, grid: &Grid, paper: PageSize) {
     let (width, height, margin) = paper.size();
     let inner = margin + 20.0;
     let mut page = Page { document, left: inner, y: height - inner, measure: width - 2.0 * inner };
     if ticket.test {
-        page.mark(width, margin);
+        page.test_banner(width, margin);
     }
     page.y -= 4.0;
-    page.text(&ticket.event, (if paper == Paper::A4 { 24.0 } else { 17.0 }, true), 4);
+    page.text(&ticket.event, (if paper == PageSize::A4 { 24.0 } else { 17.0 }, true), 4);
     page.y -= 6.0;
     page.text(&ticket.when, (12.0, false), 1);
     page.text(&format!("{}, {}", ticket.venue, ticket.city), (12.0, false), 3);
     page.y -= 14.0;
-    let side = if paper == Paper::A4 { 230.0 } else { page.measure.min(206.0) };
+    let side = if paper == PageSize::A4 { 230.0 } else { page.measure.min(206.0) };
     page.code(grid, side);
     page.y -= 14.0;
     page.text(&ticket.section, (15.0, true), 2);
@@ -94,7 +94,7 @@ impl Page<'_> {
     /// Writes a text in lines of the page's width. Text beyond `lines_max` lines is cut.
     fn text(&mut self, text: &str, style: (f32, bool), lines_max: usize) {
         let size = style.0;
-        let lines = self.document.lines(text, style, self.measure, lines_max);
+        let lines = self.document.layout_lines(text, style, self.measure, lines_max);
         self.document.paragraph(|document| {
             for line in &lines {
                 self.y -= size * 1.3;
@@ -120,16 +120,20 @@ impl Page<'_> {
     }
 
     /// Marks a ticket that was paid with play money, across the top.
-    fn mark(&mut self, width: f32, margin: f32) {
+    fn test_banner(&mut self, width: f32, margin: f32) {
         let size = 12.0;
         self.y -= 4.0;
         let (left, y) = (self.left, self.y);
-        self.document.ornament(|content| {
+        self.document.decoration(|content| {
             content.set_fill_rgb(0.7, 0.15, 0.12);
             content.rect(margin, y - 6.0, width - 2.0 * margin, size + 14.0).fill_nonzero();
         });
-        let lines =
-            self.document.lines(t!("TEST - NOT VALID FOR ENTRY"), (size, true), self.measure, 1);
+        let lines = self.document.layout_lines(
+            t!("TEST - NOT VALID FOR ENTRY"),
+            (size, true),
+            self.measure,
+            1,
+        );
         self.document.paragraph(|document| {
             for line in &lines {
                 document.write(line, size, 1.0, (left, y));
@@ -141,7 +145,7 @@ impl Page<'_> {
     /// Draws a frame around everything that was written.
     fn frame(&mut self, margin: f32, width: f32, height: f32) {
         let bottom = self.y - 14.0;
-        self.document.ornament(|content: &mut Content| {
+        self.document.decoration(|content: &mut Content| {
             content.set_line_width(1.2).set_stroke_gray(INK);
             content.rect(margin, bottom, width - 2.0 * margin, height - margin - bottom).stroke();
         });
@@ -152,8 +156,8 @@ impl Page<'_> {
 mod tests {
     use super::*;
 
-    fn printed(test: bool) -> Printed {
-        Printed {
+    fn printed(test: bool) -> PrintedTicket {
+        PrintedTicket {
             event: "Ariadne auf Naxos (konzertant)".to_owned(),
             when: "Tue 24 Nov 2026, 19:30 UTC".to_owned(),
             venue: "Größtes Haus".to_owned(),
@@ -171,7 +175,7 @@ mod tests {
 
     #[test]
     fn each_ticket_has_its_page() {
-        for paper in [Paper::A4, Paper::Phone] {
+        for paper in [PageSize::A4, PageSize::Phone] {
             let tickets = [true, false, false].map(printed);
             let bytes = pdf(&tickets, "Tickets BKG-7", paper).unwrap();
             assert!(bytes.starts_with(b"%PDF-1.7") && bytes.trim_ascii_end().ends_with(b"%%EOF"));

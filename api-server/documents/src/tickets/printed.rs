@@ -4,7 +4,7 @@ use api_base::i18n::t;
 
 /// One ticket.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Printed {
+pub struct PrintedTicket {
     pub event: String,
     /// `Tue 24 Nov 2026, 19:30 UTC`.
     pub when: String,
@@ -25,7 +25,7 @@ pub struct Printed {
     pub test: bool,
 }
 
-impl Printed {
+impl PrintedTicket {
     /// `Stalls, row 4, seat 12`.
     pub fn place(&self) -> String {
         if self.row.is_empty() && self.seat.is_empty() {

@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use super::printed::Printed;
+use super::printed::PrintedTicket;
 
 const SAVE_URL: &str = "https://pay.google.com/gp/v/save/";
 const API_URL: &str = "https://walletobjects.googleapis.com/walletobjects/v1";
@@ -38,13 +38,13 @@ pub enum Error {
     #[error("read the service account's key file")]
     Read(#[from] std::io::Error),
     #[error("the service account's key file is not the JSON that Google gives out")]
-    Form(#[from] serde_json::Error),
+    Format(#[from] serde_json::Error),
     #[error("the service account's key can't be used")]
     Key(#[from] jsonwebtoken::errors::Error),
     #[error("an issuer is a number such as 3388000000012345678")]
     Issuer,
     #[error("Google Wallet does not answer: {0}")]
-    Silent(#[from] outbound::Error),
+    NoResponse(#[from] outbound::Error),
     #[error("Google Wallet answers {method} {what} with {status}")]
     Refused { method: Method, what: &'static str, status: StatusCode },
 }
@@ -93,12 +93,12 @@ impl std::fmt::Debug for Wallet {
 
 /// Event and version of a ticket, besides its printed texts.
 #[derive(Debug)]
-pub struct Visit<'a> {
+pub struct PassDetails<'a> {
     pub event: String,
     /// RFC 3339 in the venue's time zone: wallets show it unchanged.
     pub starts: String,
     pub version: u32,
-    pub printed: &'a Printed,
+    pub printed: &'a PrintedTicket,
 }
 
 fn localized(text: &str) -> Value {
@@ -139,13 +139,13 @@ impl Wallet {
     }
 
     /// The link that saves a ticket.
-    pub async fn link(&self, visit: &Visit<'_>, now_s: u64) -> Result<String, Error> {
+    pub async fn link(&self, visit: &PassDetails<'_>, now_s: u64) -> Result<String, Error> {
         let class = self.class(visit);
         let object = self.object(visit);
         self.put_class(&class, now_s).await?;
         let made = self.call(Method::POST, "eventTicketObject", "", &object, now_s).await?;
         // With 409 Conflict the object exists already: it was created for an earlier link.
-        expect(&Method::POST, "eventTicketObject", made, &[StatusCode::CONFLICT])?;
+        check_status(&Method::POST, "eventTicketObject", made, &[StatusCode::CONFLICT])?;
         let token = self.signed(&json!({
             "iss": self.account,
             "aud": "google",
@@ -165,10 +165,10 @@ impl Wallet {
             return Ok(());
         }
         let made = self.call(Method::POST, WHAT, "", class, now_s).await?;
-        expect(&Method::POST, WHAT, made, &[StatusCode::CONFLICT])?;
+        check_status(&Method::POST, WHAT, made, &[StatusCode::CONFLICT])?;
         if made == StatusCode::CONFLICT {
             let changed = self.call(Method::PATCH, WHAT, id, class, now_s).await?;
-            expect(&Method::PATCH, WHAT, changed, &[])?;
+            check_status(&Method::PATCH, WHAT, changed, &[])?;
         }
         let mut classes = self.classes.lock().await;
         if classes.len() >= CLASSES_MAX {
@@ -194,7 +194,7 @@ impl Wallet {
             .header(header::AUTHORIZATION, format!("Bearer {}", token.reveal()))
             .header(header::CONTENT_TYPE, "application/json")
             .body(Full::new(Bytes::from(body.to_string())));
-        let (status, _) = self.http.send(built(request)?, CALL_TIME_MAX).await?;
+        let (status, _) = self.http.send(map_build_error(request)?, CALL_TIME_MAX).await?;
         if status == StatusCode::UNAUTHORIZED {
             *self.token.lock().await = None;
         }
@@ -223,15 +223,15 @@ impl Wallet {
         let request = Request::post(&self.token_url)
             .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
             .body(Full::new(Bytes::from(form)));
-        let (status, body) = self.http.send(built(request)?, CALL_TIME_MAX).await?;
-        expect(&Method::POST, "token", status, &[])?;
+        let (status, body) = self.http.send(map_build_error(request)?, CALL_TIME_MAX).await?;
+        check_status(&Method::POST, "token", status, &[])?;
         let token: Token = serde_json::from_slice(&body)?;
         let good_for = Duration::from_secs(token.expires_in.saturating_sub(TOKEN_SPARE_S));
         *kept = Some((token.access_token.clone(), Instant::now() + good_for));
         Ok(token.access_token)
     }
 
-    fn class(&self, visit: &Visit<'_>) -> Value {
+    fn class(&self, visit: &PassDetails<'_>) -> Value {
         let printed = visit.printed;
         json!({
             "id": format!("{}.{}", self.issuer, visit.event),
@@ -243,7 +243,7 @@ impl Wallet {
         })
     }
 
-    fn object(&self, visit: &Visit<'_>) -> Value {
+    fn object(&self, visit: &PassDetails<'_>) -> Value {
         let printed = visit.printed;
         let mut seat = json!({"section": localized(&printed.section)});
         if !printed.row.is_empty() {
@@ -268,14 +268,14 @@ impl Wallet {
     }
 }
 
-fn built(
+fn map_build_error(
     request: Result<Request<Full<Bytes>>, axum::http::Error>,
 ) -> Result<Request<Full<Bytes>>, Error> {
-    request.map_err(|error| Error::Silent(outbound::Error::Unreached(error.to_string())))
+    request.map_err(|error| Error::NoResponse(outbound::Error::Unreachable(error.to_string())))
 }
 
 /// Returns an error unless `status` is a success or one of `others`.
-fn expect(
+fn check_status(
     method: &Method,
     what: &'static str,
     status: StatusCode,
@@ -303,7 +303,7 @@ mod tests {
             json!({"client_email": "a", "private_key_id": "b", "private_key": key,
                 "token_uri": "http://127.0.0.1"})
         };
-        assert!(matches!(open(&json!({}), "1").unwrap_err(), Error::Form(_)));
+        assert!(matches!(open(&json!({}), "1").unwrap_err(), Error::Format(_)));
         assert!(matches!(open(&account(KEY), "shop").unwrap_err(), Error::Issuer));
         assert!(matches!(open(&account("c"), "1").unwrap_err(), Error::Key(_)));
         open(&account(KEY), "1").unwrap();

@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 /// Calls without an answer, in a row, after which the breaker opens.
-pub(super) const SILENT_MAX: u32 = 5;
+pub(super) const FAILURES_MAX: u32 = 5;
 pub(super) const OPEN_TIME_MIN: Duration = Duration::from_secs(5);
 pub(super) const OPEN_TIME_MAX: Duration = Duration::from_secs(60);
 /// Time after which a probe without an answer has failed.
@@ -43,17 +43,17 @@ impl Default for Breaker {
 
 impl Breaker {
     /// Returns how long calls are refused; `None`: they are allowed. Changes nothing.
-    pub(super) fn wait(&self, now: Duration) -> Option<Duration> {
+    pub(super) fn retry_after(&self, now: Duration) -> Option<Duration> {
         match self.0 {
             State::Closed { .. } => None,
-            State::Open { until, .. } => left(until, now),
-            State::Probing { since, .. } => left(since + PROBE_TIME_MAX, now),
+            State::Open { until, .. } => remaining(until, now),
+            State::Probing { since, .. } => remaining(since + PROBE_TIME_MAX, now),
         }
     }
 
     /// Admits this call, or returns how long to wait. If only one call may be made, this is the one.
     pub(super) fn admit(&mut self, now: Duration) -> Result<(), Duration> {
-        if let Some(wait) = self.wait(now) {
+        if let Some(wait) = self.retry_after(now) {
             return Err(wait);
         }
         match self.0 {
@@ -66,14 +66,14 @@ impl Breaker {
     }
 
     /// Records that a call was answered, whatever the answer was.
-    pub(super) fn answered(&mut self) {
+    pub(super) fn record_success(&mut self) {
         self.0 = State::Closed { silent: 0 };
     }
 
     /// Records that a call was not answered. Returns true if that opens the breaker.
-    pub(super) fn silent(&mut self, now: Duration) -> bool {
+    pub(super) fn record_failure(&mut self, now: Duration) -> bool {
         match self.0 {
-            State::Closed { silent } if silent + 1 < SILENT_MAX => {
+            State::Closed { silent } if silent + 1 < FAILURES_MAX => {
                 self.0 = State::Closed { silent: silent + 1 };
                 false
             }
@@ -97,7 +97,7 @@ impl Breaker {
     }
 }
 
-fn left(until: Duration, now: Duration) -> Option<Duration> {
+fn remaining(until: Duration, now: Duration) -> Option<Duration> {
     until.checked_sub(now).filter(|left| !left.is_zero())
 }
 
@@ -111,9 +111,9 @@ mod tests {
 
     fn opened() -> Breaker {
         let mut breaker = Breaker::default();
-        for number in 1..=SILENT_MAX {
+        for number in 1..=FAILURES_MAX {
             assert_eq!(breaker.admit(at(100)), Ok(()));
-            assert_eq!(breaker.silent(at(100)), number == SILENT_MAX);
+            assert_eq!(breaker.record_failure(at(100)), number == FAILURES_MAX);
         }
         breaker
     }
@@ -122,13 +122,13 @@ mod tests {
     fn silence_in_a_row_opens_it_and_one_answer_between_does_not() {
         let mut breaker = Breaker::default();
         for _ in 0..3 {
-            for _ in 1..SILENT_MAX {
-                assert!(!breaker.silent(at(1)));
+            for _ in 1..FAILURES_MAX {
+                assert!(!breaker.record_failure(at(1)));
             }
-            breaker.answered();
+            breaker.record_success();
         }
         assert_eq!(breaker.admit(at(1)), Ok(()));
-        assert_eq!(opened().wait(at(101)), Some(at(4)));
+        assert_eq!(opened().retry_after(at(101)), Some(at(4)));
         assert_eq!(opened().admit(at(104)), Err(at(1)));
     }
 
@@ -137,11 +137,11 @@ mod tests {
         let mut breaker = opened();
         assert_eq!(breaker.admit(at(105)), Ok(()));
         assert!(breaker.admit(at(105)).is_err(), "a second probe");
-        assert!(breaker.silent(at(107)));
+        assert!(breaker.record_failure(at(107)));
         // Twice as long as before.
-        assert_eq!(breaker.wait(at(107)), Some(at(10)));
+        assert_eq!(breaker.retry_after(at(107)), Some(at(10)));
         assert_eq!(breaker.admit(at(117)), Ok(()));
-        breaker.answered();
+        breaker.record_success();
         assert!(breaker.is_closed());
         assert_eq!(breaker.admit(at(117)), Ok(()));
         assert_eq!(breaker.admit(at(117)), Ok(()));
@@ -160,8 +160,8 @@ mod tests {
         let mut now = at(105);
         for _ in 0..10 {
             assert_eq!(breaker.admit(now), Ok(()));
-            breaker.silent(now);
-            let wait = breaker.wait(now).unwrap();
+            breaker.record_failure(now);
+            let wait = breaker.retry_after(now).unwrap();
             assert!(wait <= OPEN_TIME_MAX);
             now += wait;
         }

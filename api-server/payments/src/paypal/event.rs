@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::provider::Notice;
+use crate::provider::ProviderWebhook;
 
 #[derive(Deserialize)]
 struct Event {
@@ -36,16 +36,18 @@ struct Related {
 }
 
 /// Returns a notice without a booking: events of different kinds name it in different places.
-fn intent(id: String) -> Notice {
-    Notice::Intent { id, booking: String::new() }
+fn intent(id: String) -> ProviderWebhook {
+    ProviderWebhook::Intent { id, booking: String::new() }
 }
 
 /// `None`: the body is no event.
-pub(super) fn read(body: &[u8]) -> Option<Notice> {
+pub(super) fn parse(body: &[u8]) -> Option<ProviderWebhook> {
     let Event { event_type, resource } = serde_json::from_slice(body).ok()?;
     let related = resource.supplementary_data.and_then(|data| data.related_ids);
     let order = related.and_then(|ids| ids.order_id);
-    let of = |id: Option<String>, notice: fn(String) -> Notice| id.map_or(Notice::Other, notice);
+    let of = |id: Option<String>, notice: fn(String) -> ProviderWebhook| {
+        id.map_or(ProviderWebhook::Other, notice)
+    };
     let is = |kinds: &[&str]| kinds.iter().any(|kind| event_type.starts_with(kind));
     Some(if is(&["CHECKOUT.ORDER."]) {
         of(resource.id, intent)
@@ -53,13 +55,13 @@ pub(super) fn read(body: &[u8]) -> Option<Notice> {
         // A refund names its capture, but not always its order.
         let up = resource.links.iter().find(|link| link.rel == "up");
         let capture = up.and_then(|link| link.href.rsplit('/').next()).map(str::to_owned);
-        of(order.or(capture), Notice::PaidBack)
+        of(order.or(capture), ProviderWebhook::Refunds)
     } else if is(&["PAYMENT.AUTHORIZATION.", "PAYMENT.CAPTURE."]) {
         of(order, intent)
     } else if is(&["CUSTOMER.DISPUTE."]) {
-        of(resource.dispute_id, Notice::Dispute)
+        of(resource.dispute_id, ProviderWebhook::Dispute)
     } else {
-        Notice::Other
+        ProviderWebhook::Other
     })
 }
 
@@ -71,7 +73,7 @@ mod tests {
 
     #[test]
     fn an_event_says_where_to_look() {
-        let read = |value: serde_json::Value| read(value.to_string().as_bytes());
+        let read = |value: serde_json::Value| parse(value.to_string().as_bytes());
         let approved = json!({"event_type": "CHECKOUT.ORDER.APPROVED", "resource": {"id": "5O1"}});
         assert_eq!(read(approved), Some(intent("5O1".to_owned())));
         let captured = json!({"event_type": "PAYMENT.CAPTURE.COMPLETED", "resource": {"id": "2GG",
@@ -80,15 +82,15 @@ mod tests {
         let up = json!({"rel": "up", "href": "https://api.paypal.com/v2/payments/captures/0JF"});
         let refunded = json!({"event_type": "PAYMENT.CAPTURE.REFUNDED",
             "resource": {"id": "1Y1", "links": [{"rel": "self", "href": "https://x/1Y1"}, up]}});
-        assert_eq!(read(refunded), Some(Notice::PaidBack("0JF".to_owned())));
+        assert_eq!(read(refunded), Some(ProviderWebhook::Refunds("0JF".to_owned())));
         let disputed = json!({"event_type": "CUSTOMER.DISPUTE.CREATED",
             "resource": {"dispute_id": "PP-D-1"}});
-        assert_eq!(read(disputed), Some(Notice::Dispute("PP-D-1".to_owned())));
+        assert_eq!(read(disputed), Some(ProviderWebhook::Dispute("PP-D-1".to_owned())));
         let other = json!({"event_type": "BILLING.PLAN.CREATED", "resource": {"id": "P-7"}});
-        assert_eq!(read(other), Some(Notice::Other));
+        assert_eq!(read(other), Some(ProviderWebhook::Other));
         assert_eq!(
             read(json!({"event_type": "PAYMENT.CAPTURE.DENIED", "resource": {}})),
-            Some(Notice::Other)
+            Some(ProviderWebhook::Other)
         );
         assert_eq!(read(json!([])), None);
     }

@@ -34,11 +34,11 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use self::signature::Signed;
+use self::signature::SignatureHeaders;
 use self::wire::{Capture, Order, Part, Token, WireDispute};
 use crate::provider::{
-    Answer, Dispute, Error, Intent, IntentState, NewIntent, NewRefund, Notice, NoticeRefused,
-    PaidBack, Provider, Trail,
+    Answer, Dispute, Error, Intent, IntentChain, IntentState, NewIntent, NewRefund, Provider,
+    ProviderWebhook, RefundSummary, WebhookError,
 };
 use crate::refund_plan::Next;
 
@@ -94,7 +94,7 @@ impl PayPal {
         if self.keys().contains_key(url) {
             return Ok(());
         }
-        let silent = |error: &dyn std::fmt::Display| Error::Silent(error.to_string());
+        let silent = |error: &dyn std::fmt::Display| Error::NoResponse(error.to_string());
         let request = Request::get(url).body(Full::new(Bytes::new()));
         let request = request.map_err(|error| silent(&error))?;
         let answer = self.http.send(request, self.config.call_time_max).await;
@@ -102,7 +102,7 @@ impl PayPal {
         if status.is_server_error() {
             return Err(silent(&status));
         }
-        if let Some(key) = signature::key_of(&pem, time::now_ms() / 1_000) {
+        if let Some(key) = signature::certificate_key(&pem, time::now_ms() / 1_000) {
             let mut keys = self.keys();
             if keys.len() >= KEYS_MAX {
                 keys.clear();
@@ -114,7 +114,7 @@ impl PayPal {
 
     async fn send(&self, request: Request<Full<Bytes>>, what: &str) -> Result<Bytes, Error> {
         let answer = self.http.send(request, self.config.call_time_max).await;
-        let (status, body) = answer.map_err(|error| Error::Silent(error.to_string()))?;
+        let (status, body) = answer.map_err(|error| Error::NoResponse(error.to_string()))?;
         // Tokens expire early if the secret is changed. If the lock is taken, a new token is being fetched already.
         if status == StatusCode::UNAUTHORIZED
             && let Ok(mut kept) = self.token.try_lock()
@@ -124,7 +124,7 @@ impl PayPal {
         if status.is_success() {
             Ok(body)
         } else {
-            Err(wire::refused(status.as_u16(), &body, what))
+            Err(wire::error_from_response(status.as_u16(), &body, what))
         }
     }
 
@@ -147,12 +147,12 @@ impl PayPal {
             .header(header::AUTHORIZATION, format!("Basic {who}"))
             .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
             .body(Full::new(Bytes::from_static(b"grant_type=client_credentials")));
-        let request = request.map_err(|error| Error::Silent(error.to_string()))?;
+        let request = request.map_err(|error| Error::NoResponse(error.to_string()))?;
         // Whatever is wrong with the token, nothing was done that was asked for.
         let body =
-            self.send(request, "").await.map_err(|error| Error::Silent(error.to_string()))?;
+            self.send(request, "").await.map_err(|error| Error::NoResponse(error.to_string()))?;
         let token: Token =
-            serde_json::from_slice(&body).map_err(|error| Error::Silent(error.to_string()))?;
+            serde_json::from_slice(&body).map_err(|error| Error::NoResponse(error.to_string()))?;
         let good_for = Duration::from_secs(token.expires_in).saturating_sub(TOKEN_SPARE);
         *kept = Some((token.access_token.clone(), Instant::now() + good_for));
         Ok(token.access_token)
@@ -178,23 +178,23 @@ impl PayPal {
         }
         let body = body.map(|body| body.to_string()).unwrap_or_default();
         let request = request.body(Full::new(Bytes::from(body)));
-        let request = request.map_err(|error| Error::Silent(error.to_string()))?;
+        let request = request.map_err(|error| Error::NoResponse(error.to_string()))?;
         let body = self.send(request, what).await?;
         // An empty body is an answer too.
         let body: &[u8] = if body.is_empty() { b"null" } else { &body };
-        serde_json::from_slice(body).map_err(|error| Error::Silent(error.to_string()))
+        serde_json::from_slice(body).map_err(|error| Error::NoResponse(error.to_string()))
     }
 
     async fn order(&self, id: &str) -> Result<Order, Error> {
-        let path = format!("/v2/checkout/orders/{}", checked(id)?);
+        let path = format!("/v2/checkout/orders/{}", checked_id(id)?);
         self.call(Method::GET, &path, None, None, id).await
     }
 
     /// Returns an order by its own id, or by that of its capture.
-    async fn order_of(&self, id: &str) -> Result<Order, Error> {
+    async fn order_by_any_id(&self, id: &str) -> Result<Order, Error> {
         match self.order(id).await {
             Err(Error::NoIntent(_)) => {
-                let path = format!("/v2/payments/captures/{}", checked(id)?);
+                let path = format!("/v2/payments/captures/{}", checked_id(id)?);
                 let capture: Capture = self.call(Method::GET, &path, None, None, id).await?;
                 self.order(capture.order()).await
             }
@@ -203,17 +203,17 @@ impl PayPal {
     }
 
     async fn authorize(&self, id: &str) -> Result<Intent, Error> {
-        let before = self.order(id).await?.read()?;
+        let before = self.order(id).await?.into_intent()?;
         if before.state != IntentState::Approved {
             return Ok(before);
         }
-        let path = format!("/v2/checkout/orders/{}/authorize", checked(id)?);
+        let path = format!("/v2/checkout/orders/{}/authorize", checked_id(id)?);
         let key = format!("{id}:authorize");
         let done = self.call::<IgnoredAny>(Method::POST, &path, None, Some(&key), id).await;
         match done {
-            Ok(_) => self.order(id).await?.read(),
+            Ok(_) => self.order(id).await?.into_intent(),
             Err(Error::Refused(reason)) => {
-                let after = self.order(id).await?.read()?;
+                let after = self.order(id).await?.into_intent()?;
                 let state = match after.state {
                     IntentState::Approved | IntentState::RequiresAction(_) => {
                         IntentState::Refused(reason)
@@ -227,26 +227,28 @@ impl PayPal {
     }
 
     /// Captures or voids an authorisation.
-    async fn end(&self, id: &str, deed: &str) -> Result<Intent, Error> {
+    async fn capture_or_void(&self, id: &str, deed: &str) -> Result<Intent, Error> {
         let order = self.order(id).await?;
         let authorization = order.authorization().map(|part| part.id.clone());
-        let before = order.read()?;
+        let before = order.into_intent()?;
         let authorization = match (&before.state, authorization) {
             (IntentState::Authorized, Some(authorization)) => authorization,
             _ => return Ok(before),
         };
-        let path = format!("/v2/payments/authorizations/{}/{deed}", checked(&authorization)?);
+        let path = format!("/v2/payments/authorizations/{}/{deed}", checked_id(&authorization)?);
         let key = format!("{authorization}:{deed}");
         let body = json!({});
         let done = self.call::<IgnoredAny>(Method::POST, &path, Some(body), Some(&key), id).await;
         match done {
             // Returns the order as it is now, whatever was answered.
-            Ok(_) | Err(Error::Refused(_) | Error::NoIntent(_)) => self.order(id).await?.read(),
+            Ok(_) | Err(Error::Refused(_) | Error::NoIntent(_)) => {
+                self.order(id).await?.into_intent()
+            }
             Err(error) => Err(error),
         }
     }
 
-    async fn pay_back(&self, new: NewRefund) -> Result<String, Error> {
+    async fn issue_refund(&self, new: NewRefund) -> Result<String, Error> {
         let mut refused = false;
         loop {
             let order = self.order(&new.intent).await?;
@@ -256,19 +258,19 @@ impl PayPal {
             let ask = match charge.next(&new, refused) {
                 Next::Settle(reference) => return Ok(reference),
                 Next::Wait(refund) => return Err(Error::Pending(refund)),
-                Next::Ask(ask) => ask,
+                Next::Request(ask) => ask,
             };
             let mut body = json!({"custom_id": new.key});
             if let Some(minor) = ask.amount {
                 body["amount"] = wire::amount(minor, &charge.currency)?;
             }
-            let path = format!("/v2/payments/captures/{}/refund", checked(capture)?);
+            let path = format!("/v2/payments/captures/{}/refund", checked_id(capture)?);
             let key = Some(ask.key.as_str());
             let made = self.call::<Part>(Method::POST, &path, Some(body), key, &new.intent).await;
             match made {
                 // The key may belong to an earlier request, for a larger amount.
-                Err(Error::Refused(_)) if ask.is_rest && !refused => refused = true,
-                made => return charge.answered(&new, &made?.entry()),
+                Err(Error::Refused(_)) if ask.is_remainder && !refused => refused = true,
+                made => return charge.settlement_reference(&new, &made?.entry()),
             }
         }
     }
@@ -280,7 +282,7 @@ fn is_id(text: &str) -> bool {
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
 }
 
-fn checked(text: &str) -> Result<&str, Error> {
+fn checked_id(text: &str) -> Result<&str, Error> {
     if is_id(text) { Ok(text) } else { Err(Error::NoIntent(text.to_owned())) }
 }
 
@@ -297,13 +299,13 @@ impl Provider for PayPal {
     fn owns(&self, id: &str) -> bool {
         is_id(id)
     }
-    fn offered(&self) -> &[(&'static str, &'static str)] {
+    fn offered_methods(&self) -> &[(&'static str, &'static str)] {
         &[(wire::METHOD, "PayPal")]
     }
     fn can_charge(&self, _method: &str, amount: u64, currency: &str) -> bool {
         wire::can_charge(amount, currency)
     }
-    fn forgets(&self, intent: &str) -> bool {
+    fn expires_unapproved(&self, intent: &str) -> bool {
         is_id(intent)
     }
     fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
@@ -311,18 +313,18 @@ impl Provider for PayPal {
             let body = wire::order(&new, &self.config.return_url)?;
             let path = "/v2/checkout/orders";
             let made: Order = self.call(Method::POST, path, Some(body), Some(&new.key), "").await?;
-            made.read()
+            made.into_intent()
         })
     }
     fn confirm<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         Box::pin(self.authorize(intent))
     }
     fn capture<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        Box::pin(self.end(intent, "capture"))
+        Box::pin(self.capture_or_void(intent, "capture"))
     }
-    fn learn<'a>(&'a self, _of: &'a str, signature: &'a str) -> Answer<'a, ()> {
+    fn fetch_webhook_key<'a>(&'a self, _of: &'a str, signature: &'a str) -> Answer<'a, ()> {
         Box::pin(async move {
-            match Signed::read(signature, &self.config.url) {
+            match SignatureHeaders::parse(signature, &self.config.url) {
                 Some(signed) if !self.config.webhook_id.is_empty() => {
                     self.fetch_key(signed.certificate).await
                 }
@@ -330,30 +332,30 @@ impl Provider for PayPal {
             }
         })
     }
-    fn notice(
+    fn parse_webhook(
         &self,
         of: &str,
         signature: &str,
         body: &[u8],
         _: u64,
-    ) -> Result<Notice, NoticeRefused> {
+    ) -> Result<ProviderWebhook, WebhookError> {
         if of != self.name() {
-            return Err(NoticeRefused::NotTaken);
+            return Err(WebhookError::Unsupported);
         }
         let webhook = &self.config.webhook_id;
         let is_signed = || {
-            let signed = Signed::read(signature, &self.config.url)?;
+            let signed = SignatureHeaders::parse(signature, &self.config.url)?;
             let key = self.keys().get(signed.certificate).cloned()?;
-            Some(signed.is_good(webhook, body, &key))
+            Some(signed.verify(webhook, body, &key))
         };
         if !webhook.is_empty() && is_signed() != Some(true) {
-            return Err(NoticeRefused::NotSigned("it is not signed by PayPal"));
+            return Err(WebhookError::NotSigned("it is not signed by PayPal"));
         }
-        event::read(body).ok_or(NoticeRefused::Unreadable("the body is no event"))
+        event::parse(body).ok_or(WebhookError::Unreadable("the body is no event"))
     }
     fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         Box::pin(async move {
-            let after = self.end(intent, "void").await?;
+            let after = self.capture_or_void(intent, "void").await?;
             // Nothing is authorised: see the module.
             let state = match after.state {
                 IntentState::Approved
@@ -370,12 +372,12 @@ impl Provider for PayPal {
         })
     }
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        Box::pin(async move { self.order_of(intent).await?.read() })
+        Box::pin(async move { self.order_by_any_id(intent).await?.into_intent() })
     }
     fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
-        Box::pin(async move { Ok(self.trail(request, last).await?.intents) })
+        Box::pin(async move { Ok(self.find_chain(request, last).await?.intents) })
     }
-    fn trail<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Trail> {
+    fn find_chain<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, IntentChain> {
         Box::pin(async move {
             let mut found = Vec::new();
             let mut next = last.to_owned();
@@ -389,29 +391,29 @@ impl Provider for PayPal {
                     Err(error) => return Err(error),
                 };
                 order.previous().clone_into(&mut next);
-                let intent = order.read()?;
+                let intent = order.into_intent()?;
                 if intent.request == request {
                     found.push(intent);
                 }
             }
             found.reverse();
             let rest = if self.owns(&next) { String::new() } else { next };
-            Ok(Trail { intents: found, rest })
+            Ok(IntentChain { intents: found, continues_at: rest })
         })
     }
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
-        Box::pin(self.pay_back(new))
+        Box::pin(self.issue_refund(new))
     }
     fn dispute<'a>(&'a self, dispute: &'a str) -> Answer<'a, Dispute> {
         Box::pin(async move {
-            let path = format!("/v1/customer/disputes/{}", checked(dispute)?);
+            let path = format!("/v1/customer/disputes/{}", checked_id(dispute)?);
             let found: WireDispute = self.call(Method::GET, &path, None, None, dispute).await?;
-            let order = self.order_of(found.capture()).await?.id;
-            Ok(found.read(order))
+            let order = self.order_by_any_id(found.capture()).await?.id;
+            Ok(found.into_dispute(order))
         })
     }
-    fn paid_back<'a>(&'a self, intent: &'a str) -> Answer<'a, PaidBack> {
-        Box::pin(async move { Ok(self.order_of(intent).await?.paid_back()) })
+    fn refund_summary<'a>(&'a self, intent: &'a str) -> Answer<'a, RefundSummary> {
+        Box::pin(async move { Ok(self.order_by_any_id(intent).await?.refund_summary()) })
     }
 }
 

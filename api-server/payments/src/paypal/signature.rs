@@ -22,17 +22,17 @@ const PATH: &str = "v1/notifications/certs/";
 
 /// The headers of a notice, joined by `|` as the route does it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Signed<'a> {
+pub(super) struct SignatureHeaders<'a> {
     id: &'a str,
     time: &'a str,
     signature: &'a str,
     pub(super) certificate: &'a str,
 }
 
-impl<'a> Signed<'a> {
+impl<'a> SignatureHeaders<'a> {
     /// `None`: the notice has no signature, or names a certificate that is not PayPal's. `own` is the address at which
     /// PayPal is called.
-    pub(super) fn read(headers: &'a str, own: &str) -> Option<Self> {
+    pub(super) fn parse(headers: &'a str, own: &str) -> Option<Self> {
         let mut parts = headers.splitn(4, '|');
         let (id, time, signature) = (parts.next()?, parts.next()?, parts.next()?);
         let certificate = parts.next()?;
@@ -53,7 +53,7 @@ impl<'a> Signed<'a> {
         })
     }
 
-    pub(super) fn is_good(self, webhook: &str, body: &[u8], key: &PublicKey) -> bool {
+    pub(super) fn verify(self, webhook: &str, body: &[u8], key: &PublicKey) -> bool {
         let Self { id, time, signature, .. } = self;
         let signed = format!("{id}|{time}|{webhook}|{}", crc32fast::hash(body));
         let signature = STANDARD.decode(signature).ok();
@@ -64,7 +64,7 @@ impl<'a> Signed<'a> {
 }
 
 /// Returns the key of a certificate, if it is valid now. The certificates after the first are those of its issuers.
-pub(super) fn key_of(pem: &[u8], now_s: u64) -> Option<PublicKey> {
+pub(super) fn certificate_key(pem: &[u8], now_s: u64) -> Option<PublicKey> {
     let chain = Certificate::load_pem_chain(pem).ok()?;
     let certificate = &chain.first()?.tbs_certificate;
     let validity = certificate.validity;
@@ -81,7 +81,8 @@ mod tests {
     #[test]
     fn only_certificates_of_paypal_are_looked_at() {
         let own = "http://127.0.0.1:9";
-        let read = |url: &str| Signed::read(&format!("id|time|sig|{url}"), own).is_some();
+        let read =
+            |url: &str| SignatureHeaders::parse(&format!("id|time|sig|{url}"), own).is_some();
         assert!(read("https://api.paypal.com/v1/notifications/certs/CERT-360caa42-fca2a594"));
         assert!(read("https://api.sandbox.paypal.com/v1/notifications/certs/CERT-1"));
         assert!(read("http://127.0.0.1:9/v1/notifications/certs/CERT-1"));
@@ -95,7 +96,10 @@ mod tests {
         ] {
             assert!(!read(other), "{other}");
         }
-        assert_eq!(Signed::read("", own), None);
-        assert_eq!(Signed::read("|||https://api.paypal.com/v1/notifications/certs/C", own), None);
+        assert_eq!(SignatureHeaders::parse("", own), None);
+        assert_eq!(
+            SignatureHeaders::parse("|||https://api.paypal.com/v1/notifications/certs/C", own),
+            None
+        );
     }
 }

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::provider::{
-    Action, Dispute, DisputeState, Error, Intent, IntentState, NewIntent, PaidBack,
+    Action, Dispute, DisputeState, Error, Intent, IntentState, NewIntent, RefundSummary,
 };
 use crate::refund_plan::{Charge, Entry};
 use crate::saga::NOT_CHARGEABLE;
@@ -16,7 +16,7 @@ use crate::saga::NOT_CHARGEABLE;
 /// Currencies with hundredths of which PayPal only takes whole units.
 const WHOLE_ONLY: &[&str] = &["HUF", "TWD"];
 /// Currencies that PayPal takes; some of them from accounts of their country alone.
-const TAKEN: &[&str] = &[
+const SUPPORTED: &[&str] = &[
     "AUD", "BRL", "CAD", "CHF", "CNY", "CZK", "DKK", "EUR", "GBP", "HKD", "HUF", "ILS", "INR",
     "JPY", "MXN", "MYR", "NOK", "NZD", "PHP", "PLN", "SEK", "SGD", "THB", "TWD", "USD",
 ];
@@ -145,7 +145,7 @@ impl WireDispute {
     }
 
     /// `intent` is the order of the disputed capture.
-    pub(super) fn read(self, intent: String) -> Dispute {
+    pub(super) fn into_dispute(self, intent: String) -> Dispute {
         // Before a claim, buyer and seller talk to each other, and PayPal withholds nothing.
         let was_claimed = !matches!(self.dispute_life_cycle_stage.as_str(), "" | "INQUIRY");
         let is_over = self.status == "RESOLVED";
@@ -154,7 +154,7 @@ impl WireDispute {
             "RESOLVED_BUYER_FAVOUR" | "ACCEPTED"
         );
         let state = match (is_over, buyer_has_it, was_claimed) {
-            (true, true, _) | (false, _, true) => DisputeState::Taken,
+            (true, true, _) | (false, _, true) => DisputeState::Withdrawn,
             (true, false, true) => DisputeState::Won,
             (_, _, false) => DisputeState::Inquiry,
         };
@@ -209,12 +209,12 @@ pub(super) fn order(new: &NewIntent, return_url: &str) -> Result<Value, Error> {
 }
 
 /// The least amount that PayPal moves; all others are multiples of it.
-pub(super) fn least(currency: &str) -> u64 {
+pub(super) fn amount_step(currency: &str) -> u64 {
     if WHOLE_ONLY.contains(&currency) { 100 } else { 1 }
 }
 
 pub(super) fn can_charge(minor: u64, currency: &str) -> bool {
-    TAKEN.contains(&currency) && minor.is_multiple_of(least(currency))
+    SUPPORTED.contains(&currency) && minor.is_multiple_of(amount_step(currency))
 }
 
 /// Returns the amount as PayPal writes it. Refused if PayPal can't charge exactly that.
@@ -222,7 +222,7 @@ pub(super) fn amount(minor: u64, currency: &str) -> Result<Value, Error> {
     if !can_charge(minor, currency) {
         return Err(Error::Refused(NOT_CHARGEABLE.to_owned()));
     }
-    let least = least(currency);
+    let least = amount_step(currency);
     let value =
         if least == 1 { money::decimal(minor, currency) } else { (minor / least).to_string() };
     Ok(json!({"currency_code": currency, "value": value}))
@@ -250,30 +250,30 @@ impl Order {
         Charge {
             amount: unit.map_or(0, |unit| unit.amount.minor()),
             currency: currency.to_owned(),
-            least: least(currency),
+            amount_step: amount_step(currency),
             refunds: refunds.iter().map(Part::entry).collect(),
             lists_chargebacks: true,
         }
     }
 
     /// Returns the money that went back, and the refunds that failed.
-    pub(super) fn paid_back(&self) -> PaidBack {
+    pub(super) fn refund_summary(&self) -> RefundSummary {
         let refunds = self.unit().map_or(&[][..], |unit| &unit.payments.refunds);
-        let failed = refunds.iter().filter(|refund| !refund.stands());
-        PaidBack {
-            amount: refunds.iter().filter(|it| it.stands()).map(|it| it.amount.minor()).sum(),
+        let failed = refunds.iter().filter(|refund| !refund.is_effective());
+        RefundSummary {
+            amount: refunds.iter().filter(|it| it.is_effective()).map(|it| it.amount.minor()).sum(),
             lists_chargebacks: true,
             failed: failed.map(|refund| refund.id.clone()).collect(),
         }
     }
 
-    fn custom(&self, place: usize) -> &str {
+    fn custom_id_part(&self, place: usize) -> &str {
         let custom = self.unit().map_or("", |unit| unit.custom_id.as_str());
         custom.split(':').nth(place).unwrap_or("")
     }
 
     pub(super) fn previous(&self) -> &str {
-        self.custom(2)
+        self.custom_id_part(2)
     }
 
     fn state(&self) -> Option<IntentState> {
@@ -308,8 +308,8 @@ impl Order {
     }
 
     /// `Err` if the status is unknown: then nothing may be concluded.
-    pub(super) fn read(self) -> Result<Intent, Error> {
-        let unknown = || Error::Silent(format!("unknown status {:?}", self.status));
+    pub(super) fn into_intent(self) -> Result<Intent, Error> {
+        let unknown = || Error::NoResponse(format!("unknown status {:?}", self.status));
         let state = self.state().ok_or_else(unknown)?;
         let unit = self.unit();
         Ok(Intent {
@@ -318,15 +318,15 @@ impl Order {
             amount: unit.map(|unit| unit.amount.minor()).unwrap_or_default(),
             currency: unit.map(|unit| unit.amount.currency_code.clone()).unwrap_or_default(),
             method: METHOD.to_owned(),
-            request: self.custom(0).to_owned(),
-            fingerprint: self.custom(1).to_owned(),
+            request: self.custom_id_part(0).to_owned(),
+            fingerprint: self.custom_id_part(1).to_owned(),
             id: self.id,
         })
     }
 }
 
 impl Part {
-    fn stands(&self) -> bool {
+    fn is_effective(&self) -> bool {
         !matches!(self.status.as_str(), "FAILED" | "CANCELLED")
     }
 
@@ -336,17 +336,17 @@ impl Part {
             id: self.id.clone(),
             name: self.custom_id.clone(),
             amount: self.amount.minor(),
-            stands: self.stands(),
-            waits: self.status == "PENDING",
+            is_effective: self.is_effective(),
+            is_pending: self.status == "PENDING",
         }
     }
 }
 
 /// The pause after too many calls.
-const TOO_MANY_PAUSE: Duration = Duration::from_secs(5);
+const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(5);
 
 /// Returns the error that an unsuccessful answer means for a request about `what`.
-pub(super) fn refused(status: u16, body: &[u8], what: &str) -> Error {
+pub(super) fn error_from_response(status: u16, body: &[u8], what: &str) -> Error {
     let problem: Problem = serde_json::from_slice(body).unwrap_or_default();
     // Any other 404 comes from a proxy on the way, which knows nothing of orders.
     let is_missing = ["RESOURCE_NOT_FOUND", "INVALID_RESOURCE_ID"].contains(&problem.name.as_str());
@@ -359,8 +359,8 @@ pub(super) fn refused(status: u16, body: &[u8], what: &str) -> Error {
         }
         // PayPal answers, but has done nothing. If that counted as silence, payments would stop for a while, and
         // anybody can make us ask too often: webhooks are not signed.
-        429 => Error::Down(TOO_MANY_PAUSE),
-        status => Error::Silent(format!("{status} {issue}")),
+        429 => Error::Down(RATE_LIMIT_PAUSE),
+        status => Error::NoResponse(format!("{status} {issue}")),
     }
 }
 
@@ -375,7 +375,7 @@ mod tests {
         }], "links": [{"rel": "payer-action", "href": "https://paypal.example/O1"}]});
         let order: Order = serde_json::from_value(order).unwrap();
         assert_eq!(order.previous(), "p");
-        let intent = order.read()?;
+        let intent = order.into_intent()?;
         assert_eq!((intent.amount, intent.currency.as_str()), (16_000, "USD"));
         assert_eq!((intent.request.as_str(), intent.fingerprint.as_str()), ("r", "f"));
         Ok(intent.state)
@@ -403,18 +403,18 @@ mod tests {
             panic!("another state")
         };
         assert_eq!(action.redirect_url, "https://paypal.example/O1");
-        assert!(matches!(state("MAGIC", &none), Err(Error::Silent(_))));
+        assert!(matches!(state("MAGIC", &none), Err(Error::NoResponse(_))));
     }
 
     #[test]
     fn a_dispute_takes_money_once_it_is_a_claim_or_was_lost() {
         for (status, stage, outcome, wanted) in [
             ("OPEN", "INQUIRY", "", DisputeState::Inquiry),
-            ("WAITING_FOR_SELLER_RESPONSE", "CHARGEBACK", "", DisputeState::Taken),
-            ("UNDER_REVIEW", "ARBITRATION", "", DisputeState::Taken),
-            ("RESOLVED", "INQUIRY", "RESOLVED_BUYER_FAVOUR", DisputeState::Taken),
+            ("WAITING_FOR_SELLER_RESPONSE", "CHARGEBACK", "", DisputeState::Withdrawn),
+            ("UNDER_REVIEW", "ARBITRATION", "", DisputeState::Withdrawn),
+            ("RESOLVED", "INQUIRY", "RESOLVED_BUYER_FAVOUR", DisputeState::Withdrawn),
             ("RESOLVED", "INQUIRY", "CANCELED_BY_BUYER", DisputeState::Inquiry),
-            ("RESOLVED", "CHARGEBACK", "RESOLVED_BUYER_FAVOUR", DisputeState::Taken),
+            ("RESOLVED", "CHARGEBACK", "RESOLVED_BUYER_FAVOUR", DisputeState::Withdrawn),
             ("RESOLVED", "CHARGEBACK", "RESOLVED_SELLER_FAVOUR", DisputeState::Won),
             ("RESOLVED", "CHARGEBACK", "RESOLVED_WITH_PAYOUT", DisputeState::Won),
         ] {
@@ -424,7 +424,7 @@ mod tests {
                 "dispute_outcome": {"outcome_code": outcome}, "dispute_life_cycle_stage": stage});
             let told: WireDispute = serde_json::from_value(told).unwrap();
             assert_eq!(told.capture(), "C1");
-            let read = told.read("O1".to_owned());
+            let read = told.into_dispute("O1".to_owned());
             assert_eq!((read.amount, read.reason.as_str()), (9_600, "unauthorised"));
             assert_eq!(read.state, wanted, "{status} {stage} {outcome}");
         }
@@ -445,13 +445,16 @@ mod tests {
         let body =
             json!({"name": "UNPROCESSABLE_ENTITY", "details": [{"issue": "INSTRUMENT_DECLINED"}]});
         let body = body.to_string();
-        let why = refused(422, body.as_bytes(), "O1");
+        let why = error_from_response(422, body.as_bytes(), "O1");
         assert!(matches!(why, Error::Refused(why) if why == "instrument_declined"));
         let missing = br#"{"name": "RESOURCE_NOT_FOUND", "details": [{"issue": "x"}]}"#;
-        assert!(matches!(refused(404, missing, "O1"), Error::NoIntent(_)));
+        assert!(matches!(error_from_response(404, missing, "O1"), Error::NoIntent(_)));
         for status in [401, 403, 404, 409, 500, 503] {
-            assert!(matches!(refused(status, b"", ""), Error::Silent(_)), "{status}");
+            assert!(
+                matches!(error_from_response(status, b"", ""), Error::NoResponse(_)),
+                "{status}"
+            );
         }
-        assert!(matches!(refused(429, b"", ""), Error::Down(_)), "it answers");
+        assert!(matches!(error_from_response(429, b"", ""), Error::Down(_)), "it answers");
     }
 }

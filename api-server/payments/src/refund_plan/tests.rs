@@ -1,24 +1,25 @@
 use super::*;
-use crate::provider::Before;
+use crate::provider::PriorRefunds;
 
 fn refund(number: usize, amounts: &[u64]) -> NewRefund {
     NewRefund {
         key: format!("bkg:refund:{number}"),
         intent: "pi_1".to_owned(),
         amount: Some(amounts[number]),
-        before: Before { refunded: amounts[..number].iter().sum(), charged_back: 0 },
+        before: PriorRefunds { refunded: amounts[..number].iter().sum(), charged_back: 0 },
     }
 }
 
 fn charge(amount: u64) -> Charge {
     let (currency, refunds) = ("USD".to_owned(), Vec::new());
-    Charge { amount, currency, least: 1, refunds, lists_chargebacks: false }
+    Charge { amount, currency, amount_step: 1, refunds, lists_chargebacks: false }
 }
 
 impl Charge {
-    fn book(&mut self, name: &str, amount: u64, stands: bool) -> Entry {
+    fn record(&mut self, name: &str, amount: u64, stands: bool) -> Entry {
         let id = format!("re_{}", self.refunds.len());
-        let entry = Entry { id, name: name.to_owned(), amount, stands, waits: false };
+        let entry =
+            Entry { id, name: name.to_owned(), amount, is_effective: stands, is_pending: false };
         self.refunds.push(entry.clone());
         entry
     }
@@ -27,15 +28,15 @@ impl Charge {
     fn pay(&mut self, new: &NewRefund) -> String {
         match self.next(new, false) {
             Next::Settle(reference) | Next::Wait(reference) => reference,
-            Next::Ask(ask) => {
-                let left = self.amount - self.gone();
-                let made = self.book(&new.key, ask.amount.unwrap_or(left), true);
-                self.answered(new, &made).unwrap()
+            Next::Request(ask) => {
+                let left = self.amount - self.refunded();
+                let made = self.record(&new.key, ask.amount.unwrap_or(left), true);
+                self.settlement_reference(new, &made).unwrap()
             }
         }
     }
 
-    fn gone(&self) -> u64 {
+    fn refunded(&self) -> u64 {
         sum(self.refunds.iter())
     }
 }
@@ -44,14 +45,15 @@ impl Charge {
 fn what_went_back_by_hand_is_set_off() {
     let amounts = [8_000, 8_000];
     let mut charge = charge(16_000);
-    charge.book("", 5_000, true);
+    charge.record("", 5_000, true);
     assert_eq!(charge.pay(&refund(0, &amounts)), "re_1, the rest refunded elsewhere");
-    assert_eq!(charge.gone(), 8_000);
+    assert_eq!(charge.refunded(), 8_000);
     assert_eq!(charge.pay(&refund(1, &amounts)), "re_2");
-    assert_eq!(charge.gone(), 16_000);
+    assert_eq!(charge.refunded(), 16_000);
     // Charged too late: everything that is left is refunded, once.
     let key = "bkg:pi_1:late".to_owned();
-    let late = NewRefund { key, amount: None, before: Before::default(), ..refund(0, &amounts) };
+    let late =
+        NewRefund { key, amount: None, before: PriorRefunds::default(), ..refund(0, &amounts) };
     assert_eq!(charge.pay(&late), ELSEWHERE);
 }
 
@@ -65,23 +67,23 @@ fn p6_however_refunds_and_gifts_by_hand_mix_no_more_goes_back_than_was_decided()
     let ways = [1, 20].into_iter().flat_map(|least| ORDERS.map(|order| (least, order)));
     for (least, order) in ways {
         for mix in 0..GIFTS.len().pow(3) {
-            let (mut charge, mut rest) = (Charge { least, ..charge(240) }, mix);
+            let (mut charge, mut rest) = (Charge { amount_step: least, ..charge(240) }, mix);
             for number in order {
-                let gift = GIFTS[rest % GIFTS.len()].min(charge.amount - charge.gone());
+                let gift = GIFTS[rest % GIFTS.len()].min(charge.amount - charge.refunded());
                 rest /= GIFTS.len();
                 if gift > 0 {
-                    charge.book("by hand", gift, true);
+                    charge.record("by hand", gift, true);
                 }
-                let (before, new) = (charge.gone(), refund(number, &amounts));
+                let (before, new) = (charge.refunded(), refund(number, &amounts));
                 let reference = charge.pay(&new);
-                let after = charge.gone();
+                let after = charge.refunded();
                 assert!(after == before || after <= decided, "{order:?} {mix}: {charge:?}");
                 assert!(after.is_multiple_of(least), "{order:?} {mix}: {charge:?}");
                 // Asking again pays nothing, and settles it under the same name.
-                assert_eq!((charge.pay(&new), charge.gone()), (reference, after));
+                assert_eq!((charge.pay(&new), charge.refunded()), (reference, after));
             }
             let payable = decided - decided % least;
-            assert!(charge.gone() >= payable, "{order:?} {mix}: {charge:?}");
+            assert!(charge.refunded() >= payable, "{order:?} {mix}: {charge:?}");
         }
     }
 }
@@ -90,15 +92,15 @@ fn p6_however_refunds_and_gifts_by_hand_mix_no_more_goes_back_than_was_decided()
 fn a_rest_has_another_key_once_the_first_one_is_used_up() {
     let (new, mut charge) = (refund(0, &[8_000]), charge(16_000));
     let ask = |charge: &Charge, refused| match charge.next(&new, refused) {
-        Next::Ask(ask) => (ask.amount, ask.key, ask.is_rest),
+        Next::Request(ask) => (ask.amount, ask.key, ask.is_remainder),
         Next::Settle(name) | Next::Wait(name) => panic!("asked for before, as {name}"),
     };
     let key = |end: &str| format!("bkg:refund:0{end}");
     assert_eq!(ask(&charge, false), (Some(8_000), key(""), false));
-    charge.book("", 5_000, true);
+    charge.record("", 5_000, true);
     assert_eq!(ask(&charge, false), (Some(3_000), key(""), true));
     assert_eq!(ask(&charge, true), (Some(3_000), key(":rest:3000"), true));
-    charge.book(&new.key, 3_000, false);
+    charge.record(&new.key, 3_000, false);
     assert_eq!(ask(&charge, false), (Some(3_000), key(":1"), true));
 }
 
@@ -108,19 +110,19 @@ fn what_a_bank_took_back_is_no_gift_by_hand() {
     let mut new = refund(0, &[8_000]);
     new.before.charged_back = 8_000;
     let mut charge = Charge { lists_chargebacks: true, ..charge(16_000) };
-    charge.book("", 8_000, true);
+    charge.record("", 8_000, true);
     assert_eq!(charge.pay(&new), "re_1");
-    assert_eq!(charge.gone(), 16_000);
+    assert_eq!(charge.refunded(), 16_000);
 }
 
 #[test]
 fn fractions_that_can_not_be_paid_go_back_with_a_later_refund() {
-    let mut charge = Charge { least: 100, ..charge(8_100) };
+    let mut charge = Charge { amount_step: 100, ..charge(8_100) };
     let amounts = [4_050, 40, 3_910, 100];
     let wanted = [("re_0", 4_000), ("nothing to pay", 4_000), ("re_1", 8_000), ("re_2", 8_100)];
     for (number, (reference, gone)) in wanted.into_iter().enumerate() {
         assert_eq!(charge.pay(&refund(number, &amounts)), reference);
-        assert_eq!(charge.gone(), gone);
+        assert_eq!(charge.refunded(), gone);
     }
 }
 
@@ -130,25 +132,25 @@ fn what_waits_at_the_provider_is_neither_paid_nor_asked_for_again() {
         key: "b:refund:0".to_owned(),
         intent: "pi_1".to_owned(),
         amount: Some(500),
-        before: Before::default(),
+        before: PriorRefunds::default(),
     };
     let entry = |stands, waits| {
         let (id, name) = ("re_1".to_owned(), new.key.clone());
-        Entry { id, name, amount: 500, stands, waits }
+        Entry { id, name, amount: 500, is_effective: stands, is_pending: waits }
     };
     let charge = |refunds| Charge {
         amount: 500,
         currency: "USD".to_owned(),
-        least: 1,
+        amount_step: 1,
         refunds,
         lists_chargebacks: false,
     };
     assert_eq!(charge(vec![entry(true, true)]).next(&new, false), Next::Wait("re_1".to_owned()));
-    let made = charge(Vec::new()).answered(&new, &entry(true, true));
+    let made = charge(Vec::new()).settlement_reference(&new, &entry(true, true));
     assert!(matches!(made, Err(Error::Pending(id)) if id == "re_1"));
     assert_eq!(charge(vec![entry(true, false)]).next(&new, false), Next::Settle("re_1".to_owned()));
     // Stripe gives up after 45 days: then the refund is owed as before.
-    let Next::Ask(ask) = charge(vec![entry(false, false)]).next(&new, false) else {
+    let Next::Request(ask) = charge(vec![entry(false, false)]).next(&new, false) else {
         panic!("it has to be asked for anew")
     };
     assert_eq!((ask.amount, ask.key.as_str()), (Some(500), "b:refund:0:1"));

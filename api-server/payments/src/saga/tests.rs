@@ -13,7 +13,7 @@ fn intent(state: IntentState) -> Intent {
     }
 }
 
-fn run(seen: Vec<Seen>) -> (Vec<Step>, Step) {
+fn run(seen: Vec<StepResult>) -> (Vec<Step>, Step) {
     let mut step = Step::Create;
     let mut steps = Vec::new();
     for seen in seen {
@@ -37,33 +37,34 @@ fn every_state() -> Vec<IntentState> {
     ]
 }
 
-fn every_seen() -> Vec<Seen> {
-    let mut all: Vec<Seen> =
-        every_state().into_iter().map(|state| Seen::Intent(intent(state))).collect();
+fn every_result() -> Vec<StepResult> {
+    let mut all: Vec<StepResult> =
+        every_state().into_iter().map(|state| StepResult::Intent(intent(state))).collect();
     all.extend([
-        Seen::Attached,
-        Seen::Committed,
-        Seen::Fenced,
-        Seen::Sold,
-        Seen::SeatsGone,
-        Seen::LetGo,
-        Seen::Refunded,
-        Seen::Refused("x".to_owned()),
-        Seen::NoProvider,
-        Seen::NoCluster,
+        StepResult::Attached,
+        StepResult::Committed,
+        StepResult::Fenced,
+        StepResult::Sold,
+        StepResult::SeatsGone,
+        StepResult::Failed,
+        StepResult::Refunded,
+        StepResult::Refused("x".to_owned()),
+        StepResult::NoProvider,
+        StepResult::NoCluster,
     ]);
     all
 }
 
-const LOOKS: [Look; 3] = [Look::News, Look::Stale, Look::Overdue];
+const RESUME_REASONS: [ResumeReason; 3] =
+    [ResumeReason::Poll, ResumeReason::Stale, ResumeReason::Overdue];
 
 #[test]
 fn the_straight_way_ends_paid() {
     let (_, end) = run(vec![
-        Seen::Intent(intent(IntentState::RequiresConfirmation)),
-        Seen::Attached,
-        Seen::Intent(intent(IntentState::Succeeded)),
-        Seen::Sold,
+        StepResult::Intent(intent(IntentState::RequiresConfirmation)),
+        StepResult::Attached,
+        StepResult::Intent(intent(IntentState::Succeeded)),
+        StepResult::Sold,
     ]);
     assert_eq!(end, Step::End(Outcome::Paid));
 }
@@ -71,12 +72,12 @@ fn the_straight_way_ends_paid() {
 #[test]
 fn what_is_authorised_is_captured_after_its_seats_are_committed() {
     let (steps, end) = run(vec![
-        Seen::Intent(intent(IntentState::RequiresConfirmation)),
-        Seen::Attached,
-        Seen::Intent(intent(IntentState::Authorized)),
-        Seen::Committed,
-        Seen::Intent(intent(IntentState::Succeeded)),
-        Seen::Sold,
+        StepResult::Intent(intent(IntentState::RequiresConfirmation)),
+        StepResult::Attached,
+        StepResult::Intent(intent(IntentState::Authorized)),
+        StepResult::Committed,
+        StepResult::Intent(intent(IntentState::Succeeded)),
+        StepResult::Sold,
     ]);
     assert_eq!(steps[3], Step::Commit { intent: "pi_1".to_owned() });
     assert_eq!(steps[4], Step::Capture { intent: "pi_1".to_owned() });
@@ -112,14 +113,14 @@ fn p6_nothing_is_charged_before_it_is_in_the_log_nor_failed_while_it_may_be_char
         if depth == 0 || matches!(step, Step::End(_)) {
             return;
         }
-        for seen in every_seen() {
+        for seen in every_result() {
             let mut after = at;
-            after.attached |= matches!(step, Step::Attach { .. }) && seen == Seen::Attached;
-            after.committed |= matches!(step, Step::Commit { .. }) && seen == Seen::Committed;
+            after.attached |= matches!(step, Step::Attach { .. }) && seen == StepResult::Attached;
+            after.committed |= matches!(step, Step::Commit { .. }) && seen == StepResult::Committed;
             after.maybe_charged = match (&step, &seen) {
                 (
                     Step::Charge { .. } | Step::Cancel { .. } | Step::Capture { .. },
-                    Seen::Intent(now),
+                    StepResult::Intent(now),
                 ) => !matches!(now.state, IntentState::Declined(_) | IntentState::Canceled),
                 (Step::Charge { .. }, _) => true,
                 _ => at.maybe_charged,
@@ -128,7 +129,7 @@ fn p6_nothing_is_charged_before_it_is_in_the_log_nor_failed_while_it_may_be_char
         }
     }
     walk(&Step::Create, Walk { attached: false, committed: false, maybe_charged: false }, 6);
-    for look in LOOKS {
+    for look in RESUME_REASONS {
         for state in every_state() {
             let final_word = matches!(state, IntentState::Declined(_) | IntentState::Canceled);
             let at = Walk { attached: true, committed: false, maybe_charged: !final_word };
@@ -140,9 +141,9 @@ fn p6_nothing_is_charged_before_it_is_in_the_log_nor_failed_while_it_may_be_char
 #[test]
 fn p6_silence_after_the_charge_leaves_the_payment_open() {
     let (_, end) = run(vec![
-        Seen::Intent(intent(IntentState::RequiresConfirmation)),
-        Seen::Attached,
-        Seen::NoProvider,
+        StepResult::Intent(intent(IntentState::RequiresConfirmation)),
+        StepResult::Attached,
+        StepResult::NoProvider,
     ]);
     assert_eq!(end, Step::End(Outcome::Open));
 }
@@ -150,23 +151,23 @@ fn p6_silence_after_the_charge_leaves_the_payment_open() {
 #[test]
 fn p6_a_charge_without_seats_goes_back() {
     let step = Step::Record { intent: "pi_1".to_owned() };
-    assert_eq!(next(step, Seen::SeatsGone), Step::Refund { intent: "pi_1".to_owned() });
+    assert_eq!(next(step, StepResult::SeatsGone), Step::Refund { intent: "pi_1".to_owned() });
 }
 
 #[test]
 fn p6_money_set_aside_for_nothing_is_let_go() {
-    let step = next(Step::Commit { intent: "pi_1".to_owned() }, Seen::Fenced);
+    let step = next(Step::Commit { intent: "pi_1".to_owned() }, StepResult::Fenced);
     let id = "pi_1".to_owned();
     assert_eq!(step, Step::Cancel { intent: id, reason: OVERTAKEN.to_owned() });
-    let over = next(step, Seen::Intent(intent(IntentState::Canceled)));
-    assert_eq!(next(over, Seen::Fenced), Step::End(Outcome::Overtaken));
+    let over = next(step, StepResult::Intent(intent(IntentState::Canceled)));
+    assert_eq!(next(over, StepResult::Fenced), Step::End(Outcome::Overtaken));
 }
 
 #[test]
 fn what_was_left_behind_is_asked_about_first() {
     let fail = |reason: &str| Step::Fail { reason: reason.to_owned() };
-    assert_eq!(resume(None, Look::Stale), Step::Close);
-    let at = |state| resume(Some(intent(state)), Look::Stale);
+    assert_eq!(resume(None, ResumeReason::Stale), Step::Close);
+    let at = |state| resume(Some(intent(state)), ResumeReason::Stale);
     let id = || "pi_1".to_owned();
     let cancel = |reason: &str| Step::Cancel { intent: id(), reason: reason.to_owned() };
     assert_eq!(at(IntentState::RequiresConfirmation), cancel(CANCELED));
@@ -180,33 +181,36 @@ fn what_was_left_behind_is_asked_about_first() {
 #[test]
 fn a_customer_may_take_the_time_there_is_to_authenticate() {
     let asked = || Some(intent(IntentState::RequiresAction(Action::default())));
-    for look in [Look::News, Look::Stale] {
+    for look in [ResumeReason::Poll, ResumeReason::Stale] {
         assert!(matches!(resume(asked(), look), Step::End(Outcome::Action { .. })));
     }
-    assert!(matches!(resume(asked(), Look::Overdue), Step::Cancel { .. }));
+    assert!(matches!(resume(asked(), ResumeReason::Overdue), Step::Cancel { .. }));
 }
 
 #[test]
 fn p6_what_a_provider_forgot_is_over_with_its_customer_s_time_unless_its_seats_are_committed() {
-    for look in LOOKS {
-        assert_eq!(forgotten(true, look), None);
-        let over = (look == Look::Overdue).then(|| fail(NOT_AUTHENTICATED));
-        assert_eq!(forgotten(false, look), over);
+    for look in RESUME_REASONS {
+        assert_eq!(resume_expired(true, look), None);
+        let over = (look == ResumeReason::Overdue).then(|| fail(NOT_AUTHENTICATED));
+        assert_eq!(resume_expired(false, look), over);
     }
 }
 
 #[test]
 fn news_of_what_is_not_decided_change_nothing() {
     let open = Step::End(Outcome::Open);
-    assert_eq!(resume(None, Look::News), open);
-    assert_eq!(resume(Some(intent(IntentState::RequiresConfirmation)), Look::News), open);
+    assert_eq!(resume(None, ResumeReason::Poll), open);
+    assert_eq!(resume(Some(intent(IntentState::RequiresConfirmation)), ResumeReason::Poll), open);
 }
 
 /// Between the look and the failure, the attempt's server may wake up, attach its intent, and charge it.
 #[test]
 fn p6_an_attempt_is_closed_to_intents_before_it_is_given_up() {
-    assert_eq!(next(Step::Close, Seen::Attached), Step::Fail { reason: ABANDONED.to_owned() });
-    for seen in [Seen::Fenced, Seen::NoCluster] {
+    assert_eq!(
+        next(Step::Close, StepResult::Attached),
+        Step::Fail { reason: ABANDONED.to_owned() }
+    );
+    for seen in [StepResult::Fenced, StepResult::NoCluster] {
         assert_eq!(next(Step::Close, seen), Step::End(Outcome::Open));
     }
     assert_eq!(attached(NO_INTENT), None);

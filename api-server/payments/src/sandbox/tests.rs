@@ -1,5 +1,5 @@
 use super::*;
-use crate::provider::Before;
+use crate::provider::PriorRefunds;
 
 fn new(key: &str, method: &str) -> NewIntent {
     NewIntent {
@@ -19,10 +19,10 @@ fn new(key: &str, method: &str) -> NewIntent {
 #[test]
 fn methods_of_the_published_list_are_known() {
     for method in ["pm_card_visa", "pm_1234567890", "pm_card_visa_chargeDeclined"] {
-        assert!(knows(method), "{method}");
+        assert!(is_known_method(method), "{method}");
     }
     for method in ["", "pm_", "pm_card_", "pm_card_nonsense", "pm_a b", "tok_visa", "4242"] {
-        assert!(!knows(method), "{method}");
+        assert!(!is_known_method(method), "{method}");
     }
     let funds = decline_reason("pm_card_chargeDeclinedInsufficientFunds");
     assert_eq!(funds, Some("insufficient_funds"));
@@ -42,7 +42,7 @@ async fn two_servers_share_one_ledger_and_charge_once() {
     // Too late to cancel, and the answer says so.
     assert_eq!(one.cancel(&made.id).await.unwrap().state, IntentState::Succeeded);
     let back = |key: &str, amount| {
-        let (key, intent, before) = (key.to_owned(), made.id.clone(), Before::default());
+        let (key, intent, before) = (key.to_owned(), made.id.clone(), PriorRefunds::default());
         NewRefund { key, intent, amount, before }
     };
     let first = one.refund(back("a", Some(2_000))).await.unwrap();

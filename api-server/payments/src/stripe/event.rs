@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use super::wire::BOOKING;
-use crate::provider::Notice;
+use crate::provider::ProviderWebhook;
 
 #[derive(Deserialize)]
 struct Event {
@@ -30,18 +30,20 @@ struct Object {
 }
 
 /// `None` if it is not an event of Stripe's.
-pub(super) fn read(body: &[u8]) -> Option<Notice> {
+pub(super) fn parse(body: &[u8]) -> Option<ProviderWebhook> {
     let Event { kind, data: Data { mut object } } = serde_json::from_slice(body).ok()?;
     let booking = object.metadata.remove(BOOKING).unwrap_or_default();
-    let of = |id: Option<String>, notice: fn(String) -> Notice| id.map_or(Notice::Other, notice);
+    let of = |id: Option<String>, notice: fn(String) -> ProviderWebhook| {
+        id.map_or(ProviderWebhook::Other, notice)
+    };
     Some(if kind.starts_with("payment_intent.") {
-        object.id.map_or(Notice::Other, |id| Notice::Intent { id, booking })
+        object.id.map_or(ProviderWebhook::Other, |id| ProviderWebhook::Intent { id, booking })
     } else if kind.starts_with("charge.dispute.") {
-        of(object.id, Notice::Dispute)
+        of(object.id, ProviderWebhook::Dispute)
     } else if kind == "charge.refunded" || kind.contains("refund.") {
-        of(object.payment_intent, Notice::PaidBack)
+        of(object.payment_intent, ProviderWebhook::Refunds)
     } else {
-        Notice::Other
+        ProviderWebhook::Other
     })
 }
 
@@ -57,27 +59,31 @@ mod tests {
             (
                 "payment_intent.succeeded",
                 json!({"id": "pi_1", "metadata": {"rowlock_booking": "bkg-1"}}),
-                Notice::Intent { id: "pi_1".to_owned(), booking: "bkg-1".to_owned() },
+                ProviderWebhook::Intent { id: "pi_1".to_owned(), booking: "bkg-1".to_owned() },
             ),
-            ("charge.dispute.created", json!({"id": "dp_1"}), Notice::Dispute("dp_1".to_owned())),
+            (
+                "charge.dispute.created",
+                json!({"id": "dp_1"}),
+                ProviderWebhook::Dispute("dp_1".to_owned()),
+            ),
             (
                 "charge.refunded",
                 json!({"id": "ch_1", "payment_intent": "pi_1"}),
-                Notice::PaidBack("pi_1".to_owned()),
+                ProviderWebhook::Refunds("pi_1".to_owned()),
             ),
             (
                 "refund.failed",
                 json!({"id": "re_1", "payment_intent": "pi_1"}),
-                Notice::PaidBack("pi_1".to_owned()),
+                ProviderWebhook::Refunds("pi_1".to_owned()),
             ),
-            ("charge.refunded", json!({"id": "ch_1"}), Notice::Other),
-            ("customer.created", json!({"id": "cus_1"}), Notice::Other),
+            ("charge.refunded", json!({"id": "ch_1"}), ProviderWebhook::Other),
+            ("customer.created", json!({"id": "cus_1"}), ProviderWebhook::Other),
         ] {
             let body = json!({"id": "evt_1", "type": kind, "data": {"object": object}});
-            assert_eq!(read(body.to_string().as_bytes()), Some(wanted), "{kind}");
+            assert_eq!(parse(body.to_string().as_bytes()), Some(wanted), "{kind}");
         }
         for body in ["", "[]", "{}", r#"{"type":"x"}"#] {
-            assert_eq!(read(body.as_bytes()), None, "{body}");
+            assert_eq!(parse(body.as_bytes()), None, "{body}");
         }
     }
 }

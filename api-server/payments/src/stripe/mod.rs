@@ -36,8 +36,8 @@ use tokio::time::Instant;
 
 use self::wire::{List, Paid, PaymentIntent, Refund, WireDispute};
 use crate::provider::{
-    Answer, CardForm, Dispute, Error, Facts, Intent, NewIntent, NewRefund, Notice, NoticeRefused,
-    PaidBack, Provider, Trail,
+    Answer, CardForm, Dispute, Error, FraudSignals, Intent, IntentChain, NewIntent, NewRefund,
+    Provider, ProviderWebhook, RefundSummary, WebhookError,
 };
 use crate::refund_plan::{Charge, Next};
 use crate::sandbox;
@@ -53,7 +53,7 @@ const SCRIPT_POLICY: &str = "script-src 'self' https://js.stripe.com https://*.j
 /// Shorter than the time that the saga gives a provider, which is shorter than a route's timeout.
 pub const CALL_TIME_MAX: Duration = Duration::from_secs(7);
 /// The first pause after Stripe has refused a call as one too many. Each further pause is twice as long.
-const TURN_PAUSE_MIN: Duration = Duration::from_millis(200);
+const BACKOFF_MIN: Duration = Duration::from_millis(200);
 const HOUR_MS: u64 = 60 * 60 * 1000;
 /// No new key is used in this first part of an hour, which is longer than a call takes and than the clocks of servers
 /// differ.
@@ -75,7 +75,7 @@ pub struct Config {
     /// The publishable key. Empty: the shop's own page takes no cards.
     pub publishable_key: String,
     /// True: authorise, commit the seats, capture. False: charge at once.
-    pub capture_apart: bool,
+    pub manual_capture: bool,
     /// Address that the customer's bank sends the customer to; empty: Stripe's own scripts bring the customer to the
     /// bank and back.
     pub return_url: String,
@@ -128,12 +128,12 @@ impl Stripe {
         key: Option<&str>,
         what: &str,
     ) -> Result<T, Error> {
-        let called = self.call_in_turn(method, path, form, key, what).await;
+        let called = self.call_with_backoff(method, path, form, key, what).await;
         called.map_err(|failed| failed.error)
     }
 
     /// Makes one call, and repeats it while there are too many calls.
-    async fn call_in_turn<T: DeserializeOwned>(
+    async fn call_with_backoff<T: DeserializeOwned>(
         &self,
         method: Method,
         path: &str,
@@ -142,7 +142,7 @@ impl Stripe {
         what: &str,
     ) -> Result<T, Failed> {
         let until = Instant::now() + self.config.call_time_max;
-        let mut pause = TURN_PAUSE_MIN;
+        let mut pause = BACKOFF_MIN;
         loop {
             let called = self.call_once(method.clone(), path, form.as_ref(), key, what, until);
             match called.await {
@@ -182,7 +182,7 @@ impl Stripe {
             }
             None => Bytes::new(),
         };
-        let silent = |error: String| Failed { error: Error::Silent(error), is_replay: false };
+        let silent = |error: String| Failed { error: Error::NoResponse(error), is_replay: false };
         let request = request.body(Full::new(body)).map_err(|error| silent(error.to_string()))?;
         let answer = self.http.exchange(request, until.saturating_duration_since(Instant::now()));
         let answer = answer.await.map_err(|error| silent(error.to_string()))?;
@@ -192,34 +192,40 @@ impl Stripe {
         }
         let is_replay = answer.headers().get("idempotent-replayed").is_some_and(|it| it == "true");
         Err(Failed {
-            error: wire::refused(answer.status().as_u16(), answer.body(), what),
+            error: wire::error_from_response(answer.status().as_u16(), answer.body(), what),
             is_replay,
         })
     }
 
-    async fn read(&self, intent: &str) -> Result<PaymentIntent, Error> {
-        self.call(Method::GET, &format!("/v1/payment_intents/{}", id(intent)?), None, None, intent)
-            .await
+    async fn get_intent(&self, intent: &str) -> Result<PaymentIntent, Error> {
+        self.call(
+            Method::GET,
+            &format!("/v1/payment_intents/{}", checked_id(intent)?),
+            None,
+            None,
+            intent,
+        )
+        .await
     }
 
     /// Changes an intent. A refusal only says that the intent is in another state, which is then read.
-    async fn act(&self, intent: &str, deed: &str, form: Form) -> Result<Intent, Error> {
-        let path = format!("/v1/payment_intents/{}/{deed}", id(intent)?);
+    async fn update_intent(&self, intent: &str, deed: &str, form: Form) -> Result<Intent, Error> {
+        let path = format!("/v1/payment_intents/{}/{deed}", checked_id(intent)?);
         let done = self.call::<PaymentIntent>(Method::POST, &path, Some(form), None, intent).await;
         match done {
-            Ok(intent) => intent.read(),
-            Err(Error::Refused(_)) => self.read(intent).await?.read(),
+            Ok(intent) => intent.into_intent(),
+            Err(Error::Refused(_)) => self.get_intent(intent).await?.into_intent(),
             Err(error) => Err(error),
         }
     }
 
     const fn capture_method(&self) -> &'static str {
-        if self.config.capture_apart { "manual" } else { "automatic" }
+        if self.config.manual_capture { "manual" } else { "automatic" }
     }
 
     async fn create_intent(&self, new: NewIntent) -> Result<Intent, Error> {
         let mut form = Form::default()
-            .with("amount", &units::counted(new.amount, &new.currency)?.to_string())
+            .with("amount", &units::to_stripe(new.amount, &new.currency)?.to_string())
             .with("currency", &new.currency.to_ascii_lowercase())
             .with("payment_method", &new.method)
             .with("payment_method_types[]", "card")
@@ -240,30 +246,30 @@ impl Stripe {
         }
         let made: PaymentIntent =
             self.call(Method::POST, "/v1/payment_intents", Some(form), Some(&new.key), "").await?;
-        made.read()
+        made.into_intent()
     }
 
-    async fn walk_back(&self, request: &str, last: &str) -> Result<Trail, Error> {
+    async fn walk_back(&self, request: &str, last: &str) -> Result<IntentChain, Error> {
         let mut found = Vec::new();
         let mut next = last.to_owned();
         for _ in 0..ATTEMPTS_MAX {
             if !self.owns(&next) {
                 break;
             }
-            let intent = match self.read(&next).await {
+            let intent = match self.get_intent(&next).await {
                 Ok(intent) => intent,
                 Err(Error::NoIntent(_)) => break,
                 Err(error) => return Err(error),
             };
             intent.meta(wire::PREVIOUS).clone_into(&mut next);
-            let intent = intent.read()?;
+            let intent = intent.into_intent()?;
             if intent.request == request {
                 found.push(intent);
             }
         }
         found.reverse();
         let rest = if self.owns(&next) { String::new() } else { next };
-        Ok(Trail { intents: found, rest })
+        Ok(IntentChain { intents: found, continues_at: rest })
     }
 
     async fn refunds_of(&self, intent: &str) -> Result<Vec<Refund>, Error> {
@@ -286,26 +292,26 @@ impl Stripe {
     }
 
     async fn charge(&self, intent: &str) -> Result<Charge, Error> {
-        let Intent { amount, currency, .. } = self.read(intent).await?.read()?;
+        let Intent { amount, currency, .. } = self.get_intent(intent).await?.into_intent()?;
         let refunds = self.refunds_of(intent).await?.iter().map(Refund::entry).collect();
-        let least = units::least(&currency);
-        Ok(Charge { amount, currency, least, refunds, lists_chargebacks: false })
+        let least = units::amount_step(&currency);
+        Ok(Charge { amount, currency, amount_step: least, refunds, lists_chargebacks: false })
     }
 
-    async fn pay_back(&self, new: NewRefund) -> Result<String, Error> {
+    async fn issue_refund(&self, new: NewRefund) -> Result<String, Error> {
         let (mut refused, mut replayed) = (false, false);
         loop {
             let charge = self.charge(&new.intent).await?;
             let ask = match charge.next(&new, refused) {
                 Next::Settle(reference) => return Ok(reference),
                 Next::Wait(refund) => return Err(Error::Pending(refund)),
-                Next::Ask(ask) => ask,
+                Next::Request(ask) => ask,
             };
             let mut form = Form::default()
                 .with("payment_intent", &new.intent)
                 .with(&format!("metadata[{}]", wire::REFUND), &new.key);
             if let Some(amount) = ask.amount {
-                let amount = units::counted(amount, &charge.currency)?;
+                let amount = units::to_stripe(amount, &charge.currency)?;
                 form = form.with("amount", &amount.to_string());
             }
             let now_ms = time::now_ms();
@@ -318,27 +324,28 @@ impl Stripe {
                 false => ask.key,
             };
             let (path, intent) = ("/v1/refunds", &new.intent);
-            let made = self.call_in_turn(Method::POST, path, Some(form), Some(&key), intent).await;
+            let made =
+                self.call_with_backoff(Method::POST, path, Some(form), Some(&key), intent).await;
             match made {
                 // The refunds are read again, since this one may have been paid after all.
                 Err(Failed { is_replay: true, .. }) if !replayed => replayed = true,
                 // The key may belong to an earlier request, for a larger amount.
-                Err(Failed { error: Error::Refused(_), .. }) if ask.is_rest && !refused => {
+                Err(Failed { error: Error::Refused(_), .. }) if ask.is_remainder && !refused => {
                     refused = true;
                 }
                 // A repeated answer does not mean that Stripe is silent.
-                Err(Failed { error: Error::Silent(why), is_replay: true }) => {
+                Err(Failed { error: Error::NoResponse(why), is_replay: true }) => {
                     return Err(Error::Refused(why));
                 }
                 Err(failed) => return Err(failed.error),
-                Ok(made) => return charge.answered(&new, &Refund::entry(&made)),
+                Ok(made) => return charge.settlement_reference(&new, &Refund::entry(&made)),
             }
         }
     }
 }
 
 /// Returns an id that is safe in a path.
-fn id(text: &str) -> Result<&str, Error> {
+fn checked_id(text: &str) -> Result<&str, Error> {
     let fits = !text.is_empty()
         && text.len() <= METHOD_CHARS_MAX
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
@@ -354,13 +361,13 @@ impl Provider for Stripe {
         key.starts_with("sk_test_") || key.starts_with("rk_test_")
     }
     fn knows_method(&self, method: &str) -> bool {
-        method.starts_with("pm_") && id(method).is_ok()
+        method.starts_with("pm_") && checked_id(method).is_ok()
     }
     fn owns(&self, id: &str) -> bool {
         let is_its = ["pi_", "dp_", "du_"].iter().any(|kind| id.starts_with(kind));
         is_its && !id.starts_with(sandbox::INTENT)
     }
-    fn offered(&self) -> &[(&'static str, &'static str)] {
+    fn offered_methods(&self) -> &[(&'static str, &'static str)] {
         if self.is_test() && self.config.publishable_key.is_empty() {
             &[
                 ("pm_card_visa", "Test Visa card: succeeds"),
@@ -377,15 +384,15 @@ impl Provider for Stripe {
         Some(CardForm {
             script_url: SCRIPT_URL,
             key,
-            amount: units::counted(amount, currency).ok()?,
+            amount: units::to_stripe(amount, currency).ok()?,
             capture: self.capture_method(),
             policy: SCRIPT_POLICY,
         })
     }
     fn can_charge(&self, _method: &str, amount: u64, currency: &str) -> bool {
-        units::counted(amount, currency).is_ok() && amount >= units::minimum(currency)
+        units::to_stripe(amount, currency).is_ok() && amount >= units::minimum(currency)
     }
-    fn least_charge(&self, _method: &str, currency: &str) -> u64 {
+    fn minimum_charge(&self, _method: &str, currency: &str) -> u64 {
         units::minimum(currency)
     }
     fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
@@ -396,67 +403,69 @@ impl Provider for Stripe {
         if !self.config.return_url.is_empty() {
             form = form.with("return_url", &self.config.return_url);
         }
-        Box::pin(self.act(intent, "confirm", form))
+        Box::pin(self.update_intent(intent, "confirm", form))
     }
     fn capture<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        Box::pin(self.act(intent, "capture", Form::default()))
+        Box::pin(self.update_intent(intent, "capture", Form::default()))
     }
     fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        Box::pin(self.act(intent, "cancel", Form::default()))
+        Box::pin(self.update_intent(intent, "cancel", Form::default()))
     }
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        Box::pin(async move { self.read(intent).await?.read() })
+        Box::pin(async move { self.get_intent(intent).await?.into_intent() })
     }
     fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
         Box::pin(async move { Ok(self.walk_back(request, last).await?.intents) })
     }
-    fn trail<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Trail> {
+    fn find_chain<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, IntentChain> {
         Box::pin(self.walk_back(request, last))
     }
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
-        Box::pin(self.pay_back(new))
+        Box::pin(self.issue_refund(new))
     }
-    fn notice(
+    fn parse_webhook(
         &self,
         of: &str,
         signature: &str,
         body: &[u8],
         now_s: u64,
-    ) -> Result<Notice, NoticeRefused> {
+    ) -> Result<ProviderWebhook, WebhookError> {
         if of != self.name() || self.config.webhook_secrets.is_empty() {
-            return Err(NoticeRefused::NotTaken);
+            return Err(WebhookError::Unsupported);
         }
         let secrets = &self.config.webhook_secrets;
         signature::check(secrets, signature, body, now_s).map_err(|refused| match refused {
             signature::Refused::Unreadable => {
-                NoticeRefused::Unreadable("Stripe-Signature can't be read")
+                WebhookError::Unreadable("Stripe-Signature can't be read")
             }
-            signature::Refused::Wrong => NoticeRefused::NotSigned("it is not signed by Stripe"),
-            signature::Refused::NotNow => {
-                NoticeRefused::NotSigned("its signature is too old, or from the future")
+            signature::Refused::Wrong => WebhookError::NotSigned("it is not signed by Stripe"),
+            signature::Refused::OutsideTolerance => {
+                WebhookError::NotSigned("its signature is too old, or from the future")
             }
         })?;
-        event::read(body).ok_or(NoticeRefused::Unreadable("the body is no event"))
+        event::parse(body).ok_or(WebhookError::Unreadable("the body is no event"))
     }
     fn dispute<'a>(&'a self, dispute: &'a str) -> Answer<'a, Dispute> {
         Box::pin(async move {
-            let path = format!("/v1/disputes/{}", id(dispute)?);
+            let path = format!("/v1/disputes/{}", checked_id(dispute)?);
             let found: WireDispute = self.call(Method::GET, &path, None, None, dispute).await?;
-            Ok(found.read())
+            Ok(found.into_dispute())
         })
     }
-    fn facts<'a>(&'a self, intent: &'a str) -> Answer<'a, Facts> {
+    fn fraud_signals<'a>(&'a self, intent: &'a str) -> Answer<'a, FraudSignals> {
         Box::pin(async move {
-            let path = format!("/v1/payment_intents/{}?expand[]=latest_charge", id(intent)?);
+            let path =
+                format!("/v1/payment_intents/{}?expand[]=latest_charge", checked_id(intent)?);
             let paid: Paid = self.call(Method::GET, &path, None, None, intent).await?;
-            Ok(paid.facts())
+            Ok(paid.fraud_signals())
         })
     }
-    fn paid_back<'a>(&'a self, intent: &'a str) -> Answer<'a, PaidBack> {
+    fn refund_summary<'a>(&'a self, intent: &'a str) -> Answer<'a, RefundSummary> {
         Box::pin(async move {
-            let refunds = self.refunds_of(id(intent)?).await?;
-            let (stand, fail): (Vec<_>, Vec<_>) = refunds.into_iter().partition(Refund::stands);
-            Ok(PaidBack {
+            let refunds = self.refunds_of(checked_id(intent)?).await?;
+            let (stand, fail): (Vec<_>, Vec<_>) =
+                refunds.into_iter().partition(Refund::is_effective);
+            Ok(RefundSummary {
                 amount: stand.iter().map(Refund::minor).sum(),
                 lists_chargebacks: false,
                 failed: fail.into_iter().map(|refund| refund.id).collect(),

@@ -25,7 +25,7 @@ pub enum Refused {
     #[error("the signature is not of our secrets")]
     Wrong,
     #[error("the signature is too old, or from the future")]
-    NotNow,
+    OutsideTolerance,
 }
 
 /// Refuses a webhook unless `header` signs `body` with one of `secrets`, about now.
@@ -65,7 +65,7 @@ pub fn check(secrets: &[Secret], header: &str, body: &[u8], now_s: u64) -> Resul
         return Err(Refused::Wrong);
     }
     if at_s.abs_diff(now_s) > TOLERANCE_S {
-        return Err(Refused::NotNow);
+        return Err(Refused::OutsideTolerance);
     }
     Ok(())
 }
@@ -121,8 +121,8 @@ mod tests {
         let at = |now| check(&secrets(), &header, BODY, now);
         assert_eq!(at(NOW + TOLERANCE_S), Ok(()));
         assert_eq!(at(NOW - TOLERANCE_S), Ok(()));
-        assert_eq!(at(NOW + TOLERANCE_S + 1), Err(Refused::NotNow));
-        assert_eq!(at(NOW - TOLERANCE_S - 1), Err(Refused::NotNow));
+        assert_eq!(at(NOW + TOLERANCE_S + 1), Err(Refused::OutsideTolerance));
+        assert_eq!(at(NOW - TOLERANCE_S - 1), Err(Refused::OutsideTolerance));
     }
 
     #[test]

@@ -12,7 +12,7 @@ const AS_WHOLE: &[&str] = &["MGA"];
 const TENS_OF_THOUSANDTHS: &[&str] = &["BHD", "JOD", "KWD", "OMR", "TND"];
 
 /// The least amount that Stripe moves, in the minor unit; all others are multiples of it.
-pub(super) fn least(currency: &str) -> u64 {
+pub(super) fn amount_step(currency: &str) -> u64 {
     let among = |list: &[&str]| list.contains(&currency);
     if among(AS_WHOLE) {
         100
@@ -43,10 +43,10 @@ pub(super) fn minimum(currency: &str) -> u64 {
 }
 
 /// Returns `minor` in the unit that Stripe counts in. Refused if Stripe can't charge exactly that.
-pub(super) fn counted(minor: u64, currency: &str) -> Result<u64, Error> {
+pub(super) fn to_stripe(minor: u64, currency: &str) -> Result<u64, Error> {
     let among = |list: &[&str]| list.contains(&currency);
     let refused = || Error::Refused(NOT_CHARGEABLE.to_owned());
-    if !minor.is_multiple_of(least(currency)) {
+    if !minor.is_multiple_of(amount_step(currency)) {
         Err(refused())
     } else if among(AS_HUNDREDTHS) {
         minor.checked_mul(100).ok_or_else(refused)
@@ -58,7 +58,7 @@ pub(super) fn counted(minor: u64, currency: &str) -> Result<u64, Error> {
 }
 
 /// Converts an `amount` of Stripe's to the minor unit.
-pub(super) fn minor(amount: u64, currency: &str) -> u64 {
+pub(super) fn from_stripe(amount: u64, currency: &str) -> u64 {
     let among = |list: &[&str]| list.contains(&currency);
     if among(AS_HUNDREDTHS) {
         amount / 100
@@ -85,10 +85,10 @@ mod tests {
             (12_340, "KWD", Some(12_340)),
             (12_345, "KWD", None),
         ] {
-            let told = counted(cost, currency).ok();
+            let told = to_stripe(cost, currency).ok();
             assert_eq!(told, wanted, "{cost} {currency}");
             if let Some(told) = told {
-                assert_eq!(minor(told, currency), cost, "{cost} {currency}");
+                assert_eq!(from_stripe(told, currency), cost, "{cost} {currency}");
             }
         }
     }

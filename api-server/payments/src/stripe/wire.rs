@@ -8,12 +8,12 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::units;
-use crate::provider::{Action, Dispute, DisputeState, Error, Facts, Intent, IntentState};
+use crate::provider::{Action, Dispute, DisputeState, Error, FraudSignals, Intent, IntentState};
 use crate::refund_plan::Entry;
 use crate::saga::METHOD_UNKNOWN;
 
 /// Time after which to retry, once waiting for a turn took too long.
-const TOO_MANY_PAUSE: Duration = Duration::from_secs(5);
+const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(5);
 
 /// Names in an intent's metadata.
 pub const BOOKING: &str = "rowlock_booking";
@@ -123,7 +123,7 @@ impl PaymentIntent {
     }
 
     /// `Err` if the status is unknown: then nothing may be concluded.
-    pub(super) fn read(self) -> Result<Intent, Error> {
+    pub(super) fn into_intent(self) -> Result<Intent, Error> {
         let refused = self.last_payment_error.as_ref().map(Failure::reason);
         let state = match (self.status.as_str(), refused) {
             ("requires_payment_method", Some(reason)) => IntentState::Refused(reason),
@@ -142,7 +142,7 @@ impl PaymentIntent {
             ("succeeded", _) => IntentState::Succeeded,
             ("canceled", Some(reason)) => IntentState::Declined(reason),
             ("canceled", None) => IntentState::Canceled,
-            (other, _) => return Err(Error::Silent(format!("unknown status {other:?}"))),
+            (other, _) => return Err(Error::NoResponse(format!("unknown status {other:?}"))),
         };
         let meta = |name| self.meta(name).to_owned();
         let currency = self.currency.to_ascii_uppercase();
@@ -153,7 +153,7 @@ impl PaymentIntent {
             request: meta(REQUEST),
             fingerprint: meta(FINGERPRINT),
             id: self.id,
-            amount: units::minor(self.amount, &currency),
+            amount: units::from_stripe(self.amount, &currency),
             currency,
         })
     }
@@ -161,7 +161,7 @@ impl PaymentIntent {
 
 impl Refund {
     /// Returns true if the money went back, or is on its way.
-    pub(super) fn stands(&self) -> bool {
+    pub(super) fn is_effective(&self) -> bool {
         !matches!(self.status.as_deref(), Some("failed" | "canceled"))
     }
 
@@ -170,29 +170,29 @@ impl Refund {
             id: self.id.clone(),
             name: self.metadata.get(REFUND).cloned().unwrap_or_default(),
             amount: self.minor(),
-            stands: self.stands(),
-            waits: matches!(self.status.as_deref(), Some("pending" | "requires_action")),
+            is_effective: self.is_effective(),
+            is_pending: matches!(self.status.as_deref(), Some("pending" | "requires_action")),
         }
     }
 
     pub(super) fn minor(&self) -> u64 {
-        units::minor(self.amount, &self.currency.to_ascii_uppercase())
+        units::from_stripe(self.amount, &self.currency.to_ascii_uppercase())
     }
 }
 
 impl WireDispute {
-    pub(super) fn read(self) -> Dispute {
+    pub(super) fn into_dispute(self) -> Dispute {
         let state = match self.status.as_str() {
             "won" => DisputeState::Won,
             status if status.starts_with("warning_") || status == "prevented" => {
                 DisputeState::Inquiry
             }
-            _ => DisputeState::Taken,
+            _ => DisputeState::Withdrawn,
         };
         Dispute {
             id: self.id,
             intent: self.payment_intent.unwrap_or_default(),
-            amount: units::minor(self.amount, &self.currency.to_ascii_uppercase()),
+            amount: units::from_stripe(self.amount, &self.currency.to_ascii_uppercase()),
             reason: self.reason,
             state,
         }
@@ -200,7 +200,7 @@ impl WireDispute {
 }
 
 /// Returns the error that an unsuccessful answer means for a request about `what`.
-pub(super) fn refused(status: u16, body: &[u8], what: &str) -> Error {
+pub(super) fn error_from_response(status: u16, body: &[u8], what: &str) -> Error {
     let failure = serde_json::from_slice::<Problem>(body).map(|it| it.error).unwrap_or_default();
     match status {
         // `NoIntent` only if the intent itself is not there.
@@ -213,14 +213,14 @@ pub(super) fn refused(status: u16, body: &[u8], what: &str) -> Error {
         }
         400 | 402 | 404 | 405 | 410 | 413 | 422 => Error::Refused(failure.reason()),
         // Stripe answers, but has done nothing: that is no reason to stop calling it for a while.
-        429 => Error::Down(TOO_MANY_PAUSE),
+        429 => Error::Down(RATE_LIMIT_PAUSE),
         // Another call under the same key is running, the API key is wrong, or Stripe is broken.
         status => {
             let kind = failure.kind.or(failure.code).unwrap_or_default();
             // Messages about keys must not get into the log.
             let words = failure.message.filter(|_| ![401, 403].contains(&status));
             let words: String = words.unwrap_or_default().chars().take(200).collect();
-            Error::Silent(format!("{status} {kind} {words}"))
+            Error::NoResponse(format!("{status} {kind} {words}"))
         }
     }
 }
@@ -233,11 +233,11 @@ pub(super) struct Paid {
 }
 
 impl Paid {
-    pub(super) fn facts(&self) -> Facts {
+    pub(super) fn fraud_signals(&self) -> FraudSignals {
         let charge = &self.latest_charge;
         let risk = charge["outcome"]["risk_score"].as_u64();
         let card = charge["payment_method_details"]["card"]["fingerprint"].as_str();
-        Facts {
+        FraudSignals {
             risk: risk.and_then(|risk| u32::try_from(risk).ok()),
             card: card.map(str::to_owned),
         }
@@ -254,7 +254,7 @@ mod tests {
         let mut body = json!({"id": "pi_1", "status": status, "amount": 500, "currency": "usd"});
         body.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
         let read: PaymentIntent = serde_json::from_value(body).unwrap();
-        read.read().map(|intent| intent.state)
+        read.into_intent().map(|intent| intent.state)
     }
 
     #[test]
@@ -277,7 +277,7 @@ mod tests {
         ] {
             assert_eq!(state(status, more).unwrap(), wanted, "{status}");
         }
-        assert!(matches!(state("requires_magic", json!({})), Err(Error::Silent(_))));
+        assert!(matches!(state("requires_magic", json!({})), Err(Error::NoResponse(_))));
         let action = json!({"client_secret": "s", "next_action":
             {"type": "redirect_to_url", "redirect_to_url": {"url": "https://bank.example/1"}}});
         let IntentState::RequiresAction(action) = state("requires_action", action).unwrap() else {
@@ -292,14 +292,19 @@ mod tests {
         let body = |error: Value| json!({ "error": error }).to_string().into_bytes();
         let declined = body(json!({"type": "card_error", "code": "expired_card"}));
         assert!(
-            matches!(refused(402, &declined, "pi_1"), Error::Refused(why) if why == "expired_card")
+            matches!(error_from_response(402, &declined, "pi_1"), Error::Refused(why) if why == "expired_card")
         );
-        assert!(matches!(refused(404, &declined, "pi_1"), Error::NoIntent(_)));
+        assert!(matches!(error_from_response(404, &declined, "pi_1"), Error::NoIntent(_)));
         let method = body(json!({"code": "resource_missing", "param": "payment_method"}));
-        assert!(matches!(refused(400, &method, ""), Error::Refused(why) if why == METHOD_UNKNOWN));
+        assert!(
+            matches!(error_from_response(400, &method, ""), Error::Refused(why) if why == METHOD_UNKNOWN)
+        );
         for status in [401, 403, 409, 500, 502, 503, 529] {
-            assert!(matches!(refused(status, b"", ""), Error::Silent(_)), "{status}");
+            assert!(
+                matches!(error_from_response(status, b"", ""), Error::NoResponse(_)),
+                "{status}"
+            );
         }
-        assert!(matches!(refused(429, b"", ""), Error::Down(_)));
+        assert!(matches!(error_from_response(429, b"", ""), Error::Down(_)));
     }
 }

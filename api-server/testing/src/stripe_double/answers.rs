@@ -10,9 +10,9 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use serde_json::{Value, json};
 
-use super::{API_KEY, Books, Fault, Mood, Psp, PspIntent, PspRefund, Status};
+use super::{API_KEY, Fault, Ledger, Psp, PspIntent, PspRefund, RandomFaults, Status};
 
-type Told = (u16, Value);
+type Reply = (u16, Value);
 type Fields = BTreeMap<String, String>;
 
 pub(super) fn router(psp: Psp) -> Router {
@@ -40,71 +40,71 @@ impl Psp {
         &self,
         deed: &str,
         headers: &HeaderMap,
-        act: impl FnOnce(&mut Books) -> Told + Send + 'static,
+        act: impl FnOnce(&mut Ledger) -> Reply + Send + 'static,
     ) -> Response {
         if headers.get("authorization").and_then(|value| value.to_str().ok())
             != Some(format!("Bearer {API_KEY}").as_str())
         {
-            return told(error(401, "invalid_request_error", "api_key", None));
+            return respond(error(401, "invalid_request_error", "api_key", None));
         }
-        let fault = self.books(|books| {
+        let fault = self.with_ledger(|books| {
             books.calls += 1;
             if books.down {
                 return Some(Fault::Broken);
             }
             match books.faults.iter().position(|(of, _)| *of == deed) {
                 Some(at) => books.faults.remove(at).map(|(_, fault)| fault),
-                None => books.mood.as_mut().and_then(Mood::draw),
+                None => books.random_faults.as_mut().and_then(RandomFaults::draw),
             }
         });
         match fault {
             None => {
-                let (answer, replayed) = self.books(|books| {
+                let (answer, replayed) = self.with_ledger(|books| {
                     books.replayed = false;
                     (act(books), books.replayed)
                 });
-                let mut answer = told(answer);
+                let mut answer = respond(answer);
                 if replayed {
                     let yes = HeaderValue::from_static("true");
                     answer.headers_mut().insert("idempotent-replayed", yes);
                 }
                 answer
             }
-            Some(Fault::TooMany) => told(error(429, "rate_limit_error", "rate_limit", None)),
-            Some(Fault::Lost) => broken_off(),
-            Some(Fault::Broken) => told(error(500, "api_error", "broken", None)),
+            Some(Fault::TooMany) => respond(error(429, "rate_limit_error", "rate_limit", None)),
+            Some(Fault::Lost) => truncated_response(),
+            Some(Fault::Broken) => respond(error(500, "api_error", "broken", None)),
             Some(Fault::DoneUnanswered) => {
-                drop(self.books(act));
-                broken_off()
+                drop(self.with_ledger(act));
+                truncated_response()
             }
             Some(Fault::DoneHung) => {
-                drop(self.books(act));
+                drop(self.with_ledger(act));
                 std::future::pending().await
             }
             Some(Fault::Slow(by)) => {
-                let answer = self.books(act);
+                let answer = self.with_ledger(act);
                 tokio::time::sleep(by).await;
-                told(answer)
+                respond(answer)
             }
             Some(Fault::Late(by)) => {
                 let psp = self.clone();
                 drop(tokio::spawn(async move {
                     tokio::time::sleep(by).await;
-                    drop(psp.books(act));
+                    drop(psp.with_ledger(act));
                 }));
-                broken_off()
+                truncated_response()
             }
         }
     }
 }
 
-fn told((status, body): Told) -> Response {
+fn respond((status, body): Reply) -> Response {
     let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     (status, body.to_string()).into_response()
 }
 
 /// An answer that breaks off in the middle.
-fn broken_off() -> Response {
+fn truncated_response() -> Response {
     let torn = futures_util::stream::iter([
         Ok(Bytes::from_static(b"{\"id\": \"pi_")),
         Err(std::io::Error::other("the connection breaks")),
@@ -112,12 +112,12 @@ fn broken_off() -> Response {
     Body::from_stream(torn).into_response()
 }
 
-fn error(status: u16, kind: &str, code: &str, param: Option<&str>) -> Told {
+fn error(status: u16, kind: &str, code: &str, param: Option<&str>) -> Reply {
     (status, json!({"error": {"type": kind, "code": code, "param": param, "message": "no"}}))
 }
 
 impl PspIntent {
-    fn show(&self) -> Value {
+    fn to_json(&self) -> Value {
         let status = match self.status {
             Status::RequiresPaymentMethod => "requires_payment_method",
             Status::RequiresConfirmation => "requires_confirmation",
@@ -144,7 +144,7 @@ impl PspIntent {
     }
 }
 
-impl Books {
+impl Ledger {
     pub(super) fn event(&mut self, kind: &str, object: Value) {
         let id = format!("evt_{}", self.events.len());
         self.events
@@ -161,12 +161,12 @@ impl Books {
     }
 
     /// Repeats the answer that the key has got before; refuses the key for another request.
-    fn keyed(
+    fn idempotent(
         &mut self,
         key: Option<&str>,
         request: &str,
-        act: impl FnOnce(&mut Self) -> Told,
-    ) -> Told {
+        act: impl FnOnce(&mut Self) -> Reply,
+    ) -> Reply {
         let Some(key) = key else { return act(self) };
         if let Some((before, status, body)) = self.keys.get(key) {
             if before != request {
@@ -180,7 +180,7 @@ impl Books {
         (status, body)
     }
 
-    fn create(&mut self, fields: &Fields) -> Told {
+    fn create(&mut self, fields: &Fields) -> Reply {
         let field = |name: &str| fields.get(name).cloned().unwrap_or_default();
         let method = field("payment_method");
         if method.contains("Unknown") {
@@ -200,14 +200,14 @@ impl Books {
             return_url: None,
             error: None,
         };
-        let shown = intent.show();
+        let shown = intent.to_json();
         self.intents.push(intent);
         (200, shown)
     }
 
-    fn change(&mut self, number: usize, status: Status) {
+    fn set_status(&mut self, number: usize, status: Status) {
         self.intents[number].status = status;
-        let shown = self.intents[number].show();
+        let shown = self.intents[number].to_json();
         let kind = match status {
             Status::RequiresPaymentMethod => "payment_intent.payment_failed",
             Status::RequiresConfirmation => "payment_intent.created",
@@ -232,7 +232,7 @@ impl Books {
             (None, true) => Status::RequiresCapture,
             (None, false) => Status::Succeeded,
         };
-        self.change(number, status);
+        self.set_status(number, status);
     }
 
     pub(super) fn authenticated(&mut self, number: usize, done: bool) {
@@ -240,11 +240,11 @@ impl Books {
             self.charge(number);
         } else {
             self.intents[number].error = Some("payment_intent_authentication_failure");
-            self.change(number, Status::RequiresPaymentMethod);
+            self.set_status(number, Status::RequiresPaymentMethod);
         }
     }
 
-    pub(super) fn by_hand(&mut self, booking: &str, amount: u64) -> String {
+    pub(super) fn charge_manually(&mut self, booking: &str, amount: u64) -> String {
         let id = format!("pi_{}", self.intents.len());
         self.intents.push(PspIntent {
             id: id.clone(),
@@ -261,32 +261,32 @@ impl Books {
         id
     }
 
-    pub(super) fn after_all(&mut self, id: &str) {
+    pub(super) fn charge_abandoned(&mut self, id: &str) {
         if let Some(number) = self.find(id) {
-            self.change(number, Status::Succeeded);
+            self.set_status(number, Status::Succeeded);
         }
     }
 
-    fn act(&mut self, number: usize, deed: &str, fields: &Fields) -> Told {
+    fn act(&mut self, number: usize, deed: &str, fields: &Fields) -> Reply {
         let status = self.intents[number].status;
         match (deed, status) {
             // A declined intent can be confirmed again: a late server would charge it after all.
             ("confirm", Status::RequiresConfirmation | Status::RequiresPaymentMethod) => {
                 self.intents[number].return_url = fields.get("return_url").cloned();
                 if self.intents[number].method.contains("threeDSecure") {
-                    self.change(number, Status::RequiresAction);
+                    self.set_status(number, Status::RequiresAction);
                 } else {
                     self.charge(number);
                 }
             }
-            ("capture", Status::RequiresCapture) => self.change(number, Status::Succeeded),
+            ("capture", Status::RequiresCapture) => self.set_status(number, Status::Succeeded),
             (
                 "cancel",
                 Status::RequiresPaymentMethod
                 | Status::RequiresConfirmation
                 | Status::RequiresAction
                 | Status::RequiresCapture,
-            ) => self.change(number, Status::Canceled),
+            ) => self.set_status(number, Status::Canceled),
             _ => {
                 let code = "payment_intent_unexpected_state";
                 return error(400, "invalid_request_error", code, None);
@@ -296,15 +296,15 @@ impl Books {
         if intent.status == Status::RequiresPaymentMethod {
             let (_, mut body) = error(402, "card_error", "card_declined", None);
             body["error"]["decline_code"] = json!(intent.error);
-            body["error"]["payment_intent"] = intent.show();
+            body["error"]["payment_intent"] = intent.to_json();
             return (402, body);
         }
-        (200, intent.show())
+        (200, intent.to_json())
     }
 
-    pub(super) fn pay_back(&mut self, intent: &str, amount: u64, metadata: Fields) -> Value {
+    pub(super) fn record_refund(&mut self, intent: &str, amount: u64, metadata: Fields) -> Value {
         let id = format!("re_{}", self.refunds.len());
-        let status = if self.is_broke { "pending" } else { "succeeded" };
+        let status = if self.lacks_funds { "pending" } else { "succeeded" };
         let shown = json!({"id": id, "object": "refund", "amount": amount, "currency": "usd", "status": status,
             "payment_intent": intent, "metadata": metadata});
         let intent = intent.to_owned();
@@ -325,7 +325,7 @@ impl Books {
         ended.into_iter().for_each(|refund| self.event(kind, refund));
     }
 
-    fn refund(&mut self, fields: &Fields) -> Told {
+    fn refund(&mut self, fields: &Fields) -> Reply {
         let of = fields.get("payment_intent").cloned().unwrap_or_default();
         let Some(number) = self.find(&of) else {
             return error(404, "invalid_request_error", "resource_missing", None);
@@ -345,7 +345,7 @@ impl Books {
         if amount > left || amount == 0 {
             return error(400, "invalid_request_error", "charge_already_refunded", None);
         }
-        (200, self.pay_back(&of, amount, metadata(fields)))
+        (200, self.record_refund(&of, amount, metadata(fields)))
     }
 }
 
@@ -356,14 +356,14 @@ fn key_of(headers: &HeaderMap) -> Option<String> {
 async fn create(State(psp): State<Psp>, headers: HeaderMap, body: String) -> Response {
     let key = key_of(&headers);
     psp.answer("create", &headers, move |books| {
-        books.keyed(key.as_deref(), &body, |books| books.create(&fields(&body)))
+        books.idempotent(key.as_deref(), &body, |books| books.create(&fields(&body)))
     })
     .await
 }
 
 async fn read(State(psp): State<Psp>, headers: HeaderMap, Path(id): Path<String>) -> Response {
     psp.answer("read", &headers, move |books| match books.find(&id) {
-        Some(number) => (200, books.intents[number].show()),
+        Some(number) => (200, books.intents[number].to_json()),
         None => error(404, "invalid_request_error", "resource_missing", None),
     })
     .await
@@ -386,7 +386,7 @@ async fn act(
 async fn refund(State(psp): State<Psp>, headers: HeaderMap, body: String) -> Response {
     let key = key_of(&headers);
     psp.answer("refund", &headers, move |books| {
-        books.keyed(key.as_deref(), &body, |books| books.refund(&fields(&body)))
+        books.idempotent(key.as_deref(), &body, |books| books.refund(&fields(&body)))
     })
     .await
 }

@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 
 use api_app::tokens::{Role, Tokens};
-use api_documents::tickets::{self, Signer, Stub};
+use api_documents::tickets::{self, Payload, Signer};
 use ed25519_dalek::SigningKey;
 use rowlock_client::plan::companion::Companion;
 use rowlock_client::plan::{Plan, PlanErrors, csv, pretix};
@@ -101,7 +101,7 @@ fn key() -> SigningKey {
 pub(super) fn tickets() -> Vec<Vec<u8>> {
     let signer = Signer::new(key());
     let stub =
-        |version| Stub { ticket: TicketId(7), event: EventId(9), seat: 11, version, test: true };
+        |version| Payload { ticket: TicketId(7), event: EventId(9), seat: 11, version, test: true };
     (0..3).map(|version| signer.code(&stub(version)).into_bytes()).collect()
 }
 
@@ -110,7 +110,7 @@ pub(super) fn ticket(input: &[u8]) -> Checked {
     static SIGNER: OnceLock<Signer> = OnceLock::new();
     let signer = SIGNER.get_or_init(|| Signer::new(key()));
     let Ok(code) = std::str::from_utf8(input) else { return Ok(false) };
-    let Some(stub) = tickets::read(code, &signer.public()) else { return Ok(false) };
+    let Some(stub) = tickets::read(code, &signer.public_key()) else { return Ok(false) };
     must(signer.code(&stub) == code, "a ticket has two codes")?;
     Ok(true)
 }
@@ -118,7 +118,7 @@ pub(super) fn ticket(input: &[u8]) -> Checked {
 pub(super) fn tokens() -> Vec<Vec<u8>> {
     let tokens = Tokens::new(&key());
     let roles = [Role::Customer, Role::Admin];
-    roles.map(|role| tokens.access("alice", role).into_bytes()).into()
+    roles.map(|role| tokens.access_token("alice", role).into_bytes()).into()
 }
 
 /// No change may turn a token into somebody else's.

@@ -72,11 +72,11 @@ fn providers() -> &'static (Stripe, PayPal) {
 pub(super) fn notice(input: &[u8]) -> Checked {
     let Ok(text) = std::str::from_utf8(input) else { return Ok(false) };
     let (stripe, paypal) = providers();
-    let unsigned = stripe.notice(stripe.name(), "", input, NOW_S);
+    let unsigned = stripe.parse_webhook(stripe.name(), "", input, NOW_S);
     must(unsigned.is_err(), "a notice without a signature is taken")?;
     let signature = signature(WEBHOOK_SECRET, NOW_S, text);
-    let by_stripe = stripe.notice(stripe.name(), &signature, input, NOW_S);
-    let by_paypal = paypal.notice(paypal.name(), "", input, NOW_S);
+    let by_stripe = stripe.parse_webhook(stripe.name(), &signature, input, NOW_S);
+    let by_paypal = paypal.parse_webhook(paypal.name(), "", input, NOW_S);
     Ok(by_stripe.is_ok() || by_paypal.is_ok())
 }
 

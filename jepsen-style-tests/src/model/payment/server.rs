@@ -5,7 +5,7 @@ use std::mem::discriminant;
 use std::sync::Arc;
 
 use api_payments::provider::{Intent, IntentState};
-use api_payments::saga::{self, Look, Seen, Step};
+use api_payments::saga::{self, ResumeReason, Step, StepResult};
 use rowlock_proto::BookingState;
 use rowlock_types::{Answer, CommandKind, MoneyCommand, Reply};
 
@@ -67,10 +67,11 @@ impl Payment {
     }
 
     /// Carries out a step, as the loop around the saga does.
-    pub(super) fn carry_out(&self, state: &mut State, work: &Work, word: Word) -> Seen {
+    pub(super) fn carry_out(&self, state: &mut State, work: &Work, word: Word) -> StepResult {
         let (booking, attempt) = (self.shard.booking(), work.attempt);
         let ledger = &mut state.ledger;
-        let shown = |intent: Option<Intent>| intent.map_or(Seen::NoProvider, Seen::Intent);
+        let shown =
+            |intent: Option<Intent>| intent.map_or(StepResult::NoProvider, StepResult::Intent);
         let kind = match &work.step {
             Step::Create => return shown(ledger.create(attempt)),
             Step::Charge { intent } => {
@@ -87,7 +88,11 @@ impl Payment {
             }
             Step::Refund { intent } => {
                 let given = ledger.refund(intent);
-                return if given { Seen::Refunded } else { Seen::Refused(String::new()) };
+                return if given {
+                    StepResult::Refunded
+                } else {
+                    StepResult::Refused(String::new())
+                };
             }
             Step::Attach { intent } => {
                 CommandKind::AttachIntent { booking, attempt, intent: intent.clone() }
@@ -107,33 +112,33 @@ impl Payment {
             Step::Fail { reason } => {
                 CommandKind::FailPayment { booking, attempt, reason: reason.clone() }
             }
-            Step::End(_) => return Seen::NoCluster,
+            Step::End(_) => return StepResult::NoCluster,
         };
         let answer = self.ask(state, 0, kind);
         match (&work.step, &*answer) {
-            (_, Err(_)) => Seen::Fenced,
+            (_, Err(_)) => StepResult::Fenced,
             (Step::Attach { intent }, Ok(_)) => {
                 state.ledger.log(intent);
-                Seen::Attached
+                StepResult::Attached
             }
-            (Step::Close, Ok(_)) => Seen::Attached,
-            (Step::Commit { .. }, Ok(_)) => Seen::Committed,
-            (Step::Record { .. }, Ok(Reply::RefundDue(_))) => Seen::SeatsGone,
-            (Step::Record { .. }, Ok(_)) => Seen::Sold,
-            (_, Ok(_)) => Seen::LetGo,
+            (Step::Close, Ok(_)) => StepResult::Attached,
+            (Step::Commit { .. }, Ok(_)) => StepResult::Committed,
+            (Step::Record { .. }, Ok(Reply::RefundDue(_))) => StepResult::SeatsGone,
+            (Step::Record { .. }, Ok(_)) => StepResult::Sold,
+            (_, Ok(_)) => StepResult::Failed,
         }
     }
 
     /// Returns the wrong step of the injected bug, if the saga would take another one here.
-    fn buggy_step(&self, step: &Step, seen: &Seen) -> Option<Step> {
+    fn buggy_step(&self, step: &Step, seen: &StepResult) -> Option<Step> {
         match (self.bug?, step, seen) {
-            (Bug::ChargedUnlogged, Step::Create, Seen::Intent(made)) => {
+            (Bug::ChargedUnlogged, Step::Create, StepResult::Intent(made)) => {
                 Some(Step::Charge { intent: made.id.clone() })
             }
-            (Bug::SilenceIsNo, Step::Charge { .. }, Seen::NoProvider) => {
+            (Bug::SilenceIsNo, Step::Charge { .. }, StepResult::NoProvider) => {
                 Some(Step::Fail { reason: saga::PROVIDER_DOWN.to_owned() })
             }
-            (bug, Step::Charge { .. }, Seen::Intent(now)) => match (bug, &now.state) {
+            (bug, Step::Charge { .. }, StepResult::Intent(now)) => match (bug, &now.state) {
                 (Bug::RefusalIsFinal, IntentState::Refused(reason)) => {
                     Some(Step::Fail { reason: reason.clone() })
                 }
@@ -146,7 +151,7 @@ impl Payment {
         }
     }
 
-    pub(super) fn go_on(&self, state: &mut State, server: usize, work: Work, seen: Seen) {
+    pub(super) fn go_on(&self, state: &mut State, server: usize, work: Work, seen: StepResult) {
         let Work { attempt, step } = work;
         let next = self.buggy_step(&step, &seen).unwrap_or_else(|| saga::next(step, seen));
         state.servers[server] = unless_ended(attempt, next);
@@ -160,7 +165,7 @@ impl Payment {
         let step = match booking.state {
             BookingState::Paying | BookingState::Capturing => {
                 let overdue = state.hour == Hour::Third;
-                let look = if overdue { Look::Overdue } else { Look::Stale };
+                let look = if overdue { ResumeReason::Overdue } else { ResumeReason::Stale };
                 let attached = saga::attached(&intent).and_then(|intent| state.ledger.show(intent));
                 saga::resume(attached, look)
             }

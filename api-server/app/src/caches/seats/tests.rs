@@ -7,22 +7,22 @@ use super::*;
 const EVENT: EventId = EventId(7);
 
 /// Returns a result that shows the `number` of its read.
-fn ended(number: usize) -> Result<Answered<Seats>, Error> {
+fn numbered_result(number: usize) -> Result<Answered<Seats>, Error> {
     Err(Error::Unavailable { reason: number.to_string() })
 }
 
 #[tokio::test]
 async fn those_who_come_during_a_reading_share_the_next() {
-    let (readings, reads) = (Readings::default(), AtomicUsize::new(0));
+    let (readings, reads) = (SeatCache::default(), AtomicUsize::new(0));
     let ask = async |gate: Option<oneshot::Receiver<()>>| {
         let read = || async {
             let number = reads.fetch_add(1, Ordering::SeqCst) + 1;
             if let Some(gate) = gate {
                 gate.await.unwrap();
             }
-            ended(number)
+            numbered_result(number)
         };
-        match readings.shared(EVENT, read).await {
+        match readings.get_with(EVENT, read).await {
             Err(Error::Unavailable { reason }) => reason,
             other => panic!("{other:?}"),
         }
@@ -33,19 +33,20 @@ async fn those_who_come_during_a_reading_share_the_next() {
         tokio::join!(ask(Some(gate)), ask(None), ask(None), async { open.send(()).unwrap() });
     assert_eq!([first, second, third], ["1", "2", "2"]);
     assert_eq!(ask(None).await, "3", "nobody is shown an old reading");
-    assert!(readings.desks.lock().unwrap().is_empty(), "nobody asks any more");
+    assert!(readings.reads.lock().unwrap().is_empty(), "nobody asks any more");
 }
 
 #[tokio::test]
 async fn large_answers_wait_until_others_are_taken() {
-    let readings = Readings::default();
-    let half = || vec![0; usize::try_from(KEPT_KIB_MAX).unwrap() << 9];
-    let (first, second) = (readings.counted(half()).await, readings.counted(half()).await);
+    let readings = SeatCache::default();
+    let half = || vec![0; usize::try_from(IN_FLIGHT_KIB_MAX).unwrap() << 9];
+    let (first, second) =
+        (readings.reserve_memory(half()).await, readings.reserve_memory(half()).await);
     let (first, second) = (first.unwrap(), second.unwrap());
-    let small = readings.counted(vec![0; LARGE_BYTES - 1]).await.unwrap();
+    let small = readings.reserve_memory(vec![0; LARGE_BYTES - 1]).await.unwrap();
     assert_eq!(small.len(), LARGE_BYTES - 1);
     let another_reader = first.clone();
-    let mut third = std::pin::pin!(readings.counted(half()));
+    let mut third = std::pin::pin!(readings.reserve_memory(half()));
     drop(first);
     assert!(futures_util::poll!(third.as_mut()).is_pending());
     drop(another_reader);

@@ -32,27 +32,27 @@ const CALLER: &str = "userId";
 /// The OpenAPI document.
 type Document = fn() -> &'static Value;
 
-struct Reading {
+struct Context {
     document: Document,
     ignored: RefCell<Vec<String>>,
 }
 
 tokio::task_local! {
-    static READING: Reading;
+    static READING: Context;
 }
 
 /// Names the fields that were ignored: in a header, and in the answer itself if it is a JSON object.
 pub async fn layer(document: Document, request: Request, next: Next) -> Response {
-    let reading = Reading { document, ignored: RefCell::default() };
+    let reading = Context { document, ignored: RefCell::default() };
     let answering = async {
         let response = next.run(request).await;
         let ignored = READING.with(|reading| reading.ignored.take());
-        if ignored.is_empty() { response } else { name(response, &ignored).await }
+        if ignored.is_empty() { response } else { report_ignored(response, &ignored).await }
     };
     READING.scope(reading, answering).await
 }
 
-async fn name(response: Response, ignored: &[String]) -> Response {
+async fn report_ignored(response: Response, ignored: &[String]) -> Response {
     let (mut parts, body) = response.into_parts();
     let names: Vec<String> = ignored.iter().map(|name| encode(name)).collect();
     if let Ok(names) = HeaderValue::from_str(&names.join(", ")) {
@@ -76,13 +76,13 @@ async fn name(response: Response, ignored: &[String]) -> Response {
 }
 
 /// Path of a value in a body: names of members, and `[0]` for items.
-pub(super) type Place = Vec<String>;
+pub(super) type FieldPath = Vec<String>;
 
 /// Path of the field that serde ignored.
-pub(super) fn place_of(path: &serde_ignored::Path<'_>) -> Place {
+pub(super) fn place_of(path: &serde_ignored::Path<'_>) -> FieldPath {
     use serde_ignored::Path;
     let (parent, step) = match path {
-        Path::Root => return Place::new(),
+        Path::Root => return FieldPath::new(),
         Path::Seq { parent, index } => (parent, format!("[{index}]")),
         Path::Map { parent, key } => (parent, key.clone()),
         Path::Some { parent }
@@ -95,19 +95,24 @@ pub(super) fn place_of(path: &serde_ignored::Path<'_>) -> Place {
 }
 
 /// Names these fields in the answer, or refuses the first one that looks like a mistake.
-pub(super) fn ignore(unknown: &[Place], described: Option<&Described>) -> Result<(), Problem> {
+pub(super) fn ignore(
+    unknown: &[FieldPath],
+    described: Option<&RequestSchema>,
+) -> Result<(), Problem> {
     let Some(described) = described else { return Ok(()) };
-    if let Some(problem) = unknown.iter().find_map(|place| described.refuse(place, false)) {
+    if let Some(problem) =
+        unknown.iter().find_map(|place| described.unknown_field_error(place, false))
+    {
         return Err(problem);
     }
-    let names = unknown.iter().map(|place| shown(place));
+    let names = unknown.iter().map(|place| display_path(place));
     // `READING` is set here: requests are only described within the layer, which waits for the names.
     READING.with(|reading| reading.ignored.borrow_mut().extend(names));
     Ok(())
 }
 
 /// `areas[0].quantity`.
-pub(super) fn shown(place: &[String]) -> String {
+pub(super) fn display_path(place: &[String]) -> String {
     let mut text = String::new();
     for step in place {
         if !text.is_empty() && !step.starts_with('[') {
@@ -119,14 +124,14 @@ pub(super) fn shown(place: &[String]) -> String {
 }
 
 /// A request and its body, as the document describes them.
-pub(super) struct Described {
+pub(super) struct RequestSchema {
     document: &'static Value,
     method: String,
     /// Without the API's base.
     path: String,
 }
 
-impl Described {
+impl RequestSchema {
     /// `None` for requests that did not pass through [`layer`].
     pub(super) fn of(request: &Parts) -> Option<Self> {
         let path = request.extensions.get::<MatchedPath>()?.as_str();
@@ -137,27 +142,28 @@ impl Described {
 
     /// Returns the error for an unknown field, if it looks like a mistake. `is_closed`: the body may have no other
     /// fields, so every unknown one is a mistake.
-    pub(super) fn refuse(&self, place: &[String], is_closed: bool) -> Option<Problem> {
+    pub(super) fn unknown_field_error(&self, place: &[String], is_closed: bool) -> Option<Problem> {
         let (name, around) = place.split_last()?;
-        let known = self.names(around);
-        let what = if let Some(right) = resembled(name, &known) {
+        let known = self.field_names(around);
+        let what = if let Some(right) = closest_name(name, &known) {
             format!("did you mean {right}?")
-        } else if let Some((method, path)) = self.elsewhere(name, around) {
+        } else if let Some((method, path)) = self.find_other_route(name, around) {
             format!("send it to {} {path}", method.to_uppercase())
         } else if is_closed {
             format!("known fields: {}", known.join(", "))
         } else {
             return None;
         };
-        let place = shown(place);
-        let whose = if around.is_empty() { "this request".to_owned() } else { shown(around) };
+        let place = display_path(place);
+        let whose =
+            if around.is_empty() { "this request".to_owned() } else { display_path(around) };
         let what = format!("{place} is not a field of {whose}: {what}");
         Some(Problem::malformed(what).with("field", json!(place)))
     }
 
     /// `an object such as {"quantity": 2}`.
-    pub(super) fn object(&self, place: &[String]) -> String {
-        let of_schema = self.forms_at(place).into_iter().find_map(|form| form.get("example"));
+    pub(super) fn describe_object(&self, place: &[String]) -> String {
+        let of_schema = self.schemas_at(place).into_iter().find_map(|form| form.get("example"));
         let of_request = || self.content(&self.method, &self.path).get("example");
         let example = of_schema.or_else(|| of_request().filter(|_| place.is_empty()));
         match example.map(Value::to_string) {
@@ -171,7 +177,7 @@ impl Described {
     }
 
     /// Returns the schemas that the value at `place` may have.
-    fn forms_at(&self, place: &[String]) -> Vec<&'static Value> {
+    fn schemas_at(&self, place: &[String]) -> Vec<&'static Value> {
         let mut schemas = forms(self.document, &self.content(&self.method, &self.path)["schema"]);
         for step in place {
             let inner = schemas.into_iter().filter_map(|schema| match step.strip_prefix('[') {
@@ -185,15 +191,19 @@ impl Described {
         schemas
     }
 
-    fn names(&self, place: &[String]) -> Vec<&'static str> {
+    fn field_names(&self, place: &[String]) -> Vec<&'static str> {
         let properties =
-            self.forms_at(place).into_iter().filter_map(|it| it["properties"].as_object());
+            self.schemas_at(place).into_iter().filter_map(|it| it["properties"].as_object());
         properties.flat_map(Map::keys).map(String::as_str).collect()
     }
 
     /// Returns another request about the same thing that takes the field, or is named after it. A request that creates
     /// a thing may contain fields that belong to later requests. All other requests are only checked for ids.
-    fn elsewhere(&self, name: &str, around: &[String]) -> Option<(&'static str, &'static str)> {
+    fn find_other_route(
+        &self,
+        name: &str,
+        around: &[String],
+    ) -> Option<(&'static str, &'static str)> {
         let subject = self.path.split('/').nth(1)?;
         let (all, one) = (format!("/{subject}"), format!("/{subject}/{{"));
         let is_id = name.ends_with("Id") || name.ends_with("Ids");
@@ -207,7 +217,7 @@ impl Described {
         let mut taking = None;
         for (path, item) in others {
             for method in item.as_object()?.keys().filter(|method| *method != "get") {
-                if camel(path.rsplit('/').next()?) == name {
+                if camel_case(path.rsplit('/').next()?) == name {
                     return Some((method, path));
                 }
                 let body = forms(self.document, &self.content(method, path)["schema"]);
@@ -232,7 +242,7 @@ fn forms(document: &'static Value, schema: &'static Value) -> Vec<&'static Value
 }
 
 /// `refundPolicy` for `refund-policy`.
-fn camel(segment: &str) -> String {
+fn camel_case(segment: &str) -> String {
     let mut words = segment.split('-');
     let mut name = words.next().unwrap_or_default().to_owned();
     for word in words {
@@ -244,9 +254,10 @@ fn camel(segment: &str) -> String {
 }
 
 /// The known name that `name` is most likely meant to be.
-fn resembled<'a>(name: &str, known: &[&'a str]) -> Option<&'a str> {
-    let name = plain(name);
-    let nearest = known.iter().map(|&other| (osa_distance(&name, &plain(other)), other)).min()?;
+fn closest_name<'a>(name: &str, known: &[&'a str]) -> Option<&'a str> {
+    let name = normalise(name);
+    let nearest =
+        known.iter().map(|&other| (osa_distance(&name, &normalise(other)), other)).min()?;
     // In short names, one different letter most likely makes another word.
     let most = match name.len() {
         0..5 => 0,
@@ -257,7 +268,7 @@ fn resembled<'a>(name: &str, known: &[&'a str]) -> Option<&'a str> {
 }
 
 /// Without case, marks between words, and plural: `seat_id` is `seatIds`.
-fn plain(name: &str) -> String {
+fn normalise(name: &str) -> String {
     let letters = name.chars().filter(|letter| letter.is_ascii_alphanumeric());
     let letters: String = letters.take(NAME_CHARS_MAX).collect();
     let letters = letters.to_ascii_lowercase();
@@ -288,15 +299,15 @@ mod tests {
             ("", None),
             ("saleEndDate", None),
         ] {
-            assert_eq!(resembled(name, &known), right, "{name}");
+            assert_eq!(closest_name(name, &known), right, "{name}");
         }
-        assert_eq!(resembled("name", &[]), None);
+        assert_eq!(closest_name("name", &[]), None);
     }
 
     #[test]
     fn places_are_shown_as_programs_write_them() {
         let place = ["areas", "[0]", "quantity"].map(str::to_owned);
-        assert_eq!(shown(&place), "areas[0].quantity");
-        assert_eq!(camel("refund-policy"), "refundPolicy");
+        assert_eq!(display_path(&place), "areas[0].quantity");
+        assert_eq!(camel_case("refund-policy"), "refundPolicy");
     }
 }

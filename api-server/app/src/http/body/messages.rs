@@ -4,7 +4,7 @@ use api_base::problem::Problem;
 use serde_json::Error;
 use serde_path_to_error::Segment;
 
-use super::fields::{Described, Place, shown};
+use super::fields::{FieldPath, RequestSchema, display_path};
 
 /// Serde's names for kinds of values, and the usual ones.
 const KINDS: &[(&str, &str)] = &[
@@ -26,9 +26,9 @@ const KINDS: &[(&str, &str)] = &[
 
 pub(super) fn problem(
     error: serde_path_to_error::Error<Error>,
-    described: Option<&Described>,
+    described: Option<&RequestSchema>,
 ) -> Problem {
-    let place: Place = error.path().iter().filter_map(step).collect();
+    let place: FieldPath = error.path().iter().filter_map(step).collect();
     let error = error.into_inner();
     let told = error.to_string();
     if !error.is_data() {
@@ -37,17 +37,18 @@ pub(super) fn problem(
     // The position in the text is dropped, since the field is named.
     let told = told.rsplit_once(" at line ").map_or(told.as_str(), |(told, _)| told);
     if told.starts_with("unknown field")
-        && let Some(problem) = described.and_then(|it| it.refuse(&place, true))
+        && let Some(problem) = described.and_then(|it| it.unknown_field_error(&place, true))
     {
         return problem;
     }
-    let told = in_words(told, || {
-        described.map_or_else(|| "an object".to_owned(), |described| described.object(&place))
+    let told = reword(told, || {
+        described
+            .map_or_else(|| "an object".to_owned(), |described| described.describe_object(&place))
     });
     if place.is_empty() {
         return Problem::malformed(told);
     }
-    let place = shown(&place);
+    let place = display_path(&place);
     Problem::malformed(format!("{place}: {told}")).with("field", place.into())
 }
 
@@ -60,7 +61,7 @@ fn step(segment: &Segment) -> Option<String> {
 }
 
 /// `invalid type: map, expected a string` is `expected a string, not an object`.
-fn in_words(told: &str, object: impl Fn() -> String) -> String {
+fn reword(told: &str, object: impl Fn() -> String) -> String {
     let kind = |name: &str| {
         KINDS.iter().find(|(its, _)| *its == name).map_or(name, |(_, word)| word).to_owned()
     };
@@ -96,7 +97,7 @@ mod tests {
             ),
             ("missing field `seatIds`", "missing field `seatIds`"),
         ] {
-            assert_eq!(in_words(told, object), words);
+            assert_eq!(reword(told, object), words);
         }
     }
 }

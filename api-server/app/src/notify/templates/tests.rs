@@ -13,7 +13,7 @@ const BOB: UserId = UserId(2);
 /// Tuesday, 24 November 2026, 19:30 UTC.
 const DATE_MS: u64 = 1_795_548_600_000;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
-const WHERE: &str = "New World\nTuesday, 24 November 2026, 19:30 UTC\nTown Hall, Prague\n\n";
+const HEADER: &str = "New World\nTuesday, 24 November 2026, 19:30 UTC\nTown Hall, Prague\n\n";
 
 fn layout() -> Layout {
     let seat =
@@ -100,24 +100,24 @@ fn booking(state: BookingState) -> Booking {
 
 /// Asserts subject and text of a letter, whose first lines say what and when.
 #[track_caller]
-fn says(
-    occasion: Occasion,
+fn assert_email(
+    occasion: Trigger,
     (event_state, state): (EventState, BookingState),
     reader: UserId,
     (subject, rest): (&str, &str),
 ) {
     let (event, booking) = (event(event_state), booking(state));
     let public_url = "https://shop.example";
-    let story = Story {
-        occasion,
+    let story = Notification {
+        trigger: occasion,
         booking: &booking,
         event: &event,
-        reader,
+        recipient: reader,
         public_url,
         order: None,
         receipts: Vec::new(),
     };
-    let letter = story.letter("ann@example.org", &layout(), &[]);
+    let letter = story.email("ann@example.org", &layout(), &[]);
     assert_eq!(letter.subject, format!("{subject}: New World"));
     let rest = rest
         .replace("BOTH", "  BALCONY row A, seat 1\n  BALCONY row A, seat 2")
@@ -126,34 +126,34 @@ fn says(
         .replace("TICKET", &format!("https://shop.example/tickets/{}", booking.id.ticket(1)))
         .replace("PAGE", &format!("https://shop.example/bookings/{}", booking.id))
         .replace("EVENT", &format!("https://shop.example/events/{}", event.id));
-    assert_eq!(letter.text, format!("{WHERE}{rest}\n"));
+    assert_eq!(letter.text, format!("{HEADER}{rest}\n"));
 }
 
 const SOLD: (EventState, BookingState) = (EventState::Published, BookingState::Confirmed);
-const OFF: (EventState, BookingState) = (EventState::Cancelled, BookingState::Refunded);
+const CANCELLED: (EventState, BookingState) = (EventState::Cancelled, BookingState::Refunded);
 
 #[test]
 fn of_tickets_that_were_bought_or_passed_on() {
     let bought =
         "PRICED\n\nBooking BKG, €80.00\n\nYour tickets are here, to print or to show:\nPAGE";
-    says(Occasion::Sold, SOLD, ANN, ("Your tickets", bought));
+    assert_email(Trigger::Sold, SOLD, ANN, ("Your tickets", bought));
     let passed = "This ticket was passed on to you:\n\n  BALCONY row A, seat 2\n\nIt is here, to print or \
                   to show:\nTICKET?passed=1-1";
-    let received = Occasion::Received { place: 1, version: 1 };
-    says(received, SOLD, BOB, ("A ticket for you", passed));
+    let received = Trigger::Received { place: 1, version: 1 };
+    assert_email(received, SOLD, BOB, ("A ticket for you", passed));
 }
 
 #[test]
 fn no_two_tickets_that_come_back_have_the_same_link() {
     let (event, booking) = (event(EventState::Published), booking(BookingState::Confirmed));
     let link = |place| {
-        let occasion = Occasion::Received { place, version: 2 };
+        let occasion = Trigger::Received { place, version: 2 };
         let public_url = "https://shop.example";
-        Story {
-            occasion,
+        Notification {
+            trigger: occasion,
             booking: &booking,
             event: &event,
-            reader: ANN,
+            recipient: ANN,
             public_url,
             order: None,
             receipts: Vec::new(),
@@ -169,44 +169,44 @@ fn of_places_that_one_waited_for() {
                    November 2026, 19:30 UTC, for €80.00; then the next in line is asked. Take them \
                    here:\nPAGE?offer";
     let held = (EventState::Published, BookingState::Held);
-    says(Occasion::Offered, held, ANN, ("Places for you", offered));
+    assert_email(Trigger::Offered, held, ANN, ("Places for you", offered));
 }
 
 #[test]
 fn of_places_that_one_may_not_have() {
-    let turn = Turn { event: EventId(7), entry: 3, user: ANN };
+    let turn = PassedOver { event: EventId(7), entry: 3, user: ANN };
     let event = event(EventState::Published);
     let letter = passed_over(turn, &event, "ann@example.org", "https://shop.example");
     assert_eq!(letter.subject, "Places that you can't have: New World");
     let rest = "Places came free, but you have reached the limit per person. So the next in line was asked, \
                 and you are no longer on the waitlist. If fewer places will do, you can join it again here:";
-    assert_eq!(letter.text, format!("{WHERE}{rest}\nhttps://shop.example/events/{}\n", event.id));
+    assert_eq!(letter.text, format!("{HEADER}{rest}\nhttps://shop.example/events/{}\n", event.id));
 }
 
 #[test]
 fn of_an_event_that_is_cancelled() {
-    let off = Occasion::Refunded { refund: 0, amount: 8_000 };
+    let off = Trigger::Refunded { refund: 0, amount: 8_000 };
     let buyer = "This event was cancelled. These tickets are no longer valid:\n\nBOTH\n\nBooking BKG\n\n\
                  You get €80.00 back, the way you paid.\nPAGE?cancelled";
-    says(off, OFF, ANN, ("Cancelled", buyer));
+    assert_email(off, CANCELLED, ANN, ("Cancelled", buyer));
     let guest = "This event was cancelled. These tickets are no longer valid:\n\n  BALCONY row A, seat \
                  2\n\nThe buyer gets the money back.\nEVENT?cancelled";
-    says(off, OFF, BOB, ("Cancelled", guest));
+    assert_email(off, CANCELLED, BOB, ("Cancelled", guest));
     let free = "This event was cancelled. These tickets are no longer valid:\n\nBOTH\n\nBooking BKG\n\
                 PAGE?cancelled";
-    says(Occasion::Refunded { refund: 0, amount: 0 }, OFF, ANN, ("Cancelled", free));
+    assert_email(Trigger::Refunded { refund: 0, amount: 0 }, CANCELLED, ANN, ("Cancelled", free));
 }
 
 #[test]
 fn of_an_event_on_another_date() {
     let from_ms = DATE_MS - DAY_MS;
-    let moved = Occasion::Moved(Move { revision: 9, at_ms: 2, from_ms, to_ms: DATE_MS });
+    let moved = Trigger::Rescheduled(Reschedule { revision: 9, at_ms: 2, from_ms, to_ms: DATE_MS });
     let dates = "This event was to be on Monday, 23 November 2026, 19:30 UTC. It is on Tuesday, 24 November \
                  2026, 19:30 UTC now, and these tickets are valid for it:\n\n";
     let buyer = format!("{dates}PRICED\n\nBooking BKG, €80.00\nPAGE?moved=9");
-    says(moved, SOLD, ANN, ("Another date", &buyer));
+    assert_email(moved, SOLD, ANN, ("Another date", &buyer));
     let guest = format!("{dates}  BALCONY row A, seat 2\n\nYour ticket:\nTICKET?moved=9");
-    says(moved, SOLD, BOB, ("Another date", &guest));
+    assert_email(moved, SOLD, BOB, ("Another date", &guest));
 }
 
 #[test]
@@ -214,21 +214,21 @@ fn of_money_that_goes_back() {
     let on = (EventState::Published, BookingState::Refunded);
     let all = "These places were returned:\n\nBOTH\n\nBooking BKG\n\nYou get €80.00 back, the \
                way you paid. We write again once it is on its way.\nPAGE";
-    let decided = Occasion::Refunded { refund: 0, amount: 8_000 };
-    says(decided, on, ANN, ("Given back", all));
+    let decided = Trigger::Refunded { refund: 0, amount: 8_000 };
+    assert_email(decided, on, ANN, ("Given back", all));
     let left = "Some of your places were returned. These are still yours:";
     let some = all.replace("These places were returned:", left);
-    says(decided, SOLD, ANN, ("Given back", &some));
+    assert_email(decided, SOLD, ANN, ("Given back", &some));
     let paid = "These places were returned:\n\nBOTH\n\nBooking BKG\n\n€80.00 was paid back, \
                 the way you paid. Banks may take some days to show it.\nPAGE";
-    says(Occasion::PaidBack { refund: 0 }, on, ANN, ("Your money is on its way", paid));
+    assert_email(Trigger::PaidBack { refund: 0 }, on, ANN, ("Your money is on its way", paid));
     let late = "Your payment came when the time for these places was over, and others have them:\n\nPRICED\n\n\
                 Booking BKG\n\nYou get all of it back, the way you paid: €80.00.\nPAGE";
     let gone = (EventState::Published, BookingState::RefundDue);
-    says(Occasion::TooLate, gone, ANN, ("Your payment came too late", late));
+    assert_email(Trigger::TooLate, gone, ANN, ("Your payment came too late", late));
     let places = "Your payment for these places came too late";
     let paid = paid.replace("These places were returned", places);
-    says(Occasion::PaidBack { refund: 0 }, gone, ANN, ("Your money is on its way", &paid));
+    assert_email(Trigger::PaidBack { refund: 0 }, gone, ANN, ("Your money is on its way", &paid));
 }
 
 #[test]
@@ -236,23 +236,24 @@ fn only_what_cannot_wait_is_a_text_message() {
     let text = |occasion, event_state| {
         let (event, booking) = (event(event_state), booking(BookingState::Refunded));
         let public_url = "https://shop.example";
-        let story = Story {
-            occasion,
+        let story = Notification {
+            trigger: occasion,
             booking: &booking,
             event: &event,
-            reader: ANN,
+            recipient: ANN,
             public_url,
             order: None,
             receipts: Vec::new(),
         };
-        story.text("+46701234567".to_owned()).map(|text| text.words)
+        story.sms("+46701234567".to_owned()).map(|text| text.text)
     };
-    let refunded = Occasion::Refunded { refund: 0, amount: 8_000 };
+    let refunded = Trigger::Refunded { refund: 0, amount: 8_000 };
     let off = "New World, Tue 24 Nov 2026, 19:30 UTC, is cancelled:";
     assert_eq!(text(refunded, EventState::Cancelled).as_deref(), Some(off));
     assert_eq!(text(refunded, EventState::Published), None);
-    assert_eq!(text(Occasion::PaidBack { refund: 0 }, EventState::Published), None);
-    let moved = Occasion::Moved(Move { revision: 9, at_ms: 2, from_ms: 1, to_ms: DATE_MS });
+    assert_eq!(text(Trigger::PaidBack { refund: 0 }, EventState::Published), None);
+    let moved =
+        Trigger::Rescheduled(Reschedule { revision: 9, at_ms: 2, from_ms: 1, to_ms: DATE_MS });
     let date = "New World is on another date, Tue 24 Nov 2026, 19:30 UTC:";
     assert_eq!(text(moved, EventState::Published).as_deref(), Some(date));
 }

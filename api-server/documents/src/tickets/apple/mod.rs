@@ -25,7 +25,7 @@ use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipWriter};
 
 use self::signature::Signatory;
-use super::wallet::Visit;
+use super::wallet::PassDetails;
 
 pub const MEDIA_TYPE: &str = "application/vnd.apple.pkpass";
 const CERTIFICATE_END: &str = "-----END CERTIFICATE-----";
@@ -46,15 +46,15 @@ pub enum Error {
     )]
     Chain,
     #[error("a certificate can't be read, or what is to be signed can't be written")]
-    Form(#[from] x509_cert::der::Error),
+    Format(#[from] x509_cert::der::Error),
     #[error("the key is no RSA key in PEM without a password")]
     Key,
     #[error("the key is not that of the first certificate")]
-    AnotherKey,
+    KeyMismatch,
     #[error("the certificate names no kind of pass (UID) and no team (OU)")]
     Subject,
     #[error("the certificate ended")]
-    Ended,
+    Expired,
     #[error("draw an icon")]
     Icon(#[from] png::EncodingError),
     #[error("pack a pass")]
@@ -82,7 +82,7 @@ fn certificates(text: &str) -> Result<Vec<Certificate>, Error> {
 }
 
 /// Returns the value of `name` in the certificate's subject.
-fn said_of(certificate: &Certificate, name: ObjectIdentifier) -> Option<String> {
+fn subject_attribute(certificate: &Certificate, name: ObjectIdentifier) -> Option<String> {
     let mut parts = certificate.tbs_certificate.subject.0.iter().flat_map(|part| part.0.iter());
     let value = &parts.find(|part| part.oid == name)?.value;
     match value.tag() {
@@ -110,12 +110,12 @@ impl AppleWallet {
             .map_err(|_| Error::Key)?;
         let public = key.to_public_key().to_public_key_der().map_err(|_| Error::Key)?;
         if own.tbs_certificate.subject_public_key_info.to_der()? != public.as_bytes() {
-            return Err(Error::AnotherKey);
+            return Err(Error::KeyMismatch);
         }
         if own.tbs_certificate.validity.not_after.to_unix_duration() <= now {
-            return Err(Error::Ended);
+            return Err(Error::Expired);
         }
-        let (pass_type, team) = (said_of(&own, USER_ID), said_of(&own, UNIT));
+        let (pass_type, team) = (subject_attribute(&own, USER_ID), subject_attribute(&own, UNIT));
         let (pass_type, team) = pass_type.zip(team).ok_or(Error::Subject)?;
         let icon = |(name, scale): (&str, u32)| Ok((name.to_owned(), icon::png(scale)?));
         let icons = [("icon.png", 1), ("icon@2x.png", 2), ("icon@3x.png", 3)].map(icon);
@@ -124,8 +124,9 @@ impl AppleWallet {
     }
 
     /// The pass of a ticket, as a file.
-    pub fn pass(&self, visit: &Visit<'_>, now: Duration) -> Result<Vec<u8>, Error> {
-        let mut files = vec![("pass.json".to_owned(), self.words(visit).to_string().into_bytes())];
+    pub fn pass(&self, visit: &PassDetails<'_>, now: Duration) -> Result<Vec<u8>, Error> {
+        let mut files =
+            vec![("pass.json".to_owned(), self.pass_json(visit).to_string().into_bytes())];
         files.extend(self.icons.iter().cloned());
         let hash = |(name, bytes): &(String, Vec<u8>)| {
             (name.clone(), Value::String(hex::encode(Sha1::digest(bytes))))
@@ -144,7 +145,7 @@ impl AppleWallet {
         Ok(archive.finish()?.into_inner())
     }
 
-    fn words(&self, visit: &Visit<'_>) -> Value {
+    fn pass_json(&self, visit: &PassDetails<'_>) -> Value {
         let printed = visit.printed;
         let field = |key: &str, label: &str, value: &str| json!({"key": key, "label": label, "value": value});
         let seat = [

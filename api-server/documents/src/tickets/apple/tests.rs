@@ -20,7 +20,7 @@ use x509_cert::time::{Time, Validity};
 use x509_cert::{TbsCertificate, Version};
 
 use super::*;
-use crate::tickets::printed::Printed;
+use crate::tickets::printed::PrintedTicket;
 
 /// A key that only tests use.
 const KEY: &str = include_str!("../../../../tests/fixtures/wallet-test-key.pem");
@@ -77,7 +77,7 @@ fn files_of(pass: Vec<u8>) -> BTreeMap<String, Vec<u8>> {
 }
 
 fn pass() -> BTreeMap<String, Vec<u8>> {
-    let printed = Printed {
+    let printed = PrintedTicket {
         event: "Ariadne".to_owned(),
         when: String::new(),
         venue: "Opera".to_owned(),
@@ -92,7 +92,7 @@ fn pass() -> BTreeMap<String, Vec<u8>> {
         test: false,
     };
     let (event, starts) = ("evt-1".to_owned(), "2026-11-24T19:30:00Z".to_owned());
-    let visit = Visit { event, starts, version: 2, printed: &printed };
+    let visit = PassDetails { event, starts, version: 2, printed: &printed };
     let wallet = AppleWallet::new(&chain(), KEY, NOW).unwrap();
     files_of(wallet.pass(&visit, NOW).unwrap())
 }
@@ -177,9 +177,9 @@ fn what_can_not_sign_passes_is_refused() {
     assert!(matches!(refused(&own, KEY, NOW), Error::Chain), "without Apple's own");
     assert!(matches!(refused("", KEY, NOW), Error::Chain));
     assert!(matches!(refused(&chain(), "no key", NOW), Error::Key));
-    assert!(matches!(refused(&chain(), KEY, NOW + DAY), Error::Ended));
+    assert!(matches!(refused(&chain(), KEY, NOW + DAY), Error::Expired));
     let nobody = certificate("CN=Somebody", 1, NOW + DAY);
     assert!(matches!(refused(&format!("{nobody}{nobody}"), KEY, NOW), Error::Subject));
     let broken = chain().replacen("MII", "AAA", 1);
-    assert!(matches!(refused(&broken, KEY, NOW), Error::Form(_)));
+    assert!(matches!(refused(&broken, KEY, NOW), Error::Format(_)));
 }
