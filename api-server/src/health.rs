@@ -1,4 +1,4 @@
-//! Health checks and metrics, for machines that monitor this server.
+//! Health checks and metrics, for monitoring systems.
 
 use api_app::app::App;
 use api_app::http::address;
@@ -22,12 +22,12 @@ pub(crate) async fn readyz(State(app): State<App>) -> Result<String, Problem> {
     if !app.index.is_ready() {
         return Err(Problem::new(ErrorCode::Unavailable, "this server is still reading events"));
     }
-    let silent = app.quorum_check.unavailable_shards(&app.inventory).await;
-    if silent.len() >= usize::try_from(app.inventory.shard_count()).unwrap_or(usize::MAX) {
+    let unavailable = app.quorum_check.unavailable_shards(&app.inventory).await;
+    if unavailable.len() >= usize::try_from(app.inventory.shard_count()).unwrap_or(usize::MAX) {
         return Err(Problem::new(ErrorCode::Unavailable, "no shard of the cluster answers"));
     }
-    let silent = silent.iter().map(|shard| format!("shard {shard} does not answer\n"));
-    Ok(std::iter::once("ready\n".to_owned()).chain(silent).collect())
+    let unavailable = unavailable.iter().map(|shard| format!("shard {shard} does not answer\n"));
+    Ok(std::iter::once("ready\n".to_owned()).chain(unavailable).collect())
 }
 
 /// Serves /metrics at the shop's own address, which is public: to this machine alone, and not at all if metrics have

@@ -5,7 +5,7 @@
 //! payment provider are the only memory.
 //!
 //! Invariants:
-//! - Every status of 400 and above carries an RFC 9457 problem document (pages: a page that says so).
+//! - Every status of 400 and above carries an RFC 9457 problem document (pages: an error page).
 //! - A request body is never logged, and a card number in it is refused before anything reads it.
 //! - The cluster is reached by one `rowlock_client::Client`. Tests bring one over a transport of their own, with a
 //!   node in memory behind it.

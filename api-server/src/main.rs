@@ -21,8 +21,8 @@ async fn main() -> anyhow::Result<()> {
         return clap_mangen::generate_to(Config::command(), dir).context("write the man page");
     }
     let config = Config::read();
-    let wanted = log::filter(|name| std::env::var(name).ok());
-    let filter = wanted.and_then(|wanted| EnvFilter::try_new(wanted).ok());
+    let directives = log::filter(|name| std::env::var(name).ok());
+    let filter = directives.and_then(|directives| EnvFilter::try_new(directives).ok());
     let filter = filter.unwrap_or_else(|| EnvFilter::new("info"));
     tracing_subscriber::fmt()
         .with_env_filter(filter)
@@ -32,13 +32,13 @@ async fn main() -> anyhow::Result<()> {
     let stop = CancellationToken::new();
     let mut term = signal(SignalKind::terminate()).context("watch for SIGTERM")?;
     let mut interrupt = signal(SignalKind::interrupt()).context("watch for SIGINT")?;
-    let told = stop.clone();
+    let trigger = stop.clone();
     tokio::spawn(async move {
         tokio::select! {
             _ = term.recv() => {}
             _ = interrupt.recv() => {}
         }
-        told.cancel();
+        trigger.cancel();
     });
     run(config, stop).await
 }

@@ -32,7 +32,7 @@ pub(crate) fn provider(config: &Config, public_url: &str) -> anyhow::Result<Arc<
     };
     let (mut current, former) = (make(current)?, make(former)?);
     let tests = current.iter().chain(&former).filter(|it| it.is_test()).count();
-    // Tickets that were paid with play money would admit their holders like any others.
+    // Tickets that were paid in test mode would admit their holders like any others.
     anyhow::ensure!(
         tests == 0 || tests == count,
         "play money and money can't be taken side by side"
@@ -150,7 +150,7 @@ mod tests {
     ];
 
     #[test]
-    fn one_provider_is_itself_and_several_are_side_by_side() {
+    fn single_provider_is_used_directly_and_several_are_routed() {
         let alone = provider_for(&["--payment=sandbox", "--sandbox-ledger=LEDGER"]).unwrap();
         assert_eq!(alone.name(), "sandbox");
         let both = ["--payment=stripe,paypal", "--stripe-key-file=STRIPE"];
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_go_together_is_refused() {
+    fn conflicting_provider_flags_are_refused() {
         let twice =
             provider_for(&["--payment=stripe,stripe", "--stripe-key-file=STRIPE"]).unwrap_err();
         assert!(twice.contains("twice"), "{twice}");

@@ -53,7 +53,7 @@ pub fn router(app: App) -> Router {
     open.layer((layers::cors(), around.clone())).merge(own.layer(around)).with_state(app)
 }
 
-/// Returns the routes of the separate address for machines that look after this server.
+/// Returns the routes of the separate address for monitoring.
 pub fn monitoring_router(app: App) -> Router {
     Router::new()
         .route("/healthz", get(health::healthz))

@@ -46,7 +46,7 @@ const CONNECT_TIME_MAX: Duration = Duration::from_secs(30);
 const SEARCH_DIR: &str = "search";
 const COMMIT_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// Limit of open connections to the address for machines.
+/// Limit of open connections to the monitoring address.
 const MONITORING_CONNECTIONS_MAX: u32 = 100;
 
 /// Timeout for sending the last traces.
@@ -78,12 +78,12 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let (first, older) = ticket_keys.split_first().context("read --ticket-key")?;
     let tickets = Signer::with_older(first.clone(), older);
     let mailer = mailer(&config)?;
-    let texter = sms_sender(&config)?;
-    let mut carriers = Vec::new();
+    let sms_sender = sms_sender(&config)?;
+    let mut transports = Vec::new();
     if mailer.is_configured() {
-        carriers.push(Transport::Email);
+        transports.push(Transport::Email);
     }
-    carriers.extend(texter.clone().map(Transport::Sms));
+    transports.extend(sms_sender.clone().map(Transport::Sms));
     let public_url =
         config.public_url.clone().unwrap_or_else(|| format!("http://{}", config.listen));
     let public_url = public_url.trim_end_matches('/').to_owned();
@@ -111,7 +111,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         verified_buyers: config.verified_buyers,
         proof_of_work_from: config.proof_of_work_from,
         mailer,
-        sms_sender: texter,
+        sms_sender,
         public_url,
         link_prefix: links,
         issuers,
@@ -125,8 +125,10 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     };
     // Opens the socket first: clients see that the process is alive, and their connections wait.
     let listener = TcpListener::bind(config.listen).await.context("listen")?;
-    let machines = match config.metrics_listen {
-        Some(address) => Some(TcpListener::bind(address).await.context("listen for machines")?),
+    let monitoring = match config.metrics_listen {
+        Some(address) => {
+            Some(TcpListener::bind(address).await.context("listen on --metrics-listen")?)
+        }
         None => None,
     };
     let cluster = rowlock_client::Config {
@@ -150,7 +152,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let watch = move |_| watched.clone().watch_load().boxed();
     tokio::spawn(supervise(app.clone(), "overload", watch));
     let mut lists = user_lists::start(&app, &background);
-    let mut news = notify::start(&app, &carriers, &background);
+    let mut notifiers = notify::start(&app, &transports, &background);
     let mut calls = webhooks::start(&app, &background);
     if let Some(visits) = app.visits.clone() {
         let stop = background.clone();
@@ -171,7 +173,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     );
     // Load balancers see in time that this server is not ready for more, and send it no requests.
     let close = CancellationToken::new();
-    let told = {
+    let shutdown = {
         let (app, stop, close) = (app.clone(), stop.clone(), close.clone());
         let wait = Duration::from_secs(config.stop_delay);
         async move {
@@ -183,24 +185,24 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     };
     let serving = serve(listener, router(app.clone()), Limits::default(), close.clone());
     let watched = async {
-        if let Some(machines) = machines {
+        if let Some(monitoring) = monitoring {
             let limits = Limits { connections: MONITORING_CONNECTIONS_MAX, ..Limits::default() };
-            serve(machines, monitoring_router(app.clone()), limits, close.clone()).await;
+            serve(monitoring, monitoring_router(app.clone()), limits, close.clone()).await;
         }
     };
-    tokio::join!(serving, watched, told);
+    tokio::join!(serving, watched, shutdown);
     background.cancel();
     // Gives back leases, so that another server doesn't have to wait until they expire.
     let leases = async {
         while lists.join_next().await.is_some() {}
-        while news.join_next().await.is_some() {}
+        while notifiers.join_next().await.is_some() {}
         while calls.join_next().await.is_some() {}
     };
     if tokio::time::timeout(YIELD_TIME_MAX, leases).await.is_err() {
-        tracing::warn!("leases are not given back");
+        tracing::warn!("releasing the leases timed out");
     }
     if tokio::time::timeout(COMMIT_TIME_MAX, searches).await.is_err() {
-        tracing::warn!("what the search index had last is not written");
+        tracing::warn!("the last commit of the search index timed out");
     }
     if let Some(traces) = &app.traces {
         traces.stop(TRACES_TIME_MAX).await;
@@ -277,7 +279,7 @@ fn apple_wallet(config: &Config) -> anyhow::Result<Option<AppleWallet>> {
     Ok(Some(wallet.context("read --apple-wallet-certificate-file")?))
 }
 
-/// Returns the transport for text messages.
+/// Returns the transport for SMS messages.
 fn sms_sender(config: &Config) -> anyhow::Result<Option<Arc<dyn SmsSender>>> {
     let Some(account) = &config.sms_account else { return Ok(None) };
     let file = config.sms_token_file.as_ref().context("read --sms-token-file")?;

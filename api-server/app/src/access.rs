@@ -1,13 +1,12 @@
-//! Access to events, venues, bookings and tickets. Every route that shows a draft, manages, sells for others, reads
-//! what others bought or admits them asks here, and nowhere else.
+//! Authorisation for events, venues, bookings and tickets. Every route that shows a draft, manages, sells for others,
+//! reads other users' bookings or admits them checks permissions here, and nowhere else.
 //!
-//! Things of no organisation are open to callers whose token says so: organisers, doors, administrators. Things of an
-//! organisation are open to its members, by their role there, and to administrators; any other role in a token counts
-//! for nothing. Programs with a key of the organisation have a role there too; a user's own keys don't reach into
-//! organisations.
+//! Resources without an organisation are open to the roles in a token: organiser, door, administrator. Resources of an
+//! organisation are open to administrators and to its members, by their role there; other token roles grant nothing. An
+//! organisation's API key has a role in it too, but a user's API key has none.
 //!
-//! A refusal does not reveal whether the thing exists: it says "not found" if the caller's token would be enough
-//! elsewhere, and "not allowed" otherwise.
+//! A refusal does not reveal whether the resource exists: it says "not found" if the token's role has the permission,
+//! and "not allowed" otherwise.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,10 +27,10 @@ use crate::http::Caller;
 use crate::http::scopes::Scope;
 use crate::tokens::Role;
 
-/// Timeout for reading the caller's other permissions: after it, they are served without them.
+/// Timeout of an optional permission check. After it, the caller is served without the permission.
 const OPTIONAL_CHECK_TIME_MAX: Duration = Duration::from_millis(250);
 
-/// An action in an organiser's name.
+/// A permission to act for an organiser.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Permission {
     /// Events with their prices and terms, refunds, reports.
@@ -43,7 +42,7 @@ pub enum Permission {
 }
 
 impl Permission {
-    /// Returns true if a token with this role is enough for it where there is no organisation.
+    /// True if a token with this role has the permission for resources without an organisation.
     const fn is_granted_to_role(self, role: Role) -> bool {
         match (self, role) {
             (_, Role::Organiser | Role::Admin) | (Self::Admit, Role::Door) => true,
@@ -70,17 +69,17 @@ impl Permission {
         Problem::new(ErrorCode::NotAllowed, what)
     }
 
-    /// Returns the problem for a caller who may not do this, or who names nothing that exists.
+    /// Returns the problem for a caller who lacks the permission, or names a resource that doesn't exist.
     fn denial_for(self, caller: &Caller, missing: Problem) -> Problem {
         if self.is_granted_to_role(caller.role) { missing } else { self.not_allowed() }
     }
 }
 
-/// Returns true if the caller may do this with things of `organisation`, or of no organisation.
+/// True if the caller has the permission in `organisation`; `None` stands for resources without one.
 pub async fn is_allowed(
     app: &App,
     caller: &Caller,
-    act: Permission,
+    permission: Permission,
     organisation: Option<OrganisationId>,
 ) -> Result<bool, Problem> {
     // A booking sold at the desk belongs to the clerk, but its link doesn't carry the clerk's rights.
@@ -90,68 +89,68 @@ pub async fn is_allowed(
     match organisation {
         Some(id) if caller.role != Role::Admin => {
             if let Some((own, role)) = caller.organisation_role {
-                return Ok(own == id && act.is_granted_to_member(role));
+                return Ok(own == id && permission.is_granted_to_member(role));
             }
             if caller.scopes.is_some() {
                 return Ok(false);
             }
             let organisation = app.members.get(&app.inventory, id).await?;
             let role = organisation.and_then(|organisation| organisation.role_of(caller.user));
-            Ok(role.is_some_and(|role| act.is_granted_to_member(role)))
+            Ok(role.is_some_and(|role| permission.is_granted_to_member(role)))
         }
-        Some(_) | None => Ok(act.is_granted_to_role(caller.role)),
+        Some(_) | None => Ok(permission.is_granted_to_role(caller.role)),
     }
 }
 
-/// Like `may`, for an event by its id. The cached event will do, since its organisation never changes.
+/// Like `is_allowed`, for an event by its id. The cached event will do, since its organisation never changes.
 pub async fn is_allowed_for_event(
     app: &App,
     caller: &Caller,
-    act: Permission,
+    permission: Permission,
     event: EventId,
 ) -> Result<bool, Problem> {
     let event = app.events.get(&app.inventory, event).await?;
-    is_allowed(app, caller, act, event.spec.organisation).await
+    is_allowed(app, caller, permission, event.spec.organisation).await
 }
 
-/// Like `may_with`, for answers that the caller gets in any case, but that show more to organisers. Returns false if
-/// the permission can't be read, as when the organisation's shard has no leader.
+/// Like `is_allowed_for_event`, for responses that every caller gets, but that show more to organisers. Returns false
+/// if the permission can't be read, as when the organisation's shard has no leader.
 pub async fn is_allowed_best_effort(
     app: &App,
     caller: &Caller,
-    act: Permission,
+    permission: Permission,
     event: EventId,
 ) -> bool {
-    let asked = tokio::time::timeout(
+    let check = tokio::time::timeout(
         OPTIONAL_CHECK_TIME_MAX,
-        is_allowed_for_event(app, caller, act, event),
+        is_allowed_for_event(app, caller, permission, event),
     );
-    matches!(asked.await, Ok(Ok(true)))
+    matches!(check.await, Ok(Ok(true)))
 }
 
-/// Returns what was found, if the caller may do this with its event. `missing` is the problem for things that don't
+/// Returns the resource if the caller has the permission for its event. `missing` is the problem for one that doesn't
 /// exist.
 async fn authorise_found<T>(
     app: &App,
     caller: &Caller,
-    act: Permission,
+    permission: Permission,
     found: Result<Answered<T>, Problem>,
     event: fn(&T) -> EventId,
     missing: Problem,
 ) -> Result<Answered<T>, Problem> {
     match found {
         Ok(found) => {
-            if is_allowed_for_event(app, caller, act, event(&found.value)).await? {
+            if is_allowed_for_event(app, caller, permission, event(&found.value)).await? {
                 return Ok(found);
             }
         }
         Err(problem) if problem.code() == missing.code() => {}
         Err(problem) => return Err(problem),
     }
-    Err(act.denial_for(caller, missing))
+    Err(permission.denial_for(caller, missing))
 }
 
-/// Returns the venue, if the caller may manage things of its organisation, or of no organisation if it has none.
+/// Returns the venue, if the caller may manage it.
 pub async fn venue(app: &App, id: &str, caller: &Caller) -> Result<Answered<VenueEntry>, Problem> {
     match find::venue(app, id).await {
         Ok(found) => {
@@ -165,39 +164,54 @@ pub async fn venue(app: &App, id: &str, caller: &Caller) -> Result<Answered<Venu
     Err(Permission::Manage.denial_for(caller, Problem::venue_not_found()))
 }
 
-/// Returns the event in any state, if the caller may do this with it.
+/// Returns the event in any state, if the caller has the permission for it.
 pub async fn event(
     app: &App,
     id: &str,
     caller: &Caller,
-    act: Permission,
+    permission: Permission,
 ) -> Result<Answered<Event>, Problem> {
     let found = find::event(app, id).await;
-    authorise_found(app, caller, act, found, |event| event.id, Problem::event_not_found()).await
+    authorise_found(app, caller, permission, found, |event| event.id, Problem::event_not_found())
+        .await
 }
 
-/// Returns the booking of any user, if the caller may do this with its event.
+/// Returns the booking of any user, if the caller has the permission for its event.
 pub async fn booking(
     app: &App,
     id: &str,
     caller: &Caller,
-    act: Permission,
+    permission: Permission,
 ) -> Result<Answered<Booking>, Problem> {
     let found = find::booking(app, id).await;
-    authorise_found(app, caller, act, found, |booking| booking.event, Problem::booking_not_found())
-        .await
+    authorise_found(
+        app,
+        caller,
+        permission,
+        found,
+        |booking| booking.event,
+        Problem::booking_not_found(),
+    )
+    .await
 }
 
-/// Returns the booking of a ticket, if the caller may do this with its event.
+/// Returns the booking of a ticket, if the caller has the permission for its event.
 pub async fn booking_of_ticket(
     app: &App,
     ticket: TicketId,
     caller: &Caller,
-    act: Permission,
+    permission: Permission,
 ) -> Result<Answered<Booking>, Problem> {
     let found = find::booking_of_ticket(app, ticket).await;
-    authorise_found(app, caller, act, found, |booking| booking.event, Problem::ticket_not_found())
-        .await
+    authorise_found(
+        app,
+        caller,
+        permission,
+        found,
+        |booking| booking.event,
+        Problem::ticket_not_found(),
+    )
+    .await
 }
 
 /// Returns the caller's booking with this id or reference. Bookings of other users seem not to exist.
@@ -212,35 +226,36 @@ pub async fn own_booking(
     }
 }
 
-/// Returns the booking for reading, to its holder and to callers that may do this with its event.
+/// Returns the booking for reading, to its holder and to any caller that has the permission for its event.
 pub async fn visible_booking(
     app: &App,
     id: &str,
     caller: &Caller,
-    act: Permission,
+    permission: Permission,
 ) -> Result<Answered<Booking>, Problem> {
     let found = find::booking(app, id).await?;
     if caller.owns(&found.value)
-        || is_allowed_for_event(app, caller, act, found.value.event).await?
+        || is_allowed_for_event(app, caller, permission, found.value.event).await?
     {
         return Ok(found);
     }
     Err(Problem::booking_not_found())
 }
 
-/// Returns the booking, and true if the caller may do this with its event. All other callers have to hold the booking.
-/// If the permission can't be read, holders are still served, unless `takes` says that the request depends on it.
+/// Returns the booking, and true if the caller has the permission for its event. All other callers have to hold the
+/// booking. If the permission can't be read, holders are still served, unless `needs_permission` says that the request
+/// depends on it.
 pub async fn own_or_managed_booking(
     app: &App,
     id: &str,
     caller: &Caller,
-    act: Permission,
-    takes: bool,
+    permission: Permission,
+    needs_permission: bool,
 ) -> Result<(Answered<Booking>, bool), Problem> {
     let found = find::booking(app, id).await?;
     let holds = caller.owns(&found.value);
-    let may = match is_allowed_for_event(app, caller, act, found.value.event).await {
-        Err(_) if holds && !takes => false,
+    let may = match is_allowed_for_event(app, caller, permission, found.value.event).await {
+        Err(_) if holds && !needs_permission => false,
         may => may?,
     };
     if may || holds { Ok((found, may)) } else { Err(Problem::booking_not_found()) }
@@ -282,16 +297,16 @@ pub async fn visible_event(
     Ok(found)
 }
 
-/// Like `event_to_see`, but returns the cached event if there is one, since waiting clients ask often.
+/// Like `visible_event`, but returns the cached event if there is one, since waiting clients ask often.
 pub async fn cached_visible_event(
     app: &App,
     id: &str,
     caller: Option<&Caller>,
 ) -> Result<Arc<Event>, Problem> {
-    if let Ok(known) = app.events.get(&app.inventory, find::event_id(id)?).await
-        && require_visible(app, caller, &known).await.is_ok()
+    if let Ok(cached) = app.events.get(&app.inventory, find::event_id(id)?).await
+        && require_visible(app, caller, &cached).await.is_ok()
     {
-        return Ok(known);
+        return Ok(cached);
     }
     Ok(Arc::new(visible_event(app, id, caller).await?.value))
 }
@@ -309,15 +324,15 @@ pub async fn refusal_problem(app: &App, caller: &Caller, event: EventId, error: 
     if hidden { Problem::event_not_found() } else { Problem::of_event(error, event) }
 }
 
-/// Returns the events that the caller works with. `None`: all events.
+/// Returns the scopes of the caller's staff search. `None`: all events.
 pub async fn event_scopes(app: &App, caller: &Caller) -> Result<Option<Vec<EventScope>>, Problem> {
     if caller.role == Role::Admin {
         return Ok(None);
     }
-    let mut shares = Vec::new();
-    // Every role that may do anything may admit.
+    let mut event_scopes = Vec::new();
+    // Every staff role may admit.
     if Permission::Admit.is_granted_to_role(caller.role) {
-        shares.push(EventScope {
+        event_scopes.push(EventScope {
             organisation: None,
             drafts: Permission::Manage.is_granted_to_role(caller.role),
         });
@@ -327,16 +342,16 @@ pub async fn event_scopes(app: &App, caller: &Caller) -> Result<Option<Vec<Event
         drafts: Permission::Manage.is_granted_to_member(role),
     };
     if let Some((id, role)) = caller.organisation_role {
-        shares.push(share(id, role));
+        event_scopes.push(share(id, role));
     } else if caller.scopes.is_none() {
         let all = find::organisations_of(app, caller.user).await?;
-        let its = all.iter().filter_map(|it| Some(share(it.id, it.role_of(caller.user)?)));
-        shares.extend(its);
+        let own = all.iter().filter_map(|it| Some(share(it.id, it.role_of(caller.user)?)));
+        event_scopes.extend(own);
     }
-    Ok(Some(shares))
+    Ok(Some(event_scopes))
 }
 
-/// Returns what the caller may see of an organisation's events. To strangers there is no such organisation.
+/// Returns what the caller may see of an organisation's events. Non-members get "organisation not found".
 pub async fn organisation_scope(
     app: &App,
     caller: &Caller,
@@ -345,17 +360,17 @@ pub async fn organisation_scope(
     let id: OrganisationId = id.parse().map_err(|_| Problem::organisation_not_found())?;
     let organisation = Some(id);
     let drafts = is_allowed(app, caller, Permission::Manage, organisation).await?;
-    let works = drafts
+    let has_role = drafts
         || is_allowed(app, caller, Permission::Sell, organisation).await?
         || is_allowed(app, caller, Permission::Admit, organisation).await?;
     // Administrators may do everything, but the organisation has to exist.
-    if !works || app.members.get(&app.inventory, id).await?.is_none() {
+    if !has_role || app.members.get(&app.inventory, id).await?.is_none() {
         return Err(Problem::organisation_not_found());
     }
     Ok(EventScope { organisation, drafts })
 }
 
-/// Returns true if there may be anything that the caller manages: asked before a large body is read from them.
+/// True if the caller may manage anything at all. Checked before a large body is read.
 pub async fn may_manage_any(app: &App, caller: &Caller) -> Result<bool, Problem> {
     if Permission::Manage.is_granted_to_role(caller.role) || caller.scopes.is_some() {
         return Ok(Permission::Manage.is_granted_to_role(caller.role)
@@ -370,7 +385,7 @@ pub(crate) fn may_create_organisation(caller: &Caller) -> bool {
     caller.role == Role::Founder || Permission::Manage.is_granted_to_role(caller.role)
 }
 
-/// Returns the future owner of something new, if the caller may create it for them.
+/// Returns the organisation that will own a new resource, if the caller may manage it.
 pub async fn authorise_owner(
     app: &App,
     caller: &Caller,
@@ -379,19 +394,19 @@ pub async fn authorise_owner(
     authorise_organisation(app, caller, Permission::Manage, named).await
 }
 
-/// Returns the organisation that a request names, or none, if the caller may do this for it.
+/// Returns the organisation that a request names, or none, if the caller has the permission in it.
 pub async fn authorise_organisation(
     app: &App,
     caller: &Caller,
-    act: Permission,
+    permission: Permission,
     named: Option<&str>,
 ) -> Result<Option<OrganisationId>, Problem> {
     const FIELD: &str = "organisationId";
     let organisation: Option<OrganisationId> = named
         .map(|id| id.parse().map_err(|_| Problem::field(FIELD, "is not the id of an organisation")))
         .transpose()?;
-    if !is_allowed(app, caller, act, organisation).await? {
-        let problem = act.not_allowed();
+    if !is_allowed(app, caller, permission, organisation).await? {
+        let problem = permission.not_allowed();
         return Err(if named.is_some() { problem.with("field", json!(FIELD)) } else { problem });
     }
     // Administrators may do everything, but the organisation has to exist.

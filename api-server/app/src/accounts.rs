@@ -1,4 +1,4 @@
-//! Accounts: registering, signing in, new passwords, and their end. Routes and pages both come here.
+//! Accounts: registration, sign-in, password changes and deletion. The API and the shop's pages both use this module.
 
 use api_base::problem::Problem;
 use rowlock_client::accounts::PasswordProof;
@@ -84,7 +84,7 @@ pub async fn sign_in(
 ) -> Result<Session, Problem> {
     let email = key::normal_email(email);
     rate_limit::check_account(&app.limiter, Policy::SignInAccount, &email)?;
-    let known = match app.inventory.user_by_email(&email).await {
+    let found_id = match app.inventory.user_by_email(&email).await {
         Ok(found) => Some(found.value.id),
         Err(Error::Refused(_)) => None,
         Err(error) => return Err(error.into()),
@@ -92,9 +92,9 @@ pub async fn sign_in(
     if password.len() > BYTES_MAX {
         return Err(wrong_credentials());
     }
-    // Unknown addresses get a lookup too, so that the answer takes as long. The number of the password is read before
-    // the password: if the password changes in between, the session doesn't start.
-    let id = known.unwrap_or_else(|| UserId(rand::random()));
+    // Unknown addresses get a lookup too, so that the answer takes as long. The password's version is read before the
+    // password: if the password changes in between, the session doesn't start.
+    let id = found_id.unwrap_or_else(|| UserId(rand::random()));
     let passwords = app.inventory.account(id).await?.value.passwords;
     let found = match app.inventory.user(id).await {
         Ok(found) => Some(found.value),
@@ -113,7 +113,7 @@ pub async fn sign_in(
         }
         (true | false, _) => {
             // Never log the address: people type their password there.
-            tracing::info!(user = known.map(tracing::field::display), "a sign-in is refused");
+            tracing::info!(user = found_id.map(tracing::field::display), "a sign-in is refused");
             Err(wrong_credentials())
         }
     }
@@ -161,7 +161,7 @@ fn session_seed(app: &App, request: &Request) -> [u8; 32] {
     app.tokens.derive_secret("session", &[&request.bytes(3)])
 }
 
-/// Deletes a user's personal data; what they bought stays, under an id that says nothing.
+/// Deletes a user's personal data; their bookings stay, under an anonymous id.
 pub async fn delete(app: &App, user: UserId, password: String) -> Result<(), Problem> {
     // If the account is deleted already, this is a repeat: the answer was lost, or only half of the work was done.
     if !app.inventory.account(user).await?.value.deleted {

@@ -51,17 +51,17 @@ fn find_valid_key(
     at: Position,
 ) -> Option<ApiKey> {
     let now_ms = at.log_time_ms.max(time::now_ms());
-    let (_, key) = keys.into_iter().find(|(known, _)| *known == id)?;
-    let lives = key.until_ms == 0 || key.until_ms > now_ms;
-    (lives && key.secret == hash(secret)).then_some(key)
+    let (_, key) = keys.into_iter().find(|(key_id, _)| *key_id == id)?;
+    let is_unexpired = key.until_ms == 0 || key.until_ms > now_ms;
+    (is_unexpired && key.secret == hash(secret)).then_some(key)
 }
 
 fn scopes(key: &ApiKey) -> Vec<Scope> {
     key.scopes.iter().filter_map(|scope| Scope::parse(scope)).collect()
 }
 
-/// Returns the caller for a key of an organisation. Outside the organisation the program is a customer of its own, not
-/// some user's: what it holds is its own.
+/// Returns the caller for a key of an organisation. Outside the organisation the key acts as a separate customer, with
+/// its own bookings.
 async fn authenticate_organisation_key(
     app: &App,
     token: OrganisationKeyToken,
@@ -90,9 +90,9 @@ async fn authenticate_organisation_key(
     }))
 }
 
-/// Returns true if a caller with `role` may create a key with the role `wanted`.
-fn may_grant(role: Role, wanted: Role) -> bool {
-    match (role, wanted) {
+/// Returns true if a caller with `role` may create a key with the role `requested`.
+fn may_grant(role: Role, requested: Role) -> bool {
+    match (role, requested) {
         (_, Role::Founder) => false,
         (Role::Admin, _) | (_, Role::Customer) => true,
         (Role::Organiser, Role::Organiser | Role::Door) | (Role::Door, Role::Door) => true,
@@ -105,19 +105,19 @@ pub async fn create(
     app: &App,
     caller: &Caller,
     request: &Request,
-    wanted: Role,
+    requested: Role,
     grant: ApiKey,
 ) -> Result<(ApiKey, String), Problem> {
-    if !may_grant(caller.role, wanted) {
+    if !may_grant(caller.role, requested) {
         let what = "a key can't have a role with more rights than yours";
         return Err(Problem::new(ErrorCode::NotAllowed, what).with("field", "role".into()));
     }
     // The same request again gets the same secret, which only our servers can derive.
     let (id, user) = (request.id(), caller.user.to_bytes());
     let secret = app.tokens.derive_secret("api key", &[&user, &request.seed()]);
-    let grant = ApiKey { secret: hash(&secret), role: wanted.as_str().to_owned(), ..grant };
-    let given = app.inventory.set_api_key(caller.user, id, Some(grant.clone())).await;
-    given.map_err(|error| match error {
+    let grant = ApiKey { secret: hash(&secret), role: requested.as_str().to_owned(), ..grant };
+    let stored = app.inventory.set_api_key(caller.user, id, Some(grant.clone())).await;
+    stored.map_err(|error| match error {
         Error::Refused(refusal) if refusal.code == ErrorCode::IdempotencyKeyReused => {
             Problem::key_reused()
         }
@@ -162,7 +162,7 @@ pub async fn revoke(app: &App, user: UserId, id: &str) -> Result<(), Problem> {
     let missing =
         || Problem::new(ErrorCode::ApiKeyNotFound, "the user has no API key with this id");
     let id = u128::from_str_radix(id, 16).map_err(|_| missing())?;
-    if !list(app, user).await?.iter().any(|(known, _)| *known == id) {
+    if !list(app, user).await?.iter().any(|(key_id, _)| *key_id == id) {
         return Err(missing());
     }
     app.inventory.set_api_key(user, id, None).await?;

@@ -42,25 +42,24 @@ use crate::webhook_sender::Sender;
 /// Limit of concurrent requests, most of which wait for other servers. Beyond it the answer is 503, at once.
 /// `overload` refuses requests earlier if the processors don't keep up.
 const IN_FLIGHT_MAX: usize = 4_096;
-/// Limit of letters that are being sent. Beyond it, users who ask for one are told to come back later.
+/// Limit of emails that are being sent. Beyond it, users who ask for one are told to come back later.
 const EMAILS_MAX: usize = 64;
 
-/// Limit of unsigned webhooks that are looked into at once; more have to wait. Each makes this server ask the
-/// provider.
+/// Limit of unsigned provider webhooks that are handled at once. Each causes a call to the provider.
 const UNSIGNED_WEBHOOKS_MAX: usize = 4;
 
 /// Optional parts and settings of a server.
 #[derive(Debug)]
 pub struct Options {
     /// Proxies whose forwarding headers are trusted, for the limits of requests by user and address. `None`: only
-    /// guesses at accounts and letters to them are limited.
+    /// guesses at accounts and emails to them are limited.
     pub rate_limit: Option<Vec<Network>>,
     /// Buyers need a confirmed email address.
     pub verified_buyers: bool,
     /// Entries into waiting rooms within a minute beyond which each needs a proof of work; `None`: none does.
     pub proof_of_work_from: Option<u32>,
     pub mailer: Arc<dyn Mailer>,
-    /// Carrier of text messages, if they are sent.
+    /// `None`: this server sends no SMS.
     pub sms_sender: Option<Arc<dyn SmsSender>>,
     pub public_url: String,
     /// Prefix of the paths in answers, for shops at other addresses. Empty: the paths are this server's own.
@@ -77,7 +76,7 @@ pub struct Options {
     pub traces: Option<Traces>,
     /// Calls the webhooks of organisations.
     pub webhooks: Option<Arc<Sender>>,
-    /// Counts searches and looks at events.
+    /// Counts searches and page views of events.
     pub visits: Option<Arc<Visits>>,
     /// Seller of events without an organisation, line by line as on receipts. Empty: they have no receipts.
     pub seller: String,
@@ -113,7 +112,7 @@ pub struct App(Arc<Parts>);
 #[derive(Debug)]
 pub struct Parts {
     pub inventory: Client,
-    /// Client for reads from followers: answers are as current, and the leaders have no load.
+    /// Client for reads from followers: results are still current, and the leaders are spared.
     pub replicas: Client,
     pub provider: Arc<dyn Provider>,
     pub index: Index,
@@ -131,7 +130,7 @@ pub struct Parts {
     pub broadcasters: Broadcasters,
     pub quorum_check: QuorumCheck,
     pub seat_cache: SeatCache,
-    /// Readings for callers that accept older ones.
+    /// Seat cache for callers that accept stale reads.
     pub(crate) stale_seat_cache: SeatCache,
     pub seat_map_cache: SeatMapCache,
     pub(crate) passwords: Passwords,
@@ -145,12 +144,12 @@ pub struct Parts {
     pub risk: Risk,
     pub mailer: Arc<dyn Mailer>,
     pub sms_sender: Option<Arc<dyn SmsSender>>,
-    /// Base address of links in letters, without a slash at its end.
+    /// Base address of links in emails, without a slash at its end.
     pub public_url: String,
     link_prefix: String,
-    /// One permit for each letter that is being sent.
+    /// One permit for each email that is being sent.
     pub email_permits: Arc<Semaphore>,
-    /// One permit for each unsigned webhook that is being looked into.
+    /// One permit for each unsigned webhook that is being handled.
     pub unsigned_webhook_permits: Semaphore,
     pub metrics: Metrics,
     pub has_metrics_listener: bool,
@@ -222,7 +221,7 @@ impl App {
         }))
     }
 
-    /// A path of this server as answers name it.
+    /// Returns a path of this server as responses link to it.
     pub fn link(&self, path: &str) -> String {
         format!("{}{path}", self.link_prefix)
     }

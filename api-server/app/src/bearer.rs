@@ -18,7 +18,7 @@ use crate::tokens::Invalid;
 
 /// Reads the bearer token.
 pub async fn layer(State(app): State<App>, mut request: Request, next: Next) -> Response {
-    let presented = match bearer(request.headers()) {
+    let credentials = match bearer(request.headers()) {
         None => Credentials::Missing,
         Some(token) if is_api_key(token) => {
             if let Err(problem) = rate_limit::check_api_key(&app.limiter, &request) {
@@ -36,7 +36,7 @@ pub async fn layer(State(app): State<App>, mut request: Request, next: Next) -> 
                 return problem.into_response();
             }
             match orders::authenticate(&app, token).await {
-                Ok(Some(visit)) => check_order_token(visit, &request),
+                Ok(Some(access)) => check_order_token(access, &request),
                 Ok(None) => Credentials::Invalid("the token is not valid, or not any more"),
                 Err(problem) => return problem.into_response(),
             }
@@ -44,18 +44,18 @@ pub async fn layer(State(app): State<App>, mut request: Request, next: Next) -> 
         Some(token) => match (app.tokens.verify(token), &app.issuers) {
             (Ok(claims), _) => Credentials::Valid(Caller::from_claims(claims)),
             (Err(Invalid::Forged), Some(issuers)) => match issuers.verify(token).await {
-                Ok(outsider) => Credentials::Valid(Caller::from_external(outsider)),
+                Ok(external) => Credentials::Valid(Caller::from_external(external)),
                 Err(error) => Credentials::Invalid(error.message()),
             },
             (Err(error), _) => Credentials::Invalid(error.message()),
         },
     };
-    request.extensions_mut().insert(presented);
+    request.extensions_mut().insert(credentials);
     next.run(request).await
 }
 
-/// Refuses callers whose session has ended, where a token is not enough. Runs after the rate limits, since it asks the
-/// cluster.
+/// Refuses callers whose session has ended, on routes that require an active session. Runs after the rate limits, since
+/// it asks the cluster.
 pub async fn session_layer(State(app): State<App>, request: Request, next: Next) -> Response {
     if let Some(Credentials::Valid(caller)) = request.extensions().get::<Credentials>()
         && needs_session(request.method(), route_of(&request))
@@ -73,7 +73,7 @@ fn route_of(request: &Request) -> &str {
 }
 
 fn check_order_token(
-    GuestAccess { caller, is_read_only: only_reads }: GuestAccess,
+    GuestAccess { caller, is_read_only }: GuestAccess,
     request: &Request,
 ) -> Credentials {
     let path = request.uri().path();
@@ -81,7 +81,7 @@ fn check_order_token(
     let reads = matches!(*request.method(), Method::GET | Method::HEAD);
     if !caller.order.is_some_and(|order| orders::is_path_of_booking(path, order)) {
         Credentials::OutOfScope("this token is for one booking only".to_owned())
-    } else if only_reads && !reads {
+    } else if is_read_only && !reads {
         Credentials::OutOfScope("what was bought at the desk is changed there".to_owned())
     } else {
         Credentials::Valid(caller)

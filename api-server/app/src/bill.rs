@@ -1,5 +1,5 @@
 //! The bill of a booking: its places, what a promotion takes off, the fees by name, and the taxes. The lines always add
-//! up to the total that the cluster says.
+//! up to the cluster's total.
 
 use api_base::i18n::{decimal, t};
 use api_base::money;
@@ -27,7 +27,7 @@ impl Line {
     }
 }
 
-/// Returns the fees that the event has now, or none if they can't be read: the shop sells on without their names.
+/// Returns the fees that the event has now, or none if they can't be read: the bill then shows them without names.
 async fn current_fees(inventory: &Client, event: EventId) -> Vec<Fee> {
     inventory.terms(event, 0, 0).await.map(|found| found.value.fees).unwrap_or_default()
 }
@@ -119,7 +119,7 @@ fn fee_amount(fee: &Fee, booking: &Booking, layout: &Layout) -> Option<u64> {
 
 /// Returns the note on fees that stands beside prices; empty if there are none.
 pub fn fee_note(fees: &[Fee], layout: &Layout, currency: &str) -> String {
-    let words = |fee: &Fee| {
+    let note = |fee: &Fee| {
         let sum = match fee.sum {
             Sum::PerPlace(minor) => t!("{0} a ticket", money::display(minor, currency)),
             Sum::PerBooking(minor) => t!("{0} an order", money::display(minor, currency)),
@@ -131,7 +131,7 @@ pub fn fee_note(fees: &[Fee], layout: &Layout, currency: &str) -> String {
         let only = if only.is_empty() { String::new() } else { format!(" ({})", only.join(", ")) };
         format!("{} {sum}{only}", fee.name)
     };
-    let all: Vec<String> = fees.iter().map(words).collect();
+    let all: Vec<String> = fees.iter().map(note).collect();
     if all.is_empty() { String::new() } else { t!("Plus fees: {0}", all.join(" · ")) }
 }
 

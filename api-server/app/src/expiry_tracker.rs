@@ -1,5 +1,5 @@
-//! Holds that were made by this server, until the feeds report their end. So a hold that lapses is counted once, by
-//! the server that counted it when it was made, however many servers read the same feeds.
+//! Expiry tracker: remembers the holds that this server made until the feeds report their end. So only one server
+//! counts an expired hold in its metrics, although all read the same feeds.
 
 use std::collections::HashSet;
 use std::sync::{Mutex, PoisonError};
@@ -23,7 +23,7 @@ impl ExpiryTracker {
         holds.insert(hold.id);
     }
 
-    /// Returns how many holds of this server lapsed by this change.
+    /// Returns how many holds of this server expired with this change.
     pub(crate) fn observe(&self, change: &ChangeKind) -> u64 {
         match change {
             ChangeKind::SeatsSold { booking, .. } => {

@@ -1,5 +1,5 @@
-//! Finds things by the ids of the API, or returns the API's problem if there is no such thing. Permissions are not
-//! checked here, but in `access`.
+//! Looks resources up by their API ids, and returns the API's "not found" problems. Permissions are checked in
+//! `access`, not here.
 
 use std::sync::Arc;
 

@@ -7,7 +7,7 @@ use rowlock_client::types::Event;
 
 use crate::app::App;
 
-/// Timeout for reading the language that an organisation has chosen, before letters and papers do without it.
+/// Timeout for reading the language that an organisation has chosen, after which emails and tickets use the fallback.
 const CHOICE_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// Returns the language that the event's organisation has chosen. `None`: it has chosen none, or can't be asked now.
@@ -17,7 +17,7 @@ async fn chosen_language(app: &App, event: &Event) -> Option<Language> {
     Language::parse(&found.ok()?.ok()??.language)
 }
 
-/// Returns the language of letters about an event, since their readers can't be asked.
+/// Returns the language of emails about an event, whose recipients' language is unknown.
 pub async fn email_language(app: &App, event: &Event) -> Language {
     chosen_language(app, event).await.unwrap_or_else(|| Language::of_venue(event))
 }

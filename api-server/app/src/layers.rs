@@ -41,7 +41,7 @@ pub async fn outer(State(app): State<App>, request: Request, next: Next) -> Resp
         traces.begin(method, &route, request.headers(), id.to_str().unwrap_or(""))
     };
     let trace = app.traces.as_ref().and_then(begin);
-    let looked = app
+    let view = app
         .visits
         .as_ref()
         .filter(|_| method == "GET")
@@ -67,8 +67,8 @@ pub async fn outer(State(app): State<App>, request: Request, next: Next) -> Resp
         trace.end(response.status());
     }
     app.metrics.request(method, &route, response.status().as_u16(), took);
-    if let Some((visits, looked)) = looked {
-        visits.count(looked, response.status(), time::now_ms());
+    if let Some((visits, view)) = view {
+        visits.count(view, response.status(), time::now_ms());
     }
     // Never log the path itself or a body: ids are not secret, but what people send may be.
     tracing::debug!(
@@ -164,10 +164,10 @@ pub fn cors() -> CorsLayer {
 
 /// Returns the response to a panic in a route.
 pub fn panic_response(panic: Box<dyn Any + Send + 'static>) -> Response {
-    let words = panic
+    let message = panic
         .downcast_ref::<String>()
         .map(String::as_str)
         .or_else(|| panic.downcast_ref::<&str>().copied());
-    tracing::error!(panic = words.unwrap_or("without words"), "a route panicked");
+    tracing::error!(panic = message.unwrap_or("no message"), "a route panicked");
     Problem::internal().into_response()
 }

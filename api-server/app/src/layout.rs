@@ -36,7 +36,7 @@ impl Place<'_> {
         self.seat.flags & mark != 0
     }
 
-    /// The seat's number and its marks, for people: `12 (restricted view)`.
+    /// The seat's number and its notes, for display: `12 (restricted view)`.
     pub fn number_with_notes(self) -> String {
         let words = [
             (flag::WHEELCHAIR, t!("wheelchair space")),
@@ -119,7 +119,7 @@ pub struct SeatLabel {
     companion: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     restricted_view: bool,
-    /// The number with these marks, for people.
+    /// The number with these notes, for display.
     #[serde(skip)]
     pub number_with_notes: String,
 }
@@ -136,7 +136,7 @@ impl SeatLabel {
         }
     }
 
-    /// For people: `row A, seat 1`, or an area's name.
+    /// For display: `row A, seat 1`, or an area's name.
     pub fn display_text(&self) -> String {
         if self.row.is_empty() {
             self.section.clone()
@@ -145,7 +145,7 @@ impl SeatLabel {
         }
     }
 
-    /// The same with the seat's marks, such as a restricted view.
+    /// The same with the seat's notes, such as a restricted view.
     pub(crate) fn display_text_with_notes(&self) -> String {
         t!("row {0}, seat {1}", self.row, self.number_with_notes)
     }

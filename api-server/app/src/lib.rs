@@ -1,5 +1,4 @@
-//! The state that all routes share ([`app::App`]), and the work that is done with it, for a request or in a background
-//! loop.
+//! The state that all routes share ([`app::App`]), and the logic that uses it, for a request or in a background loop.
 //!
 //! Owns: accounts and tokens, permissions, payments in progress, receipts, notifications, webhooks, live seat maps,
 //! caches, and the HTTP code that all routes use. Must not: keep anything that another server would need.
@@ -14,7 +13,7 @@
 //!   payment, indexer, notify, webhooks, live, user_lists …                      work in a loop
 //!   app                                                                         the state
 //!   caches, broadcasters, risk, payment_state, webhook_sender, metrics …        its parts
-//!   http, tokens, layout, bill                                                  what requests and replies are made of
+//!   http, tokens, layout, bill                                                  parts of requests and replies
 //! ```
 
 pub mod access;

@@ -1,14 +1,13 @@
 //! Live seat maps: changes of seats, for all viewers.
 //!
-//! Each event with viewers has one board. When the change feed reports a change of the event, the board reads the
-//! seats again, at most a few times a second, and sends the differences. So viewers always see the cluster's state at
-//! one revision, and a thousand viewers cost no more than one.
+//! Each event with viewers has one broadcaster. When the change feed reports a change of the event, the broadcaster
+//! reads the seats again, at most a few times a second, and sends the differences. So viewers always see the cluster's
+//! state at one revision, and a thousand viewers cost no more than one.
 //!
-//! A viewer that names the last revision it has seen gets the changes since then, if the board still knows them, and
-//! else the whole state: both lead to the same.
+//! A viewer that names the last revision it has seen gets the changes since then, if the broadcaster still knows them,
+//! and else the whole state: both lead to the same.
 //!
-//! The queue before a guarded event is followed in the same way, with one read for all who wait in it.
-//! The state of both is in `broadcasters`.
+//! Waiting rooms work in the same way, with one read for all waiting users. The state of both is in `broadcasters`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,83 +24,88 @@ use crate::broadcasters::too_many_viewers;
 use crate::broadcasters::waiting_room::{self, RETRY_PAUSE, Waiter, WaitingRoomBroadcaster};
 use crate::supervisor::supervise;
 
-/// Time between two reads without a change. Words such as `ON_SALE` depend on the time, and a change may have been
+/// Time between two reads without a change. Statuses such as `ON_SALE` depend on the time, and a change may have been
 /// missed.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Starts to follow an event's seats; `seen` is the revision that the viewer has.
+/// Subscribes to an event's seats; `seen` is the revision that the viewer has.
 pub fn subscribe_to_seats(app: &App, event: EventId, seen: Option<u64>) -> Result<Viewer, Problem> {
     let permit = app.broadcasters.permit()?;
-    let look = |board: &Arc<SeatBroadcaster>| SeatBroadcaster::subscribe(board, seen, permit);
-    let (looker, new) = app
+    let subscribe =
+        |broadcaster: &Arc<SeatBroadcaster>| SeatBroadcaster::subscribe(broadcaster, seen, permit);
+    let (viewer, new) = app
         .broadcasters
         .seats
-        .subscribe(event, || SeatBroadcaster::new(event), look)
+        .subscribe(event, || SeatBroadcaster::new(event), subscribe)
         .ok_or_else(too_many_viewers)?;
-    if let Some(board) = new {
+    if let Some(broadcaster) = new {
         let of = app.clone();
         tokio::spawn(supervise(app.clone(), "seats", move |_| {
-            refresh_seats(of.clone(), Arc::clone(&board)).boxed()
+            refresh_seats(of.clone(), Arc::clone(&broadcaster)).boxed()
         }));
     }
-    Ok(looker)
+    Ok(viewer)
 }
 
-/// Starts to follow the place of `user` in the queue of an event.
+/// Subscribes to the position of `user` in an event's waiting room.
 pub fn subscribe_to_waiting_room(
     app: &App,
     event: EventId,
     user: UserId,
 ) -> Result<Waiter, Problem> {
     let permit = app.broadcasters.permit()?;
-    let wait =
-        |line: &Arc<WaitingRoomBroadcaster>| WaitingRoomBroadcaster::subscribe(line, user, permit);
+    let subscribe = |broadcaster: &Arc<WaitingRoomBroadcaster>| {
+        WaitingRoomBroadcaster::subscribe(broadcaster, user, permit)
+    };
     let (waiter, new) = app
         .broadcasters
         .waiting_rooms
-        .subscribe(event, || WaitingRoomBroadcaster::new(event), wait)
+        .subscribe(event, || WaitingRoomBroadcaster::new(event), subscribe)
         .ok_or_else(too_many_viewers)?;
-    if let Some(line) = new {
+    if let Some(broadcaster) = new {
         let of = app.clone();
         tokio::spawn(supervise(app.clone(), "queue", move |_| {
-            refresh_waiting_room(of.clone(), Arc::clone(&line)).boxed()
+            refresh_waiting_room(of.clone(), Arc::clone(&broadcaster)).boxed()
         }));
     }
     Ok(waiter)
 }
 
-/// Keeps the board up to date until nobody follows it.
-async fn refresh_seats(app: App, board: Arc<SeatBroadcaster>) {
+/// Refreshes a seat broadcaster until it has no viewers.
+async fn refresh_seats(app: App, broadcaster: Arc<SeatBroadcaster>) {
     loop {
-        let pause = match board.refresh(&app.replicas).await {
+        let pause = match broadcaster.refresh(&app.replicas).await {
             Ok(()) => seats::READ_INTERVAL_MIN,
             Err(error) => {
-                tracing::debug!(event = %board.event, %error, "read seats that are looked at");
-                board.mark_dirty();
+                tracing::debug!(event = %broadcaster.event, %error, "refresh a live seat map");
+                broadcaster.mark_dirty();
                 RETRY_PAUSE
             }
         };
-        if !wait_for_next_read(&app, &board.dirty, pause).await
-            || app.broadcasters.seats.remove_if_idle(board.event, || board.is_idle())
+        if !wait_for_next_read(&app, &broadcaster.dirty, pause).await
+            || app.broadcasters.seats.remove_if_idle(broadcaster.event, || broadcaster.is_idle())
         {
             return;
         }
     }
 }
 
-/// Keeps the line up to date until nobody waits in it.
-async fn refresh_waiting_room(app: App, line: Arc<WaitingRoomBroadcaster>) {
+/// Refreshes a waiting room's broadcaster until it has no subscribers.
+async fn refresh_waiting_room(app: App, broadcaster: Arc<WaitingRoomBroadcaster>) {
     loop {
-        let pause = match line.refresh(&app.replicas).await {
+        let pause = match broadcaster.refresh(&app.replicas).await {
             Ok(()) => waiting_room::READ_INTERVAL_MIN,
             Err(error) => {
-                tracing::debug!(event = %line.event, %error, "read a queue that users wait in");
-                line.mark_dirty();
+                tracing::debug!(event = %broadcaster.event, %error, "refresh a waiting room");
+                broadcaster.mark_dirty();
                 RETRY_PAUSE
             }
         };
-        if !wait_for_next_read(&app, &line.dirty, pause).await
-            || app.broadcasters.waiting_rooms.remove_if_idle(line.event, || line.is_idle())
+        if !wait_for_next_read(&app, &broadcaster.dirty, pause).await
+            || app
+                .broadcasters
+                .waiting_rooms
+                .remove_if_idle(broadcaster.event, || broadcaster.is_idle())
         {
             return;
         }
@@ -110,10 +114,10 @@ async fn refresh_waiting_room(app: App, line: Arc<WaitingRoomBroadcaster>) {
 
 /// Waits until it is time for the next read: once something has happened, but no earlier than `pause` after the last
 /// read. Returns false if the server stops.
-async fn wait_for_next_read(app: &App, touched: &Notify, pause: Duration) -> bool {
+async fn wait_for_next_read(app: &App, dirty: &Notify, pause: Duration) -> bool {
     let earliest = Instant::now() + pause;
     tokio::select! {
-        () = touched.notified() => tokio::time::sleep_until(earliest).await,
+        () = dirty.notified() => tokio::time::sleep_until(earliest).await,
         () = tokio::time::sleep(POLL_INTERVAL) => {}
         () = app.stopped() => return false,
     }

@@ -1,14 +1,15 @@
-//! Reads for visitors who only browse: followers answer them, from their own state (P9).
+//! Stale reads for visitors who only browse: followers answer them from their own state (P9).
 //!
-//! `Rowlock-Age-Ms` says how old an answer may be; an answer without it is current. For callers who sell, buy, or are
-//! known by a token or a booking, leaders are asked, unless they give a `maxAge`. Other callers may see the following:
+//! `Rowlock-Age-Ms` says how old a response may be; a response without it is current. Callers who sell, buy or are
+//! authenticated get current reads, unless they give a `maxAge`. Stale reads have these consequences:
 //!
-//! - A page offers a seat that is gone. Its hold is refused, as whenever somebody was quicker.
-//! - Somebody changed a thing by this server, and looks at it as a stranger: no answer is older than the last change.
-//! - An event was published a moment ago: that there is none is not taken from an old answer.
-//! - Another replica answers than before, and is behind it: the client asks again (`Client::from_replicas`).
-//! - A follower is cut off: it knows its age by its own questions to the leader (`node/src/group/staleness.rs`).
-//! - No follower answers: the leader does. Nobody leads: older answers will do, up to `BROWSING`.
+//! - A page offers a seat that is taken. The hold is refused, as in any race.
+//! - A user writes through this server, then reads anonymously: no response is older than this server's last write.
+//! - An event was just published: a stale "not found" is checked with a current read.
+//! - The next replica is behind the previous one: the client retries (`Client::from_replicas`).
+//! - A follower is partitioned: it knows its staleness from its own probes of the leader
+//!   (`node/src/group/staleness.rs`).
+//! - No follower answers: the leader does. There is no leader: older data is accepted, up to `ANONYMOUS_AGE_MAX`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -28,7 +29,7 @@ use crate::http::Caller;
 
 /// Greatest age of an answer while nothing fails, whatever the caller allows.
 const NORMAL_AGE_MAX: Duration = Duration::from_secs(1);
-/// Timeout for such a current answer. After it an older one will do.
+/// Timeout of a read within that age. After it an older answer is accepted.
 const NORMAL_READ_TIME_MAX: Duration = Duration::from_secs(1);
 /// Greatest age of an answer for anonymous visitors.
 const ANONYMOUS_AGE_MAX: Duration = Duration::from_secs(10);
@@ -42,8 +43,8 @@ impl MaxAge {
     /// The answer may not miss any change.
     pub const CURRENT: Self = Self(Duration::ZERO);
 
-    /// Returns the greatest age for callers that don't give one. Known callers may look for something that they have
-    /// just changed, on any server.
+    /// Returns the greatest age for callers that don't give one. Authenticated callers may look for something that they
+    /// have just changed, on any server.
     pub const fn default_for(is_known: bool) -> Self {
         if is_known { Self::CURRENT } else { Self(ANONYMOUS_AGE_MAX) }
     }

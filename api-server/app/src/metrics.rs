@@ -1,4 +1,4 @@
-//! Metrics of this server. Names are the reference's, so that its dashboards and alerts work.
+//! Metrics of this server. Names follow the reference design, so that its dashboards and alerts work.
 
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use prometheus_client::registry::Registry;
 use rowlock_client::tls::Expiry;
 use rowlock_client::types::EventId;
 
-/// Stands for all methods that no route has.
+/// Label for all HTTP methods that no route has.
 pub(crate) const UNKNOWN: &str = "other";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
@@ -25,7 +25,7 @@ pub enum BookingStatus {
     /// Seats taken, sale closed and the like: an answer, not a failure.
     refused,
     failed,
-    /// The hold lapsed: nobody paid in time.
+    /// The hold expired: nobody paid in time.
     expired,
 }
 
@@ -181,7 +181,7 @@ impl Metrics {
         self.bookings.get_or_create(&BookingLabels { status }).inc();
     }
 
-    /// Counts holds that were made here and have lapsed.
+    /// Counts holds that were made here and have expired.
     pub(crate) fn holds_expired(&self, holds: u64) {
         if holds > 0 {
             self.bookings

@@ -1,7 +1,6 @@
-//! Organisations: founded, changed by their owners, joined by letters, left. Routes and pages both come here.
+//! Organisations: creation, changes, invitations and membership. The API and the shop's pages both use this module.
 //!
-//! Users who are in no organisation, or in another one, are told that there is no such organisation. Administrators
-//! may do what owners may, in the cluster's name.
+//! Non-members get "organisation not found". Administrators have the rights of owners, and act as the cluster.
 
 use api_base::i18n::Language;
 use api_base::problem::Problem;
@@ -66,7 +65,7 @@ pub async fn find_as_owner(
     Ok((found, principal))
 }
 
-/// Like `find_to_lead`, but for managers too. The core only knows owners, so managers act in the cluster's name.
+/// Like `find_as_owner`, but for managers too. The core only knows owners, so managers act as the cluster.
 pub async fn find_as_manager(
     app: &App,
     caller: &Caller,
@@ -136,8 +135,8 @@ pub async fn change(
     Ok(changed?.at)
 }
 
-/// Records the membership in the user's own shard, where the search for it begins. If that fails, the keeper of the
-/// users' lists does it.
+/// Records the membership in the user's own shard, where lookups start. If that fails, the user-list consumer repairs
+/// it.
 async fn record_membership(
     app: &App,
     user: UserId,
@@ -163,7 +162,7 @@ pub async fn remove(
     Ok(at)
 }
 
-/// Invites somebody by a letter. The same request again sends the letter again.
+/// Invites somebody by an email. The same request again sends the email again.
 pub async fn invite(
     app: &App,
     caller: &Caller,
@@ -204,7 +203,7 @@ fn invitation_invalid() -> Problem {
     Problem::new(ErrorCode::InvitationUnknown, what)
 }
 
-/// Lets the caller join with the letter that went to the address of their account.
+/// Accepts an invitation that was emailed to the address of their account.
 pub async fn accept(
     app: &App,
     caller: &Caller,
@@ -246,9 +245,9 @@ pub(crate) async fn leave_all(app: &App, user: UserId) -> Result<(), Problem> {
         let is_last = problem.code() == ErrorCode::LastOwner;
         if is_last { problem.with("organisationId", json!(id.to_string())) } else { problem }
     };
-    if let Some(led) = all.iter().find(|organisation| organisation.needs(user)) {
+    if let Some(owned) = all.iter().find(|organisation| organisation.needs(user)) {
         let what = "the last owner can't leave or change role; make another member an owner first";
-        return Err(last_owner(led.id, Problem::new(ErrorCode::LastOwner, what)));
+        return Err(last_owner(owned.id, Problem::new(ErrorCode::LastOwner, what)));
     }
     for (before, Organisation { id, .. }) in all.into_iter().enumerate() {
         let left = remove(app, id, user, Principal::seller(user)).await;

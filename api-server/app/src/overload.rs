@@ -19,8 +19,8 @@ const TICK: Duration = Duration::from_millis(10);
 const DELAY_MAX: Duration = Duration::from_millis(30);
 const WINDOW: Duration = Duration::from_millis(200);
 
-/// Routes that are never refused: for users who were promised something, such as held seats or a ticket, and for
-/// health checks, which would otherwise restart this server.
+/// Routes that are never refused: those that complete a hold or admit a ticket, and health checks, which would
+/// otherwise restart this server.
 const EXEMPT_ROUTES: [&str; 8] =
     ["/payment", "/authenticate", "/pay", "/redeem", "/scans", "/healthz", "/readyz", "/metrics"];
 
@@ -40,10 +40,10 @@ impl Overload {
             let due = Instant::now() + TICK;
             tokio::time::sleep_until(due).await;
             let now = Instant::now();
-            let late = now - due;
-            let stands = queue.is_standing(now, late);
-            if self.0.swap(stands, Ordering::Relaxed) != stands {
-                metrics.overloaded(stands);
+            let delay = now - due;
+            let is_standing = queue.is_standing(now, delay);
+            if self.0.swap(is_standing, Ordering::Relaxed) != is_standing {
+                metrics.overloaded(is_standing);
             }
         }
     }
@@ -56,8 +56,8 @@ struct Queue {
 }
 
 impl Queue {
-    fn is_standing(&mut self, now: Instant, late: Duration) -> bool {
-        if late <= DELAY_MAX {
+    fn is_standing(&mut self, now: Instant, delay: Duration) -> bool {
+        if delay <= DELAY_MAX {
             self.late_since = None;
             return false;
         }
@@ -70,10 +70,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_standing_queue_is_told_from_a_burst() {
+    fn standing_queue_is_an_overload_but_a_burst_is_not() {
         let (mut queue, began) = (Queue::default(), Instant::now());
-        let mut at = |ms, late_ms| {
-            queue.is_standing(began + Duration::from_millis(ms), Duration::from_millis(late_ms))
+        let mut at = |ms, delay_ms| {
+            queue.is_standing(began + Duration::from_millis(ms), Duration::from_millis(delay_ms))
         };
         assert!(!at(0, 5_000), "the machine was suspended");
         assert!(!at(10, 0));
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn a_payment_is_taken_where_a_hold_is_refused() {
+    fn overload_refuses_holds_but_accepts_payments() {
         let overload = Overload::default();
         assert!(!overload.refuses("/api/v1/bookings"));
         overload.0.store(true, Ordering::Relaxed);

@@ -72,7 +72,7 @@ impl Passwords {
         &self,
         job: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Problem> {
-        let place = Arc::clone(&self.waiting).try_acquire_owned().map_err(|_| {
+        let waiting_permit = Arc::clone(&self.waiting).try_acquire_owned().map_err(|_| {
             Problem::new(ErrorCode::Overloaded, "too many users are signing in at the moment")
         })?;
         let running = Arc::clone(&self.running).acquire_owned().await;
@@ -80,7 +80,7 @@ impl Passwords {
         // The work goes on if the caller goes away, and keeps its permits until it is done.
         let work = move || {
             let done = job();
-            drop((running, place));
+            drop((running, waiting_permit));
             done
         };
         tokio::task::spawn_blocking(work).await.map_err(|_| Problem::internal())
@@ -109,7 +109,7 @@ mod tests {
     /// Otherwise a client that asks and disconnects, again and again, could have as many hashes made at once as there
     /// are threads.
     #[tokio::test]
-    async fn who_goes_away_makes_no_room_for_another() {
+    async fn cancelled_caller_keeps_its_permit_until_the_hash_ends() {
         let passwords = Passwords::default();
         let mut running = Vec::new();
         for _ in 0..CONCURRENCY_MAX {

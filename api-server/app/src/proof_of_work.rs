@@ -1,5 +1,5 @@
-//! Proof of work for entering a waiting room while many users do: it costs a person's device a second, and a robot
-//! with ten thousand accounts hours.
+//! Proof of work for entering a waiting room while many users do: it costs a person's device a second, and a bot with
+//! ten thousand accounts hours.
 //!
 //! The protocol is ALTCHA's, so its widget works as well as our own script:
 //!
@@ -10,12 +10,12 @@
 //! ```
 //!
 //! The server stores no challenges: the signature proves that a challenge is ours, for this user and event. The salt
-//! contains the expiry, and ends with `&`, so that no digit of the number can be taken for one of the time. It lets
-//! honest families through:
+//! contains the expiry, and ends with `&`, so that no digit of the number can be taken for one of the time. Legitimate
+//! users can always pass:
 //! - They use a screen reader: there is nothing to see, hear or click.
 //! - Their telephone is old: on average it computes 50,000 hashes, which takes it a few seconds, and has ten minutes.
-//! - Their browser runs no scripts: they may wait a minute instead ([`patience`]).
-//! - Their request comes twice: the same answer is good again for the same user.
+//! - Their browser runs no scripts: they may wait a minute instead ([`wait_token`]).
+//! - Their request comes twice: the same solution is accepted again for the same user.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -66,35 +66,34 @@ fn sign(tokens: &Tokens, (user, event): (UserId, EventId), what: &str) -> String
     hex::encode(tokens.derive_secret("proof of work", &parts))
 }
 
-fn challenge(tokens: &Tokens, whose: (UserId, EventId), now_ms: u64) -> Challenge {
+fn challenge(tokens: &Tokens, subject: (UserId, EventId), now_ms: u64) -> Challenge {
     let expires_s = (now_ms + VALID_MS) / 1_000;
     let salt = format!("{}?expires={expires_s}&", hex::encode(rand::random::<[u8; 12]>()));
     let challenge = hash(&salt, rand::random_range(0..=NUMBER_MAX));
-    let signature = sign(tokens, whose, &challenge);
+    let signature = sign(tokens, subject, &challenge);
     Challenge { algorithm: ALGORITHM, challenge, maxnumber: NUMBER_MAX, salt, signature }
 }
 
-/// Returns a token for browsers that can't compute a proof. It is accepted instead of one after [`PATIENCE_S`]
-/// seconds.
-pub fn wait_token(tokens: &Tokens, whose: (UserId, EventId), now_ms: u64) -> String {
-    let signature = sign(tokens, whose, &format!("from {now_ms}"));
+/// Returns a token for browsers that can't compute a proof. It is accepted instead of one after [`WAIT_S`] seconds.
+pub fn wait_token(tokens: &Tokens, subject: (UserId, EventId), now_ms: u64) -> String {
+    let signature = sign(tokens, subject, &format!("from {now_ms}"));
     // In hexadecimal digits: forms with a number that looks like a card's are refused.
     format!("{now_ms:x}.{signature}")
 }
 
 fn is_valid_wait_token(
     tokens: &Tokens,
-    whose: (UserId, EventId),
+    subject: (UserId, EventId),
     proof: &str,
     now_ms: u64,
 ) -> bool {
     let Some((from, signature)) = proof.split_once('.') else { return false };
     let Ok(from_ms) = u64::from_str_radix(from, 16) else { return false };
     let good = from_ms + WAIT_S * 1_000..=from_ms + VALID_MS;
-    good.contains(&now_ms) && sign(tokens, whose, &format!("from {from_ms}")) == signature
+    good.contains(&now_ms) && sign(tokens, subject, &format!("from {from_ms}")) == signature
 }
 
-fn is_solved(tokens: &Tokens, whose: (UserId, EventId), proof: &str, now_ms: u64) -> bool {
+fn is_solved(tokens: &Tokens, subject: (UserId, EventId), proof: &str, now_ms: u64) -> bool {
     let Ok(bytes) = STANDARD.decode(proof) else { return false };
     let Ok(it) = serde_json::from_slice::<Solution>(&bytes) else { return false };
     let expires = it.salt.split_once("?expires=").and_then(|(_, rest)| rest.strip_suffix('&'));
@@ -102,7 +101,7 @@ fn is_solved(tokens: &Tokens, whose: (UserId, EventId), proof: &str, now_ms: u64
     it.algorithm == ALGORITHM
         && expires_s.is_some_and(|expires_s| expires_s >= now_ms / 1_000)
         && hash(&it.salt, it.number) == it.challenge
-        && sign(tokens, whose, &it.challenge) == it.signature
+        && sign(tokens, subject, &it.challenge) == it.signature
 }
 
 /// Decides when a proof is required.
@@ -133,20 +132,20 @@ impl ProofOfWork {
     pub fn check(
         &self,
         tokens: &Tokens,
-        whose: (UserId, EventId),
+        subject: (UserId, EventId),
         proof: Option<&str>,
     ) -> Result<(), Problem> {
         let now_ms = time::now_ms();
-        let is_good = |proof: &str| {
-            is_solved(tokens, whose, proof, now_ms)
-                || is_valid_wait_token(tokens, whose, proof, now_ms)
+        let is_valid = |proof: &str| {
+            is_solved(tokens, subject, proof, now_ms)
+                || is_valid_wait_token(tokens, subject, proof, now_ms)
         };
-        if !self.is_peak(now_ms) || proof.is_some_and(is_good) {
+        if !self.is_peak(now_ms) || proof.is_some_and(is_valid) {
             return Ok(());
         }
         let what =
             "many people are entering now; solve `challenge`, and send the answer as `proof`";
-        let challenge = json!(challenge(tokens, whose, now_ms));
+        let challenge = json!(challenge(tokens, subject, now_ms));
         Err(Problem::new(ErrorCode::ProofNeeded, what).with("challenge", challenge))
     }
 }
@@ -157,7 +156,7 @@ mod tests {
 
     use super::*;
 
-    const WHOSE: (UserId, EventId) = (UserId(1), EventId(2));
+    const SUBJECT: (UserId, EventId) = (UserId(1), EventId(2));
 
     fn solve(it: &Challenge) -> String {
         let number = (0..=it.maxnumber).find(|number| hash(&it.salt, *number) == it.challenge);
@@ -169,34 +168,35 @@ mod tests {
     }
 
     #[test]
-    fn a_solution_is_good_for_its_user_and_time() {
+    fn solution_is_valid_only_for_its_user_until_it_expires() {
         let tokens = Tokens::with_older(&SigningKey::from_bytes(&[1; 32]), &[]);
         let now_ms = 1_800_000_000_000;
-        let proof = solve(&challenge(&tokens, WHOSE, now_ms));
-        assert!(is_solved(&tokens, WHOSE, &proof, now_ms));
+        let proof = solve(&challenge(&tokens, SUBJECT, now_ms));
+        assert!(is_solved(&tokens, SUBJECT, &proof, now_ms));
         assert!(!is_solved(&tokens, (UserId(3), EventId(2)), &proof, now_ms));
-        assert!(!is_solved(&tokens, WHOSE, &proof, now_ms + VALID_MS + 1_000));
+        assert!(!is_solved(&tokens, SUBJECT, &proof, now_ms + VALID_MS + 1_000));
         assert!(
-            !is_solved(&tokens, WHOSE, "e30=", now_ms) && !is_solved(&tokens, WHOSE, "", now_ms)
+            !is_solved(&tokens, SUBJECT, "e30=", now_ms)
+                && !is_solved(&tokens, SUBJECT, "", now_ms)
         );
     }
 
     #[test]
-    fn people_without_scripts_wait_instead() {
+    fn wait_token_is_valid_only_after_the_wait() {
         let tokens = Tokens::with_older(&SigningKey::from_bytes(&[1; 32]), &[]);
-        let proof = wait_token(&tokens, WHOSE, 5_000);
-        let good = |now_ms| is_valid_wait_token(&tokens, WHOSE, &proof, now_ms);
+        let proof = wait_token(&tokens, SUBJECT, 5_000);
+        let good = |now_ms| is_valid_wait_token(&tokens, SUBJECT, &proof, now_ms);
         assert!(!good(5_000 + WAIT_S * 1_000 - 1));
         assert!(good(5_000 + WAIT_S * 1_000) && !good(5_001 + VALID_MS));
         assert!(!is_valid_wait_token(&tokens, (UserId(3), EventId(2)), &proof, 100_000));
     }
 
     #[test]
-    fn only_a_crowd_is_asked() {
+    fn proof_is_required_only_above_the_threshold() {
         let tokens = Tokens::with_older(&SigningKey::from_bytes(&[1; 32]), &[]);
-        assert!((0..9).all(|_| ProofOfWork::new(None).check(&tokens, WHOSE, None).is_ok()));
-        let gate = ProofOfWork::new(Some(0));
-        let problem = gate.check(&tokens, WHOSE, None).unwrap_err();
+        assert!((0..9).all(|_| ProofOfWork::new(None).check(&tokens, SUBJECT, None).is_ok()));
+        let proof_of_work = ProofOfWork::new(Some(0));
+        let problem = proof_of_work.check(&tokens, SUBJECT, None).unwrap_err();
         assert_eq!(problem.code(), ErrorCode::ProofNeeded);
     }
 }

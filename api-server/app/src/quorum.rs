@@ -1,4 +1,4 @@
-//! Checks that the cluster answers, for readiness probes: feeds go on without a majority, sales don't.
+//! Checks that the cluster answers, for readiness probes: feeds keep working without a quorum, but sales don't.
 
 use std::time::Duration;
 
@@ -21,17 +21,17 @@ impl QuorumCheck {
     /// Returns the shards that can't serve current data: no majority of their replicas is up, or this server can't
     /// reach it.
     pub async fn unavailable_shards(&self, inventory: &Client) -> Vec<ShardId> {
-        let mut known = self.0.lock().await;
-        if let Some((asked, silent)) = &*known
+        let mut cached = self.0.lock().await;
+        if let Some((asked, unavailable)) = &*cached
             && asked.elapsed() < CACHE_TTL
         {
-            return silent.clone();
+            return unavailable.clone();
         }
         let client = inventory.with_call_timeout(CHECK_TIME_MAX);
         let ask = async |shard| client.event_ids_of(shard, None, 1).await.is_err().then_some(shard);
         let asked = (0..client.shard_count()).map(ShardId).map(ask);
-        let silent: Vec<_> = join_all(asked).await.into_iter().flatten().collect();
-        *known = Some((Instant::now(), silent.clone()));
-        silent
+        let unavailable: Vec<_> = join_all(asked).await.into_iter().flatten().collect();
+        *cached = Some((Instant::now(), unavailable.clone()));
+        unavailable
     }
 }

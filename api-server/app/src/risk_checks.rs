@@ -1,17 +1,16 @@
-//! Protection from robots and fraud: finds reasons against an order, and refuses it or holds back its tickets.
+//! Bot and fraud checks: scores an order, and refuses it or withholds its tickets for a review.
 //!
 //! ```text
 //!   change feeds, requests --> risk::watch --> Signals --> risk::rules --> reasons with points
 //!     before a hold:     refused from the organiser's limit on
-//!     before a payment:  the same, or noted at the booking, whose tickets may wait until somebody has looked
+//!     before a payment:  the same, or recorded in the booking, whose tickets may wait for a review
 //! ```
 //!
 //! Organisers choose the limits; without them nothing is refused and nothing waits. The code handles these failures:
-//! - Money is taken for nothing (P6): an order that waits for a look is paid for and keeps its seats like any other;
-//!   only its tickets wait. Refusals come before any money moves.
-//! - The note that tickets have to wait can't be written: then nothing is charged, and the buyer tries again.
-//! - The provider's word comes after the payment, and this server dies before it is written down: that one word is
-//!   lost.
+//! - A buyer pays and gets no seats (P6): an order under review keeps its seats like any other, and only its tickets
+//!   are withheld. Refusals come before any charge.
+//! - The review flag can't be written: nothing is charged, and the buyer tries again.
+//! - This server dies after the payment, before it records the provider's risk score: only that score is lost.
 
 use api_base::problem::Problem;
 use api_base::time;
@@ -29,7 +28,7 @@ use crate::app::App;
 use crate::auth::orders;
 use crate::risk::rules::{self, Signals, is_throwaway, reasons};
 
-/// Fewest points with which an order is worth a note.
+/// Lowest score that is recorded in the booking.
 const RECORDED_SCORE_MIN: u32 = 20;
 
 fn score(reasons: &[Reason]) -> u32 {
@@ -40,36 +39,36 @@ const fn reaches(score: u32, limit: u32) -> bool {
     limit != 0 && score >= limit
 }
 
-/// Returns the problem for a refused order. It gives no reason, so that robots can't learn from it.
+/// Returns the problem for a refused order. It gives no reason, so that bots can't learn from it.
 fn refused() -> Problem {
     let what = "this order can't be accepted now; try again in an hour, or ask the organiser";
     Problem::new(ErrorCode::OrderRefused, what)
 }
 
 tokio::task_local! {
-    /// The household that the request comes from.
-    static FROM: Option<u128>;
+    /// The client's address prefix.
+    static CLIENT_PREFIX: Option<u128>;
 }
 
-/// Makes the household of a request available while it is answered.
+/// Makes the client's address prefix available to the checks of this request.
 pub async fn layer(State(app): State<App>, request: Request, next: Next) -> Response {
     let from = match *request.method() {
         Method::POST => app.limiter.client_prefix(&request),
         _ => None,
     };
-    FROM.scope(from, next.run(request)).await
+    CLIENT_PREFIX.scope(from, next.run(request)).await
 }
 
 /// Refuses a hold by a user who holds places again and again. Costs nothing for users without any points.
 pub async fn before_hold(app: &App, user: UserId, event: EventId) -> Result<(), Problem> {
-    if let Ok(Some(household)) = FROM.try_with(|from| *from) {
-        app.risk.tracker.record_address(user, household);
+    if let Ok(Some(prefix)) = CLIENT_PREFIX.try_with(|from| *from) {
+        app.risk.tracker.record_address(user, prefix);
     }
     let score = score(&reasons(&app.risk.tracker.signals(user, event)));
     if score == 0 {
         return Ok(());
     }
-    // Orders are let through if the limits can't be read: the payment is judged too.
+    // Orders are let through if the limits can't be read: the payment is checked too.
     let limits = app.risk.limits(&app.inventory, event).await.unwrap_or_default();
     if reaches(score, limits.refuse_from) { Err(refused()) } else { Ok(()) }
 }
@@ -88,7 +87,7 @@ async fn signals(app: &App, booking: &Booking, limits: RiskLimits) -> Signals {
     }
 }
 
-/// Judges a hold before its payment, and notes the reasons against it.
+/// Scores a hold before its payment, and records the reasons against it.
 pub(crate) async fn before_payment(app: &App, booking: &Booking) -> Result<(), Problem> {
     if booking.state != BookingState::Held {
         return Ok(());
@@ -109,7 +108,7 @@ pub(crate) async fn before_payment(app: &App, booking: &Booking) -> Result<(), P
         Err(Error::Refused(_)) => Ok(()),
         Err(error) if look => Err(error.into()),
         Err(error) => {
-            tracing::debug!(booking = %booking.id, %error, "note what speaks against an order");
+            tracing::debug!(booking = %booking.id, %error, "record the risk score of an order");
             Ok(())
         }
     }
@@ -132,8 +131,8 @@ pub(crate) async fn after_payment(app: &App, paid: Answered<Booking>) -> Answere
         return paid;
     };
     let same_card = facts.card.map_or(0, |card| app.risk.tracker.record_card(booking.user, &card));
-    let said = Signals { provider: facts.risk, same_card, ..Signals::default() };
-    let reasons: Vec<Reason> = known.reasons.into_iter().chain(reasons(&said)).collect();
+    let reported = Signals { provider: facts.risk, same_card, ..Signals::default() };
+    let reasons: Vec<Reason> = known.reasons.into_iter().chain(reasons(&reported)).collect();
     if reasons.len() == booking.extras.risk.as_ref().map_or(0, |known| known.reasons.len()) {
         return paid;
     }
@@ -141,7 +140,7 @@ pub(crate) async fn after_payment(app: &App, paid: Answered<Booking>) -> Answere
     match app.inventory.note_risk(booking.id, reasons, look, CLUSTER).await {
         Ok(noted) => noted,
         Err(error) => {
-            tracing::warn!(booking = %booking.id, %error, "note what the payment provider says");
+            tracing::warn!(booking = %booking.id, %error, "record the provider's risk score");
             paid
         }
     }

@@ -48,7 +48,7 @@ pub struct Sums {
     /// All income.
     pub gross: u64,
     pub refunded: u64,
-    /// Chargebacks that stand.
+    /// Chargebacks that were not reversed.
     pub charged_back: u64,
     /// Fees that were kept of the price of returned places. They are part of `net`.
     pub return_fees: u64,
@@ -65,13 +65,13 @@ impl Sums {
         self.return_fees += other.return_fees;
     }
 
-    /// Returns the net revenue. A refund of a day may be of what was sold on another.
+    /// Returns the net revenue. It can be negative, since a day's refunds may be for earlier sales.
     pub fn net(&self) -> i128 {
         i128::from(self.gross) - i128::from(self.refunded) - i128::from(self.charged_back)
     }
 }
 
-/// Of one event.
+/// Sales report of one event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
     pub event: String,
@@ -298,7 +298,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_day_may_end_below_zero() {
+    fn net_revenue_can_be_negative() {
         let sums = Sums { refunded: 100, charged_back: 50, ..Sums::default() };
         assert_eq!(signed(sums.net(), "EUR"), "-1.50");
         assert_eq!(signed(150, "JPY"), "150");

@@ -1,4 +1,4 @@
-//! Shows buyers the seller: before they pay with the terms of sale, and on their tickets.
+//! The seller of an event, as shown at checkout with the terms of sale, and on tickets.
 
 use api_base::i18n::t;
 use maud::{Markup, html};

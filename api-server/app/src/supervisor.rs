@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pauses_grow_up_to_a_bound_until_a_task_has_worked_for_a_while() {
+    fn backoff_grows_to_a_limit_and_resets_after_a_long_run() {
         let mut pauses = vec![next_pause(Duration::ZERO, Duration::ZERO)];
         for _ in 0..10 {
             pauses.push(next_pause(pauses[pauses.len() - 1], Duration::from_secs(1)));

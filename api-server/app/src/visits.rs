@@ -75,11 +75,11 @@ impl Visits {
     }
 
     /// Counts a request that was answered with `status` at `now_ms`.
-    pub fn count(&self, looked: PageView, status: StatusCode, now_ms: u64) {
+    pub fn count(&self, view: PageView, status: StatusCode, now_ms: u64) {
         if status != StatusCode::OK && status != StatusCode::NOT_MODIFIED {
             return;
         }
-        let PageView { what, event, campaign } = looked;
+        let PageView { what, event, campaign } = view;
         let (hour_ms, event) = (now_ms - now_ms % HOUR_MS, event.map(|id| id.to_string()));
         let mut visit = Visit { hour_ms, what, event, campaign };
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
@@ -110,7 +110,7 @@ impl Visits {
     }
 }
 
-/// A search, or a look at an event.
+/// A search, or a page view of an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PageView {
     what: &'static str,
@@ -140,16 +140,16 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let visits = Visits::open(dir.path().to_owned()).unwrap();
         let event = EventId(7);
-        let look = |route: &str, uri: String, status, hour: u64| {
-            let looked = Visits::page_view(route, &uri.parse().unwrap()).unwrap();
-            visits.count(looked, status, hour * HOUR_MS + 5);
+        let record = |route: &str, uri: String, status, hour: u64| {
+            let view = Visits::page_view(route, &uri.parse().unwrap()).unwrap();
+            visits.count(view, status, hour * HOUR_MS + 5);
         };
         let page = format!("/events/{event}?utm_campaign=spring%20sale");
-        look("/events/{eventId}", page.clone(), StatusCode::OK, 1);
-        look("/events/{eventId}", page.clone(), StatusCode::NOT_MODIFIED, 1);
-        look("/events/{eventId}", page.clone(), StatusCode::NOT_FOUND, 1);
-        look("/events/{eventId}", page, StatusCode::OK, 25);
-        look("/api/v1/events/search", "/api/v1/events/search?q=x".to_owned(), StatusCode::OK, 1);
+        record("/events/{eventId}", page.clone(), StatusCode::OK, 1);
+        record("/events/{eventId}", page.clone(), StatusCode::NOT_MODIFIED, 1);
+        record("/events/{eventId}", page.clone(), StatusCode::NOT_FOUND, 1);
+        record("/events/{eventId}", page, StatusCode::OK, 25);
+        record("/api/v1/events/search", "/api/v1/events/search?q=x".to_owned(), StatusCode::OK, 1);
         assert_eq!(
             Visits::page_view("/events/{eventId}", &"/events/nothing".parse().unwrap()),
             None

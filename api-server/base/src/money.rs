@@ -60,7 +60,7 @@ pub fn signed(minor: i128, currency: &str) -> String {
     if minor < 0 { format!("-{digits}") } else { digits }
 }
 
-/// Signs that English and German readers both know. All other currencies are named by their code.
+/// Symbols that English and German readers both know. All other currencies are named by their code.
 const SYMBOLS: &[(&str, &str)] = &[
     ("BRL", "R$"),
     ("CAD", "CA$"),
@@ -103,7 +103,7 @@ pub fn display(minor: impl Into<i128>, currency: &str) -> String {
     }
 }
 
-/// Like `for_people`, without cents if there are none: `€62`, `€62.50`. For prices in lists, where space is short.
+/// Like `display`, without cents if there are none: `€62`, `€62.50`. For prices in lists, where space is short.
 pub fn display_short(minor: u64, currency: &str) -> String {
     let whole = display(minor, currency);
     let point = if Language::current() == Language::German { "," } else { "." };
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn amounts_are_exact_both_ways() {
+    fn amounts_parse_and_serialise_exactly() {
         assert_eq!(minor("500.00", "USD"), Ok(50_000));
         assert_eq!(minor("0.29", "USD"), Ok(29));
         assert_eq!(minor("80", "EUR"), Ok(8_000));
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn amounts_are_written_as_their_reader_expects() {
+    fn amounts_are_formatted_for_the_language() {
         let of = |minor: i128, currency| display(minor, currency).replace('\u{a0}', " ");
         assert_eq!(of(123_450, "EUR"), "€1,234.50");
         assert_eq!(of(-50, "USD"), "-$0.50");
@@ -295,12 +295,12 @@ mod tests {
     }
 
     #[test]
-    fn every_currency_is_found_in_its_list() {
+    fn currency_lists_are_sorted() {
         assert!([WHOLE, THOUSANDTHS, HUNDREDTHS].iter().all(|list| list.is_sorted()));
     }
 
     #[test]
-    fn percentages_are_exact_both_ways() {
+    fn percentages_parse_and_serialise_exactly() {
         assert_eq!((rate(13_000), rate(9_975)), ("13".to_owned(), "9.975".to_owned()));
         let read = |json: &str| serde_json::from_str::<Decimal>(json).unwrap().percent();
         assert_eq!(read("12.5"), Ok(1_250));
@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn strings_are_no_amounts() {
+    fn string_is_rejected_as_an_amount() {
         assert!(serde_json::from_str::<Decimal>("\"5\"").is_err());
     }
 }

@@ -2,7 +2,7 @@
 //! was sent, an error does not say whether the other side has acted on it.
 //!
 //! TLS is rustls with ring (no C++ to build) and the machine's own root certificates. Where users choose the address,
-//! only public ones are called ([`Outbound::to_public`]). Redirects are not followed.
+//! only public ones are called ([`Outbound::public_only`]). Redirects are not followed.
 
 mod public;
 
@@ -48,7 +48,7 @@ impl Outbound {
         Self::build(tls, false)
     }
 
-    /// Returns a client that calls no address of an internal network, whatever names resolve to one.
+    /// Returns a client that calls no address of a private network, whatever names resolve to one.
     pub fn public_only(tls: bool) -> std::io::Result<Self> {
         Self::build(tls, true)
     }
@@ -105,8 +105,8 @@ impl Outbound {
             return Err(Error::Unreachable("the address is not public".to_owned()));
         }
         // Without path and query, since they may contain secrets.
-        let whom = format!("{} {}", request.method(), request.uri().host().unwrap_or(""));
-        let asking = async {
+        let span_name = format!("{} {}", request.method(), request.uri().host().unwrap_or(""));
+        let call = async {
             let answer = self.client.request(request).await;
             let answer = answer.map_err(|error| match error.is_connect() {
                 true => Error::Unreachable(error_chain(&error)),
@@ -117,9 +117,9 @@ impl Outbound {
             let body = body.map_err(|error| Error::Broken(error_chain(error.as_ref())))?;
             Ok(Response::from_parts(head, body.to_bytes()))
         };
-        let asking =
-            async { tokio::time::timeout(time, asking).await.unwrap_or(Err(Error::Timeout(time))) };
-        trace::client_span(|| whom.into(), asking).await
+        let call =
+            async { tokio::time::timeout(time, call).await.unwrap_or(Err(Error::Timeout(time))) };
+        trace::client_span(|| span_name.into(), call).await
     }
 }
 

@@ -1,4 +1,4 @@
-//! Number of places of an event, seats and those in areas together, and of those left for everybody.
+//! Counts of an event's places, seats and standing places together.
 
 use rowlock_client::types::Event;
 
@@ -9,7 +9,7 @@ pub struct PlaceCounts {
     pub free: u32,
     pub held: u32,
     pub sold: u32,
-    /// Free places that are reserved for channels; `None`: no place is reserved, free or not.
+    /// Free places that are allocated to channels; `None`: no place is allocated, free or not.
     pub allocated: Option<u32>,
 }
 
@@ -20,14 +20,14 @@ impl PlaceCounts {
     }
 
     /// Returns the number of places left, as it is shown for an event whose sale opens at `sale_start_ms`. Before the
-    /// opening, nobody can buy without an access code, and reserved places may be released by then: so they are only
+    /// opening, nobody can buy without an access code, and allocated places may be released by then: so they are only
     /// left out from the opening on.
     pub fn left(&self, sale_start_ms: u64, now_ms: u64) -> u32 {
         if now_ms < sale_start_ms { self.free } else { self.on_public_sale() }
     }
 }
 
-/// Returns the number of places left for everybody, as it is shown now.
+/// Returns the number of places left on public sale, as it is shown now.
 pub fn places_left(event: &Event, now_ms: u64) -> u32 {
     count_places(event).left(event.spec.sale_start_ms, now_ms)
 }
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_kept_is_left_to_all_only_until_the_sale_opens() {
+    fn allocated_places_count_as_left_only_until_the_sale_opens() {
         let places = PlaceCounts { total: 9, free: 5, held: 1, sold: 3, allocated: Some(4) };
         assert_eq!([9, 10].map(|now_ms| places.left(10, now_ms)), [5, 1]);
         assert_eq!(PlaceCounts { allocated: None, ..places }.left(10, 10), 5);

@@ -1,8 +1,8 @@
 //! The places of a booking by number, and areas as the API names them.
 //!
-//! The cluster numbers the places: the seats of the grant in order, then the places in areas in the order of the map.
-//! A place that was returned keeps its number. After an exchange the cluster names each number, since seats may have
-//! come after places in areas. A ticket is named by its place.
+//! The cluster numbers the places: the held seats in order, then the places in areas in the order of the map. A place
+//! that was returned keeps its number. After an exchange the cluster names each number, since seats may have come after
+//! places in areas. A ticket is named by its place.
 
 use std::fmt;
 use std::str::FromStr;
@@ -142,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn places_that_came_by_exchange_have_the_numbers_that_the_cluster_says() {
+    fn exchanged_places_use_the_numbers_from_the_cluster() {
         let mut booking = Booking {
             id: rowlock_client::types::BookingId(1),
             event: EventId(7),
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn an_area_is_named_with_its_event() {
+    fn area_id_round_trips_and_is_bound_to_its_event() {
         let (event, other) = (EventId(7), EventId(9));
         let id = AreaId::new(event, 3);
         let text = id.to_string();

@@ -22,8 +22,8 @@ pub fn with_age(mut response: Response, age: Duration) -> Response {
     response
 }
 
-/// Returns the position in its shard's history at which a reply was made, if its headers say so. They name no place
-/// within the log entry, nor an earlier reply that this one repeats.
+/// Returns the position in its shard's history at which a reply was made, if its headers say so. The headers omit
+/// `offset` and `first_index`.
 pub fn position(headers: &HeaderMap) -> Option<Position> {
     let text = |name: &str| headers.get(name)?.to_str().ok();
     let number = |name: &str| text(name)?.parse::<u64>().ok();
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_position_is_read_as_it_was_written() {
+    fn position_round_trips_through_headers() {
         let at = Position {
             shard: 3,
             term: 2,

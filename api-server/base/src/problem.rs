@@ -2,7 +2,7 @@
 //!
 //! A problem is made from an [`ErrorCode`], a sentence for people, and the data that a program needs to handle the
 //! case. The cluster's three kinds of errors stay apart here too: a refusal has its own code, an unknown outcome says
-//! that it is unknown, and everything else is "not now".
+//! that it is unknown, and everything else is "unavailable".
 
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -110,8 +110,8 @@ impl Problem {
         self
     }
 
-    /// Turns "not now" into "outcome unknown" after something was done: callers who are told "not now" would do it
-    /// once more.
+    /// Turns "unavailable" into "outcome unknown" once a part of the request has taken effect. Otherwise the caller
+    /// would assume that nothing happened.
     #[must_use]
     pub fn after_side_effect(self) -> Self {
         match self.code {
@@ -173,12 +173,14 @@ impl Problem {
         if code == ErrorCode::TicketRedeemed {
             // `detail` is the name of the door.
             let at = time::rfc3339(limit);
-            let told = format!("the ticket was used at {at}, at the door {detail:?}");
-            return Self::new(code, told).with("redeemedAt", json!(at)).with("door", json!(detail));
+            let message = format!("the ticket was used at {at}, at the door {detail:?}");
+            return Self::new(code, message)
+                .with("redeemedAt", json!(at))
+                .with("door", json!(detail));
         }
         if detail_is_name(code) && !detail.is_empty() {
-            let told = format!("{}: {detail:?}", default_detail(code, limit));
-            let problem = Self::new(code, told).with("name", json!(detail));
+            let message = format!("{}: {detail:?}", default_detail(code, limit));
+            let problem = Self::new(code, message).with("name", json!(detail));
             return match code {
                 ErrorCode::PromotionDoesNotFit => problem.with("minPlaces", json!(limit)),
                 ErrorCode::TicketTypeLimit => problem.with("maxPerBooking", json!(limit)),
@@ -248,7 +250,7 @@ const fn detail_is_name(code: ErrorCode) -> bool {
     )
 }
 
-/// Returns the text for a refusal that came without words.
+/// Returns the text for a refusal that came without a detail.
 fn default_detail(code: ErrorCode, limit: u64) -> String {
     match code {
         ErrorCode::SeatTaken => "the seats named in seatIds are held or sold".to_owned(),
@@ -310,9 +312,9 @@ fn default_detail(code: ErrorCode, limit: u64) -> String {
         }
         code => {
             let title = code.title();
-            let mut letters = title.chars();
-            let first = letters.next().map(|letter| letter.to_lowercase().to_string());
-            first.unwrap_or_default() + letters.as_str()
+            let mut characters = title.chars();
+            let first = characters.next().map(|character| character.to_lowercase().to_string());
+            first.unwrap_or_default() + characters.as_str()
         }
     }
 }
@@ -383,7 +385,7 @@ mod tests {
     use crate::position::position;
 
     #[test]
-    fn a_refusal_says_where_it_was_made() {
+    fn refusal_response_has_position_headers() {
         let at = Position {
             shard: 3,
             term: 2,

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-/// See the module.
+/// A string that `Debug` redacts.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct Secret(String);
 

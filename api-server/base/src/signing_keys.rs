@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_that_others_can_read_is_noticed() {
+    fn key_file_readable_by_others_is_detected() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("token.key");
         std::fs::write(&path, "7".repeat(64)).unwrap();

@@ -56,19 +56,19 @@ pub fn zone_name(zone: &str) -> String {
 
 /// Formats a time in the current language.
 fn format_localised(ms: u64, zone: &str, english: &str, german: &str) -> String {
-    let there = in_zone(ms, zone);
+    let local = in_zone(ms, zone);
     if Language::current() == Language::English {
-        return there.strftime(english).to_string();
+        return local.strftime(english).to_string();
     }
     let at = |place: i8| usize::try_from(place).unwrap_or(0);
-    let day = GERMAN_DAYS[at(there.weekday().to_monday_zero_offset())];
-    let (month, short) = GERMAN_MONTHS[at(there.month() - 1)];
+    let day = GERMAN_DAYS[at(local.weekday().to_monday_zero_offset())];
+    let (month, short) = GERMAN_MONTHS[at(local.month() - 1)];
     let named = german.replace("%A", day).replace("%a", &day[..2]);
     let named = named.replace("%B", month).replace("%b", short);
     // Readers of German expect the clock of Berlin and Vienna.
-    let is_usual = ["CET", "CEST"].contains(&there.strftime("%Z").to_string().as_str());
+    let is_usual = ["CET", "CEST"].contains(&local.strftime("%Z").to_string().as_str());
     let named = if is_usual { named.replace(" %Z", "") } else { named };
-    there.strftime(&named).to_string()
+    local.strftime(&named).to_string()
 }
 
 /// `Tue 24 Nov 2026, 19:30 CET`.
@@ -153,7 +153,7 @@ pub(crate) fn parse_rfc2822(text: &str) -> Option<u64> {
     u64::try_from(at.as_millisecond()).ok()
 }
 
-/// Returns true if the bound of a range is a day, by whichever clock, and not a time.
+/// Returns true if the bound of a range is a date without a time.
 pub const fn is_day(text: &str) -> bool {
     text.len() <= 10
 }
@@ -174,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn days_are_whole_and_times_need_an_offset() {
+    fn date_bounds_cover_whole_days_and_times_require_an_offset() {
         assert_eq!(parse("1970-01-02T00:00:00Z"), Some(DAY_MS));
         assert_eq!(parse("1970-01-02T01:00:00+01:00"), Some(DAY_MS));
         assert_eq!(parse("1970-01-02T00:00:00"), None);
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_night_at_the_door_belongs_to_the_day_before() {
+    fn admission_window_lasts_until_six_the_next_morning() {
         let at = |text| parse(text).unwrap();
         // The clocks change that night.
         let (from_ms, until_ms) = admission_window("2027-03-27", "Europe/Vienna").unwrap();
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn people_are_told_the_time_of_the_place() {
+    fn times_are_displayed_in_the_venue_time_zone() {
         let summer_ms = parse("2027-06-15T17:00:00Z").unwrap();
         assert_eq!(display(summer_ms, "Europe/Stockholm"), "Tue 15 Jun 2027, 19:00 CEST");
         assert_eq!(display_at_venue(summer_ms, "Europe/Stockholm"), "Tue 15 Jun 2027, 19:00");

@@ -24,7 +24,7 @@ pub struct Trace {
     tracer: SdkTracer,
     /// Contains the parent span of everything that is done in this trace.
     context: Context,
-    /// The id that the request's caller is told.
+    /// The request id, as in the response's header.
     request: Arc<str>,
 }
 
@@ -55,7 +55,7 @@ impl Trace {
         Self { tracer: self.tracer.clone(), context, request: Arc::clone(&self.request) }
     }
 
-    /// Returns the parent of further spans in the format of W3C Trace Context.
+    /// Returns the W3C `traceparent` value for child spans.
     fn traceparent(&self) -> String {
         let span = self.context.span();
         let of = span.span_context();
@@ -122,11 +122,11 @@ pub async fn within<T>(trace: Option<Arc<Trace>>, work: impl Future<Output = T>)
 
 /// Runs `work`, a call to another service, in a span of its own.
 pub async fn client_span<T, E>(
-    whom: impl FnOnce() -> Cow<'static, str>,
+    span_name: impl FnOnce() -> Cow<'static, str>,
     work: impl Future<Output = Result<T, E>>,
 ) -> Result<T, E> {
     let Some(trace) = current() else { return work.await };
-    let child = Arc::new(trace.child(whom()));
+    let child = Arc::new(trace.child(span_name()));
     let answer = TRACE.scope(Arc::clone(&child), Box::pin(work)).await;
     if answer.is_err() {
         child.context.span().set_status(Status::error(""));

@@ -1,7 +1,7 @@
 //! Payment providers, and the saga that takes money exactly once, for seats that are there (P6).
 //!
 //! Owns: the interface of providers ([`provider`]), the [`sandbox`], [`stripe`] and [`paypal`], several of them at once
-//! ([`routed`]), the mark on ids in [`test_mode`], a [`circuit_breaker`], the order of a payment's steps ([`saga`],
+//! ([`routed`]), the id prefix of [`test_mode`], a [`circuit_breaker`], the order of a payment's steps ([`saga`],
 //! pure), and the amount to ask for in a refund ([`refund_plan`], pure). Must not: see a card number, or call the
 //! cluster; `api_app::payment` carries the steps out.
 //!
@@ -9,8 +9,8 @@
 //! - An intent is confirmed at the provider only after it is attached to its attempt in the log.
 //! - What is authorised is captured only after the log has committed its seats.
 //! - An attempt with an attached intent is failed only after the provider has finally said that it will never be
-//!   charged. If the provider no longer knows the intent, that counts only where [`saga::forgotten`] says so.
-//! - Silence from the provider ends nothing: the booking stays in payment and keeps its seats.
+//!   charged. If the provider no longer knows the intent, that counts only where [`saga::resume_expired`] says so.
+//! - A provider's timeout never ends an attempt: the booking stays in payment and keeps its seats.
 
 pub mod circuit_breaker;
 pub mod paypal;

@@ -6,7 +6,7 @@ use api_base::secret::Secret;
 use api_base::trace;
 use futures_util::future::BoxFuture;
 
-/// Timeout of a provider, after which it counts as silent.
+/// Timeout of a provider, after which the outcome of a call is unknown.
 const PROVIDER_TIME_MAX: Duration = Duration::from_secs(8);
 
 /// Settings of the provider's own card form: customers enter their card there, so that no number comes here.
@@ -75,7 +75,7 @@ pub struct NewIntent {
     /// Idempotency key: the same key creates the same intent.
     pub key: String,
     pub booking: String,
-    /// For people who look at the provider's own pages, as `user` is: nothing here depends on it.
+    /// For people who look at the provider's dashboard, as `user` is: nothing here depends on it.
     pub event: String,
     pub user: String,
     pub amount: u64,
@@ -92,7 +92,7 @@ pub struct NewIntent {
 pub struct IntentChain {
     /// Oldest first.
     pub intents: Vec<Intent>,
-    /// Intent at another provider from which the way back goes on; empty: none.
+    /// Intent at another provider at which the chain continues; empty: none.
     pub continues_at: String,
 }
 
@@ -117,7 +117,7 @@ pub enum DisputeState {
     Won,
 }
 
-/// Money that went back of an intent after it was charged.
+/// The refunds of a charged intent, as the provider records them.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct RefundSummary {
     /// Minor units.
@@ -137,7 +137,7 @@ pub struct FraudSignals {
     pub card: Option<String>,
 }
 
-/// Money of a charge that goes back.
+/// A request to refund a charge, fully or in part.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewRefund {
     /// Idempotency key: the same key pays the same refund.
@@ -148,32 +148,32 @@ pub struct NewRefund {
     pub before: PriorRefunds,
 }
 
-/// Amounts that were to go back of a charge before a refund was decided, in minor units.
+/// Refunds and chargebacks of a charge that precede a refund, in minor units.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct PriorRefunds {
     /// In refunds, paid or not.
     pub refunded: u64,
-    /// In chargebacks that are final as things stand.
+    /// In chargebacks that were not reversed.
     pub charged_back: u64,
 }
 
-/// A provider's hint that there is something to see. Nothing of it is believed.
+/// A provider's webhook. It only names an object to fetch; its content is not trusted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProviderWebhook {
-    /// At an intent, and at the booking that it is said to be for; empty: none is named.
+    /// An intent has changed. `booking` is the booking that the webhook names, or empty.
     Intent { id: String, booking: String },
-    /// At a dispute.
+    /// A dispute has changed.
     Dispute(String),
-    /// At the refunds of an intent.
+    /// The refunds of an intent have changed.
     Refunds(String),
-    /// Nothing of ours.
+    /// An event type that needs no action.
     Other,
 }
 
-/// Reason why a message is not accepted as a notice.
+/// Reason why a message is not accepted as a webhook.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WebhookError {
-    /// This provider sends no notices in that way.
+    /// This provider is not configured for such webhooks.
     Unsupported,
     Unreadable(&'static str),
     NotSigned(&'static str),
@@ -186,7 +186,7 @@ pub enum Error {
     NoResponse(String),
     #[error("the payment provider knows no intent {0}")]
     NoIntent(String),
-    /// The provider was silent too often, and is not called for a while.
+    /// The circuit breaker is open, or the provider limits our rate.
     #[error("the payment provider is not asked for another {0:?}")]
     Down(Duration),
     /// The provider has accepted a refund under this name, but not paid it yet: perhaps the organiser's account is
@@ -212,7 +212,7 @@ pub async fn with_timeout<T>(answer: Answer<'_, T>) -> Result<T, Error> {
 /// A payment provider. Every call can be repeated.
 pub trait Provider: Send + Sync + std::fmt::Debug {
     fn name(&self) -> &'static str;
-    /// Returns true if its money is play money: tickets say so.
+    /// True if the provider is in test mode. Its tickets are then marked as test tickets.
     fn is_test(&self) -> bool;
     fn knows_method(&self, method: &str) -> bool;
     /// Returns true if it can charge exactly this amount, in minor units. Some take no fractions of some currencies.
@@ -223,8 +223,7 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     fn minimum_charge(&self, _method: &str, _currency: &str) -> u64 {
         0
     }
-    /// Returns true if this id, of an intent or a dispute, is of its making. A provider that is alone is asked about
-    /// all.
+    /// True if this provider created the intent or dispute with this id. A server's only provider gets all ids anyway.
     fn owns(&self, _id: &str) -> bool {
         true
     }
@@ -235,8 +234,8 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     fn card_form(&self, _amount: u64, _currency: &str) -> Option<CardForm> {
         None
     }
-    /// Returns true if it forgets such an intent unless a customer agreed to it: then one that it does not know was
-    /// never authorised.
+    /// True if the provider deletes such an intent unless a customer approves it. An unknown intent was then never
+    /// authorised.
     fn expires_unapproved(&self, _intent: &str) -> bool {
         false
     }
@@ -261,8 +260,8 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
             })
         })
     }
-    /// Refunds money of a charge, and returns the provider's name for the refund. Never pays more than was charged,
-    /// and deducts what was refunded manually.
+    /// Refunds money of a charge, and returns the provider's id of the refund. Never pays more than was charged, and
+    /// deducts what was refunded manually.
     fn refund(&self, new: NewRefund) -> Answer<'_, String>;
 
     /// Returns how long the provider of this method should not be called; `None`: it can be called.
@@ -273,7 +272,7 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     fn health(&self) -> Vec<(&'static str, bool)> {
         vec![(self.name(), self.down_for("").is_none())]
     }
-    /// Says for the customer that an action was done, or refused. Only for providers without a real bank.
+    /// Completes or fails the customer's authentication. Only for providers without a real bank.
     fn authenticate<'a>(
         &'a self,
         intent: &'a str,
@@ -282,11 +281,11 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     ) -> Answer<'a, Intent> {
         Box::pin(async move { Err(Error::NoIntent(intent.to_owned())) })
     }
-    /// Fetches the key that signs a notice of the provider `of`, if it is not known yet.
+    /// Fetches the key that signs a webhook of the provider `of`, if it is not known yet.
     fn fetch_webhook_key<'a>(&'a self, _of: &'a str, _signature: &'a str) -> Answer<'a, ()> {
         Box::pin(async { Ok(()) })
     }
-    /// Reads a message as a notice of the provider `of`, if its signature is valid at `now_s`.
+    /// Reads a message as a webhook of the provider `of`, if its signature is valid at `now_s`.
     fn parse_webhook(
         &self,
         _of: &str,
@@ -303,7 +302,7 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     fn fraud_signals<'a>(&'a self, _intent: &'a str) -> Answer<'a, FraudSignals> {
         Box::pin(async { Ok(FraudSignals::default()) })
     }
-    /// Returns the money that went back of an intent, by the provider's own books.
+    /// Returns the refunds of an intent, as the provider records them.
     fn refund_summary<'a>(&'a self, intent: &'a str) -> Answer<'a, RefundSummary> {
         Box::pin(async move { Err(Error::NoIntent(intent.to_owned())) })
     }

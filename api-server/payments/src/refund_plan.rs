@@ -1,18 +1,17 @@
 //! Decides what to ask a provider for to pay a refund. Pure.
 //!
-//! A part of the charge may have been refunded manually, in the provider's own pages. Refunds that are made here are
+//! A part of the charge may have been refunded manually, in the provider's dashboard. Refunds that are made here are
 //! reduced by that, and only the rest is paid.
 //!
 //! Some currencies are paid in whole units only. A refund then pays the sum of all refunds so far, in whole units,
 //! less the same sum without this one: a fraction that is left over is paid with a later refund.
 //!
 //! The code handles these failures:
-//! - A refund was paid, and nobody heard of it: the provider's books have it under its own name.
-//! - One was refused, and a later one is paid before it: each is judged by those that were decided before it
-//!   alone, so that no two are set off against the same money.
+//! - A refund was paid, but the response was lost: the provider lists it under its key.
+//! - A refund was refused, and a later one is paid first: each refund considers only those decided before it, so that
+//!   no manual refund is deducted twice.
 //! - One was accepted, and waits for money in the organiser's account: it is owed until it is paid, since it may fail.
-//! - More was asked for before, and refused; the provider remembers that answer: the rest is asked for
-//!   under another key, once the first one is known to be used up.
+//! - A larger amount was refused, and the provider replays that refusal: the remainder is requested under a new key.
 //!
 //! Invariants:
 //! - Our payments never bring the refunded amount above what was decided.
@@ -21,13 +20,12 @@
 
 use crate::provider::{Error, NewRefund};
 
-/// Stands in place of the provider's name for a refund that needed none.
+/// Reference of a refund that needed no payment.
 pub const NOTHING_TO_PAY: &str = "nothing to pay";
-/// Name under which a refund is settled that somebody else has paid; also stands behind the name of one that was paid
-/// in part.
+/// Reference of a refund that was paid manually; also appended to the reference of one that was partly paid manually.
 const ELSEWHERE: &str = "refunded elsewhere";
 
-/// A refund in a provider's books.
+/// A refund in a provider's ledger.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
     pub(crate) id: String,
@@ -41,7 +39,7 @@ pub(crate) struct Entry {
     pub(crate) is_pending: bool,
 }
 
-/// A charge in a provider's books, with all its refunds.
+/// A charge in a provider's ledger, with all its refunds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Charge {
     /// Minor units.
@@ -85,8 +83,8 @@ impl Charge {
         }
         let mut key = retry_key(&new.key, self.refunds.iter().filter(named).count());
         let Some((before, after)) = self.decided_totals(new) else {
-            let gone = sum(self.refunds.iter());
-            return if gone > 0 && gone >= self.amount {
+            let refunded = sum(self.refunds.iter());
+            return if refunded > 0 && refunded >= self.amount {
                 Next::Settle(ELSEWHERE.to_owned())
             } else {
                 Next::Request(RefundRequest { amount: None, key, is_remainder: false })
@@ -95,16 +93,16 @@ impl Charge {
         if before == after {
             return Next::Settle(NOTHING_TO_PAY.to_owned());
         }
-        let gone = sum(self.refunds.iter().filter(|refund| !is_later(&refund.name, &new.key)));
-        let due = after.saturating_sub(gone.max(before));
+        let refunded = sum(self.refunds.iter().filter(|refund| !is_later(&refund.name, &new.key)));
+        let due = after.saturating_sub(refunded.max(before));
         if due == 0 {
             return Next::Settle(ELSEWHERE.to_owned());
         }
-        let is_rest = due < after - before;
-        if is_rest && refused {
+        let is_remainder = due < after - before;
+        if is_remainder && refused {
             key = format!("{key}:rest:{due}");
         }
-        Next::Request(RefundRequest { amount: Some(due), key, is_remainder: is_rest })
+        Next::Request(RefundRequest { amount: Some(due), key, is_remainder })
     }
 
     /// The name under which `new` is settled once the provider has answered with `made`.
@@ -120,8 +118,8 @@ impl Charge {
         }
     }
 
-    /// Returns the totals that were to go back before `new`, and with it, as the provider can pay them; `None`: all
-    /// there is.
+    /// Returns the refund totals before and with `new`, rounded down to what the provider can pay; `None`: the whole
+    /// charge is refunded.
     fn decided_totals(&self, new: &NewRefund) -> Option<(u64, u64)> {
         let amount = new.amount?;
         let mut before = new.before.refunded;
@@ -132,7 +130,7 @@ impl Charge {
         Some((payable(before), payable(before.saturating_add(amount))))
     }
 
-    /// Returns the same name whoever asks: the refund can be settled under one name only.
+    /// Returns the same reference on every server, since a refund can be settled under only one.
     fn reference(&self, new: &NewRefund, paid: &Entry) -> String {
         match self.decided_totals(new) {
             Some((before, after)) if paid.amount < after - before => {
@@ -159,7 +157,7 @@ fn split_key(key: &str) -> Option<(&str, u32)> {
     Some((of, number.parse().ok()?))
 }
 
-/// Returns the key of a refund that has failed so often. It has to be a new one, since a provider that remembers its
+/// Returns the key of a refund after `failed` failures. It has to be a new one, since a provider that remembers its
 /// answers would only repeat the failure. All servers count the same failures, so the refund is paid once.
 fn retry_key(key: &str, failed: usize) -> String {
     if failed == 0 { key.to_owned() } else { format!("{key}:{failed}") }

@@ -107,7 +107,7 @@ impl Provider for Routed {
     fn card_form(&self, amount: u64, currency: &str) -> Option<CardForm> {
         self.current().find_map(|it| it.card_form(amount, currency))
     }
-    /// An id without a provider is not forgotten, only not asked about.
+    /// An id without a provider has not expired; it just can't be looked up.
     fn expires_unapproved(&self, intent: &str) -> bool {
         self.owner(intent).is_some_and(|it| it.expires_unapproved(intent))
     }
@@ -152,7 +152,7 @@ impl Provider for Routed {
     }
     fn fetch_webhook_key<'a>(&'a self, of: &'a str, signature: &'a str) -> Answer<'a, ()> {
         match self.all.iter().find(|it| it.name() == of) {
-            Some(told) => told.fetch_webhook_key(of, signature),
+            Some(provider) => provider.fetch_webhook_key(of, signature),
             None => Box::pin(async { Ok(()) }),
         }
     }
@@ -163,8 +163,8 @@ impl Provider for Routed {
         body: &[u8],
         now_s: u64,
     ) -> Result<ProviderWebhook, WebhookError> {
-        let told = self.all.iter().find(|it| it.name() == of);
-        told.map_or(Err(WebhookError::Unsupported), |it| {
+        let provider = self.all.iter().find(|it| it.name() == of);
+        provider.map_or(Err(WebhookError::Unsupported), |it| {
             it.parse_webhook(of, signature, body, now_s)
         })
     }

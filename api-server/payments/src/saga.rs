@@ -1,4 +1,4 @@
-//! State machine of a payment. Pure: what was seen goes in, the next step comes out.
+//! State machine of a payment. Pure: the result of a step goes in, the next step comes out.
 //!
 //! ```text
 //! Create --> Attach --> Charge --> Record --> Paid
@@ -9,14 +9,14 @@
 //!    |         |        '--3-D Secure--> Action (the customer's turn; goes on by `resume`,
 //!    |         |                           with Charge where the customer only agrees first)
 //!    |         '--fenced--> Overtaken (never charged)
-//!    '--provider silent--> Fail (nothing in the log was charged)
+//!    '--no response-->  Fail (nothing in the log was charged)
 //!
-//! left behind before Attach: Close --> Fail
-//!                              '--somebody was only slow--> (it is looked at again)
+//! abandoned before Attach:   Close --> Fail
+//!                              '--somebody was only slow--> (it is checked again)
 //! ```
 //!
-//! If the cluster or the provider is silent after the intent is attached, the payment stays *open*: the booking keeps
-//! its seats, and the next look goes on from what the provider says then.
+//! If the cluster or the provider doesn't respond after the intent is attached, the payment stays *open*: the booking
+//! keeps its seats, and the next check resumes from the provider's state.
 
 use crate::provider::{Action, Intent, IntentState};
 
@@ -83,9 +83,9 @@ pub enum StepResult {
     Refunded,
     /// The provider will not do it, for this reason.
     Refused(String),
-    /// The provider is silent. The request may have been carried out.
+    /// The provider did not respond. The request may have been carried out.
     NoProvider,
-    /// The cluster is silent. The command may have been carried out.
+    /// The cluster did not respond. The command may have been carried out.
     NoCluster,
 }
 
@@ -108,10 +108,10 @@ pub enum Outcome {
     Open,
 }
 
-/// Reason to look at a payment that somebody else began.
+/// Reason to resume a payment that another request began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ResumeReason {
-    /// There may be news: what is not decided is left alone.
+    /// The intent may have changed. An undecided payment is left alone.
     Poll,
     /// Nobody works on it any more.
     Stale,
@@ -124,7 +124,7 @@ pub const NO_INTENT: &str = "none";
 
 /// The attempt failed because its server disappeared before the charge.
 pub const ABANDONED: &str = "abandoned";
-/// The attempt failed because the provider was silent before the charge.
+/// The attempt failed because the provider did not respond before the charge.
 pub const PROVIDER_DOWN: &str = "provider_down";
 /// The attempt failed because its charge was cancelled before it was made.
 pub const CANCELED: &str = "canceled";
@@ -134,13 +134,13 @@ pub const NOT_AUTHENTICATED: &str = "authentication_required";
 pub const METHOD_UNKNOWN: &str = "payment_method_unknown";
 /// The attempt failed because the provider can't charge the amount.
 pub const NOT_CHARGEABLE: &str = "amount_not_chargeable";
-/// The attempt failed because its authorised money had nothing to pay any more.
+/// The attempt failed because it was fenced after its money was authorised.
 pub const OVERTAKEN: &str = "overtaken";
 
-/// Returns the step after `step`, which had the result `seen`.
-pub fn next(step: Step, seen: StepResult) -> Step {
+/// Returns the step after `step`, which had the given `result`.
+pub fn next(step: Step, result: StepResult) -> Step {
     let open = Step::End(Outcome::Open);
-    match (step, seen) {
+    match (step, result) {
         (Step::Create, StepResult::Intent(made)) => match made.state {
             IntentState::RequiresConfirmation
             | IntentState::RequiresAction(_)
@@ -160,11 +160,11 @@ pub fn next(step: Step, seen: StepResult) -> Step {
         (Step::Attach { .. }, StepResult::Fenced) => Step::End(Outcome::Overtaken),
 
         (Step::Close, StepResult::Attached) => fail(ABANDONED),
-        // The server was only slow: the next look asks about the intent that it has attached.
+        // The server was only slow: the next check asks about the intent that it has attached.
         (Step::Close, StepResult::Fenced) => open,
 
         (Step::Charge { .. }, StepResult::Intent(now)) => match now.state {
-            // The confirmation was not carried out: the next look cancels it.
+            // The confirmation was not carried out: the next check cancels it.
             IntentState::RequiresConfirmation | IntentState::Approved => open,
             IntentState::RequiresAction(_)
             | IntentState::Processing
@@ -217,7 +217,7 @@ pub fn next(step: Step, seen: StepResult) -> Step {
 
         (Step::End(outcome), _) => Step::End(outcome),
 
-        // Silence, or an answer to another question: nothing may be concluded.
+        // No response, or a result that doesn't belong to the step: nothing may be concluded.
         (
             Step::Create
             | Step::Attach { .. }
@@ -253,19 +253,19 @@ pub fn attached(intent: &str) -> Option<&str> {
     (!intent.is_empty() && intent != NO_INTENT).then_some(intent)
 }
 
-/// Returns the step at which an attempt goes on that another one began. `attached` is the provider's word on the
+/// Returns the step at which to resume an attempt that another request began. `attached` is the provider's state of the
 /// intent in the log, if there is one.
-pub fn resume(attached: Option<Intent>, look: ResumeReason) -> Step {
+pub fn resume(attached: Option<Intent>, why: ResumeReason) -> Step {
     let open = Step::End(Outcome::Open);
     let Some(Intent { id: intent, state, .. }) = attached else {
-        return match look {
+        return match why {
             ResumeReason::Poll => open,
             // Not in the log, so not charged; but the server that began it may continue at any moment.
             ResumeReason::Stale | ResumeReason::Overdue => Step::Close,
         };
     };
     let cancel = |intent, reason: &str| Step::Cancel { intent, reason: reason.to_owned() };
-    match (state, look) {
+    match (state, why) {
         (IntentState::RequiresConfirmation, ResumeReason::Poll) => open,
         (IntentState::RequiresConfirmation, ResumeReason::Stale | ResumeReason::Overdue) => {
             cancel(intent, CANCELED)
@@ -289,13 +289,13 @@ pub fn resume(attached: Option<Intent>, look: ResumeReason) -> Step {
     }
 }
 
-/// Like [`resume`], for an intent that the provider no longer knows, if it is a provider that forgets intents to which
-/// no customer agreed. `None`: nothing may be concluded.
+/// Like [`resume`], for an intent that the provider no longer knows, if it is a provider that deletes unapproved
+/// intents. `None`: nothing may be concluded.
 ///
 /// P6: a server that has not committed the seats has not captured the money, and will not once the attempt has failed.
 /// If the seats are committed, the money was authorised, and may be charged: a missing intent is then an alarm.
-pub fn resume_expired(is_committed: bool, look: ResumeReason) -> Option<Step> {
-    match look {
+pub fn resume_expired(is_committed: bool, why: ResumeReason) -> Option<Step> {
+    match why {
         ResumeReason::Overdue if !is_committed => Some(fail(NOT_AUTHENTICATED)),
         ResumeReason::Poll | ResumeReason::Stale | ResumeReason::Overdue => None,
     }

@@ -1,8 +1,8 @@
-//! Play money: an embedded provider that understands Stripe's published test payment methods.
+//! The sandbox: an embedded test provider that understands Stripe's published test payment methods.
 //!
-//! The books are one file of JSON lines that every API server of a playground shares. A call locks the file, reads
-//! what others wrote, decides, appends one line, and unlocks. An incomplete line from a server that died is skipped:
-//! its call was never answered.
+//! The ledger is one file of JSON lines that every API server of a playground shares. A call locks the file, reads what
+//! others wrote, decides, appends one line, and unlocks. An incomplete line from a server that died is skipped: its
+//! call was never answered.
 
 use std::collections::HashMap;
 use std::fs::{File, OpenOptions};
@@ -102,11 +102,11 @@ impl Sandbox {
         &self,
         job: impl FnOnce(&mut Ledger) -> Result<T, Error> + Send + 'static,
     ) -> Answer<'_, T> {
-        let books = Arc::clone(&self.0);
+        let ledger = Arc::clone(&self.0);
         Box::pin(async move {
             let work = tokio::task::spawn_blocking(move || {
-                let mut books = books.lock().unwrap_or_else(PoisonError::into_inner);
-                books.locked(job)
+                let mut ledger = ledger.lock().unwrap_or_else(PoisonError::into_inner);
+                ledger.locked(job)
             });
             work.await.map_err(|error| Error::NoResponse(error.to_string()))?
         })
@@ -115,10 +115,11 @@ impl Sandbox {
 
 impl Ledger {
     fn locked<T>(&mut self, job: impl FnOnce(&mut Self) -> Result<T, Error>) -> Result<T, Error> {
-        let silent = |error: std::io::Error| Error::NoResponse(format!("sandbox ledger: {error}"));
-        self.file.lock().map_err(silent)?;
-        let done = self.catch_up().map_err(silent).and_then(|()| job(self));
-        self.file.unlock().map_err(silent)?;
+        let no_response =
+            |error: std::io::Error| Error::NoResponse(format!("sandbox ledger: {error}"));
+        self.file.lock().map_err(no_response)?;
+        let done = self.catch_up().map_err(no_response).and_then(|()| job(self));
+        self.file.unlock().map_err(no_response)?;
         done
     }
 
@@ -143,10 +144,10 @@ impl Ledger {
     }
 
     fn write(&mut self, line: Line) -> Result<(), Error> {
-        let silent = |error: String| Error::NoResponse(format!("sandbox ledger: {error}"));
-        let mut text = serde_json::to_vec(&line).map_err(|error| silent(error.to_string()))?;
+        let no_response = |error: String| Error::NoResponse(format!("sandbox ledger: {error}"));
+        let mut text = serde_json::to_vec(&line).map_err(|error| no_response(error.to_string()))?;
         text.push(b'\n');
-        self.file.write_all(&text).map_err(|error| silent(error.to_string()))?;
+        self.file.write_all(&text).map_err(|error| no_response(error.to_string()))?;
         self.read += text.len() as u64;
         self.apply(line);
         Ok(())
@@ -339,34 +340,34 @@ impl Provider for Sandbox {
         ]
     }
     fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
-        self.with(move |books| books.create(new))
+        self.with(move |ledger| ledger.create(new))
     }
     fn confirm<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         let intent = intent.to_owned();
-        self.with(move |books| books.confirm(&intent))
+        self.with(move |ledger| ledger.confirm(&intent))
     }
     fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         let intent = intent.to_owned();
-        self.with(move |books| books.cancel(&intent))
+        self.with(move |ledger| ledger.cancel(&intent))
     }
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         let intent = intent.to_owned();
-        self.with(move |books| books.get(&intent))
+        self.with(move |ledger| ledger.get(&intent))
     }
     fn find<'a>(&'a self, request: &'a str, _last: &'a str) -> Answer<'a, Vec<Intent>> {
         let request = request.to_owned();
-        self.with(move |books| {
-            let ids = books.by_request.get(&request).cloned().unwrap_or_default();
-            ids.iter().map(|id| books.get(id)).collect()
+        self.with(move |ledger| {
+            let ids = ledger.by_request.get(&request).cloned().unwrap_or_default();
+            ids.iter().map(|id| ledger.get(id)).collect()
         })
     }
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
-        self.with(move |books| books.refund(new))
+        self.with(move |ledger| ledger.refund(new))
     }
     fn fraud_signals<'a>(&'a self, intent: &'a str) -> Answer<'a, FraudSignals> {
         let intent = intent.to_owned();
-        self.with(move |books| {
-            let is_elevated = books.get(&intent)?.method == "pm_card_riskLevelElevated";
+        self.with(move |ledger| {
+            let is_elevated = ledger.get(&intent)?.method == "pm_card_riskLevelElevated";
             Ok(FraudSignals { risk: is_elevated.then_some(70), card: None })
         })
     }
@@ -377,11 +378,11 @@ impl Provider for Sandbox {
         done: bool,
     ) -> Answer<'a, Intent> {
         let (intent, secret) = (intent.to_owned(), client_secret.to_owned());
-        self.with(move |books| books.authenticate(&intent, &secret, done))
+        self.with(move |ledger| ledger.authenticate(&intent, &secret, done))
     }
 }
 
-/// Cards of the published list that are charged without a question.
+/// Cards of the published list that are charged without authentication.
 const ACCEPTED: &[&str] = &[
     "visa",
     "visa_debit",
@@ -455,7 +456,7 @@ fn decline_reason(method: &str) -> Option<&'static str> {
     reason_of(method.strip_prefix("pm_card_")?)
 }
 
-/// Cards whose bank asks the customer first.
+/// Cards that require 3-D Secure.
 const CHALLENGED: &[&str] = &[
     "authenticationRequired",
     "authenticationRequiredOnSetup",

@@ -1,5 +1,5 @@
-//! A provider of play money that marks its ids for good. What was paid with play money stays marked when the shop
-//! takes real money, and its tickets never open a door.
+//! Test mode: wraps a test provider, and prefixes its ids. Test payments stay recognisable after the shop goes live, so
+//! their tickets are never admitted.
 //!
 //! Providers tell test payments from real ones by the key of the request, and not by their ids.
 
@@ -15,12 +15,12 @@ use crate::sandbox;
 /// Prefix of the ids of test payments. The sandbox's own ids need none: they are recognisable.
 const TEST_PREFIX: &str = "test_";
 
-/// Returns true if the payment with this intent was made with play money.
+/// Returns true if the payment with this intent was paid in test mode.
 pub fn is_test_payment(intent: &str) -> bool {
     intent.starts_with(TEST_PREFIX) || intent.starts_with(sandbox::INTENT)
 }
 
-/// An id as the provider's own pages show it.
+/// An id as the provider's dashboard show it.
 pub fn strip_test_prefix(id: &str) -> &str {
     id.strip_prefix(TEST_PREFIX).unwrap_or(id)
 }
@@ -33,7 +33,7 @@ fn prefix_intent(intent: Intent) -> Intent {
     Intent { id: add_test_prefix(intent.id), ..intent }
 }
 
-/// Wraps a provider that takes play money, so that the ids of its payments say so.
+/// Wraps a provider in test mode, so that the ids of its payments say so.
 pub fn wrap_if_test(provider: Arc<dyn Provider>) -> Arc<dyn Provider> {
     if provider.is_test() { Arc::new(TestMode { inner: provider }) } else { provider }
 }
@@ -133,7 +133,7 @@ impl Provider for TestMode {
         body: &[u8],
         now_s: u64,
     ) -> Result<ProviderWebhook, WebhookError> {
-        self.inner.parse_webhook(of, signature, body, now_s).map(|notice| match notice {
+        self.inner.parse_webhook(of, signature, body, now_s).map(|webhook| match webhook {
             ProviderWebhook::Intent { id, booking } => {
                 ProviderWebhook::Intent { id: add_test_prefix(id), booking }
             }
@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_play_money_is_marked_and_only_once() {
+    fn test_prefix_is_added_once_and_recognised() {
         assert_eq!(add_test_prefix("pi_1".to_owned()), "test_pi_1");
         assert_eq!(add_test_prefix("test_pi_1".to_owned()), "test_pi_1");
         assert_eq!(add_test_prefix("pi_sandbox_1".to_owned()), "pi_sandbox_1");

@@ -161,7 +161,7 @@ impl LiveCounts {
     }
 
     /// Changes the counts of an event whose places changed hands at `revision`. Returns false if the event has to be
-    /// read: it is unknown, or some of its places are reserved for channels, and changes don't say if it was those.
+    /// read: it is unknown, or some of its places are allocated to channels, and changes don't say if it was those.
     pub(crate) fn adjust(
         &mut self,
         event: EventId,
@@ -230,7 +230,7 @@ impl Names {
         name_keys(name).iter().find_map(|key| self.find_normalised(key))
     }
 
-    /// Returns the number of a name that `squeezed` has normalised already.
+    /// Returns the number of a name that `name_key` has normalised already.
     pub(crate) fn find_normalised(&self, key: &str) -> Option<u32> {
         self.by_key.get(key).copied()
     }
@@ -262,7 +262,7 @@ mod tests {
     const HALF: PlaceCounts = PlaceCounts { total: 10, free: 5, held: 2, sold: 3, allocated: None };
 
     #[test]
-    fn older_news_changes_nothing() {
+    fn older_revisions_are_ignored() {
         let (mut live, event) = (LiveCounts::default(), EventId(7));
         assert!(live.put(event, 5, HALF, Some(("New York", "music"))));
         assert!(!live.put(event, 4, PlaceCounts::default(), None));
@@ -273,7 +273,7 @@ mod tests {
         assert!(live.adjust(event, 6, |counts| counts.free = 0));
         assert_eq!(live.hot(), [(event, 0)]);
         assert!(!live.adjust(EventId(8), 9, |_| {}));
-        // The feed doesn't say if reserved places were taken, so the event has to be read.
+        // The feed doesn't say if allocated places were taken, so the event has to be read.
         live.put(event, 7, PlaceCounts { allocated: Some(5), ..HALF }, None);
         assert!(!live.adjust(event, 8, |counts| counts.free = 4));
         assert_eq!(live.hot(), [(event, 0)]);
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_found_without_the_letters_that_a_keyboard_lacks() {
+    fn names_match_when_typed_without_umlauts() {
         for (written, typed) in [("München", "Muenchen"), ("Zuerich", "Zürich"), ("Malmö", "malmo")]
         {
             let mut names = Names::default();
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn availability_has_four_words() {
+    fn availability_level_follows_the_share_of_places_left() {
         let word = |left| Availability::of(left, 100);
         assert_eq!(word(0), Availability::SoldOut);
         assert_eq!(word(9), Availability::Low);

@@ -1,5 +1,5 @@
-//! Cards of a segment's documents for lists, as text and in memory: a page shows twenty from all over the place, and
-//! to unpack each took longer than to find them.
+//! The list cards of a segment's documents, as text in memory. A page needs twenty scattered cards, and decompressing
+//! them took longer than the search.
 
 use tantivy::SegmentReader;
 

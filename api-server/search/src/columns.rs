@@ -24,7 +24,7 @@ const GONE: u32 = u32::MAX;
 pub(crate) struct Columns {
     pub(crate) dates: Vec<u64>,
     pub(crate) ids: Vec<EventId>,
-    /// Number of the event in [`Live`].
+    /// Number of the event in [`LiveCounts`].
     pub(crate) live: Vec<u32>,
     pub(crate) cities: Vec<u32>,
     pub(crate) categories: Vec<u32>,
@@ -32,7 +32,7 @@ pub(crate) struct Columns {
     pub(crate) max_prices: Vec<u64>,
     /// All prices of each event. They stay in the file, since few events need them.
     prices: tantivy::columnar::Column<u64>,
-    /// UTC offset of each place in minutes; none: all are on UTC.
+    /// UTC offset of each venue in minutes; none: all are on UTC.
     utc_offsets: Option<Vec<i32>>,
     pub(crate) positions: Vec<Option<(i32, i32)>>,
     pub(crate) states: Vec<EventState>,
@@ -62,7 +62,7 @@ impl Columns {
         let counts = [number::TOTAL, number::FREE, number::HELD, number::SOLD].map(numbers);
         let [total, free, held, sold] = counts;
         let (total, free, held, sold) = (total?, free?, held?, sold?);
-        let kept = numbers(number::ALLOCATED)?;
+        let allocated = numbers(number::ALLOCATED)?;
         let positions = numbers(number::POSITION)?.into_iter().map(|position| {
             let (latitude, longitude) = decode_position(position)?;
             Some((i32::try_from(latitude).ok()?, i32::try_from(longitude).ok()?))
@@ -107,7 +107,7 @@ impl Columns {
                         free: at(&free, index),
                         held: at(&held, index),
                         sold: at(&sold, index),
-                        allocated: kept.get(index).copied().and_then(decode_allocated),
+                        allocated: allocated.get(index).copied().and_then(decode_allocated),
                     };
                     let listed = columns.is_public(index).then_some(place);
                     live.restore(id, revision, counts, listed)
@@ -147,12 +147,12 @@ impl Columns {
         time_of(&self.sold_late, index).or_else(|| self.dates.get(index).copied())
     }
 
-    /// Returns true if the clock of some place differs from UTC.
+    /// Returns true if the time zone of some venue differs from UTC.
     pub(crate) const fn has_utc_offsets(&self) -> bool {
         self.utc_offsets.is_some()
     }
 
-    /// Returns the date of a document, and the local time of its place then, as if that were UTC.
+    /// Returns the date of a document, and the local time of its venue then, as if that were UTC.
     pub(crate) fn utc_and_local_date(&self, index: usize) -> Option<(u64, u64)> {
         let date_ms = *self.dates.get(index)?;
         let ahead_min = self.utc_offsets.as_ref().and_then(|ahead| ahead.get(index)).copied();

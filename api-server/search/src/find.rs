@@ -1,4 +1,4 @@
-//! One search: goes through the segments, sifts, counts, and keeps the best.
+//! One search: goes through the segments, filters, counts, and keeps the best.
 
 use std::collections::BinaryHeap;
 use std::ops::Range;
@@ -36,27 +36,27 @@ pub(crate) struct Filter {
     near: Option<Near>,
     /// True if only documents with a distance pass.
     needs_distance: bool,
-    /// Filter for people who work with events; none: only events that everybody may find.
+    /// Filter of a staff search; none: a public search.
     pub(crate) staff: Option<StaffFilter>,
 }
 
 impl Filter {
     /// Returns the filter; `None` if nothing can pass, since no event has such a city or category.
-    pub(crate) fn of(wanted: &SearchQuery, live: &LiveCounts) -> Option<Self> {
+    pub(crate) fn of(query: &SearchQuery, live: &LiveCounts) -> Option<Self> {
         let number = |name: &str, names: &Names| match name {
             "" => Some(None),
             name => names.find(name).map(Some),
         };
-        let near = wanted.near;
+        let near = query.near;
         Some(Self {
-            city: number(&wanted.city, &live.cities)?,
-            category: number(&wanted.category, &live.categories)?,
-            price_min: wanted.price_min,
-            price_max: wanted.price_max,
+            city: number(&query.city, &live.cities)?,
+            category: number(&query.category, &live.categories)?,
+            price_min: query.price_min,
+            price_max: query.price_max,
             near,
-            needs_distance: wanted.sort == Sort::Distance
+            needs_distance: query.sort == Sort::Distance
                 || near.is_some_and(|near| near.radius_m.is_some()),
-            staff: wanted.staff.as_ref().map(|backstage| StaffFilter::of(backstage, live)),
+            staff: query.staff.as_ref().map(|staff| StaffFilter::of(staff, live)),
         })
     }
 
@@ -83,8 +83,8 @@ impl Filter {
             && (!self.needs_distance || self.is_near(columns, index))
     }
 
-    /// Returns true if a document has a seat between the bounds, when its cheapest is below the upper and its dearest
-    /// above the lower one.
+    /// Returns true if a document has a seat between the bounds, when its lowest price is below the upper bound and its
+    /// highest above the lower.
     fn matches_price(&self, columns: &Columns, index: usize) -> bool {
         if self.price_min == 0 || self.price_max == u64::MAX {
             return true;
@@ -156,7 +156,7 @@ struct Search<'a> {
     filter: &'a Filter,
     /// True if the search has nothing but words and dates.
     is_unfiltered: bool,
-    /// True if dates are compared with the clock of each place.
+    /// True if dates are compared with the local time of each venue.
     by_local_time: bool,
     /// Only present if the search sorts or filters by it, since holds wait for its lock.
     live: Option<&'a LiveCounts>,
@@ -173,38 +173,39 @@ struct Search<'a> {
 pub(crate) fn find(
     view: &View,
     fields: &Fields,
-    wanted: &SearchQuery,
-    sieve: &Filter,
+    query: &SearchQuery,
+    filter: &Filter,
     words: &[Word],
     live: Option<&LiveCounts>,
     names: (usize, usize),
 ) -> tantivy::Result<Matches> {
-    let keep = wanted.skip() + wanted.limit;
-    let after = wanted.cursor.map(|cursor| cursor.after);
-    let mut catch = Matches::default();
-    if wanted.facets {
-        (catch.cities, catch.categories) = (vec![0; names.0], vec![0; names.1]);
+    let keep = query.skip() + query.limit;
+    let after = query.cursor.map(|cursor| cursor.after);
+    let mut matches = Matches::default();
+    if query.facets {
+        (matches.cities, matches.categories) = (vec![0; names.0], vec![0; names.1]);
     }
     let best = BinaryHeap::new();
-    let lets_all_through = sieve.is_empty();
-    let (takes_all, by_clock, behind) = (lets_all_through, false, 0);
+    let has_no_filter = filter.is_empty();
+    let (is_unfiltered, by_local_time, after_cursor) = (has_no_filter, false, 0);
     let mut search = Search {
-        query: wanted,
-        filter: sieve,
-        is_unfiltered: takes_all,
-        by_local_time: by_clock,
+        query,
+        filter,
+        is_unfiltered,
+        by_local_time,
         live,
         keep,
         after,
         best,
-        after_cursor: behind,
-        matches: catch,
+        after_cursor,
+        matches,
     };
     let parts = view.parts().flat_map(|(number, segment, part)| {
-        wanted.dates.ranges(&part.columns).map(|range| (number, segment, part, range))
+        query.dates.ranges(&part.columns).map(|range| (number, segment, part, range))
     });
-    for (number, segment, part, (range, by_clock)) in parts {
-        (search.is_unfiltered, search.by_local_time) = (lets_all_through && !by_clock, by_clock);
+    for (number, segment, part, (range, by_local_time)) in parts {
+        (search.is_unfiltered, search.by_local_time) =
+            (has_no_filter && !by_local_time, by_local_time);
         if range.is_empty() {
             continue;
         }
@@ -215,11 +216,11 @@ pub(crate) fn find(
             if let [word] = words
                 && search.is_by_score_alone()
             {
-                let behind = search.after_cursor;
-                let look = |doc, score| search.offer_ranked(number, part, doc, score);
-                let total = ranked::best_first(segment, fields, word, range, hidden, look)?;
+                let after_cursor = search.after_cursor;
+                let offer = |doc, score| search.offer_ranked(number, part, doc, score);
+                let total = ranked::best_first(segment, fields, word, range, hidden, offer)?;
                 search.matches.total += total;
-                search.after_cursor = behind + total;
+                search.after_cursor = after_cursor + total;
                 continue;
             }
             for (doc, score) in matcher::matches(segment, fields, words, range)? {
@@ -233,11 +234,11 @@ pub(crate) fn find(
             search.scan(number, segment, part, range);
         }
     }
-    let mut catch = search.matches;
-    catch.page = search.best.into_sorted_vec();
-    catch.page.drain(..wanted.skip().min(catch.page.len()));
-    catch.more = search.after_cursor > keep;
-    Ok(catch)
+    let mut matches = search.matches;
+    matches.page = search.best.into_sorted_vec();
+    matches.page.drain(..query.skip().min(matches.page.len()));
+    matches.more = search.after_cursor > keep;
+    Ok(matches)
 }
 
 impl Search<'_> {
@@ -282,7 +283,7 @@ impl Search<'_> {
             None => range.start,
         };
         let rest = start..range.end.max(start);
-        let mut seen = 0;
+        let mut visited = 0;
         for index in rest.clone() {
             let worst = self.best.peek().filter(|_| self.best.len() >= self.keep);
             if let (Some(worst), Some(&date)) = (worst, part.columns.dates.get(index))
@@ -290,13 +291,13 @@ impl Search<'_> {
             {
                 break;
             }
-            seen += 1;
+            visited += 1;
             let Ok(doc) = DocId::try_from(index) else { break };
             if !part.has_hidden() || self.may_show(segment, part, index, doc) {
                 self.offer(number, &part.columns, index, doc, 0);
             }
         }
-        let unseen = start + seen..rest.end;
+        let unseen = start + visited..rest.end;
         self.after_cursor += unseen.len() - part.hidden_in(&unseen).len();
     }
 
@@ -309,8 +310,8 @@ impl Search<'_> {
             (None, Some(category)) => columns.categories.get(range.clone()).zip(Some(category)),
             (None, None) => None,
         };
-        if let Some((names, wanted)) = named {
-            let named = range.zip(names).filter(|(_, name)| **name == wanted);
+        if let Some((names, required)) = named {
+            let named = range.zip(names).filter(|(_, name)| **name == required);
             for (index, _) in named {
                 self.visit(number, segment, part, index, 0);
             }
@@ -345,7 +346,7 @@ impl Search<'_> {
         !segment.is_deleted(doc)
             && match &self.filter.staff {
                 None => columns.is_public(index),
-                Some(seen) => seen.matches(columns, index, self.live),
+                Some(staff) => staff.matches(columns, index, self.live),
             }
     }
 

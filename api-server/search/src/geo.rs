@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn known_distances_come_out() {
+    fn distances_match_known_values() {
         // London to Paris.
         let far = metres((51.5074, -0.1278), (48_856_600, 2_352_200));
         assert!((341_000..346_000).contains(&far), "{far}");

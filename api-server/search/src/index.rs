@@ -1,11 +1,11 @@
 //! The search index: takes events from the feed, and answers searches.
 //!
 //! ```text
-//!  feed, routes ──put──> queue ──keeper: commit──> shelf (tantivy) ──> view <── searches
+//!  feed, routes ──put──> queue ──committer──────> storage (tantivy) ──> view <── searches
 //!       └───────count──> live (places left) ───────────────────────────────────────┘
 //! ```
 //!
-//! Locks are taken in this order, and held briefly: shelf (only the keeper), queue, live, view.
+//! Locks are taken in this order, and held briefly: storage (only the committer), queue, live, view.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -40,7 +40,7 @@ pub struct Hit {
     pub card: CardText,
     pub availability: Availability,
     pub metres: Option<u64>,
-    /// Only present for people who work with events.
+    /// Only present in a staff search.
     pub staff_details: Option<StaffDetails>,
 }
 
@@ -111,15 +111,16 @@ impl Index {
         Self::of(fields, Storage::in_directory(dir, &schema, identity)?)
     }
 
-    fn of(fields: Fields, shelf: Storage) -> anyhow::Result<Self> {
+    fn of(fields: Fields, storage: Storage) -> anyhow::Result<Self> {
         let live = RwLock::default();
-        let view = View::of(&shelf.reader, None, &live).context("read the columns of the index")?;
-        let positions = shelf.positions.clone();
+        let view =
+            View::of(&storage.reader, None, &live).context("read the columns of the index")?;
+        let positions = storage.positions.clone();
         let shards = u32::try_from(positions.len()).unwrap_or(u32::MAX);
         Ok(Self {
             fields,
-            is_persistent: shelf.is_persistent,
-            storage: Mutex::new(shelf),
+            is_persistent: storage.is_persistent,
+            storage: Mutex::new(storage),
             queue: Mutex::new(Queue { positions, ..Queue::default() }),
             live,
             view: RwLock::new(Arc::new(view)),
@@ -169,10 +170,10 @@ impl Index {
         }
     }
 
-    /// Records that the event which was put last has a change from `made_ms`.
-    pub fn record_change_time(&self, made_ms: u64) {
-        self.lag.record_pending(made_ms);
-        lock(&self.queue).changed_ms.push(made_ms);
+    /// Records that the event which was put last has a change from `changed_ms`.
+    pub fn record_change_time(&self, changed_ms: u64) {
+        self.lag.record_pending(changed_ms);
+        lock(&self.queue).changed_ms.push(changed_ms);
         self.commit_needed.notify_one();
     }
 
@@ -280,26 +281,26 @@ impl Index {
     /// Makes everything that was put visible to searches. It takes a while, so don't call it on a thread that serves
     /// requests.
     pub fn commit(&self) -> tantivy::Result<()> {
-        let mut shelf = lock(&self.storage);
-        let (events, made_ms, positions, read) = {
+        let mut storage = lock(&self.storage);
+        let (events, changed_ms, positions, read) = {
             let mut queue = lock(&self.queue);
             self.lag.begin_commit();
             let events = std::mem::take(&mut queue.events);
-            let (made_ms, read) =
+            let (changed_ms, read) =
                 (std::mem::take(&mut queue.changed_ms), std::mem::take(&mut queue.read));
-            (events, made_ms, queue.positions.clone(), read)
+            (events, changed_ms, queue.positions.clone(), read)
         };
         self.room.notify_waiters();
         for (id, (event, revision)) in &events {
             let document = is_listed(event).then(|| self.fields.document(event, *revision));
-            shelf.replace(self.fields.key(*id), document)?;
+            storage.replace(self.fields.key(*id), document)?;
         }
         // An index in memory needs no commit for positions alone: searches would see no change.
-        if !events.is_empty() || (self.is_persistent && positions != shelf.positions) {
-            shelf.commit(positions)?;
-            self.publish(&shelf)?;
+        if !events.is_empty() || (self.is_persistent && positions != storage.positions) {
+            storage.commit(positions)?;
+            self.publish(&storage)?;
         }
-        self.lag.end_commit(&made_ms);
+        self.lag.end_commit(&changed_ms);
         lock(&self.ready).0.extend(read);
         // A shard that was read during this commit could not yet be counted together with those of the commit.
         self.commit_if_all_loaded();
@@ -311,9 +312,9 @@ impl Index {
         let merge = lock(&self.storage).merge()?;
         if let Some(merge) = merge {
             merge.wait()?;
-            let shelf = lock(&self.storage);
-            shelf.reader.reload()?;
-            self.publish(&shelf)?;
+            let storage = lock(&self.storage);
+            storage.reader.reload()?;
+            self.publish(&storage)?;
         }
         Ok(())
     }
@@ -323,9 +324,9 @@ impl Index {
         lock(&self.storage).bytes()
     }
 
-    /// Makes the shelf's segments visible to searches, including merged ones.
-    fn publish(&self, shelf: &Storage) -> tantivy::Result<()> {
-        let view = View::of(&shelf.reader, Some(&self.view()), &self.live)?;
+    /// Makes the stored segments visible to searches, including merged ones.
+    fn publish(&self, storage: &Storage) -> tantivy::Result<()> {
+        let view = View::of(&storage.reader, Some(&self.view()), &self.live)?;
         *self.view.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(view);
         Ok(())
     }
@@ -352,35 +353,35 @@ impl Index {
     }
 
     /// Searches the index: up to milliseconds of work, without waiting for anything.
-    pub fn search(&self, wanted: &SearchQuery) -> tantivy::Result<Found> {
-        let typos = wanted.cursor.is_some_and(|cursor| cursor.typos);
-        let found = self.search_with(wanted, typos)?;
-        if found.total > 0 || typos || wanted.words.is_empty() {
+    pub fn search(&self, query: &SearchQuery) -> tantivy::Result<Found> {
+        let typos = query.cursor.is_some_and(|cursor| cursor.typos);
+        let found = self.search_with(query, typos)?;
+        if found.total > 0 || typos || query.words.is_empty() {
             return Ok(found);
         }
-        self.search_with(wanted, true)
+        self.search_with(query, true)
     }
 
-    fn search_with(&self, wanted: &SearchQuery, typos: bool) -> tantivy::Result<Found> {
+    fn search_with(&self, query: &SearchQuery, typos: bool) -> tantivy::Result<Found> {
         let view = self.view();
-        let (sieve, names) = {
+        let (filter, names) = {
             let live = self.live();
             let names = (live.cities.len(), live.categories.len());
-            (Filter::of(wanted, &live), names)
+            (Filter::of(query, &live), names)
         };
-        let Some(sieve) = sieve else {
+        let Some(filter) = filter else {
             let none = || Facets { cities: Vec::new(), categories: Vec::new() };
-            return Ok(Found { facets: wanted.facets.then(none), ..Found::default() });
+            return Ok(Found { facets: query.facets.then(none), ..Found::default() });
         };
-        let words = wanted.words.iter().map(|word| Word::new(word, typos, &self.fields));
+        let words = query.words.iter().map(|word| Word::new(word, typos, &self.fields));
         let words = words.collect::<tantivy::Result<Vec<_>>>()?;
-        let catch = {
-            let by_places = wanted.staff.as_ref().is_some_and(|it| it.status.is_some());
-            let live = (wanted.sort == Sort::Popularity || by_places).then(|| self.live());
-            find::find(&view, &self.fields, wanted, &sieve, &words, live.as_deref(), names)?
+        let matches = {
+            let by_places = query.staff.as_ref().is_some_and(|it| it.status.is_some());
+            let live = (query.sort == Sort::Popularity || by_places).then(|| self.live());
+            find::find(&view, &self.fields, query, &filter, &words, live.as_deref(), names)?
         };
-        let mut hits = Vec::with_capacity(catch.page.len());
-        for candidate in &catch.page {
+        let mut hits = Vec::with_capacity(matches.page.len());
+        for candidate in &matches.page {
             let Some(part) = view.part(candidate.part) else { continue };
             let Ok(index) = usize::try_from(candidate.doc) else { continue };
             let Some(card) = part.columns.cards.get(index) else { continue };
@@ -390,16 +391,16 @@ impl Index {
                     id: candidate.key.event,
                     card,
                     availability: Availability::SoldOut,
-                    metres: sieve.distance(&part.columns, index),
+                    metres: filter.distance(&part.columns, index),
                     staff_details: None,
                 },
             ));
         }
-        let next = catch
+        let next = matches
             .page
             .last()
-            .filter(|_| catch.more)
-            .map(|last| Cursor { sort: wanted.sort, typos, after: last.key }.encode());
+            .filter(|_| matches.more)
+            .map(|last| Cursor { sort: query.sort, typos, after: last.key }.encode());
         let (live, now_ms) = (self.live(), time::now_ms());
         let hits = hits.into_iter().map(|((columns, index), hit)| {
             let entry = columns.live.get(index).and_then(|&number| live.get(number));
@@ -407,15 +408,16 @@ impl Index {
             let availability = entry.map_or(hit.availability, |entry| {
                 Availability::of(entry.counts.left(opens_ms, now_ms), entry.counts.total)
             });
-            let inside = sieve.staff.as_ref().and_then(|seen| seen.details(columns, index, &live));
-            Hit { availability, staff_details: inside, ..hit }
+            let staff_details =
+                filter.staff.as_ref().and_then(|staff| staff.details(columns, index, &live));
+            Hit { availability, staff_details, ..hit }
         });
         Ok(Found {
             hits: hits.collect(),
-            total: catch.total,
+            total: matches.total,
             next,
-            facets: wanted.facets.then(|| catch.facets(&live)),
-            typos: typos && catch.total > 0,
+            facets: query.facets.then(|| matches.facets(&live)),
+            typos: typos && matches.total > 0,
         })
     }
 }

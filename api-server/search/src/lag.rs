@@ -11,7 +11,7 @@ struct Inner {
     oldest_ms: Option<u64>,
     /// Time of the oldest change that is being committed.
     committing_ms: Option<u64>,
-    /// Time of each shard's last sign of life, by this machine's clock.
+    /// Time of each shard's last heartbeat, by this machine's clock.
     heartbeat_ms: Vec<u64>,
     /// Delays of the changes that became visible since the last scrape.
     delays: Vec<Duration>,
@@ -28,7 +28,7 @@ pub(crate) struct Lag(Mutex<Inner>);
 pub struct LagSnapshot {
     /// Age of the oldest change that searches don't show yet; zero if they show all.
     pub behind: Duration,
-    /// Time since the last sign of life of the most silent shard.
+    /// Time since the last heartbeat of the shard that has been quiet longest.
     pub since_heartbeat: Duration,
     /// Delays from changes until searches showed them.
     pub delays: Vec<Duration>,
@@ -63,18 +63,19 @@ impl Lag {
         inner.committing_ms = inner.oldest_ms.take();
     }
 
-    /// Notes that searches show the commit, whose changes were made at `made_ms`.
-    pub(crate) fn end_commit(&self, made_ms: &[u64]) {
+    /// Notes that searches show the commit, whose changes were made at `changed_ms`.
+    pub(crate) fn end_commit(&self, changed_ms: &[u64]) {
         let now_ms = time::now_ms();
         let mut inner = self.inner();
         inner.committing_ms = None;
         let room = SAMPLES_MAX.saturating_sub(inner.delays.len());
-        let took = made_ms.iter().map(|made| Duration::from_millis(now_ms.saturating_sub(*made)));
-        inner.delays.extend(took.take(room));
+        let delays =
+            changed_ms.iter().map(|made| Duration::from_millis(now_ms.saturating_sub(*made)));
+        inner.delays.extend(delays.take(room));
     }
 
-    /// Returns the staleness of searches: the age of the oldest change that they don't show, or of which a silent
-    /// shard may not have told.
+    /// Returns the staleness of searches: the age of the oldest change that they don't show, or that an unresponsive
+    /// shard may not have reported.
     pub(crate) fn age(&self) -> Duration {
         let inner = self.inner();
         let since = inner.oldest_ms.into_iter().chain(inner.committing_ms);
@@ -86,12 +87,12 @@ impl Lag {
         let now_ms = time::now_ms();
         let mut inner = self.inner();
         let oldest = inner.oldest_ms.into_iter().chain(inner.committing_ms).min();
-        let silent = inner.heartbeat_ms.iter().min().copied();
+        let heartbeat = inner.heartbeat_ms.iter().min().copied();
         let age =
             |ms: Option<u64>| Duration::from_millis(ms.map_or(0, |ms| now_ms.saturating_sub(ms)));
         LagSnapshot {
             behind: age(oldest),
-            since_heartbeat: age(silent),
+            since_heartbeat: age(heartbeat),
             delays: std::mem::take(&mut inner.delays),
             documents,
         }
@@ -103,19 +104,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_waits_or_is_being_committed_counts_until_it_is_shown() {
+    fn change_counts_as_lag_until_its_commit_ends() {
         let lag = Lag::default();
-        let made_ms = time::now_ms() - 5_000;
-        lag.record_pending(made_ms + 1_000);
-        lag.record_pending(made_ms);
+        let changed_ms = time::now_ms() - 5_000;
+        lag.record_pending(changed_ms + 1_000);
+        lag.record_pending(changed_ms);
         assert!(lag.snapshot(0).behind.as_millis() >= 5_000);
         assert!(lag.age().as_millis() >= 5_000);
         lag.begin_commit();
         assert!(lag.snapshot(0).behind.as_millis() >= 5_000);
-        lag.end_commit(&[made_ms]);
+        lag.end_commit(&[changed_ms]);
         let now = lag.snapshot(7);
         assert_eq!((now.behind, now.documents), (Duration::ZERO, 7));
-        assert!(matches!(now.delays[..], [took] if took.as_millis() >= 5_000));
+        assert!(matches!(now.delays[..], [delay] if delay.as_millis() >= 5_000));
         assert!(lag.snapshot(0).delays.is_empty());
     }
 }

@@ -5,7 +5,7 @@
 //! with the shards. Must not: be asked whether a seat is free; only the cluster knows that.
 //!
 //! Invariants:
-//! - Only published events are found, except by people who work with them (`staff`).
+//! - Only published events are found, except by a staff search (`staff`).
 //! - An event's counts belong to the shard revision that is stored with them. No change is counted twice; after one
 //!   that can't be counted, the event is read again.
 //! - Pages by cursor neither repeat nor skip an event that was there from the first page to the last and

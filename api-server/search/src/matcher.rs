@@ -17,8 +17,8 @@ use tantivy::{DocId, InvertedIndexReader, SegmentReader, TERMINATED, Term};
 use crate::schema::{Fields, TEXTS};
 use crate::words::QueryWord;
 
-/// Score of a whole word in the name, in the place or category, and elsewhere; the beginning of a word scores one
-/// less, and a word with a typo [`NEARLY`] in any of them.
+/// Score of a whole word in the name, in the place or category, and elsewhere; the beginning of a word scores one less,
+/// and a word with a typo [`TYPO_SCORE`] in any of them.
 const EXACT_SCORES: [u8; TEXTS] = [8, 5, 2];
 const TYPO_SCORE: u8 = 1;
 
@@ -32,7 +32,7 @@ const TYPOS_CHARS_MIN: usize = 8;
 const TYPO_CHARS_MAX: usize = 64;
 /// Limit of terms that one word can match in a field of a segment.
 const TERMS_MAX: usize = 5_000;
-/// Documents whose worths are checked together.
+/// Documents whose scores are checked together.
 const BLOCK: usize = 64;
 /// Cost of seeking one document, in documents that are read in sequence.
 const SEEK_COST: u64 = 8;
@@ -66,10 +66,14 @@ impl std::fmt::Debug for Word {
 }
 
 impl Word {
-    pub(crate) fn new(sought: &QueryWord, typos: bool, fields: &Fields) -> tantivy::Result<Self> {
-        let QueryWord { word: text, others, is_required: is_needed } = sought.clone();
+    pub(crate) fn new(
+        query_word: &QueryWord,
+        typos: bool,
+        fields: &Fields,
+    ) -> tantivy::Result<Self> {
+        let QueryWord { word: text, others, is_required } = query_word.clone();
         let chars = text.chars().count();
-        let typos = if typos && is_needed && (TYPO_CHARS_MIN..=TYPO_CHARS_MAX).contains(&chars) {
+        let typos = if typos && is_required && (TYPO_CHARS_MIN..=TYPO_CHARS_MAX).contains(&chars) {
             let [name, ..] = fields.texts;
             let term = Term::from_field_text(name, &text);
             let query = if chars < TYPOS_CHARS_MIN {
@@ -81,7 +85,7 @@ impl Word {
         } else {
             None
         };
-        Ok(Self { text, others, is_required: is_needed, typos })
+        Ok(Self { text, others, is_required, typos })
     }
 
     /// Returns every term of the segment that the word matches.
@@ -100,8 +104,8 @@ impl Word {
                 let mut begun = dictionary.range().ge(text).into_stream()?;
                 let mut terms = 0;
                 while begun.advance() && begun.key().starts_with(text.as_bytes()) {
-                    let worth = whole - u8::from(begun.key().len() != text.len());
-                    found.add(field, worth, begun.value().clone());
+                    let term_score = whole - u8::from(begun.key().len() != text.len());
+                    found.add(field, term_score, begun.value().clone());
                     terms += 1;
                     if terms == TERMS_MAX {
                         break;
@@ -124,7 +128,7 @@ impl Word {
     }
 }
 
-/// A term that a word matches: its field, the word's worth there, and the location of its documents.
+/// A term that a word matches: its field, the word's score there, and the location of its documents.
 type Found = (usize, u8, TermInfo);
 
 /// Terms that one word matches.
@@ -136,9 +140,9 @@ pub(crate) struct Terms {
 }
 
 impl Terms {
-    fn add(&mut self, field: usize, worth: u8, term: TermInfo) {
+    fn add(&mut self, field: usize, term_score: u8, term: TermInfo) {
         self.documents += u64::from(term.doc_freq);
-        self.all.push((field, worth, term));
+        self.all.push((field, term_score, term));
     }
 }
 
@@ -160,16 +164,16 @@ pub(crate) fn matches(
         }
     }
     // The rarest word first: only documents that have it are checked for the others.
-    all.sort_by_key(|(is_needed, terms)| (!is_needed, terms.documents));
+    all.sort_by_key(|(is_required, terms)| (!is_required, terms.documents));
     let mut postings = Postings::new(texts, range);
     let mut rest = all.iter();
     let Some((_, rarest)) = rest.next() else { return Ok(Vec::new()) };
     let mut found = postings.documents(rarest)?;
-    for (is_needed, terms) in rest {
+    for (is_required, terms) in rest {
         if found.is_empty() {
             break;
         }
-        postings.intersect(terms, *is_needed, &mut found)?;
+        postings.intersect(terms, *is_required, &mut found)?;
     }
     Ok(found)
 }
@@ -200,8 +204,8 @@ impl Postings {
         }
     }
 
-    /// Calls `see` with every document of the term that lies in the range.
-    pub(crate) fn each(&mut self, term: &Found, mut see: impl FnMut(DocId)) -> io::Result<()> {
+    /// Calls `visit` with every document of the term that lies in the range.
+    pub(crate) fn each(&mut self, term: &Found, mut visit: impl FnMut(DocId)) -> io::Result<()> {
         let (start, end) = (self.range.start, self.range.end);
         let mut block = self.open(term)?;
         let first = block.seek(start);
@@ -212,7 +216,7 @@ impl Postings {
                     self.block = Some(block);
                     return Ok(());
                 }
-                see(doc);
+                visit(doc);
             }
             block.advance();
             docs = block.docs();
@@ -223,43 +227,43 @@ impl Postings {
         }
     }
 
-    /// Returns the worth of each document in the range; 0: it has none of the terms.
+    /// Returns the score of each document in the range; 0: it has none of the terms.
     fn scores(&mut self, terms: &Terms) -> io::Result<Vec<u8>> {
         let start = self.range.start;
-        let mut worths = vec![0_u8; self.range.len()];
+        let mut term_scores = vec![0_u8; self.range.len()];
         for term in &terms.all {
-            let worth = term.1;
+            let term_score = term.1;
             self.each(term, |doc| {
-                if let Some(best) = worths.get_mut(offset(doc, start)) {
-                    *best = worth.max(*best);
+                if let Some(best) = term_scores.get_mut(offset(doc, start)) {
+                    *best = term_score.max(*best);
                 }
             })?;
         }
-        Ok(worths)
+        Ok(term_scores)
     }
 
     fn documents(&mut self, terms: &Terms) -> io::Result<Vec<(DocId, u16)>> {
         let mut found = Vec::new();
         if let [only] = terms.all.as_slice() {
-            let worth = u16::from(only.1);
-            self.each(only, |doc| found.push((doc, worth)))?;
+            let term_score = u16::from(only.1);
+            self.each(only, |doc| found.push((doc, term_score)))?;
         } else if terms.documents * SEEK_COST < self.range.len() as u64 {
             for term in &terms.all {
                 self.each(term, |doc| found.push((doc, u16::from(term.1))))?;
             }
             // Keeps only the best match of each document.
-            found.sort_unstable_by_key(|&(doc, worth)| (doc, u16::MAX - worth));
+            found.sort_unstable_by_key(|&(doc, term_score)| (doc, u16::MAX - term_score));
             found.dedup_by_key(|(doc, _)| *doc);
         } else {
-            let worths = self.scores(terms)?;
-            let blocks = (self.range.start..).step_by(BLOCK).zip(worths.chunks(BLOCK));
+            let term_scores = self.scores(terms)?;
+            let blocks = (self.range.start..).step_by(BLOCK).zip(term_scores.chunks(BLOCK));
             for (start, block) in blocks {
                 // Most blocks have no match, and are skipped as a whole.
-                if block.iter().fold(0, |all, worth| all | worth) == 0 {
+                if block.iter().fold(0, |all, term_score| all | term_score) == 0 {
                     continue;
                 }
-                let some = (start..).zip(block).filter(|(_, worth)| **worth > 0);
-                found.extend(some.map(|(doc, worth)| (doc, u16::from(*worth))));
+                let some = (start..).zip(block).filter(|(_, term_score)| **term_score > 0);
+                found.extend(some.map(|(doc, term_score)| (doc, u16::from(*term_score))));
             }
         }
         Ok(found)
@@ -269,15 +273,15 @@ impl Postings {
     fn intersect(
         &mut self,
         terms: &Terms,
-        are_needed: bool,
+        are_required: bool,
         found: &mut Vec<(DocId, u16)>,
     ) -> io::Result<()> {
         let looks = found.len() as u64 * terms.all.len() as u64;
-        let worths = if looks * SEEK_COST < terms.documents {
-            let mut worths = vec![0_u8; found.len()];
+        let term_scores = if looks * SEEK_COST < terms.documents {
+            let mut term_scores = vec![0_u8; found.len()];
             for term in &terms.all {
                 let mut block = self.open(term)?;
-                for (&(doc, _), best) in found.iter().zip(&mut worths) {
+                for (&(doc, _), best) in found.iter().zip(&mut term_scores) {
                     let at = block.seek(doc);
                     match block.doc(at) {
                         TERMINATED => break,
@@ -287,17 +291,17 @@ impl Postings {
                 }
                 self.block = Some(block);
             }
-            worths
+            term_scores
         } else {
             let (start, all) = (self.range.start, self.scores(terms)?);
-            let worth = |doc| all.get(offset(doc, start)).copied().unwrap_or(0);
-            found.iter().map(|&(doc, _)| worth(doc)).collect()
+            let term_score = |doc| all.get(offset(doc, start)).copied().unwrap_or(0);
+            found.iter().map(|&(doc, _)| term_score(doc)).collect()
         };
-        let mut worths = worths.into_iter();
+        let mut term_scores = term_scores.into_iter();
         found.retain_mut(|(_, score)| {
-            let worth = worths.next().unwrap_or(0);
-            *score = score.saturating_add(u16::from(worth));
-            worth > 0 || !are_needed
+            let term_score = term_scores.next().unwrap_or(0);
+            *score = score.saturating_add(u16::from(term_score));
+            term_score > 0 || !are_required
         });
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Sort orders of search results, and cursors, which are places in them.
+//! Sort orders of search results, and cursors, which are positions in them.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cursor_is_read_as_it_was_written() {
+    fn cursor_round_trips() {
         for (sort, word) in Sort::ALL {
             assert_eq!(Sort::parse(word), Some(sort));
             let after = Key { first: u64::MAX, date_ms: 7, event: EventId(1 << 100) };

@@ -38,11 +38,11 @@ pub struct SearchQuery {
     pub page: usize,
     pub limit: usize,
     pub cursor: Option<Cursor>,
-    /// Filter for people who work with events; none: a public search.
+    /// Filter of a staff search; none: a public search.
     pub(crate) staff: Option<StaffSearch>,
 }
 
-/// Dates to search. A day is that of each place, so it begins earlier in the east.
+/// Dates to search. A date refers to each venue's local time, so it begins earlier in the east.
 #[derive(Clone, Copy, Debug)]
 pub struct Dates {
     from_ms: u64,
@@ -131,9 +131,9 @@ impl SearchQuery {
         })
     }
 
-    /// Returns the same search for somebody who works with events.
-    pub fn for_staff(self, backstage: StaffSearch) -> Self {
-        Self { staff: Some(backstage), ..self }
+    /// Returns the same search as a staff search.
+    pub fn for_staff(self, staff: StaffSearch) -> Self {
+        Self { staff: Some(staff), ..self }
     }
 
     pub const fn is_by_cursor(&self) -> bool {
@@ -163,9 +163,9 @@ fn dates(query: &Query, usual_from_ms: u64) -> Result<Dates, Problem> {
     }
     let is_day = |name: &str| query.get(name).is_some_and(time::is_day);
     let (from_is_day, to_is_day) = (is_day("date_from"), is_day("date_to"));
-    let with_begun = from_ms.is_none();
+    let includes_running = from_ms.is_none();
     let from_ms = from_ms.unwrap_or(usual_from_ms);
-    Ok(Dates { from_ms, to_ms, from_is_day, to_is_day, includes_running: with_begun })
+    Ok(Dates { from_ms, to_ms, from_is_day, to_is_day, includes_running })
 }
 
 fn price(query: &Query, name: &str) -> Result<Option<u64>, Problem> {
@@ -226,11 +226,11 @@ fn near(query: &Query) -> Result<Option<Near>, Problem> {
 fn distinct(mut words: Vec<QueryWord>) -> Vec<QueryWord> {
     const WORDS_MAX: usize = 10;
     words.sort_by_key(|word| !word.is_required);
-    let mut kept = Vec::new();
+    let mut unique = Vec::new();
     for word in words {
-        if kept.len() < WORDS_MAX && !kept.contains(&word) {
-            kept.push(word);
+        if unique.len() < WORDS_MAX && !unique.contains(&word) {
+            unique.push(word);
         }
     }
-    kept
+    unique
 }

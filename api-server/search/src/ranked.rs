@@ -1,7 +1,7 @@
 //! Documents of a segment that have one word: all are counted, but only the best are looked at.
 //!
-//! A word can only have a few different worths in a document, and documents are sorted by date. So the best are the
-//! first documents in which it is worth the most, and for all others one bit each is enough.
+//! A word can only have a few different scores in a document, and documents are sorted by date. So the best are the
+//! first documents with the highest score, and for all others one bit each is enough.
 
 use std::cmp::Reverse;
 use std::ops::Range;
@@ -37,8 +37,8 @@ impl Bitmap {
         usize::try_from(ones).unwrap_or(usize::MAX)
     }
 
-    /// Adds the documents of `more`, and calls `look` with the new ones until it wants no more.
-    fn add(&mut self, more: &Self, mut look: impl FnMut(DocId) -> bool) -> bool {
+    /// Adds the documents of `more`, and calls `visit` with the new ones until it returns false.
+    fn add(&mut self, more: &Self, mut visit: impl FnMut(DocId) -> bool) -> bool {
         let mut goes_on = true;
         for (first, (all, more)) in
             (self.start..).step_by(64).zip(self.words.iter_mut().zip(&more.words))
@@ -46,7 +46,7 @@ impl Bitmap {
             let mut new = more & !*all;
             *all |= new;
             while goes_on && new != 0 {
-                goes_on = look(first + new.trailing_zeros());
+                goes_on = visit(first + new.trailing_zeros());
                 new &= new - 1;
             }
         }
@@ -54,32 +54,32 @@ impl Bitmap {
     }
 }
 
-/// Returns the number of documents of `range` that have the word, without `hidden` ones. Shows the best to `look` with
-/// their scores, those of equal score by date, until it returns false: none after this one is wanted.
+/// Returns the number of documents of `range` that have the word, without `hidden` ones. Calls `visit` with the
+/// documents by score, then by date, until it returns false.
 pub(crate) fn best_first(
     segment: &SegmentReader,
     fields: &Fields,
     word: &Word,
     range: Range<DocId>,
     hidden: &[DocId],
-    mut look: impl FnMut(DocId, u16) -> bool,
+    mut visit: impl FnMut(DocId, u16) -> bool,
 ) -> tantivy::Result<usize> {
     let texts = open_texts(segment, fields)?;
     let mut terms = word.terms(&texts)?.all;
-    terms.sort_by_key(|&(_, worth, _)| Reverse(worth));
+    terms.sort_by_key(|&(_, score, _)| Reverse(score));
     // Hidden documents count as seen before.
     let mut seen = Bitmap::new(&range);
     hidden.iter().for_each(|doc| seen.set(*doc));
     let mut postings = Postings::new(texts, range.clone());
     let mut goes_on = true;
     for equal in terms.chunk_by(|a, b| a.1 == b.1) {
-        let Some(&(_, worth, _)) = equal.first() else { continue };
+        let Some(&(_, score, _)) = equal.first() else { continue };
         if goes_on {
             let mut these = Bitmap::new(&range);
             for term in equal {
                 postings.each(term, |doc| these.set(doc))?;
             }
-            goes_on = seen.add(&these, |doc| look(doc, worth.into()));
+            goes_on = seen.add(&these, |doc| visit(doc, score.into()));
         } else {
             for term in equal {
                 postings.each(term, |doc| seen.set(doc))?;

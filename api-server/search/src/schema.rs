@@ -18,7 +18,7 @@ use crate::words::{description_terms, name_terms};
 /// built again.
 pub(crate) const VERSION: u32 = 9;
 
-/// Columns of numbers, by their names.
+/// Columns of numbers. Their names are stored in the index, so some differ from the constants.
 pub(crate) mod number {
     pub(crate) const ID_HIGH: &str = "id_high";
     pub(crate) const ID_LOW: &str = "id_low";
@@ -27,7 +27,7 @@ pub(crate) mod number {
     /// Prices in thousandths of the event's currency.
     pub(crate) const MIN_PRICE: &str = "cheapest";
     pub(crate) const MAX_PRICE: &str = "dearest";
-    /// See [`super::packed`].
+    /// See [`super::encode_position`].
     pub(crate) const POSITION: &str = "position";
     /// Revision of the shard at which the counts were read.
     pub(crate) const REVISION: &str = "revision";
@@ -35,12 +35,12 @@ pub(crate) mod number {
     pub(crate) const FREE: &str = "free";
     pub(crate) const HELD: &str = "held";
     pub(crate) const SOLD: &str = "sold";
-    /// See [`super::kept_number`].
+    /// See [`super::encode_allocated`].
     pub(crate) const ALLOCATED: &str = "kept";
-    /// See [`super::state_of`].
+    /// See [`super::decode_state`].
     pub(crate) const STATE: &str = "state";
     pub(crate) const SALE_START: &str = "sale_start";
-    /// See [`super::ahead_of`].
+    /// See [`super::decode_utc_offset`].
     pub(crate) const UTC_OFFSET: &str = "ahead";
 
     /// See [`super::sold_until`].
@@ -278,7 +278,7 @@ const fn encode_state(state: EventState) -> u64 {
     }
 }
 
-/// The inverse of [`number_of`]. Unknown numbers become drafts, which the fewest people see.
+/// The inverse of [`encode_state`]. Unknown numbers become drafts, which the fewest people see.
 pub(crate) const fn decode_state(number: u64) -> EventState {
     match number {
         1 => EventState::Published,
@@ -296,19 +296,20 @@ fn encode_utc_offset(minutes: i32) -> u64 {
     u64::try_from(minutes + DAY_MIN).unwrap_or(0)
 }
 
-/// The opposite of [`ahead_number`].
+/// The opposite of [`encode_utc_offset`].
 pub(crate) fn decode_utc_offset(number: u64) -> i32 {
     i32::try_from(number).map_or(0, |number| number - DAY_MIN)
 }
 
-/// Encodes the number of free places that are reserved: 0 if no place is reserved, otherwise one more than the number.
-fn encode_allocated(kept: Option<u32>) -> u64 {
-    kept.map_or(0, |kept| u64::from(kept) + 1)
+/// Encodes the number of free places that are allocated to channels: 0 if no place is allocated, otherwise one more
+/// than the number.
+fn encode_allocated(allocated: Option<u32>) -> u64 {
+    allocated.map_or(0, |allocated| u64::from(allocated) + 1)
 }
 
-/// The opposite of [`kept_number`].
+/// The opposite of [`encode_allocated`].
 pub(crate) fn decode_allocated(number: u64) -> Option<u32> {
-    number.checked_sub(1).and_then(|kept| u32::try_from(kept).ok())
+    number.checked_sub(1).and_then(|allocated| u32::try_from(allocated).ok())
 }
 
 pub(crate) fn split_id(event: EventId) -> [u64; 2] {
@@ -343,7 +344,7 @@ fn encode_position(position_e6: Option<(i64, i64)>) -> u64 {
     both.map_or(NOWHERE, |(latitude, longitude)| u64::from(latitude) << 32 | u64::from(longitude))
 }
 
-/// The opposite of [`packed`].
+/// The opposite of [`encode_position`].
 pub(crate) fn decode_position(position: u64) -> Option<(i64, i64)> {
     if position == NOWHERE {
         return None;
@@ -358,7 +359,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn positions_come_back_as_they_went_in() {
+    fn positions_round_trip() {
         for position in
             [None, Some((0, 0)), Some((-90_000_000, 180_000_000)), Some((40_750_500, -73_993_400))]
         {
@@ -368,14 +369,14 @@ mod tests {
     }
 
     #[test]
-    fn an_id_is_two_halves() {
+    fn id_round_trips_through_two_columns() {
         let event = EventId(0x0123_4567_89ab_cdef_0011_2233_4455_6677);
         let [high, low] = split_id(event);
         assert_eq!(join_id(high, low), event);
     }
 
     #[test]
-    fn a_state_comes_back_as_it_went_in() {
+    fn state_round_trips() {
         use EventState::{Cancelled, Draft, Ended, Paused, Published};
         for state in [Draft, Published, Paused, Ended, Cancelled] {
             assert_eq!(decode_state(encode_state(state)), state);
@@ -383,14 +384,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_kept_comes_back_as_it_went_in() {
-        for kept in [None, Some(0), Some(u32::MAX)] {
-            assert_eq!(decode_allocated(encode_allocated(kept)), kept);
+    fn allocated_count_round_trips() {
+        for allocated in [None, Some(0), Some(u32::MAX)] {
+            assert_eq!(decode_allocated(encode_allocated(allocated)), allocated);
         }
     }
 
     #[test]
-    fn how_far_a_clock_is_ahead_comes_back_as_it_went_in() {
+    fn utc_offset_round_trips() {
         for minutes in [-12 * 60, 0, 5 * 60 + 45, 14 * 60] {
             assert_eq!(decode_utc_offset(encode_utc_offset(minutes)), minutes);
         }

@@ -1,4 +1,4 @@
-//! Search for people who work with events: also finds drafts and cancelled events, which nobody else sees.
+//! Staff search: also finds drafts and cancelled events, which nobody else sees.
 
 use api_base::events::status_of;
 use api_base::place_counts::PlaceCounts;
@@ -9,7 +9,7 @@ use crate::columns::Columns;
 use crate::schema::owner;
 use crate::words::name_key;
 
-/// A part of the events that somebody works with.
+/// A set of events that a staff member may see.
 #[derive(Clone, Copy, Debug)]
 pub struct EventScope {
     /// Organisation of the events; none: events of no organisation.
@@ -18,7 +18,7 @@ pub struct EventScope {
     pub drafts: bool,
 }
 
-/// A search by somebody who works with events.
+/// Parameters of a staff search.
 #[derive(Clone, Debug)]
 pub struct StaffSearch {
     /// Events that the user works with; none: all events.
@@ -28,7 +28,7 @@ pub struct StaffSearch {
     pub now_ms: u64,
 }
 
-/// Details that a list shows of an event only to those who work with it.
+/// Details of an event that only a staff search returns.
 #[derive(Clone, Debug)]
 pub struct StaffDetails {
     pub status: &'static str,
@@ -39,7 +39,7 @@ pub struct StaffDetails {
     pub available: u32,
 }
 
-/// The same as [`Backstage`], with the numbers that the columns have for names.
+/// The same as [`StaffSearch`], with the numbers that the columns have for names.
 #[derive(Debug)]
 pub(crate) struct StaffFilter {
     /// Numbers of organisations, and true if drafts are included.
@@ -50,16 +50,16 @@ pub(crate) struct StaffFilter {
 
 impl StaffFilter {
     /// Leaves out organisations that the index doesn't know, since they have no events.
-    pub(crate) fn of(backstage: &StaffSearch, live: &LiveCounts) -> Self {
-        let number = |share: &EventScope| {
-            let name = name_key(&owner(share.organisation));
-            live.organisations.find_normalised(&name).map(|number| (number, share.drafts))
+    pub(crate) fn of(search: &StaffSearch, live: &LiveCounts) -> Self {
+        let number = |scope: &EventScope| {
+            let name = name_key(&owner(scope.organisation));
+            live.organisations.find_normalised(&name).map(|number| (number, scope.drafts))
         };
-        let shares = backstage.scopes.as_ref();
+        let scopes = search.scopes.as_ref();
         Self {
-            scopes: shares.map(|shares| shares.iter().filter_map(number).collect()),
-            status: backstage.status,
-            now_ms: backstage.now_ms,
+            scopes: scopes.map(|scopes| scopes.iter().filter_map(number).collect()),
+            status: search.status,
+            now_ms: search.now_ms,
         }
     }
 
@@ -73,8 +73,10 @@ impl StaffFilter {
         let Some(owner) = columns.organisations.get(index) else { return false };
         let sees =
             |(own, drafts): &(u32, bool)| own == owner && (*drafts || state != EventState::Draft);
-        self.scopes.as_ref().is_none_or(|shares| shares.iter().any(sees))
-            && self.status.is_none_or(|wanted| self.status(columns, index, live) == Some(wanted))
+        self.scopes.as_ref().is_none_or(|scopes| scopes.iter().any(sees))
+            && self
+                .status
+                .is_none_or(|expected| self.status(columns, index, live) == Some(expected))
     }
 
     fn status(

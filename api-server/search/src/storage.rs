@@ -1,5 +1,5 @@
-//! Storage of the documents: in memory, or in a directory with the feed positions that they are as of. An index that
-//! can't be used (damaged, of another version, of another cluster) is rebuilt.
+//! Storage of the documents: in memory, or in a directory together with the feed positions that they reflect. An index
+//! that can't be used (damaged, of another version, of another cluster) is rebuilt.
 
 use std::path::Path;
 
@@ -52,7 +52,7 @@ pub(crate) struct Storage {
 
 impl std::fmt::Debug for Storage {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Shelf").field("positions", &self.positions).finish_non_exhaustive()
+        f.debug_struct("Storage").field("positions", &self.positions).finish_non_exhaustive()
     }
 }
 
@@ -82,7 +82,7 @@ impl Storage {
             || std::fs::create_dir_all(dir).with_context(|| format!("make {}", dir.display()));
         make()?;
         match Self::open_existing(dir, schema, &identity) {
-            Ok(Some(shelf)) => return Ok(shelf),
+            Ok(Some(storage)) => return Ok(storage),
             Ok(None) => {}
             // Another process uses the index: it is not damaged, and must not be deleted.
             Err(Unusable::Tantivy(error @ TantivyError::LockFailure(..))) => {
@@ -118,8 +118,8 @@ impl Storage {
         }
         // Takes the writer's lock first: files that another process is writing would look damaged.
         let payload = index.load_metas()?.payload;
-        let shelf = Self::of(index, identity.clone(), true)?;
-        let damaged = shelf.index.validate_checksum()?;
+        let storage = Self::of(index, identity.clone(), true)?;
+        let damaged = storage.index.validate_checksum()?;
         if !damaged.is_empty() {
             return Err(Unusable::Damaged(format!("{damaged:?}")));
         }
@@ -130,19 +130,18 @@ impl Storage {
                 && u32::try_from(payload.positions.len()) == Ok(identity.shards)
         });
         let payload = usable.ok_or(Unusable::Foreign)?;
-        Ok(Some(Self { positions: payload.positions, ..shelf }))
+        Ok(Some(Self { positions: payload.positions, ..storage }))
     }
 
-    fn of(index: Index, identity: Identity, is_kept: bool) -> tantivy::Result<Self> {
+    fn of(index: Index, identity: Identity, is_persistent: bool) -> tantivy::Result<Self> {
         let reader = index.reader_builder().reload_policy(ReloadPolicy::Manual).try_into()?;
         let positions = (0..identity.shards).map(|_| None).collect();
-        let mut shelf =
-            Self { index, writer: None, reader, identity, positions, is_persistent: is_kept };
-        if is_kept {
+        let mut storage = Self { index, writer: None, reader, identity, positions, is_persistent };
+        if is_persistent {
             // Also takes the lock of the directory.
-            shelf.writer()?;
+            storage.writer()?;
         }
-        Ok(shelf)
+        Ok(storage)
     }
 
     fn writer(&mut self) -> tantivy::Result<&mut IndexWriter> {

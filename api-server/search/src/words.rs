@@ -20,7 +20,7 @@ const STOP_WORDS: &str = "
 
 pub(crate) fn words(text: &str) -> Vec<String> {
     let plain = deunicode(text).to_lowercase();
-    let words = plain.split(|letter: char| !letter.is_ascii_alphanumeric());
+    let words = plain.split(|character: char| !character.is_ascii_alphanumeric());
     words.filter(|word| !word.is_empty()).take(WORDS_MAX).map(str::to_owned).collect()
 }
 
@@ -39,19 +39,19 @@ pub(crate) fn name_keys(text: &str) -> Vec<String> {
 
 /// Writes umlauts and their like as two letters, as people do without such keys. `None` if there are none.
 fn expand_umlauts(text: &str) -> Option<String> {
-    let pair = |letter| match letter {
+    let pair = |character| match character {
         'ä' | 'Ä' => Some("ae"),
         'ö' | 'Ö' | 'ø' | 'Ø' => Some("oe"),
         'ü' | 'Ü' => Some("ue"),
         'å' | 'Å' => Some("aa"),
         _ => None,
     };
-    text.contains(|letter| pair(letter).is_some()).then(|| {
+    text.contains(|character| pair(character).is_some()).then(|| {
         let mut out = String::with_capacity(text.len());
-        for letter in text.chars() {
-            match pair(letter) {
+        for character in text.chars() {
+            match pair(character) {
                 Some(pair) => out.push_str(pair),
-                None => out.push(letter),
+                None => out.push(character),
             }
         }
         out
@@ -87,20 +87,22 @@ fn tokenise(text: &str) -> impl Iterator<Item = Token> {
 }
 
 fn with_letters_for_signs(name: &str) -> String {
-    let letters: Vec<char> = name.chars().collect();
+    let characters: Vec<char> = name.chars().collect();
     let is_letter = |index: Option<usize>| {
-        index.and_then(|index| letters.get(index)).is_some_and(|letter| letter.is_alphabetic())
+        index
+            .and_then(|index| characters.get(index))
+            .is_some_and(|character| character.is_alphabetic())
     };
-    let read = |(index, &letter): (usize, &char)| {
+    let read = |(index, &character): (usize, &char)| {
         let (before, behind) = (is_letter(index.checked_sub(1)), is_letter(Some(index + 1)));
-        match letter {
+        match character {
             '!' if before && behind => 'i',
             '@' if before && behind => 'a',
             '$' if before || behind => 's',
-            _ => letter,
+            _ => character,
         }
     };
-    letters.iter().enumerate().map(read).collect()
+    characters.iter().enumerate().map(read).collect()
 }
 
 /// Returns all words under which a name or place is indexed.
@@ -115,8 +117,8 @@ pub(crate) fn description_terms(text: &str) -> Vec<String> {
 }
 
 /// Letters of Chinese and Japanese, which are written without spaces.
-const fn is_cjk(letter: char) -> bool {
-    matches!(letter,
+const fn is_cjk(character: char) -> bool {
+    matches!(character,
         '々' | '\u{3041}'..='\u{3096}' | '\u{30a1}'..='\u{30fa}' | 'ー' | '\u{3400}'..='\u{9fff}'
         | '\u{f900}'..='\u{faff}' | '\u{20000}'..='\u{3ffff}')
 }
@@ -124,7 +126,7 @@ const fn is_cjk(letter: char) -> bool {
 /// Returns each Chinese or Japanese letter of a text, and each pair of neighbours. They stay as they are written,
 /// since each language reads the same letters differently.
 fn cjk_ngrams(text: &str) -> Vec<String> {
-    let runs = text.split(|letter: char| !is_cjk(letter));
+    let runs = text.split(|character: char| !is_cjk(character));
     let words = runs.flat_map(|run| {
         let pairs = run.chars().zip(run.chars().skip(1)).map(|(a, b)| [a, b].iter().collect());
         run.chars().map(String::from).chain(pairs).collect::<Vec<_>>()
@@ -143,25 +145,25 @@ pub struct QueryWord {
 }
 
 pub(crate) fn query_words(text: &str) -> Vec<QueryWord> {
-    let is_small = |word: &str| {
-        !word.contains(|letter: char| letter.is_ascii_alphanumeric())
+    let is_stop_word = |word: &str| {
+        !word.contains(|character: char| character.is_ascii_alphanumeric())
             || STOP_WORDS.split_ascii_whitespace().any(|small| small == word)
     };
     let spaced: String = text.chars().map(|it| if is_cjk(it) { ' ' } else { it }).collect();
     let all: Vec<Token> = tokenise(&spaced).collect();
-    let unspaced = text.split(|letter: char| !is_cjk(letter)).flat_map(|run| {
+    let ngrams = text.split(|character: char| !is_cjk(character)).flat_map(|run| {
         let is_single = run.chars().count() == 1;
         cjk_ngrams(run).into_iter().filter(move |word| is_single || word.chars().count() == 2)
     });
-    let unspaced: Vec<String> = unspaced.collect();
-    let all_are_small = unspaced.is_empty() && all.iter().all(|it| is_small(&it.word));
-    let sought = all.into_iter().map(|Token { word, others }| QueryWord {
-        is_required: all_are_small || !is_small(&word),
+    let ngrams: Vec<String> = ngrams.collect();
+    let all_are_stop_words = ngrams.is_empty() && all.iter().all(|it| is_stop_word(&it.word));
+    let words_to_find = all.into_iter().map(|Token { word, others }| QueryWord {
+        is_required: all_are_stop_words || !is_stop_word(&word),
         word,
         others,
     });
     let as_written = |word| QueryWord { word, others: Vec::new(), is_required: true };
-    sought.chain(unspaced.into_iter().map(as_written)).collect()
+    words_to_find.chain(ngrams.into_iter().map(as_written)).collect()
 }
 
 #[cfg(test)]
@@ -217,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn small_words_are_needed_only_if_there_are_no_others() {
+    fn stop_words_are_required_only_if_there_are_no_other_words() {
         let needed = |text| -> Vec<String> {
             query_words(text).into_iter().filter(|it| it.is_required).map(|it| it.word).collect()
         };

@@ -22,8 +22,8 @@ pub(super) enum Error {
     Format { path: PathBuf, source: Box<toml::de::Error> },
     #[error("{path}: there is no setting {name:?}; `rowlock-api --help` lists them")]
     Unknown { path: PathBuf, name: String },
-    #[error("{path}: {name} must be {wanted}")]
-    Kind { path: PathBuf, name: String, wanted: &'static str },
+    #[error("{path}: {name} must be {expected}")]
+    Kind { path: PathBuf, name: String, expected: &'static str },
 }
 
 /// Returns the arguments, plus the settings of the file that they or the environment name.
@@ -53,10 +53,10 @@ fn from_text(
     for (name, value) in &table {
         let argument = setting(&command, name)
             .ok_or_else(|| Error::Unknown { path: path.to_owned(), name: name.clone() })?;
-        let flags = as_flags(argument, name, value).map_err(|wanted| Error::Kind {
+        let flags = as_flags(argument, name, value).map_err(|expected| Error::Kind {
             path: path.to_owned(),
             name: name.clone(),
-            wanted,
+            expected,
         })?;
         let flag = format!("--{name}");
         let set = argument.get_env().and_then(|it| env(&it.to_string_lossy()));
@@ -144,7 +144,7 @@ rate-limit = true
     }
 
     #[test]
-    fn a_file_says_all_that_flags_can_say() {
+    fn file_sets_the_same_settings_as_flags() {
         let config = read(FILE, &[], &[]).unwrap();
         assert_eq!(config.listen.to_string(), "127.0.0.1:9000");
         assert_eq!(config.cluster_endpoints, ["127.0.0.1:1", "127.0.0.1:2"]);
@@ -159,7 +159,7 @@ rate-limit = true
     }
 
     #[test]
-    fn a_flag_counts_more_than_the_environment_and_that_more_than_the_file() {
+    fn flags_override_the_environment_which_overrides_the_file() {
         let flagged = read(FILE, &["--listen", "127.0.0.1:9001"], &[]).unwrap();
         assert_eq!(flagged.listen.port(), 9001);
         let lists = read(FILE, &["--token-key=c.key"], &[]).unwrap();
@@ -171,7 +171,7 @@ rate-limit = true
     }
 
     #[test]
-    fn what_is_wrong_in_the_file_is_named() {
+    fn error_names_the_invalid_setting() {
         let wrong = |line: &str| read(&format!("{FILE}{line}\n"), &[], &[]).unwrap_err();
         assert!(wrong("colour = \"red\"").contains("no setting \"colour\""));
         assert!(wrong("config = \"other.toml\"").contains("no setting \"config\""));

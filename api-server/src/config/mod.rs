@@ -305,14 +305,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_misspelt_name_of_the_environment_is_told() {
+    fn misspelt_environment_variable_is_reported() {
         let names = ["PATH", "ROWLOCK_API_RATE_LIMIT", "ROWLOCK_API_RATE_LIMT", "ROWLOCK_LOG"];
         let unknown = unknown_names(names.into_iter().map(str::to_owned));
         assert_eq!(unknown, ["ROWLOCK_API_RATE_LIMT"]);
     }
 
     #[test]
-    fn links_need_a_whole_address() {
+    fn public_url_must_be_absolute() {
         assert!(web_address("https://tickets.example").is_ok());
         assert!(web_address("http://localhost:8080/shop/").is_ok());
         for wrong in ["nonsense", "tickets.example", "ftp://tickets.example", "https://", ""] {

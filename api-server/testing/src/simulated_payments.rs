@@ -19,7 +19,7 @@ use rowlock_client::{Answered, Client};
 use rowlock_proto::{ErrorCode, UserId};
 use tokio::time::Instant;
 
-/// See the module. Clones are the same server.
+/// One simulated server. Clones are the same server.
 #[derive(Clone, Debug)]
 pub struct Payments {
     app: App,
@@ -43,7 +43,7 @@ impl Payments {
         Self { app, reconciler: Reconciler::default() }
     }
 
-    /// Carries out one request to pay. `name` is the caller's own for it, so that it can be sent again.
+    /// Carries out one request to pay. `name` serves as its idempotency key.
     pub async fn pay(
         &self,
         booking: BookingId,
@@ -65,7 +65,7 @@ impl Payments {
         }
     }
 
-    /// Searches the events for payments that were left behind, and brings them to their end.
+    /// Searches the events for payments that were abandoned, and finishes them.
     pub async fn reconcile(&self, events: &[EventId]) {
         for &event in events {
             self.reconciler.schedule_event_scan(event);

@@ -1,8 +1,7 @@
-//! A payment service provider of our own, for tests and fault runs: an HTTP server that speaks as
-//! Stripe does, keeps books, and behaves as badly as it is told to.
+//! A Stripe double for tests and fault runs: an HTTP server with Stripe's API, a ledger, and injectable faults.
 //!
-//! It honours idempotency keys, declines, asks for 3-D Secure, authorises money, charges without answering, and
-//! reports everything by signed events, which its user delivers at will. Must not: be reached by a server that sells.
+//! It honours idempotency keys, declines, asks for 3-D Secure, authorises money, charges without answering, and reports
+//! everything by signed events, which the test delivers when it chooses. Must not: be used in production.
 
 mod answers;
 
@@ -117,7 +116,7 @@ struct Ledger {
     events: Vec<Value>,
 }
 
-/// Totals of a booking by these books.
+/// Totals of a booking in the ledger.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Account {
     pub charges: u32,
@@ -150,54 +149,55 @@ impl Psp {
     }
 
     /// Returns a client for this provider, as a server has one.
-    pub fn client(&self, capture_apart: bool) -> Stripe {
-        stripe_at(&self.url, capture_apart)
+    pub fn client(&self, manual_capture: bool) -> Stripe {
+        stripe_at(&self.url, manual_capture)
     }
 
-    fn with_ledger<T>(&self, look: impl FnOnce(&mut Ledger) -> T) -> T {
-        look(&mut self.ledger.lock().unwrap_or_else(PoisonError::into_inner))
+    fn with_ledger<T>(&self, access: impl FnOnce(&mut Ledger) -> T) -> T {
+        access(&mut self.ledger.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Makes the next call of this kind fail.
-    pub fn fail_next(&self, deed: &'static str, fault: Fault) {
-        self.with_ledger(|books| books.faults.push_back((deed, fault)));
+    pub fn fail_next(&self, operation: &'static str, fault: Fault) {
+        self.with_ledger(|ledger| ledger.faults.push_back((operation, fault)));
     }
 
     /// Refuses so many refunds, each under its key.
     pub fn refuse_refunds(&self, refunds: u32) {
-        self.with_ledger(|books| books.refuse_refunds = refunds);
+        self.with_ledger(|ledger| ledger.refuse_refunds = refunds);
     }
 
     /// Makes refunds wait for money in the account from now on.
     pub fn set_insufficient_funds(&self) {
-        self.with_ledger(|books| books.lacks_funds = true);
+        self.with_ledger(|ledger| ledger.lacks_funds = true);
     }
 
     /// Ends the pending refunds with this status.
     pub fn end_refunds(&self, status: &'static str) {
-        self.with_ledger(|books| {
-            books.lacks_funds = false;
-            books.end_refunds(status);
+        self.with_ledger(|ledger| {
+            ledger.lacks_funds = false;
+            ledger.end_refunds(status);
         });
     }
 
     /// Gives so many of a thousand calls each fault from now on. Empty: none.
     pub fn fail_randomly(&self, seed: u64, faults: &[(u32, Fault)]) {
-        let mood = RandomFaults { random: StdRng::seed_from_u64(seed), faults: faults.to_vec() };
-        self.with_ledger(|books| books.random_faults = Some(mood));
+        let random_faults =
+            RandomFaults { random: StdRng::seed_from_u64(seed), faults: faults.to_vec() };
+        self.with_ledger(|ledger| ledger.random_faults = Some(random_faults));
     }
 
     /// Answers all calls with a server error while `down` is set.
     pub fn set_down(&self, down: bool) {
-        self.with_ledger(|books| books.down = down);
+        self.with_ledger(|ledger| ledger.down = down);
     }
 
     pub fn calls(&self) -> u32 {
-        self.with_ledger(|books| books.calls)
+        self.with_ledger(|ledger| ledger.calls)
     }
 
     pub fn intents(&self) -> Vec<PspIntent> {
-        self.with_ledger(|books| books.intents.clone())
+        self.with_ledger(|ledger| ledger.intents.clone())
     }
 
     pub fn account(&self, booking: &str) -> Account {
@@ -206,9 +206,9 @@ impl Psp {
 
     /// By booking.
     pub fn accounts(&self) -> BTreeMap<String, Account> {
-        self.with_ledger(|books| {
+        self.with_ledger(|ledger| {
             let mut accounts: BTreeMap<String, Account> = BTreeMap::new();
-            for intent in &books.intents {
+            for intent in &ledger.intents {
                 let booking = intent.metadata.get(BOOKING).cloned().unwrap_or_default();
                 let account = accounts.entry(booking).or_default();
                 match intent.status {
@@ -222,7 +222,7 @@ impl Psp {
                     | Status::RequiresAction
                     | Status::Canceled => {}
                 }
-                account.refunded += books.refunded(&intent.id);
+                account.refunded += ledger.refunded(&intent.id);
             }
             accounts
         })
@@ -230,10 +230,10 @@ impl Psp {
 
     /// Lets the customers of all waiting intents answer their bank.
     pub fn authenticate_all(&self, done: bool) {
-        self.with_ledger(|books| {
-            for number in 0..books.intents.len() {
-                if books.intents[number].status == Status::RequiresAction {
-                    books.authenticated(number, done);
+        self.with_ledger(|ledger| {
+            for number in 0..ledger.intents.len() {
+                if ledger.intents[number].status == Status::RequiresAction {
+                    ledger.authenticated(number, done);
                 }
             }
         });
@@ -241,19 +241,19 @@ impl Psp {
 
     /// Makes a charge for `booking` that no server asked for. Returns its id.
     pub fn charge_manually(&self, booking: &str, amount: u64) -> String {
-        self.with_ledger(|books| books.charge_manually(booking, amount))
+        self.with_ledger(|ledger| ledger.charge_manually(booking, amount))
     }
 
     /// Charges an intent that was given up, after all.
     pub fn charge_abandoned(&self, intent: &str) {
-        self.with_ledger(|books| books.charge_abandoned(intent));
+        self.with_ledger(|ledger| ledger.charge_abandoned(intent));
     }
 
     /// Makes a refund as if in the provider's own pages.
     pub fn refund_manually(&self, intent: &str, amount: u64) {
-        self.with_ledger(|books| {
+        self.with_ledger(|ledger| {
             let metadata = BTreeMap::new();
-            books.record_refund(intent, amount, metadata);
+            ledger.record_refund(intent, amount, metadata);
         });
     }
 
@@ -261,13 +261,13 @@ impl Psp {
     pub fn dispute(&self, id: &str, intent: &str, amount: u64, status: &str) {
         let dispute = json!({"id": id, "object": "dispute", "payment_intent": intent,
             "amount": amount, "reason": "fraudulent", "status": status, "charge": "ch_1"});
-        self.with_ledger(|books| {
-            let kind = match books.disputes.contains_key(id) {
+        self.with_ledger(|ledger| {
+            let kind = match ledger.disputes.contains_key(id) {
                 false => "charge.dispute.created",
                 true => "charge.dispute.closed",
             };
-            books.disputes.insert(id.to_owned(), dispute.clone());
-            books.event(kind, dispute);
+            ledger.disputes.insert(id.to_owned(), dispute.clone());
+            ledger.event(kind, dispute);
         });
     }
 
@@ -278,16 +278,16 @@ impl Psp {
 
     /// Returns the events after the first `seen`.
     pub fn events_after(&self, seen: usize) -> Vec<Value> {
-        self.with_ledger(|books| books.events.iter().skip(seen).cloned().collect())
+        self.with_ledger(|ledger| ledger.events.iter().skip(seen).cloned().collect())
     }
 }
 
-pub fn stripe_at(url: &str, capture_apart: bool) -> Stripe {
+pub fn stripe_at(url: &str, manual_capture: bool) -> Stripe {
     Stripe::new(Config {
         url: url.to_owned(),
         key: Secret::new(API_KEY),
         publishable_key: PUBLISHABLE_KEY.to_owned(),
-        manual_capture: capture_apart,
+        manual_capture,
         return_url: String::new(),
         call_time_max: CALL_TIME_MAX,
         webhook_secrets: vec![Secret::new(WEBHOOK_SECRET), Secret::new(OLD_WEBHOOK_SECRET)],

@@ -1,6 +1,6 @@
-//! Letters that prove who has an email address: to verify it, and to reset a forgotten password.
+//! Account emails: links that verify an address or reset a password, ticket links, invitations and alerts.
 //!
-//! Asking for a letter reveals nothing: the answer is sent before anybody is looked up.
+//! A request for an email does not reveal whether the account exists: the response is sent before the lookup.
 
 use api_base::email::Email;
 use api_base::i18n::{Language, t};
@@ -24,10 +24,10 @@ use crate::{language, passwords};
 
 const RESET_MS: u64 = 60 * 60 * 1_000;
 const VERIFY_MS: u64 = 3 * 24 * 60 * 60 * 1_000;
-/// Bookings that one letter leads to, the newest first.
+/// Limit of booking links in one email, newest first.
 const LINKS_MAX: u32 = 20;
 
-/// Sends a letter for resetting a forgotten password, if there is such an account. Its link leads on to `next`, a path
+/// Sends an email for resetting a forgotten password, if there is such an account. Its link leads on to `next`, a path
 /// of the shop.
 pub fn send_reset(app: &App, email: &str, next: &str) -> Result<(), Problem> {
     require_mailer(app)?;
@@ -44,13 +44,13 @@ pub fn send_reset(app: &App, email: &str, next: &str) -> Result<(), Problem> {
     })
 }
 
-/// Sends the user a letter to confirm that the address is theirs.
+/// Sends the user an email to confirm that the address is theirs.
 pub(crate) fn send_verification(app: &App, user: &UserEntry) {
     if !app.mailer.is_configured() {
         return;
     }
     let user = user.clone();
-    // A user who gets no letter can ask for one.
+    // A user who gets no email can ask for one.
     drop(in_background(app, move |app| async move {
         send_link(&app, &user, LinkPurpose::Verify, "/").await
     }));
@@ -74,17 +74,17 @@ fn in_background<F>(app: &App, job: impl FnOnce(App) -> F) -> Result<(), Problem
 where
     F: Future<Output = Result<(), Problem>> + Send + 'static,
 {
-    let place = std::sync::Arc::clone(&app.email_permits).try_acquire_owned();
-    let place =
-        place.map_err(|_| Problem::new(ErrorCode::Overloaded, "too many emails are being sent"))?;
-    // In the language of the request: as far as anybody knows, its sender is the reader.
+    let permit = std::sync::Arc::clone(&app.email_permits).try_acquire_owned();
+    let permit = permit
+        .map_err(|_| Problem::new(ErrorCode::Overloaded, "too many emails are being sent"))?;
+    // Uses the request's language, since the requester is most likely the recipient.
     let job = Language::current().scope(job(app.clone()));
     let sending = async move {
         if let Err(problem) = job.await {
-            // Never to whom.
-            tracing::warn!(code = problem.code().as_str(), "send a letter");
+            // Never log the recipient.
+            tracing::warn!(code = problem.code().as_str(), "send an email");
         }
-        drop(place);
+        drop(permit);
     };
     // Boxed, so that tokio's task code is not compiled again for each kind of job.
     tokio::spawn(futures_util::FutureExt::boxed(sending));
@@ -132,7 +132,7 @@ async fn send_link(
     send_email(app, user.user.email.clone(), subject, text).await
 }
 
-/// A change that a thief of an unlocked device would make, so the user hears of it.
+/// A security-relevant change to an account, of which the user is alerted.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Change {
     ApiKeyCreated,
@@ -311,7 +311,7 @@ pub(crate) fn send_webhook_disabled(app: &App, organisation: &Organisation, url:
     drop(language.sync_scope(write));
 }
 
-/// Invites somebody to an organisation. Whoever gets the letter can join, signed in with its address.
+/// Invites somebody to an organisation. Whoever gets the email can join, signed in with its address.
 pub(crate) async fn send_invitation(
     app: &App,
     email: String,
@@ -339,9 +339,9 @@ pub(crate) async fn send_invitation(
 }
 
 async fn send_email(app: &App, to: String, subject: &str, text: String) -> Result<(), Problem> {
-    let letter = Email { dedup_key: None, to, subject: subject.to_owned(), text };
-    app.mailer.send(letter).await.map_err(|error| {
-        tracing::warn!(%error, "hand a letter over");
+    let message = Email { dedup_key: None, to, subject: subject.to_owned(), text };
+    app.mailer.send(message).await.map_err(|error| {
+        tracing::warn!(%error, "pass an email to the mailer");
         Problem::new(ErrorCode::Unavailable, "email can't be sent now")
     })
 }
@@ -353,9 +353,9 @@ fn link_invalid() -> Problem {
     )
 }
 
-/// Verifies the address for a caller who is signed in to the account or gives its password. The letter alone only
-/// proves who has the address: somebody else may have opened the account with it, and would get the tickets that are
-/// passed to it.
+/// Verifies the address for a caller who is signed in to the account or gives its password. The email alone only proves
+/// who has the address: somebody else may have opened the account with it, and would get the tickets that are passed to
+/// it.
 pub async fn verify_as_holder(
     app: &App,
     token: &str,
@@ -378,7 +378,7 @@ pub async fn verify_as_holder(
     verify(app, token).await
 }
 
-/// Returns the user whose address the letter with this token is about.
+/// Returns the user whose address the email with this token is about.
 pub fn user_of_token(token: &str) -> Option<UserId> {
     EmailToken::parse(token.trim()).map(|token| token.user)
 }
@@ -393,9 +393,9 @@ pub async fn verify(app: &App, token: &str) -> Result<(), Problem> {
     }
 }
 
-/// Sets a new password with the token of a letter. The cluster also revokes what was accessible with the old password
-/// (sessions, API keys and the telephone number), since somebody else may have opened the account with this address,
-/// or stolen it.
+/// Sets a new password with the token of an email. The cluster also revokes what was accessible with the old password
+/// (sessions, API keys and the phone number), since somebody else may have opened the account with this address, or
+/// stolen it.
 pub async fn reset(
     app: &App,
     token: &str,

@@ -1,19 +1,19 @@
-//! Bookings of people without an account. Each has a secret link, which goes to the address of its buyer and leads to
-//! this one booking.
+//! Guest bookings. Each has a secret link, which is emailed to the buyer and gives access to this one booking.
 //!
-//! Each hold without an account belongs to a new user, who owns nothing else. Things bought with an address are in the
-//! list of a user that stands for it (`Client::guest`).
+//! Each guest hold belongs to a new user, who owns nothing else. The bookings made with one email address are listed
+//! under a user that represents the address (`Client::guest`).
 //!
-//! Abuse of somebody else's address, and the answer to it:
-//! - Buy with it. The tickets go to whoever has the address; who bought sees this one booking, by the token that came
-//!   with the answer.
-//! - Look for what its owner has bought. A token leads to one booking, and links are only sent to the address itself.
-//! - Open an account with it. An account finds what guests have bought only once its address is verified.
-//! - Use up what one person may have. What is held counts for nobody's address, only what is paid.
-//! - Take somebody's turn in a waiting room. Guests can't enter one: an invented address would be a place in the draw.
-//! - Repeat somebody's request. It takes its Idempotency-Key, which must be long here.
+//! Ways to abuse another person's email address, and the defence against each:
+//! - Buy with it. The tickets go to the address's owner. The buyer sees only this booking, by the token in the
+//!   response.
+//! - List its bookings. A token opens one booking, and links are only sent to the address itself.
+//! - Register with it. An account sees guest bookings only after its address is verified.
+//! - Exhaust its purchase limit. Only paid bookings count towards the limit, not holds.
+//! - Take a position in a waiting room. Guests can't enter one, or every invented address would be an entry in the
+//!   draw.
+//! - Replay its request. That needs the Idempotency-Key, which must be long for guests.
 //!
-//! If an address is corrected, the link that went to the wrong one is dead: its secret is made from the address.
+//! Correcting an address invalidates the old link, since the link's secret is derived from the address.
 
 use api_base::places::places;
 use api_base::problem::Problem;
@@ -54,7 +54,7 @@ pub fn link(app: &App, booking: &Booking) -> Option<String> {
     Some(format!("{}/orders/{}", app.public_url, token(app, booking.id, email)))
 }
 
-/// The holder of a booking's token.
+/// The access that a booking's token grants.
 #[derive(Debug)]
 pub struct GuestAccess {
     pub caller: Caller,
@@ -75,11 +75,8 @@ pub async fn authenticate(app: &App, text: &str) -> Result<Option<GuestAccess>, 
     if !app.tokens.is_derived_secret(&token.secret, PURPOSE, &parts) {
         return Ok(None);
     }
-    let only_reads = booking.extras.money.as_ref().is_some_and(|money| money.direct);
-    Ok(Some(GuestAccess {
-        caller: Caller::of_order(booking.id, booking.user),
-        is_read_only: only_reads,
-    }))
+    let is_read_only = booking.extras.money.as_ref().is_some_and(|money| money.direct);
+    Ok(Some(GuestAccess { caller: Caller::of_order(booking.id, booking.user), is_read_only }))
 }
 
 /// Returns the booking of a token, whether the token is valid or not.
@@ -152,8 +149,8 @@ pub async fn check_purchase_limit(
         it.event == event.id && it.booking != booking.id && it.state == BookingState::Confirmed
     };
     let places = u32::try_from(places(booking).count()).unwrap_or(u32::MAX);
-    let has: u32 = bought.iter().filter(paid).map(|it| it.places).sum();
-    if has.saturating_add(places) > limit {
+    let owned: u32 = bought.iter().filter(paid).map(|it| it.places).sum();
+    if owned.saturating_add(places) > limit {
         let what = format!("one person can have {limit} places of this event");
         return Err(
             Problem::new(ErrorCode::LimitExceeded, what).with("maxSeatsPerUser", json!(limit))
@@ -167,7 +164,7 @@ pub async fn check_purchase_limit(
 pub async fn guest_bookings_of_account(
     app: &App,
     caller: &Caller,
-    most: u32,
+    count_max: u32,
 ) -> Result<Answered<Vec<(Listing, String)>>, Problem> {
     let account = app.inventory.account(caller.user).await?;
     let nothing = Answered { value: Vec::new(), at: account.at };
@@ -180,7 +177,7 @@ pub async fn guest_bookings_of_account(
         Err(error) => return Err(error.into()),
     };
     let Some(guest) = app.inventory.guest(&email).await? else { return Ok(nothing) };
-    let found = app.inventory.user_list(guest, None, 0, most).await?;
+    let found = app.inventory.user_list(guest, None, 0, count_max).await?;
     let with_token = |listing: Listing| {
         let token = token(app, listing.booking, &email);
         (listing, token)
@@ -194,7 +191,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_is_for_its_booking_and_its_tickets_only() {
+    fn order_token_covers_only_its_booking_and_tickets() {
         let (booking, other) = (BookingId(0x10 << 100), BookingId(0x20 << 100));
         let ticket = booking.ticket(1);
         for (path, about) in [

@@ -1,4 +1,4 @@
-//! Checks of personal details: email address, name and telephone number.
+//! Checks of personal details: email address, name and phone number.
 
 use api_base::invisible::is_invisible;
 use api_base::problem::Problem;
@@ -15,8 +15,9 @@ pub fn check_email(email: &str) -> Result<(), Problem> {
     if email.contains(is_invisible) {
         return Err(Problem::field("email", "has a character that can't be seen; type it anew"));
     }
-    let plain = !email.contains(|letter: char| letter.is_whitespace() || letter.is_control());
-    // Letters are sent to the address as lettre parses it, so it is checked with the same parser.
+    let plain =
+        !email.contains(|character: char| character.is_whitespace() || character.is_control());
+    // Emails are sent to the address as lettre parses it, so it is checked with the same parser.
     let address = email.parse::<Address>().ok().filter(|_| plain);
     if address.is_some_and(|address| is_host(address.domain())) {
         Ok(())
@@ -29,7 +30,7 @@ pub fn check_email(email: &str) -> Result<(), Problem> {
 fn is_host(domain: &str) -> bool {
     let name = idna::domain_to_ascii_strict(domain).unwrap_or_default();
     let last = name.rsplit_once('.').map_or("", |(_, last)| last);
-    last.contains(|letter: char| !letter.is_ascii_digit())
+    last.contains(|character: char| !character.is_ascii_digit())
 }
 
 pub fn check_name(field: &str, name: &str) -> Result<(), Problem> {
@@ -41,7 +42,7 @@ pub fn check_name(field: &str, name: &str) -> Result<(), Problem> {
 }
 
 pub fn check_phone(phone: &str) -> Result<(), Problem> {
-    let allowed = |letter: char| letter.is_ascii_digit() || " +-()./".contains(letter);
+    let allowed = |character: char| character.is_ascii_digit() || " +-()./".contains(character);
     if phone.len() > PHONE_CHARS_MAX || !phone.chars().all(allowed) {
         return Err(Problem::field("phone", "is not a phone number of at most 20 characters"));
     }
@@ -53,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_is_what_mail_servers_take() {
+    fn email_check_accepts_only_deliverable_addresses() {
         for good in [
             "anna@example.org",
             "o'brien+show@mail.example.org",

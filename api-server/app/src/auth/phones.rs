@@ -1,11 +1,11 @@
-//! Telephone numbers. A code that is sent to a number proves who has it, before any other text message goes there.
+//! Phone number verification. A code sent by SMS must be confirmed before the number gets any other SMS.
 //!
 //! Codes are not stored. A code is derived from a secret that all our servers have, the user, the number and the
 //! minute, so each server recognises it, and for no other number. It has forty bits, and few attempts are allowed.
 //!
 //! The code handles these failures:
-//! - The number changes while text messages are wanted: they are off, until the new one is shown too.
-//! - It changes while they are being switched on: whoever comes last looks again, and switches them off.
+//! - The number changes while SMS is enabled: SMS is disabled until the new number is verified.
+//! - The number changes while SMS is being enabled: the request that finishes last reads it again, and disables SMS.
 
 use api_base::problem::Problem;
 use api_base::sms::{self, Sms, to_e164};
@@ -28,19 +28,19 @@ const ALPHABET: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 fn derive_code(app: &App, user: UserId, number: &str, minute: u64) -> String {
     let parts: [&[u8]; 3] = [&user.to_bytes(), number.as_bytes(), &minute.to_be_bytes()];
     let secret = app.tokens.derive_secret("telephone", &parts);
-    let letters = secret.iter().take(CODE_CHARS).map(|byte| ALPHABET[usize::from(byte % 32)]);
-    letters.map(char::from).collect()
+    let characters = secret.iter().take(CODE_CHARS).map(|byte| ALPHABET[usize::from(byte % 32)]);
+    characters.map(char::from).collect()
 }
 
-/// Reads a code as people type it.
+/// Normalises a typed code: case, separators and look-alike characters.
 fn normalise_code(code: &str) -> String {
-    let letters = code.chars().filter(char::is_ascii_alphanumeric).take(CODE_CHARS + 1);
-    let letters = letters.map(|letter| match letter.to_ascii_uppercase() {
+    let characters = code.chars().filter(char::is_ascii_alphanumeric).take(CODE_CHARS + 1);
+    let characters = characters.map(|character| match character.to_ascii_uppercase() {
         'O' => '0',
         'I' | 'L' => '1',
-        letter => letter,
+        character => character,
     });
-    letters.collect()
+    characters.collect()
 }
 
 fn sms_number(phone: &str) -> Result<String, Problem> {
@@ -52,20 +52,18 @@ fn sms_number(phone: &str) -> Result<String, Problem> {
 
 /// Sends a code to the user's number.
 pub async fn send_code(app: &App, user: &UserEntry) -> Result<(), Problem> {
-    let Some(texter) = &app.sms_sender else {
+    let Some(sms_sender) = &app.sms_sender else {
         return Err(Problem::new(ErrorCode::NotFound, "this server sends no text messages"));
     };
     let number = sms_number(&user.user.phone)?;
     rate_limit::check_account(&app.limiter, Policy::MailAccount, &user.user.email)?;
     rate_limit::check_account(&app.limiter, Policy::MailAccount, &number)?;
     rate_limit::check_account(&app.limiter, Policy::PhoneCode, "").inspect_err(|_| {
-        tracing::error!(
-            "too many codes are sent by text message today; users are told to come back"
-        );
+        tracing::error!("the daily limit of SMS codes is reached");
     })?;
     let link = derive_code(app, user.id, &number, time::now_ms() / MINUTE_MS);
-    let words = format!("Your code for text messages from {}:", app.public_url);
-    texter.send(Sms { to: number, text: words, link }).await.map_err(|error| match error {
+    let text = format!("Your code for text messages from {}:", app.public_url);
+    sms_sender.send(Sms { to: number, text, link }).await.map_err(|error| match error {
         sms::Error::Refused(_) => Problem::field("phone", "can't receive text messages"),
         sms::Error::DailyLimit => {
             Problem::new(ErrorCode::RateLimited, error.to_string()).retry_after(60 * 60)
@@ -80,39 +78,40 @@ pub async fn send_code(app: &App, user: &UserEntry) -> Result<(), Problem> {
 fn check_code(app: &App, user: UserId, number: &str, given: &str) -> Result<(), Problem> {
     rate_limit::check_account(&app.limiter, Policy::CodeAccount, &user.to_string())?;
     let (now, given) = (time::now_ms() / MINUTE_MS, normalise_code(given));
-    let good = (0..=CODE_TTL_MINUTES).any(|ago| derive_code(app, user, number, now - ago) == given);
+    let is_valid =
+        (0..=CODE_TTL_MINUTES).any(|ago| derive_code(app, user, number, now - ago) == given);
     let what = "must be the code that POST /users/me/phone-code has sent to the phone number in the last \
                 15 minutes";
-    if good { Ok(()) } else { Err(Problem::field("phoneCode", what)) }
+    if is_valid { Ok(()) } else { Err(Problem::field("phoneCode", what)) }
 }
 
-/// Changes a user, and whether they want text messages (`texts`).
+/// Updates a user, and whether they want SMS.
 pub async fn update_user(
     app: &App,
     user: &UserEntry,
     patch: UserPatch,
-    texts: Option<bool>,
+    wants_sms: Option<bool>,
     given: &str,
 ) -> Result<(), Problem> {
     let before = to_e164(&user.user.phone);
     let after = patch.phone.as_deref().map_or_else(|| before.clone(), to_e164);
-    let is_other = before != after;
-    let is_on = app.inventory.account(user.id).await?.value.texts && !is_other;
-    let switch_on = texts == Some(true) && !is_on;
+    let number_changed = before != after;
+    let is_on = app.inventory.account(user.id).await?.value.texts && !number_changed;
+    let switch_on = wants_sms == Some(true) && !is_on;
     if switch_on {
         let number = sms_number(patch.phone.as_deref().unwrap_or(&user.user.phone))?;
         check_code(app, user.id, &number, given)?;
     }
-    // Text messages must not go to an unconfirmed number even for a moment, and another request may have switched them
+    // SMS messages must not go to an unconfirmed number even for a moment, and another request may have switched them
     // on meanwhile.
-    if is_other {
+    if number_changed {
         app.inventory.set_texts(user.id, false).await?;
     }
     app.inventory.update_user(user.id, patch, user.id, key::request_key()).await?;
-    if is_other {
+    if number_changed {
         emails::send_change_alert(app, user.id, Change::PhoneChanged);
     }
-    if is_other || texts == Some(false) {
+    if number_changed || wants_sms == Some(false) {
         app.inventory.set_texts(user.id, false).await?;
     }
     if switch_on {
@@ -130,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_code_is_read_as_people_type_it() {
+    fn typed_code_is_normalised() {
         assert_eq!(normalise_code(" k7qm-2xpt "), "K7QM2XPT");
         assert_eq!(normalise_code("oil1 0000"), "01110000");
         assert_eq!(normalise_code(&"9".repeat(1 << 16)).len(), CODE_CHARS + 1);

@@ -1,5 +1,5 @@
-//! Secrets that users carry: refresh tokens, API keys, and the tokens in links of letters. The cluster only knows
-//! their hashes.
+//! Secrets that users carry: refresh tokens, API keys, and the tokens in links of emails. The cluster only knows their
+//! hashes.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -179,16 +179,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_written_is_read_and_nothing_else() {
+    fn tokens_round_trip_and_reject_other_formats() {
         let token = RefreshToken { user: UserId(5), session: 7, secret: [9; 32] };
         let text = token.text();
         assert!(RefreshToken::parse(&text).is_some_and(|read| read == token));
-        let letter = EmailToken { user: UserId(5), secret: [9; 32] };
-        assert!(EmailToken::parse(&letter.text()).is_some_and(|read| read == letter));
+        let email = EmailToken { user: UserId(5), secret: [9; 32] };
+        assert!(EmailToken::parse(&email.text()).is_some_and(|read| read == email));
         assert!(EmailToken::parse(&text).is_none());
         let order = OrderToken { booking: BookingId(5), secret: [9; 32] };
         assert!(OrderToken::parse(&order.text()).is_some_and(|read| read == order));
-        assert!(OrderToken::parse(&letter.text()).is_none() && is_order_token(&order.text()));
+        assert!(OrderToken::parse(&email.text()).is_none() && is_order_token(&order.text()));
         let key = ApiKeyToken { user: UserId(5), key: 7, secret: [9; 32] };
         assert!(ApiKeyToken::parse(&key.text()).is_some_and(|read| read == key));
         assert!(ApiKeyToken::parse(&text).is_none());

@@ -1,4 +1,4 @@
-//! Sessions: who is signed in, somewhere, and for how long.
+//! Sessions: their start, refresh and end.
 //!
 //! An access token is accepted for an hour without a lookup. The refresh token is a secret whose hash the cluster
 //! knows. It can be exchanged for the next one once. If it is shown again later, the session ends, since two parties
@@ -47,7 +47,8 @@ impl Session {
     }
 }
 
-/// Starts a session for a user who gave the password of number `passwords`. The same `seed` makes the same session.
+/// Starts a session for a user who authenticated with password version `passwords`. The same `seed` makes the same
+/// session.
 pub(crate) async fn open(
     app: &App,
     user: UserEntry,
@@ -66,21 +67,26 @@ pub(crate) async fn open(
 /// Exchanges a refresh token for new tokens. The next refresh token is derived from the old one and the
 /// Idempotency-Key, so a repeated request gets the same tokens, as long as the cluster accepts it as a repeat.
 pub async fn refresh(app: &App, text: &str, key: &IdempotencyKey) -> Result<Session, Problem> {
-    let refused = |words: &str| Problem::new(ErrorCode::NotSignedIn, words);
-    let shown = RefreshToken::parse(text).ok_or_else(|| refused("the token is not valid here"))?;
-    let named = key.0.as_deref().unwrap_or("");
-    let next = app.tokens.derive_secret("next refresh secret", &[&shown.secret, named.as_bytes()]);
+    let refused = |detail: &str| Problem::new(ErrorCode::NotSignedIn, detail);
+    let presented =
+        RefreshToken::parse(text).ok_or_else(|| refused("the token is not valid here"))?;
+    let request_key = key.0.as_deref().unwrap_or("");
+    let next = app
+        .tokens
+        .derive_secret("next refresh secret", &[&presented.secret, request_key.as_bytes()]);
     let rotation = Rotation {
-        from: hash(&shown.secret),
+        from: hash(&presented.secret),
         to: hash(&next),
         ttl_ms: SESSION_MS,
         keyed: key.0.is_some(),
     };
-    if !app.inventory.rotate_session(shown.user, shown.session, rotation).await?.value {
+    if !app.inventory.rotate_session(presented.user, presented.session, rotation).await?.value {
         return Err(session_ended());
     }
-    match app.inventory.user(shown.user).await {
-        Ok(found) => Ok(Session::new(app, found.value, &RefreshToken { secret: next, ..shown })),
+    match app.inventory.user(presented.user).await {
+        Ok(found) => {
+            Ok(Session::new(app, found.value, &RefreshToken { secret: next, ..presented }))
+        }
         Err(Error::Refused(_)) => Err(refused("the account is no more")),
         Err(error) => Err(Problem::from(error).after_side_effect()),
     }

@@ -71,7 +71,7 @@ fn assert_lines(booking: &Booking, fees: &[Fee], expected: &[&str]) {
 }
 
 #[test]
-fn every_fee_has_a_line_with_its_name() {
+fn each_fee_gets_a_named_line() {
     let fees = [
         fee("Service", Sum::PerPlace(250), &[]),
         fee("Order", Sum::PerBooking(195), &[]),
@@ -86,13 +86,13 @@ fn every_fee_has_a_line_with_its_name() {
 }
 
 #[test]
-fn a_share_is_of_what_is_left_after_the_discount() {
+fn percentage_fee_applies_after_the_discount() {
     let fees = [fee("Levy", Sum::Share(1_000), &[])];
     assert_lines(&booking(1_550, 1_000), &fees, &["Discount SPRING -£15.50", "Levy £10.00"]);
 }
 
 #[test]
-fn fees_that_nobody_can_tell_apart_have_one_line() {
+fn fees_with_unknown_split_share_one_line() {
     assert_lines(&booking(0, 1_445), &[], &["Fees £14.45"]);
     // The event's fees have changed since.
     let now = [fee("Service", Sum::PerPlace(300), &[])];
@@ -102,6 +102,6 @@ fn fees_that_nobody_can_tell_apart_have_one_line() {
 }
 
 #[test]
-fn what_was_given_away_is_taken_off() {
+fn complimentary_booking_deducts_the_full_price() {
     assert_lines(&Booking { total: 0, ..booking(0, 0) }, &[], &["Complimentary -£115.50"]);
 }

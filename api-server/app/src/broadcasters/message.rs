@@ -1,4 +1,4 @@
-//! Messages to viewers. Of seats: the whole state once, then the differences.
+//! Messages to viewers of a live seat map: the full state once, then the differences.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 pub struct Message {
     /// Revision of the shard that the viewer has seen after this message.
     pub revision: u64,
-    /// `state` or `change` of seats; `place` or `closed` of a queue.
+    /// `state` or `change` of seats; `place` or `closed` of a waiting room.
     pub kind: &'static str,
     /// JSON.
     pub text: Arc<str>,
@@ -24,7 +24,7 @@ pub struct Message {
 pub struct Snapshot {
     pub event: EventId,
     pub status: &'static str,
-    /// One letter for each seat, in the order of the map.
+    /// One character for each seat, in the order of the map.
     states: Vec<u8>,
     /// Free places of each area.
     areas: Vec<u32>,
@@ -50,9 +50,9 @@ impl Snapshot {
     }
 
     #[cfg(test)]
-    pub fn from_states(letters: &str) -> Self {
-        let letters = letters.as_bytes().to_vec();
-        Self { event: EventId(7), status: "ON_SALE", states: letters, areas: Vec::new() }
+    pub fn from_states(states: &str) -> Self {
+        let states = states.as_bytes().to_vec();
+        Self { event: EventId(7), status: "ON_SALE", states, areas: Vec::new() }
     }
 
     pub fn full_state(&self, revision: u64) -> Value {
@@ -100,27 +100,27 @@ impl Snapshot {
 mod tests {
     use super::*;
 
-    fn snapshot(letters: &str, areas: &[u32], status: &'static str) -> Snapshot {
-        let (letters, areas) = (letters.as_bytes().to_vec(), areas.to_vec());
-        Snapshot { event: EventId(7), status, states: letters, areas }
+    fn snapshot(states: &str, areas: &[u32], status: &'static str) -> Snapshot {
+        let (states, areas) = (states.as_bytes().to_vec(), areas.to_vec());
+        Snapshot { event: EventId(7), status, states, areas }
     }
 
     #[test]
-    fn only_what_differs_is_said() {
+    fn diff_contains_only_changes() {
         let before = snapshot("AARS", &[5, 9], "ON_SALE");
         assert_eq!(before.diff_since(&before, 4), None);
         let after = snapshot("ARRA", &[5, 8], "SOLD_OUT");
-        let said = after.diff_since(&before, 4).unwrap();
-        assert_eq!((said.revision, said.kind), (4, "change"));
-        let value: Value = serde_json::from_str(&said.text).unwrap();
+        let diff = after.diff_since(&before, 4).unwrap();
+        assert_eq!((diff.revision, diff.kind), (4, "change"));
+        let value: Value = serde_json::from_str(&diff.text).unwrap();
         assert_eq!(value["seats"], json!([[1, "R"], [3, "A"]]));
         assert_eq!(
             value["areas"],
             json!([{"id": AreaId::new(EventId(7), 1).to_string(), "available": 8}])
         );
         assert_eq!(value["status"], "SOLD_OUT");
-        let whole = after.full_state(4);
-        assert_eq!((&whole["seats"], &whole["revision"]), (&json!("ARRA"), &json!(4)));
-        assert_eq!(whole["areas"].as_array().unwrap().len(), 2);
+        let full = after.full_state(4);
+        assert_eq!((&full["seats"], &full["revision"]), (&json!("ARRA"), &json!(4)));
+        assert_eq!(full["areas"].as_array().unwrap().len(), 2);
     }
 }

@@ -1,4 +1,4 @@
-//! Everything that is followed on this server: a board for the seats of each event, and a line for its queue.
+//! Broadcasters of live updates: one for the seats of each event that has viewers, and one for its waiting room.
 
 pub mod message;
 pub mod seats;
@@ -17,13 +17,13 @@ use self::seats::SeatBroadcaster;
 use self::waiting_room::WaitingRoomBroadcaster;
 use crate::http::serve::CONNECTIONS_MAX;
 
-/// Limit of events that are followed at once.
+/// Limit of events that have a broadcaster at once.
 const EVENTS_MAX: usize = 1_000;
 /// Largest number of viewers at once. Each may keep a connection, and buyers need connections too.
 const VIEWERS_MAX: usize = 8_000;
 const _: () = assert!(VIEWERS_MAX < CONNECTIONS_MAX as usize);
 
-/// State of each event that has viewers.
+/// The broadcaster of each event that has viewers.
 #[derive(Debug)]
 pub struct Registry<T>(Mutex<HashMap<EventId, Arc<T>>>);
 
@@ -39,48 +39,48 @@ impl<T> Registry<T> {
     }
 
     fn get(&self, event: EventId) -> Option<Arc<T>> {
-        self.with(|kept| kept.get(&event).cloned())
+        self.with(|by_event| by_event.get(&event).cloned())
     }
 
     fn all(&self) -> Vec<Arc<T>> {
-        self.with(|kept| kept.values().cloned().collect())
+        self.with(|by_event| by_event.values().cloned().collect())
     }
 
-    /// Adds a viewer of an event. Also returns what is kept for the event, if it is new and has to be kept up to date
-    /// from now on. `None`: there is no room for one more event.
+    /// Subscribes to an event. Also returns its broadcaster if that is new, so that the caller starts to refresh it.
+    /// `None`: the limit of events is reached.
     pub fn subscribe<L>(
         &self,
         event: EventId,
         new: impl FnOnce() -> T,
-        look: impl FnOnce(&Arc<T>) -> L,
+        subscribe: impl FnOnce(&Arc<T>) -> L,
     ) -> Option<(L, Option<Arc<T>>)> {
-        self.with(|kept| {
-            if let Some(known) = kept.get(&event) {
-                return Some((look(known), None));
+        self.with(|by_event| {
+            if let Some(existing) = by_event.get(&event) {
+                return Some((subscribe(existing), None));
             }
-            if kept.len() >= EVENTS_MAX {
+            if by_event.len() >= EVENTS_MAX {
                 return None;
             }
             let new = Arc::new(new());
-            kept.insert(event, Arc::clone(&new));
-            Some((look(&new), Some(new)))
+            by_event.insert(event, Arc::clone(&new));
+            Some((subscribe(&new), Some(new)))
         })
     }
 
-    /// Drops what is kept for an event if nobody follows it.
+    /// Removes an event's broadcaster if it has no subscribers.
     pub fn remove_if_idle(&self, event: EventId, is_idle: impl FnOnce() -> bool) -> bool {
         // Checked under the lock that new viewers take.
-        self.with(|kept| {
+        self.with(|by_event| {
             let idle = is_idle();
             if idle {
-                kept.remove(&event);
+                by_event.remove(&event);
             }
             idle
         })
     }
 }
 
-/// All boards and lines of this server.
+/// All broadcasters of this server.
 #[derive(Debug)]
 pub struct Broadcasters {
     pub seats: Registry<SeatBroadcaster>,
@@ -90,18 +90,18 @@ pub struct Broadcasters {
 
 impl Default for Broadcasters {
     fn default() -> Self {
-        let lookers = Arc::new(Semaphore::new(VIEWERS_MAX));
-        Self { seats: Registry::default(), waiting_rooms: Registry::default(), viewers: lookers }
+        let viewers = Arc::new(Semaphore::new(VIEWERS_MAX));
+        Self { seats: Registry::default(), waiting_rooms: Registry::default(), viewers }
     }
 }
 
 impl Broadcasters {
-    /// Returns the number of connections that follow anything now.
+    /// Returns the number of open streams.
     pub fn open_streams(&self) -> usize {
         VIEWERS_MAX.saturating_sub(self.viewers.available_permits())
     }
 
-    /// True if somebody follows the queue of this event here.
+    /// True if this event's waiting room has subscribers on this server.
     pub fn has_waiting_room(&self, event: EventId) -> bool {
         self.waiting_rooms.get(event).is_some()
     }
@@ -110,20 +110,20 @@ impl Broadcasters {
         Arc::clone(&self.viewers).try_acquire_owned().map_err(|_| too_many_viewers())
     }
 
-    /// Tells the board that the seats of this event may have changed.
+    /// Tells the broadcaster that the seats of this event may have changed.
     fn mark_dirty(&self, event: EventId) {
-        if let Some(board) = self.seats.get(event) {
-            board.mark_dirty();
+        if let Some(broadcaster) = self.seats.get(event) {
+            broadcaster.mark_dirty();
         }
     }
 
-    /// Tells all boards and lines that they may have missed changes.
+    /// Tells all broadcasters that they may have missed changes.
     pub(crate) fn mark_all_dirty(&self) {
-        self.seats.all().iter().for_each(|board| board.mark_dirty());
-        self.waiting_rooms.all().iter().for_each(|line| line.mark_dirty());
+        self.seats.all().iter().for_each(|broadcaster| broadcaster.mark_dirty());
+        self.waiting_rooms.all().iter().for_each(|room| room.mark_dirty());
     }
 
-    /// Takes a change from the feed.
+    /// Handles a change from the feed.
     pub(crate) fn observe(&self, kind: &ChangeKind) {
         match kind {
             ChangeKind::EventChanged { event, .. }
@@ -146,8 +146,8 @@ impl Broadcasters {
                 holds.iter().for_each(|hold| self.mark_dirty(hold.event))
             }
             ChangeKind::Queue { event, change } => {
-                if let Some(line) = self.waiting_rooms.get(*event) {
-                    line.observe(change);
+                if let Some(room) = self.waiting_rooms.get(*event) {
+                    room.observe(change);
                 }
             }
             // These change no seats, or a separate change says what they did to them.
@@ -186,25 +186,25 @@ mod tests {
 
     use super::*;
 
-    /// Seats that are kept for a channel are blocked for all others.
+    /// Seats that are allocated to a channel are blocked for all others.
     #[test]
-    fn a_board_is_read_again_when_other_seats_are_kept() {
-        let (boards, event) = (Broadcasters::default(), EventId(7));
-        let ((), board) =
-            boards.seats.subscribe(event, || SeatBroadcaster::new(event), |_| ()).unwrap();
-        let board = board.unwrap();
+    fn channel_allocation_marks_the_seat_broadcaster_dirty() {
+        let (broadcasters, event) = (Broadcasters::default(), EventId(7));
+        let ((), broadcaster) =
+            broadcasters.seats.subscribe(event, || SeatBroadcaster::new(event), |_| ()).unwrap();
+        let broadcaster = broadcaster.unwrap();
         let presale = || "presale".to_owned();
-        let is_read = [
+        let cases = [
             (TermsChange::ChannelPut(presale()), true),
             (TermsChange::SeatsKept { channel: presale(), seats: vec![1] }, true),
             (TermsChange::SeatsFreed(vec![1]), true),
             (TermsChange::ChannelReleased(presale()), true),
             (TermsChange::CodesRevoked(1), false),
         ];
-        for (change, is_read) in is_read {
+        for (change, is_dirty) in cases {
             let what = format!("{change:?}");
-            boards.observe(&ChangeKind::Terms { event, change });
-            assert_eq!(board.dirty.notified().now_or_never().is_some(), is_read, "{what}");
+            broadcasters.observe(&ChangeKind::Terms { event, change });
+            assert_eq!(broadcaster.dirty.notified().now_or_never().is_some(), is_dirty, "{what}");
         }
     }
 }

@@ -23,7 +23,7 @@ pub struct SeatBroadcaster {
     state: watch::Sender<Option<Arc<State>>>,
 }
 
-/// State that the board shows.
+/// State that the broadcaster shows.
 #[derive(Debug)]
 struct State {
     /// The first revision at which the seats were in this state.
@@ -50,8 +50,8 @@ impl State {
 
     /// Returns the messages that lead from revision `seen` to this state.
     fn messages_since_revision(&self, seen: Option<u64>) -> Vec<Message> {
-        // Only from a revision that the board itself has shown: between two of them seats may have changed and changed
-        // back, and a viewer who saw that has to be told.
+        // Resume only from a revision that this broadcaster has published. Between two of them a seat may have changed
+        // and changed back, and a viewer who saw that needs the full state.
         let from = seen.and_then(|seen| self.changes.iter().position(|(from, _)| *from == seen));
         match from {
             Some(from) => self.changes.iter().skip(from).map(|(_, it)| it.clone()).collect(),
@@ -60,7 +60,7 @@ impl State {
         }
     }
 
-    /// Returns the messages for a viewer who was sent all but the changes after the first `count`.
+    /// Returns the messages for a viewer who has received the first `count` changes.
     fn messages_after_count(&self, count: u64) -> Vec<Message> {
         let new = usize::try_from(self.count.saturating_sub(count)).unwrap_or(usize::MAX);
         match self.changes.len().checked_sub(new) {
@@ -70,27 +70,27 @@ impl State {
     }
 
     /// Returns the state to show after the seats were read again.
-    fn advance(before: Option<&Self>, picture: Snapshot, read: u64) -> Self {
+    fn advance(before: Option<&Self>, snapshot: Snapshot, read: u64) -> Self {
         let Some(before) = before else {
-            let (whole, changes) = (OnceLock::new(), VecDeque::new());
+            let (full_message, changes) = (OnceLock::new(), VecDeque::new());
             return Self {
                 revision: read,
                 read_revision: read,
                 count: 0,
-                snapshot: picture,
-                full_message: whole,
+                snapshot,
+                full_message,
                 changes,
             };
         };
         let mut changes = before.changes.clone();
-        match picture.diff_since(&before.snapshot, read) {
+        match snapshot.diff_since(&before.snapshot, read) {
             None => {
                 let (revision, count) = (before.revision, before.count);
                 Self {
                     revision,
                     read_revision: read,
                     count,
-                    snapshot: picture,
+                    snapshot,
                     full_message: before.full_message.clone(),
                     changes,
                 }
@@ -100,15 +100,8 @@ impl State {
                     changes.pop_front();
                 }
                 changes.push_back((before.revision, change));
-                let (count, whole) = (before.count + 1, OnceLock::new());
-                Self {
-                    revision: read,
-                    read_revision: read,
-                    count,
-                    snapshot: picture,
-                    full_message: whole,
-                    changes,
-                }
+                let (count, full_message) = (before.count + 1, OnceLock::new());
+                Self { revision: read, read_revision: read, count, snapshot, full_message, changes }
             }
         }
     }
@@ -127,10 +120,14 @@ impl SeatBroadcaster {
         self.state.receiver_count() == 0
     }
 
-    pub fn subscribe(board: &Arc<Self>, seen: Option<u64>, permit: OwnedSemaphorePermit) -> Viewer {
+    pub fn subscribe(
+        broadcaster: &Arc<Self>,
+        seen: Option<u64>,
+        permit: OwnedSemaphorePermit,
+    ) -> Viewer {
         Viewer {
-            broadcaster: Arc::clone(board),
-            state: board.state.subscribe(),
+            broadcaster: Arc::clone(broadcaster),
+            state: broadcaster.state.subscribe(),
             seen,
             count: None,
             requested_refresh: false,
@@ -146,26 +143,26 @@ impl SeatBroadcaster {
         Ok(())
     }
 
-    fn publish(&self, picture: Snapshot, revision: u64) {
+    fn publish(&self, snapshot: Snapshot, revision: u64) {
         self.state.send_modify(|now| {
             // Answers of two leaders may arrive in any order.
             let is_newer = now.as_ref().is_none_or(|now| revision >= now.read_revision);
             if is_newer {
-                *now = Some(Arc::new(State::advance(now.as_deref(), picture, revision)));
+                *now = Some(Arc::new(State::advance(now.as_deref(), snapshot, revision)));
             }
         });
     }
 }
 
-/// A viewer of a board.
+/// A viewer of a broadcaster.
 #[derive(Debug)]
 pub struct Viewer {
     broadcaster: Arc<SeatBroadcaster>,
     state: watch::Receiver<Option<Arc<State>>>,
     seen: Option<u64>,
-    /// Number of the board's changes that the viewer knows; `None` until the board has told it anything.
+    /// Number of the broadcaster's changes that the viewer knows; `None` before the first message.
     count: Option<u64>,
-    /// The board was asked to catch up with what the viewer has seen.
+    /// The broadcaster was asked to catch up with what the viewer has seen.
     requested_refresh: bool,
     outbox: VecDeque<Message>,
     _permit: OwnedSemaphorePermit,
@@ -180,8 +177,8 @@ impl Viewer {
             }
             let now = self.state.borrow_and_update().clone();
             match now {
-                // Another server has shown the viewer a revision that this board has not read yet. The viewer is not
-                // sent back in time.
+                // Another server has shown the viewer a revision that this broadcaster has not read yet. Refresh first,
+                // so that the viewer never gets an older state.
                 Some(now)
                     if !self.requested_refresh
                         && self.seen.is_some_and(|seen| seen > now.read_revision) =>
@@ -211,8 +208,8 @@ mod tests {
 
     use super::*;
 
-    fn published(before: Option<&State>, letters: &str, read: u64) -> State {
-        State::advance(before, Snapshot::from_states(letters), read)
+    fn published(before: Option<&State>, states: &str, read: u64) -> State {
+        State::advance(before, Snapshot::from_states(states), read)
     }
 
     fn kinds(messages: &[Message]) -> Vec<(&'static str, u64)> {
@@ -220,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn who_comes_back_gets_what_changed_and_others_get_all() {
+    fn reconnecting_viewer_gets_changes_and_new_viewer_gets_full_state() {
         let first = published(None, "AAA", 3);
         let same = published(Some(&first), "AAA", 5);
         let second = published(Some(&same), "ARA", 8);
@@ -228,51 +225,54 @@ mod tests {
         assert_eq!((same.revision, same.read_revision), (3, 5));
         assert_eq!(kinds(&third.messages_since_revision(Some(3))), [("change", 8), ("change", 9)]);
         assert_eq!(kinds(&third.messages_since_revision(Some(8))), [("change", 9)]);
-        // This board has shown nothing at revision 5, but another server may have.
+        // This broadcaster has shown nothing at revision 5, but another server may have.
         for seen in [None, Some(5), Some(1), Some(20)] {
             assert_eq!(kinds(&third.messages_since_revision(seen)), [("state", 9)], "{seen:?}");
         }
     }
 
     #[test]
-    fn a_sale_that_opens_is_told_though_no_seat_has_changed() {
-        let (board, permits) =
+    fn sale_opening_is_broadcast_without_a_seat_change() {
+        let (broadcaster, permits) =
             (Arc::new(SeatBroadcaster::new(EventId(7))), Arc::new(Semaphore::new(3)));
-        let looker = |seen| {
+        let subscribe = |seen| {
             SeatBroadcaster::subscribe(
-                &board,
+                &broadcaster,
                 seen,
                 Arc::clone(&permits).try_acquire_owned().unwrap(),
             )
         };
-        let show = |letters: &str, status: &'static str, read: u64| {
-            let mut picture = Snapshot::from_states(letters);
-            picture.status = status;
-            board.publish(picture, read);
+        let show = |states: &str, status: &'static str, read: u64| {
+            let mut snapshot = Snapshot::from_states(states);
+            snapshot.status = status;
+            broadcaster.publish(snapshot, read);
         };
-        let told = |looker: &mut Viewer| {
-            let mut told = Vec::new();
-            while let Some(Some(message)) = looker.next().now_or_never() {
-                told.push(message);
+        let received = |viewer: &mut Viewer| {
+            let mut received = Vec::new();
+            while let Some(Some(message)) = viewer.next().now_or_never() {
+                received.push(message);
             }
-            kinds(&told)
+            kinds(&received)
         };
-        let (mut new, mut back) = (looker(None), looker(Some(3)));
+        let (mut new, mut back) = (subscribe(None), subscribe(Some(3)));
         show("AAA", "UPCOMING", 3);
-        assert_eq!((told(&mut new), told(&mut back)), (vec![("state", 3)], vec![]));
+        assert_eq!((received(&mut new), received(&mut back)), (vec![("state", 3)], vec![]));
         show("AAA", "ON_SALE", 3);
-        for viewer in [&mut new, &mut back, &mut looker(Some(3))] {
-            assert_eq!(told(viewer), [("change", 3)]);
+        for viewer in [&mut new, &mut back, &mut subscribe(Some(3))] {
+            assert_eq!(received(viewer), [("change", 3)]);
         }
         show("ARA", "ON_SALE", 5);
-        assert_eq!((told(&mut new), told(&mut back)), (vec![("change", 5)], vec![("change", 5)]));
+        assert_eq!(
+            (received(&mut new), received(&mut back)),
+            (vec![("change", 5)], vec![("change", 5)])
+        );
     }
 
     #[test]
-    fn old_changes_are_let_go() {
+    fn old_changes_are_dropped_from_history() {
         let mut now = published(None, "A", 1);
-        for (read, letters) in (2..600).zip(["R", "A"].iter().cycle()) {
-            now = published(Some(&now), letters, read);
+        for (read, states) in (2..600).zip(["R", "A"].iter().cycle()) {
+            now = published(Some(&now), states, read);
         }
         assert_eq!(now.changes.len(), HISTORY_MAX);
         assert_eq!(kinds(&now.messages_since_revision(Some(2))), [("state", 599)]);

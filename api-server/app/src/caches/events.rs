@@ -16,8 +16,8 @@ pub struct EventCache(RwLock<HashMap<EventId, Arc<Event>>>);
 impl EventCache {
     /// Returns the cached event, or reads it.
     pub async fn get(&self, inventory: &Client, id: EventId) -> Result<Arc<Event>, Error> {
-        let known = self.0.read().unwrap_or_else(PoisonError::into_inner).get(&id).cloned();
-        if let Some(event) = known {
+        let cached = self.0.read().unwrap_or_else(PoisonError::into_inner).get(&id).cloned();
+        if let Some(event) = cached {
             return Ok(event);
         }
         let event = Arc::new(inventory.event(id).await?.value);
@@ -31,9 +31,9 @@ impl EventCache {
 
     /// Updates the cached event after it was read.
     pub fn refresh(&self, event: &Event) {
-        let is_known =
+        let is_cached =
             self.0.read().unwrap_or_else(PoisonError::into_inner).contains_key(&event.id);
-        if is_known {
+        if is_cached {
             let mut events = self.0.write().unwrap_or_else(PoisonError::into_inner);
             events.insert(event.id, Arc::new(event.clone()));
         }

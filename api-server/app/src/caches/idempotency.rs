@@ -1,12 +1,12 @@
-//! Requests whose effect was reported by the change feeds, by key. So a repeated request is recognised here, whichever
-//! server carried out the first one (P4).
+//! Idempotency cache: keys of the requests that the change feeds report as applied. With it a repeated request is
+//! recognised on any server (P4).
 //!
 //! Most repeats are recognised by the state itself: a hold has its key, new things have ids that are derived from it,
-//! and a refund has its number. For some effects the state does not say who asked, or not for ever: an extended hold,
-//! an undone redemption, a ticket that was passed on, or the original body of an event or a venue that was edited
+//! and a refund has its number. For some effects the state does not record the request, or not for ever: an extended
+//! hold, an undone redemption, a ticket that was passed on, or the original body of an event or a venue that was edited
 //! since. The changes in the feeds do say it, and every server reads those anyway. The code handles these failures:
-//! - The feed is behind the state: whoever asks waits until it has told all that he has seen.
-//! - The request came to another server before this one was started: a part of each feed is read back first.
+//! - The feed lags behind the state: the lookup waits until the feed reaches the caller's revision.
+//! - Another server applied the request before this one started: the recent part of each feed is replayed at startup.
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -20,7 +20,7 @@ use tokio::sync::Notify;
 
 use crate::http::idempotency::Request;
 
-/// Keys that are remembered; the oldest go.
+/// Limit of cached keys; the oldest are evicted.
 const KEYS_MAX: usize = 65_536;
 /// Timeout for a feed to catch up with the state.
 const FEED_TIME_MAX: Duration = Duration::from_secs(3);
@@ -47,7 +47,7 @@ impl IdempotencyCache {
     }
 
     pub(crate) fn observe(&self, change: &Change) {
-        let is_kept = match &change.kind {
+        let is_tracked = match &change.kind {
             ChangeKind::HoldExtended { .. }
             | ChangeKind::TicketUnredeemed { .. }
             | ChangeKind::TicketTransferred { .. }
@@ -55,16 +55,16 @@ impl IdempotencyCache {
             ChangeKind::EventChanged { .. } => change.command == CREATE_EVENT,
             _ => false,
         };
-        let Some(key) = change.key.filter(|_| is_kept) else { return };
-        let mut told = self.applied();
-        if !told.keys.insert(key) {
+        let Some(key) = change.key.filter(|_| is_tracked) else { return };
+        let mut applied = self.applied();
+        if !applied.keys.insert(key) {
             return;
         }
-        told.order.push_back(key);
-        if told.order.len() > KEYS_MAX
-            && let Some(oldest) = told.order.pop_front()
+        applied.order.push_back(key);
+        if applied.order.len() > KEYS_MAX
+            && let Some(oldest) = applied.order.pop_front()
         {
-            told.keys.remove(&oldest);
+            applied.keys.remove(&oldest);
         }
     }
 
@@ -78,17 +78,17 @@ impl IdempotencyCache {
     pub async fn was_applied(&self, key: RequestKey, at: Position) -> Result<bool, Problem> {
         let reading = async {
             loop {
-                let news = self.advanced.notified();
+                let advanced = self.advanced.notified();
                 {
-                    let told = self.applied();
-                    if told.keys.contains(&key) {
+                    let applied = self.applied();
+                    if applied.keys.contains(&key) {
                         return true;
                     }
-                    if told.revisions.get(&at.shard).is_some_and(|&read| read >= at.revision) {
+                    if applied.revisions.get(&at.shard).is_some_and(|&read| read >= at.revision) {
                         return false;
                     }
                 }
-                news.await;
+                advanced.await;
             }
         };
         tokio::time::timeout(FEED_TIME_MAX, reading).await.map_err(|_| {
@@ -98,8 +98,7 @@ impl IdempotencyCache {
         })
     }
 
-    /// Answers a request that was refused: with the state `now` if that is the request's own work, else with the
-    /// refusal.
+    /// Handles a refusal: returns the state `now` if this same request was applied before, and the refusal otherwise.
     pub async fn replay_or_refuse<T>(
         &self,
         request: &Request,
@@ -129,27 +128,27 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_asks_waits_for_the_feed() {
-        let effects = Arc::new(IdempotencyCache::default());
+    async fn lookup_waits_until_the_feed_catches_up() {
+        let cache = Arc::new(IdempotencyCache::default());
         let at = Position { shard: 2, revision: 7, ..Position::default() };
         let ask = |key| {
-            let effects = Arc::clone(&effects);
-            tokio::spawn(async move { effects.was_applied(RequestKey(key), at).await.ok() })
+            let cache = Arc::clone(&cache);
+            tokio::spawn(async move { cache.was_applied(RequestKey(key), at).await.ok() })
         };
         let (done, other) = (ask(1), ask(2));
         tokio::task::yield_now().await;
-        effects.advance_to(ShardId(3), 9);
-        effects.advance_to(ShardId(2), 6);
+        cache.advance_to(ShardId(3), 9);
+        cache.advance_to(ShardId(2), 6);
         let extended = ChangeKind::HoldExtended { booking: BookingId(1), expires_ms: 1 };
-        effects.observe(&change(1, "extend-hold", extended));
+        cache.observe(&change(1, "extend-hold", extended));
         tokio::task::yield_now().await;
         assert!(!other.is_finished());
-        effects.advance_to(ShardId(2), 7);
+        cache.advance_to(ShardId(2), 7);
         assert_eq!((done.await.unwrap(), other.await.unwrap()), (Some(true), Some(false)));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_feed_that_is_silent_says_neither() {
+    async fn lookup_fails_if_the_feed_stalls() {
         assert!(
             IdempotencyCache::default()
                 .was_applied(RequestKey(1), Position::default())
@@ -159,16 +158,16 @@ mod tests {
     }
 
     #[test]
-    fn edits_are_no_creations_and_the_oldest_keys_go() {
-        let effects = IdempotencyCache::default();
+    fn event_updates_are_ignored_and_oldest_keys_are_evicted() {
+        let cache = IdempotencyCache::default();
         let changed = || ChangeKind::EventChanged { event: EventId(1), state: EventState::Draft };
-        effects.observe(&change(1, "update-event", changed()));
-        assert!(effects.applied().keys.is_empty());
+        cache.observe(&change(1, "update-event", changed()));
+        assert!(cache.applied().keys.is_empty());
         for key in 0..=KEYS_MAX as u128 {
-            effects.observe(&change(key, CREATE_EVENT, changed()));
+            cache.observe(&change(key, CREATE_EVENT, changed()));
         }
-        let told = effects.applied();
-        assert_eq!((told.keys.len(), told.order.len()), (KEYS_MAX, KEYS_MAX));
-        assert!(!told.keys.contains(&RequestKey(0)));
+        let applied = cache.applied();
+        assert_eq!((applied.keys.len(), applied.order.len()), (KEYS_MAX, KEYS_MAX));
+        assert!(!applied.keys.contains(&RequestKey(0)));
     }
 }

@@ -9,8 +9,8 @@ use rowlock_client::types::OrganisationId;
 use rowlock_client::{Client, Error};
 use tokio::time::Instant;
 
-/// Lifetime of a cached organisation: a member who is removed, or gets another role, may go on as before for so long
-/// on servers other than the one that was asked to do it.
+/// Lifetime of a cached organisation. A member who is removed or gets another role keeps the old rights for this long
+/// on the other servers.
 const TTL: Duration = Duration::from_secs(5);
 /// Size of the cache. Beyond it all organisations are evicted, and read again when they are needed.
 const ORGANISATIONS_MAX: usize = 4_096;
@@ -29,17 +29,17 @@ struct Entries {
 }
 
 impl OrganisationCache {
-    /// Returns the organisation as it was at most [`FRESH`] ago.
+    /// Returns the organisation as it was at most [`TTL`] ago.
     pub async fn get(
         &self,
         inventory: &Client,
         id: OrganisationId,
     ) -> Result<Option<Arc<Organisation>>, Error> {
-        let (known, forgotten) = {
-            let kept = self.0.read().unwrap_or_else(PoisonError::into_inner);
-            (kept.by_id.get(&id).cloned(), kept.invalidations)
+        let (cached, invalidations) = {
+            let entries = self.0.read().unwrap_or_else(PoisonError::into_inner);
+            (entries.by_id.get(&id).cloned(), entries.invalidations)
         };
-        if let Some((organisation, read)) = known
+        if let Some((organisation, read)) = cached
             && read.elapsed() < TTL
         {
             return Ok(organisation);
@@ -51,21 +51,21 @@ impl OrganisationCache {
             Err(Error::Refused(_)) => None,
             Err(error) => return Err(error),
         };
-        let mut kept = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut entries = self.0.write().unwrap_or_else(PoisonError::into_inner);
         // A change made here meanwhile may be newer than what was read: a removed member would be back in.
-        if kept.invalidations == forgotten {
-            if kept.by_id.len() >= ORGANISATIONS_MAX {
-                kept.by_id.clear();
+        if entries.invalidations == invalidations {
+            if entries.by_id.len() >= ORGANISATIONS_MAX {
+                entries.by_id.clear();
             }
-            kept.by_id.insert(id, (organisation.clone(), read));
+            entries.by_id.insert(id, (organisation.clone(), read));
         }
         Ok(organisation)
     }
 
     /// Evicts an organisation that was changed here, so that the next request reads it again.
     pub fn invalidate(&self, id: OrganisationId) {
-        let mut kept = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        kept.by_id.remove(&id);
-        kept.invalidations += 1;
+        let mut entries = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        entries.by_id.remove(&id);
+        entries.invalidations += 1;
     }
 }

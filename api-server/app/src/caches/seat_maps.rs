@@ -1,5 +1,5 @@
-//! Cache of seat maps as they are answered. Each is drawn once: a map of 200,000 seats keeps a core busy, and anybody
-//! may ask for it.
+//! Cache of serialised seat maps. Each is rendered once: a map of 200,000 seats keeps a core busy, and anybody may
+//! request it.
 
 use std::collections::HashMap;
 
@@ -7,7 +7,7 @@ use api_base::problem::Problem;
 use bytes::Bytes;
 use tokio::sync::Mutex;
 
-/// Limit of the cache in bytes. Beyond it all maps are evicted, and drawn again when they are needed.
+/// Limit of the cache in bytes. Beyond it all maps are evicted, and rendered again when they are needed.
 const CACHE_BYTES_MAX: usize = 256 << 20;
 
 #[derive(Debug, Default)]
@@ -25,23 +25,23 @@ impl SeatMapCache {
     pub async fn get(
         &self,
         tag: &str,
-        draw: impl FnOnce() -> serde_json::Result<Vec<u8>> + Send + 'static,
+        render: impl FnOnce() -> serde_json::Result<Vec<u8>> + Send + 'static,
     ) -> Result<Bytes, Problem> {
-        // Locked while the map is drawn, so that concurrent requests for the same map find it in the cache.
-        let mut drawn = self.0.lock().await;
-        if let Some(known) = drawn.by_tag.get(tag) {
-            return Ok(known.clone());
+        // Locked while the map is rendered, so that concurrent requests for the same map find it in the cache.
+        let mut entries = self.0.lock().await;
+        if let Some(cached) = entries.by_tag.get(tag) {
+            return Ok(cached.clone());
         }
-        let map = tokio::task::spawn_blocking(draw).await.map_err(|_| Problem::internal())?;
+        let map = tokio::task::spawn_blocking(render).await.map_err(|_| Problem::internal())?;
         let map = Bytes::from(map.map_err(|error| {
             tracing::error!(%error, "write a seat map");
             Problem::internal()
         })?);
-        if drawn.bytes + map.len() > CACHE_BYTES_MAX {
-            *drawn = Entries::default();
+        if entries.bytes + map.len() > CACHE_BYTES_MAX {
+            *entries = Entries::default();
         }
-        drawn.bytes += map.len();
-        drawn.by_tag.insert(tag.to_owned(), map.clone());
+        entries.bytes += map.len();
+        entries.by_tag.insert(tag.to_owned(), map.clone());
         Ok(map)
     }
 }
@@ -54,13 +54,13 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_map_is_drawn_once_for_all_who_ask() {
-        let (drawings, drawn) = (SeatMapCache::default(), Arc::new(AtomicUsize::new(0)));
+    async fn concurrent_requests_render_a_map_once() {
+        let (cache, renders) = (SeatMapCache::default(), Arc::new(AtomicUsize::new(0)));
         let ask = async |tag: &str| {
-            let drawn = Arc::clone(&drawn);
-            let draw =
-                move || Ok(vec![u8::try_from(drawn.fetch_add(1, Ordering::SeqCst)).unwrap()]);
-            drawings.get(tag, draw).await.unwrap()[0]
+            let renders = Arc::clone(&renders);
+            let render =
+                move || Ok(vec![u8::try_from(renders.fetch_add(1, Ordering::SeqCst)).unwrap()]);
+            cache.get(tag, render).await.unwrap()[0]
         };
         assert_eq!(tokio::join!(ask("a"), ask("a"), ask("b")), (0, 0, 1));
         assert_eq!(ask("a").await, 0);

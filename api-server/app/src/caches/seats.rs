@@ -1,10 +1,10 @@
-//! Seats of events, read and serialised once for all concurrent requests: an event's list of seats may have 25 MB, and
-//! needs no account.
+//! Seat cache: the seats of an event, read and serialised once for all concurrent requests: an event's list of seats
+//! may have 25 MB, and needs no account.
 //!
 //! A request may only share a read that began after it arrived: a user who has just taken a seat must not be shown it
 //! as free. So one read of an event runs at a time, and requests that arrive meanwhile share the next.
 //!
-//! Large answers count towards `KEPT_KIB_MAX` until the last client has received them. Beyond that limit new ones
+//! Large answers count towards `IN_FLIGHT_KIB_MAX` until the last client has received them. Beyond that limit new ones
 //! wait, so that slow clients can't fill the memory of a server that sells.
 
 use std::collections::HashMap;
@@ -49,12 +49,12 @@ pub struct SeatCache {
 
 impl Default for SeatCache {
     fn default() -> Self {
-        let room = Semaphore::new(usize::try_from(IN_FLIGHT_KIB_MAX).unwrap_or(usize::MAX));
-        Self { reads: Mutex::default(), budget: Arc::new(room) }
+        let budget = Semaphore::new(usize::try_from(IN_FLIGHT_KIB_MAX).unwrap_or(usize::MAX));
+        Self { reads: Mutex::default(), budget: Arc::new(budget) }
     }
 }
 
-/// A request for an event's seats. When the last one ends, the event's desk is removed.
+/// A request for an event's seats. When the last one ends, the event's `SharedRead` is removed.
 struct ReadGuard<'a> {
     cache: &'a SeatCache,
     event: EventId,
@@ -63,10 +63,10 @@ struct ReadGuard<'a> {
 
 impl Drop for ReadGuard<'_> {
     fn drop(&mut self) {
-        let mut desks = self.cache.reads.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reads = self.cache.reads.lock().unwrap_or_else(PoisonError::into_inner);
         // The map's reference and this one. New ones are only made under the lock.
         if Arc::strong_count(&self.shared) == 2 {
-            desks.remove(&self.event);
+            reads.remove(&self.event);
         }
     }
 }
@@ -90,35 +90,35 @@ impl SeatCache {
     where
         F: Future<Output = Result<Answered<Seats>, Error>>,
     {
-        let desk = {
-            let mut desks = self.reads.lock().unwrap_or_else(PoisonError::into_inner);
-            Arc::clone(desks.entry(event).or_default())
+        let shared = {
+            let mut reads = self.reads.lock().unwrap_or_else(PoisonError::into_inner);
+            Arc::clone(reads.entry(event).or_default())
         };
-        let asker = ReadGuard { cache: self, event, shared: desk };
-        let begun = asker.shared.begun.load(Ordering::SeqCst);
-        let mut latest = asker.shared.latest.lock().await;
+        let guard = ReadGuard { cache: self, event, shared };
+        let begun = guard.shared.begun.load(Ordering::SeqCst);
+        let mut latest = guard.shared.latest.lock().await;
         if let Some((number, found)) = latest.as_ref()
             && *number > begun
         {
             return found.clone();
         }
-        let number = asker.shared.begun.fetch_add(1, Ordering::SeqCst) + 1;
+        let number = guard.shared.begun.fetch_add(1, Ordering::SeqCst) + 1;
         let found = read().await;
         let found = found.map(|seats| Arc::new(SeatSnapshot { seats, list: OnceCell::new() }));
         *latest = Some((number, found.clone()));
         found
     }
 
-    /// Returns an answer to send. A large one waits for room, and counts towards the limit until every client has
-    /// received it.
+    /// Returns a response body. A large one waits for the memory budget, and counts towards the limit until every
+    /// client has received it.
     pub async fn reserve_memory(&self, answer: Vec<u8>) -> Result<Bytes, Problem> {
         if answer.len() < LARGE_BYTES {
             return Ok(answer.into());
         }
         let kib = u32::try_from(answer.len() >> 10).unwrap_or(u32::MAX).min(IN_FLIGHT_KIB_MAX);
-        let room = Arc::clone(&self.budget).acquire_many_owned(kib).await;
-        let room = room.map_err(|_| Problem::internal())?;
-        Ok(Bytes::from_owner(Reserved { answer, _permit: room }))
+        let permit = Arc::clone(&self.budget).acquire_many_owned(kib).await;
+        let permit = permit.map_err(|_| Problem::internal())?;
+        Ok(Bytes::from_owner(Reserved { answer, _permit: permit }))
     }
 }
 

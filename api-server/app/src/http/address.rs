@@ -1,5 +1,4 @@
-//! Address that a request comes from. Behind proxies the peer is always a proxy: only proxies that are named as ours
-//! are believed when they say whom they speak for.
+//! The client address of a request. Forwarding headers are trusted only from the configured proxies.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::str::FromStr;
@@ -30,13 +29,13 @@ impl FromStr for Network {
             None => (text, None),
         };
         let address: IpAddr = address.parse().map_err(|_| NotANetwork)?;
-        let most = if address.is_ipv4() { 32 } else { 128 };
-        let bits = bits.unwrap_or(most);
-        if bits > most {
+        let bits_max = if address.is_ipv4() { 32 } else { 128 };
+        let bits = bits.unwrap_or(bits_max);
+        if bits > bits_max {
             return Err(NotANetwork);
         }
         // All addresses are compared as IPv6, which has a range for IPv4.
-        Ok(Self { address: to_bits(address), bits: 128 - most + bits })
+        Ok(Self { address: to_bits(address), bits: 128 - bits_max + bits })
     }
 }
 
@@ -55,7 +54,7 @@ fn to_bits(address: IpAddr) -> u128 {
 }
 
 /// Returns the part of an address that identifies one caller: all of an IPv4 address, or the first 64 bits of an IPv6
-/// address, since a provider's customer can make up the rest.
+/// address, since one subscriber can choose the rest freely.
 pub(crate) fn client_prefix(address: IpAddr) -> u128 {
     match address.to_canonical() {
         IpAddr::V4(v4) => v4.to_ipv6_mapped().to_bits(),
@@ -69,8 +68,8 @@ pub(crate) fn client_address(request: &Request, proxies: &[Network]) -> Option<I
     Some(resolve_forwarded(peer, request.headers(), proxies))
 }
 
-/// True if this machine itself asks. Requests from a proxy on this machine don't count: they usually say whom they are
-/// for.
+/// True if the request comes from this machine. Requests through a local proxy don't count; they are recognised by
+/// their forwarding headers.
 pub fn is_local_request(request: &Request) -> bool {
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>();
     peer.is_some_and(|peer| peer.0.ip().to_canonical().is_loopback()) && !is_forwarded(request)
@@ -80,11 +79,11 @@ pub fn is_local_request(request: &Request) -> bool {
 /// same headers, but does not have such an address.
 pub(crate) fn is_from_a_proxy(request: &Request) -> bool {
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>();
-    let is_inside = |address: IpAddr| match address {
+    let is_private = |address: IpAddr| match address {
         IpAddr::V4(v4) => v4.is_loopback() || v4.is_private() || v4.is_link_local(),
         IpAddr::V6(v6) => v6.is_loopback() || v6.is_unique_local() || v6.is_unicast_link_local(),
     };
-    peer.is_some_and(|peer| is_inside(peer.0.ip().to_canonical())) && is_forwarded(request)
+    peer.is_some_and(|peer| is_private(peer.0.ip().to_canonical())) && is_forwarded(request)
 }
 
 fn is_forwarded(request: &Request) -> bool {
@@ -129,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn networks_hold_what_they_say() {
+    fn network_contains_only_addresses_with_its_prefix() {
         let within =
             |network: &str, address| network.parse::<Network>().unwrap().contains(ip(address));
         assert!(within("10.0.0.0/8", "10.255.1.2"));
@@ -144,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn only_our_proxies_are_believed() {
+    fn forwarding_header_is_trusted_only_from_configured_proxies() {
         let proxies = ["10.0.0.0/8".parse().unwrap()];
         let seen = |peer, forwarded: &str| {
             let mut headers = HeaderMap::new();
@@ -162,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_proxy_passes_on_is_not_from_this_machine() {
+    fn forwarded_request_is_not_local() {
         let from = |peer: &str, header: &str| {
             let mut request = Request::builder().header(header, "1.2.3.4");
             if !peer.is_empty() {
@@ -180,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn a_household_is_one_caller() {
+    fn addresses_in_one_ipv6_prefix_count_as_one_client() {
         assert_eq!(client_prefix(ip("2001:db8::1")), client_prefix(ip("2001:db8::ffff:1")));
         assert_ne!(client_prefix(ip("2001:db8:0:1::1")), client_prefix(ip("2001:db8::1")));
         assert_ne!(client_prefix(ip("1.2.3.4")), client_prefix(ip("1.2.3.5")));

@@ -1,5 +1,4 @@
-//! Reading a JSON body: type, size, depth, card numbers, syntax, and at last the fields, each with
-//! its own answer when it is wrong.
+//! Reads a JSON body. Checks type, size, depth, card numbers, syntax and fields in this order, each with its own error.
 
 mod fields;
 mod messages;
@@ -93,7 +92,7 @@ pub async fn read(body: Body, max: usize) -> Result<Bytes, Problem> {
                 }
             };
             if tokio::time::timeout(DRAIN_TIME_MAX, drain).await.is_err() {
-                tracing::debug!("a body over its limit went on for too long");
+                tracing::debug!("draining an oversized body timed out");
             }
             let what = format!("the body may have {max} bytes here");
             return Err(Problem::new(ErrorCode::TooLarge, what).with("maxBytes", max.into()));
@@ -103,7 +102,7 @@ pub async fn read(body: Body, max: usize) -> Result<Bytes, Problem> {
     Ok(bytes.freeze())
 }
 
-/// True if `bytes` are a body of this kind.
+/// True if `bytes` are a valid body of type `T`.
 pub fn parses_as<T: DeserializeOwned>(bytes: &[u8]) -> bool {
     parse::<T>(bytes, Cards::Within, None).is_ok()
 }
@@ -144,7 +143,7 @@ fn check(
     request: Option<&Parts>,
     deserialize: &mut dyn FnMut(Deserializer<'_, '_>) -> serde_json::Result<()>,
 ) -> Result<(), Problem> {
-    let described = || request.and_then(RequestSchema::of);
+    let schema = || request.and_then(RequestSchema::of);
     let text =
         std::str::from_utf8(bytes).map_err(|_| Problem::malformed("the body is not UTF-8"))?;
     // Some editors and shells begin every file with a byte order mark.
@@ -161,29 +160,28 @@ fn check(
     })?;
     // Serde would take the items of an array for the fields of the object, in their order.
     if text.trim_start().starts_with('[') {
-        let object =
-            described().map_or_else(|| "an object".to_owned(), |it| it.describe_object(&[]));
+        let object = schema().map_or_else(|| "an object".to_owned(), |it| it.describe_object(&[]));
         return Err(Problem::malformed(format!("expected {object}, not an array")));
     }
     let text = strip_zero_fractions(text);
     let mut json = serde_json::Deserializer::from_str(&text);
     let mut unknown: Vec<FieldPath> = Vec::new();
-    let mut see = |path: serde_ignored::Path<'_>| {
+    let mut record_unknown = |path: serde_ignored::Path<'_>| {
         if unknown.len() < UNKNOWN_MAX {
-            unknown.push(fields::place_of(&path));
+            unknown.push(fields::path_of(&path));
         }
     };
-    let mut see: OnUnknown<'_> = &mut see;
+    let mut record_unknown: OnUnknown<'_> = &mut record_unknown;
     let mut track = Track::new();
-    let known = serde_ignored::Deserializer::new(&mut json, &mut see);
+    let known = serde_ignored::Deserializer::new(&mut json, &mut record_unknown);
     let outcome = deserialize(Deserializer::new(known, &mut track));
     // Reports a misspelt field first: that says more than that the right one is missing.
     if !unknown.is_empty() {
-        fields::ignore(&unknown, described().as_ref())?;
+        fields::ignore(&unknown, schema().as_ref())?;
     }
     if let Err(error) = outcome {
         let error = serde_path_to_error::Error::new(track.path(), error);
-        return Err(messages::problem(error, described().as_ref()));
+        return Err(messages::problem(error, schema().as_ref()));
     }
     json.end().map_err(|error| Problem::malformed(error.to_string()))
 }

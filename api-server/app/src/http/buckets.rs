@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::hash::Hash;
 use std::time::Duration;
 
-/// So many requests in so long. All of them may come at once, if there were none before.
+/// A number of requests per time window. A full bucket allows all of them in one burst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Quota {
     pub(crate) requests: u32,
@@ -14,7 +14,7 @@ pub(crate) struct Quota {
 
 impl Quota {
     pub(crate) const fn new(requests: u32, window_s: u64) -> Self {
-        assert!(requests > 0 && window_s > 0, "a quota that lets nothing through");
+        assert!(requests > 0 && window_s > 0, "a quota must not be zero");
         Self { requests, window: Duration::from_secs(window_s) }
     }
 
@@ -56,20 +56,20 @@ impl<K: Eq + Hash> Buckets<K> {
     pub(crate) fn take(&mut self, key: K, quota: Quota, now_us: u64) -> Taken {
         let known = self.young.get(&key).copied().or_else(|| self.old.remove(&key));
         let full_us = known.unwrap_or(0).max(now_us);
-        let (window_us, share_us) = (quota.window_us(), quota.cost_us());
-        let then_us = full_us.saturating_add(share_us);
+        let (window_us, cost_us) = (quota.window_us(), quota.cost_us());
+        let then_us = full_us.saturating_add(cost_us);
         let short_us = then_us.saturating_sub(now_us).saturating_sub(window_us);
-        let (kept_us, wait_s) = match short_us {
+        let (new_full_us, wait_s) = match short_us {
             0 => (then_us, None),
             short_us => (full_us, Some(seconds(short_us).max(1))),
         };
         if self.young.len() >= self.generation_max && !self.young.contains_key(&key) {
             self.old = std::mem::take(&mut self.young);
         }
-        self.young.insert(key, kept_us);
-        let used_us = kept_us - now_us;
+        self.young.insert(key, new_full_us);
+        let used_us = new_full_us - now_us;
         Taken {
-            left: window_us.saturating_sub(used_us) / share_us,
+            left: window_us.saturating_sub(used_us) / cost_us,
             full_in_s: seconds(used_us),
             wait_s,
         }
@@ -100,7 +100,7 @@ mod tests {
     const QUOTA: Quota = Quota::new(6, 60);
 
     #[test]
-    fn a_bucket_gives_its_quota_and_fills_again() {
+    fn bucket_allows_its_quota_and_refills() {
         let mut buckets = Buckets::new(10);
         for left in (0..6).rev() {
             let taken = buckets.take("alice", QUOTA, SECOND);
@@ -119,13 +119,13 @@ mod tests {
     }
 
     #[test]
-    fn no_more_than_the_quota_passes_in_any_window_after_the_first() {
+    fn sustained_rate_stays_within_the_quota() {
         let mut buckets = Buckets::new(10);
         let passed: Vec<u64> = (0..3_000)
             .map(|tenth| tenth * SECOND / 10)
             .filter(|&now| buckets.take((), QUOTA, now).wait_s.is_none())
             .collect();
-        // A full bucket, and what flows in meanwhile.
+        // A window allows one full bucket plus its refill.
         for (at, first) in passed.iter().enumerate() {
             let within = passed[at..].iter().take_while(|now| *now - first < 60 * SECOND).count();
             assert!(within <= 12, "{within} from {first}");
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn memory_is_bounded_and_those_who_go_on_asking_are_not_forgotten() {
+    fn eviction_bounds_memory_and_keeps_active_buckets() {
         let mut buckets = Buckets::new(100);
         for _ in 0..6 {
             buckets.take(0, QUOTA, SECOND);

@@ -5,7 +5,7 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::Response;
 use sha2::{Digest as _, Sha256};
 
-/// For how long a reply is good.
+/// How long a reply may be cached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CachePolicy {
     /// Lists and details: places that are left may be wrong by seconds, as they are on any screen.
@@ -31,7 +31,7 @@ impl CachePolicy {
         }
     }
 
-    /// Returns `Private` for known callers, since organisers see more, and `self` for all others.
+    /// Returns `Private` for authenticated callers, since organisers see more, and `self` for all others.
     pub const fn unless_private(self, is_private: bool) -> Self {
         if is_private { Self::Private } else { self }
     }
@@ -58,13 +58,13 @@ pub fn apply(
     request: &HeaderMap,
     mut response: Response,
     tag: &str,
-    keep: CachePolicy,
+    policy: CachePolicy,
 ) -> Response {
     let headers = response.headers_mut();
-    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static(keep.cache_control()));
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static(policy.cache_control()));
     // A reply for an organiser must not be served to others.
     headers.insert(header::VARY, HeaderValue::from_static("authorization, accept"));
-    if keep == CachePolicy::Never {
+    if policy == CachePolicy::Never {
         return response;
     }
     if let Ok(tag) = HeaderValue::from_str(tag) {
@@ -83,16 +83,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_tag_is_found_among_others_and_weak_or_not() {
+    fn etag_matches_in_lists_and_in_weak_form() {
         let tag = etag(b"text");
-        let asks = |value: &str| {
+        let matches = |value: &str| {
             let mut headers = HeaderMap::new();
             headers.insert(header::IF_NONE_MATCH, HeaderValue::from_str(value).unwrap());
             matches_etag(&headers, &tag)
         };
-        assert!(asks(&tag) && asks("*") && asks(&format!("W/{tag}")));
-        assert!(asks(&format!("\"other\", {tag}")));
-        assert!(!asks("\"other\"") && !asks("text"));
+        assert!(matches(&tag) && matches("*") && matches(&format!("W/{tag}")));
+        assert!(matches(&format!("\"other\", {tag}")));
+        assert!(!matches("\"other\"") && !matches("text"));
         assert!(!matches_etag(&HeaderMap::new(), &tag));
     }
 }

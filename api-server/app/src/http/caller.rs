@@ -24,9 +24,9 @@ pub struct Caller {
     pub(crate) token_issued_s: Option<u64>,
     /// The session that the token belongs to.
     pub session: Option<u128>,
-    /// Scopes of a program; `None`: people, who may do all that their role may.
+    /// Scopes of an API key; `None`: a person, limited only by role.
     pub scopes: Option<Vec<Scope>>,
-    /// The organisation of a program that belongs to no user, and the program's role there.
+    /// For an organisation's API key: the organisation, and the key's role in it.
     pub(crate) organisation_role: Option<(OrganisationId, MemberRole)>,
     /// The user's profile, from the token of an outside issuer.
     pub profile: Option<Box<Profile>>,
@@ -78,8 +78,8 @@ impl Caller {
     }
 
     /// Users of other issuers are customers here, whatever role they have there.
-    pub(crate) fn from_external(outsider: ExternalUser) -> Self {
-        let ExternalUser { subject, profile } = outsider;
+    pub(crate) fn from_external(external: ExternalUser) -> Self {
+        let ExternalUser { subject, profile } = external;
         let user = subject::user_id(&subject);
         let (role, profile) = (Role::Customer, Some(Box::new(profile)));
         Self {
@@ -95,7 +95,8 @@ impl Caller {
         }
     }
 
-    /// Returns the principal for a request. If `sells`, it acts as a seller: with the cluster's rights, and by name.
+    /// Returns the principal for a request. If `sells`, it is a seller: it has the cluster's rights, and the user is
+    /// recorded.
     pub fn principal(&self, sells: bool) -> Principal {
         if sells { Principal::seller(self.user) } else { self.user.into() }
     }
@@ -132,15 +133,15 @@ impl<S: Send + Sync> FromRequestParts<S> for Caller {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Problem> {
-        let words = match parts.extensions.get::<Credentials>() {
+        let detail = match parts.extensions.get::<Credentials>() {
             Some(Credentials::Valid(caller)) => return Ok(caller.clone()),
-            Some(Credentials::OutOfScope(words)) => {
-                return Err(Problem::new(ErrorCode::NotAllowed, words.clone()));
+            Some(Credentials::OutOfScope(detail)) => {
+                return Err(Problem::new(ErrorCode::NotAllowed, detail.clone()));
             }
-            Some(Credentials::Invalid(words)) => words,
+            Some(Credentials::Invalid(detail)) => detail,
             Some(Credentials::Missing) | None => "send a token as Authorization: Bearer",
         };
-        Err(Problem::new(ErrorCode::NotSignedIn, words))
+        Err(Problem::new(ErrorCode::NotSignedIn, detail))
     }
 }
 

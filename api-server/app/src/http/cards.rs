@@ -1,4 +1,4 @@
-//! Card numbers: none may reach us. What looks like one is refused before anything reads it.
+//! Detects card numbers, which must never reach the server. Input that looks like one is refused before it is parsed.
 
 /// Digits of a card number.
 const DIGITS_MIN: usize = 13;
@@ -6,9 +6,8 @@ const DIGITS_MAX: usize = 19;
 /// Digits between two spaces or hyphens of a card number. The parts of a UUID have more.
 const GROUP_DIGITS_MAX: usize = 6;
 
-/// True if `text` has a card number in it: 13 to 19 digits, perhaps in groups with single spaces or
-/// hyphens between, that pass Luhn's check and touch no other letter or digit. A number after a `+`
-/// is a telephone number.
+/// True if `text` has a card number in it: 13 to 19 digits, perhaps in groups with single spaces or hyphens between,
+/// that pass Luhn's check and touch no other letter or digit. A number after a `+` is a phone number.
 pub fn contains_card_number(text: &str) -> bool {
     let bytes = text.as_bytes();
     let mut at = 0;
@@ -63,7 +62,7 @@ pub fn in_form(fields: &[(String, String)]) -> bool {
     fields.iter().any(|(_, value)| contains_card_number(value))
 }
 
-/// No card number begins with 0. Telephone numbers that are dialled abroad do.
+/// No card number begins with 0. Phone numbers that are dialled abroad do.
 fn is_valid_number(digits: &[u8]) -> bool {
     (DIGITS_MIN..=DIGITS_MAX).contains(&digits.len())
         && digits.first().is_some_and(|&digit| digit != 0)
@@ -103,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn other_numbers_are_not() {
+    fn other_numbers_are_not_card_numbers() {
         for text in [
             "4242424242424241",
             "pm_4242424242424242",

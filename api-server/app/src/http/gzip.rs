@@ -20,7 +20,7 @@ pub fn is_accepted(request: &HeaderMap) -> bool {
 pub fn compress(bytes: &[u8], level: Compression) -> Vec<u8> {
     let mut packed = GzEncoder::new(Vec::with_capacity(bytes.len() / 3), level);
     let written = packed.write_all(bytes).and_then(|()| packed.finish());
-    written.expect("a vector takes all that is written to it")
+    written.expect("writing to memory does not fail")
 }
 
 #[cfg(test)]
@@ -30,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn gzip_is_sent_to_those_who_ask_for_it() {
+    fn gzip_is_used_only_if_accepted() {
         let asks = |value: &'static str| {
             let mut headers = HeaderMap::new();
             headers.insert(header::ACCEPT_ENCODING, HeaderValue::from_static(value));

@@ -2,8 +2,8 @@
 //!
 //! Repeats are recognised elsewhere: the cluster remembers holds by the key that is made here, the ids of new things
 //! are derived from it, the provider stores the key of a payment, and the change feeds know the rest
-//! (`caches::idempotency`). The memory here only detects, on this server, a key that comes again with another body, where those can't tell the two
-//! apart.
+//! (`caches::idempotency`). This module only detects a key that is reused with another body on this server, for the
+//! cases that those miss.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Mutex, PoisonError};
@@ -36,12 +36,12 @@ impl IdempotencyKey {
 #[derive(Clone, Copy, Debug)]
 pub struct Request {
     digest: [u8; 32],
-    /// True if the caller named the request, so that it can be sent again.
+    /// True if the caller sent a key, so that the request can be repeated.
     pub repeatable: bool,
 }
 
 impl Request {
-    /// Returns a request that its caller has numbered.
+    /// Returns a repeatable request that is identified by `number`.
     pub fn from_number(number: u128) -> Self {
         let mut digest = [0; 32];
         digest[..16].copy_from_slice(&number.to_be_bytes());
@@ -167,14 +167,14 @@ mod tests {
     }
 
     #[test]
-    fn a_salt_is_one_users_also_if_all_have_the_same_key() {
+    fn salt_differs_between_users_with_the_same_key() {
         let request = IdempotencyKey(Some("k".to_owned())).request("", "POST /auth/register");
         assert_eq!(request.salt(b"ann@example.org"), request.salt(b"ann@example.org"));
         assert_ne!(request.salt(b"ann@example.org"), request.salt(b"bea@example.org"));
     }
 
     #[test]
-    fn another_body_under_a_key_is_refused() {
+    fn reused_key_with_another_body_is_refused() {
         let recent = RecentRequests::default();
         let request = IdempotencyKey(Some("k".to_owned())).request("a", "r");
         assert!(recent.check(&request, [1; 32]).is_ok());

@@ -62,8 +62,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_fractions_of_nothing_go() {
-        for (given, wanted) in [
+    fn only_zero_fractions_are_stripped() {
+        for (given, expected) in [
             ("{\"a\":2.0,\"b\":[1.00,2.50,-3.0]}", "{\"a\":2,\"b\":[1,2.50,-3]}"),
             ("80.00", "80"),
             ("{\"a\":\"2.0\"}", "{\"a\":\"2.0\"}"),
@@ -74,7 +74,7 @@ mod tests {
             ("\"open\\", "\"open\\"),
             ("", ""),
         ] {
-            assert_eq!(strip_zero_fractions(given), wanted, "{given}");
+            assert_eq!(strip_zero_fractions(given), expected, "{given}");
         }
     }
 }

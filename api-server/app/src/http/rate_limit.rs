@@ -28,7 +28,7 @@ const BUCKETS_MAX: usize = 100_000;
 /// Route of signed webhooks, which have no limit: the provider sends many from one address, and is known by its
 /// signature.
 const SIGNED_WEBHOOK_ROUTE: &str = "/webhooks/stripe";
-/// Route of unsigned webhooks, by which anybody can make us ask a provider.
+/// Route of unsigned webhooks, with which anybody can cause a call to a provider.
 const UNSIGNED_WEBHOOK_ROUTE: &str = "/webhooks/paypal";
 
 /// A quota by name. Each has buckets of its own.
@@ -47,7 +47,7 @@ pub enum Policy {
     SignInAccount,
     /// Codes that are entered for one account.
     CodeAccount,
-    /// Codes by text message to all users of this server together: each costs money.
+    /// Codes by SMS to all users of this server together: each costs money.
     PhoneCode,
     /// Access and promotion codes that do not exist, from one user.
     WrongCode,
@@ -56,10 +56,10 @@ pub enum Policy {
     /// Holds, and codes for them, without an account: from one address, and with one email address.
     Guest,
     GuestAccount,
-    /// Letters and codes that one address asks for, and that go to one account or telephone.
+    /// Emails and SMS codes: requested from one address, and sent to one account or phone number.
     Mail,
     MailAccount,
-    /// Letters that tell one account of changes.
+    /// Emails that alert one account to changes.
     ChangeAccount,
     /// API keys that one address sends.
     Key,
@@ -86,19 +86,20 @@ impl Policy {
             Self::MailAccount => "mail-account",
             Self::ChangeAccount => "change-account",
             Self::Key => "key",
+            // Clients see this name in the rate limit headers.
             Self::ProviderWebhook => "notice",
         }
     }
 
     const fn quota(self) -> Quota {
         match self {
-            // The reference's.
+            // The same as in the reference design.
             Self::User | Self::Anonymous => Quota::new(100, 60),
             // All users in a school or an office may share one address, as all phones at the doors may.
             Self::Address | Self::Door | Self::Key => Quota::new(1_000, 60),
             Self::ProviderWebhook => Quota::new(600, 60),
             Self::SignIn | Self::CodeAccount | Self::WrongCode => Quota::new(20, 10 * 60),
-            // More than one address gets, so that guesses from there can't lock the user out.
+            // Higher than the limit per address, so that guesses from one address can't lock the user out.
             Self::SignInAccount => Quota::new(100, 10 * 60),
             Self::Register | Self::Mail | Self::ChangeAccount => Quota::new(20, 60 * 60),
             Self::PhoneCode => Quota::new(1_000, 24 * 60 * 60),
@@ -186,10 +187,10 @@ impl Limiter {
         Self { started: Instant::now(), proxies, untrusted_proxy_warning: Once::new(), buckets }
     }
 
-    fn take(&self, policy: Policy, who: Client) -> Taken {
+    fn take(&self, policy: Policy, client: Client) -> Taken {
         let now_us = u64::try_from(self.started.elapsed().as_micros()).unwrap_or(u64::MAX);
         let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
-        buckets.take((policy, who), policy.quota(), now_us)
+        buckets.take((policy, client), policy.quota(), now_us)
     }
 
     /// Returns the address that a request comes from. `None` if addresses have no limits, or if the request comes
@@ -207,10 +208,10 @@ impl Limiter {
         Some(from.map_or(Client::Unknown, |from| Client::Address(address::client_prefix(from))))
     }
 
-    /// The household that a request comes from, as far as that is known.
+    /// Returns the client's address prefix, if it is known.
     pub(crate) fn client_prefix(&self, request: &Request) -> Option<u128> {
         match self.source(request) {
-            Some(Client::Address(household)) => Some(household),
+            Some(Client::Address(prefix)) => Some(prefix),
             Some(Client::User(_) | Client::Account(_) | Client::Unknown) | None => None,
         }
     }
@@ -239,9 +240,8 @@ impl Limiter {
     }
 }
 
-/// Refuses one guess too many at an account, or one letter too many to it, whatever address the request comes from.
-/// The account is named by its email address, its id or its telephone number. The answer doesn't reveal whether it
-/// exists.
+/// Applies a limit per account, such as on guesses or emails, whatever the client's address. The account is named by
+/// its email address, id or phone number. The result doesn't reveal whether it exists.
 pub fn check_account(limiter: &Limiter, policy: Policy, account: &str) -> Result<(), Problem> {
     match limiter.take(policy, Client::account(account)).wait_s {
         Some(wait_s) => Err(refusal(policy, wait_s)),
@@ -249,7 +249,7 @@ pub fn check_account(limiter: &Limiter, policy: Policy, account: &str) -> Result
     }
 }
 
-/// Undoes `of_account`, for a request that had no effect.
+/// Undoes `check_account`, for a request that had no effect.
 pub fn refund(limiter: &Limiter, policy: Policy, account: &str) {
     let mut buckets = limiter.buckets.lock().unwrap_or_else(PoisonError::into_inner);
     buckets.refund(&(policy, Client::account(account)), policy.quota());
@@ -262,9 +262,9 @@ pub async fn limit_code_guesses<T>(
     user: UserId,
     work: impl Future<Output = Result<T, Problem>>,
 ) -> Result<T, Problem> {
-    let (policy, who) = (Policy::WrongCode, Client::User(user));
+    let (policy, client) = (Policy::WrongCode, Client::User(user));
     // Taken before the answer is known: otherwise a thousand concurrent guesses would all be allowed.
-    if let Some(wait_s) = limiter.take(policy, who.clone()).wait_s {
+    if let Some(wait_s) = limiter.take(policy, client.clone()).wait_s {
         return Err(refusal(policy, wait_s));
     }
     let done = work.await;
@@ -273,13 +273,13 @@ pub async fn limit_code_guesses<T>(
     });
     if !is_unknown {
         let mut buckets = limiter.buckets.lock().unwrap_or_else(PoisonError::into_inner);
-        buckets.refund(&(policy, who), policy.quota());
+        buckets.refund(&(policy, client), policy.quota());
     }
     done
 }
 
-/// Refuses one API key too many from an address. The key has to be looked up in the cluster before the caller is
-/// known, even if it is invented.
+/// Limits API key lookups per address. Each key, even an invented one, costs a call to the cluster before the caller is
+/// known.
 pub(crate) fn check_api_key(limiter: &Limiter, request: &Request) -> Result<(), Problem> {
     let Some(from) = limiter.source(request) else { return Ok(()) };
     match limiter.take(Policy::Key, from).wait_s {
@@ -305,8 +305,8 @@ pub async fn layer(State(limiter): State<Arc<Limiter>>, request: Request, next: 
         return next.run(request).await;
     }
     let (mut taken, mut refused) = (Vec::new(), None);
-    for (policy, who) in limiter.buckets_for(&request) {
-        let one = limiter.take(policy, who);
+    for (policy, client) in limiter.buckets_for(&request) {
+        let one = limiter.take(policy, client);
         taken.push((policy, one));
         if let Some(wait_s) = one.wait_s {
             refused = Some(refusal(policy, wait_s));

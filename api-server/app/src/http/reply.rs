@@ -33,11 +33,11 @@ fn encoding_failed(error: &serde_json::Error) -> Response {
 }
 
 /// Returns `value` as JSON that may be cached, or only the headers if the caller has it already.
-pub fn cacheable(request: &HeaderMap, value: &impl Serialize, keep: CachePolicy) -> Response {
+pub fn cacheable(request: &HeaderMap, value: &impl Serialize, policy: CachePolicy) -> Response {
     match serde_json::to_vec(value) {
         Ok(text) => {
             let tag = cache::etag(&text);
-            cache::apply(request, json_response(StatusCode::OK, text), &tag, keep)
+            cache::apply(request, json_response(StatusCode::OK, text), &tag, policy)
         }
         Err(error) => encoding_failed(&error),
     }

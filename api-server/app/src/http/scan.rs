@@ -1,5 +1,5 @@
-//! One pass over a JSON text before it is parsed: how deep it nests, and whether a string or number
-//! in it is a card number. It keeps nothing and repeats nothing of what it sees.
+//! One pass over a JSON text before it is parsed: how deep it nests, and whether a string or number in it is a card
+//! number. It never stores or reports the content.
 
 use super::cards;
 
@@ -75,15 +75,15 @@ fn end_of_string(bytes: &[u8], mut at: usize) -> usize {
 }
 
 fn is_card(raw: &str, cards: Cards) -> bool {
-    let judge = |text: &str| match cards {
+    let is_match = |text: &str| match cards {
         Cards::Within => cards::contains_card_number(text),
         Cards::Whole => cards::is_card_number(text),
     };
     if !raw.contains('\\') {
-        return raw.len() >= 13 && judge(raw);
+        return raw.len() >= 13 && is_match(raw);
     }
     // Escapes may hide digits.
-    serde_json::from_str::<String>(&format!("\"{raw}\"")).is_ok_and(|text| judge(&text))
+    serde_json::from_str::<String>(&format!("\"{raw}\"")).is_ok_and(|text| is_match(&text))
 }
 
 #[cfg(test)]
@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn depth_and_cards_are_found_wherever_they_are() {
+    fn scan_finds_deep_nesting_and_card_numbers() {
         let deep = format!("{}{}", "[".repeat(33), "]".repeat(33));
         assert_eq!(scan(&deep, Cards::Within), Err(Found::TooDeep));
         let nested = r#"{"a":{"b":["x","4242 4242 4242 4242"]}}"#;

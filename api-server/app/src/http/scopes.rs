@@ -126,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_lasts_needs_a_session_that_goes_on() {
+    fn irreversible_routes_require_an_active_session() {
         let needs = |method: Method, route: &str| needs_session(&method, route);
         for route in [
             "/bookings/{bookingId}/payment",
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_known_is_for_people() {
+    fn unlisted_routes_refuse_api_keys() {
         for (method, route) in [
             (Method::POST, "/users/me/api-keys"),
             (Method::GET, "/users/me/api-keys"),

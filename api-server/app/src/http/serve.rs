@@ -1,13 +1,12 @@
-//! Connections: how many, how long they may take to send a request, and how they end. Only HTTP/1.1: a proxy in front
-//! offers more, and TLS.
+//! The HTTP server's connections: limits, timeouts and shutdown. It speaks only HTTP/1.1; a proxy in front provides TLS
+//! and newer versions.
 //!
 //! The code handles these failures:
-//! - Somebody opens connections and says nothing, or a letter a minute: a request's head has to be there
-//!   in time, and an idle connection ends.
-//! - Somebody asks for much and reads little of it: a connection that takes too little for a while ends.
-//! - More come than the process has descriptors for: they wait in the kernel's queue.
-//! - The server is told to stop: no more connections; those that are idle end at once, those with a
-//!   request after its answer, and what is left when the time is over is cut off.
+//! - A client sends nothing, or a byte a minute: request headers have a timeout, and idle connections are closed.
+//! - A client reads a large response too slowly: the slow-client timeout closes the connection.
+//! - More clients connect than the limit allows: they wait in the kernel's backlog.
+//! - Shutdown: the listener closes, idle connections end at once, running requests finish, and the rest is cut off
+//!   after a timeout.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -42,8 +41,7 @@ pub struct Limits {
     pub headers: usize,
     /// Time that running requests have to finish once the server is told to stop.
     pub drain_time: Duration,
-    /// Write timeout: a client that takes next to nothing of an answer for so long has gone away, or wants to keep it
-    /// in memory.
+    /// Slow-client timeout: a client that reads almost nothing for this long is disconnected.
     pub write_time: Duration,
 }
 
@@ -71,11 +69,11 @@ fn builder(limits: &Limits) -> http1::Builder {
 /// Serves until `stop`, then drains.
 pub async fn serve(listener: TcpListener, router: Router, limits: Limits, stop: CancellationToken) {
     let builder = Arc::new(builder(&limits));
-    let places = usize::try_from(limits.connections).unwrap_or(usize::MAX);
-    let room = Arc::new(Semaphore::new(places));
+    let connections_max = usize::try_from(limits.connections).unwrap_or(usize::MAX);
+    let permits = Arc::new(Semaphore::new(connections_max));
     loop {
         let permit = tokio::select! {
-            permit = Arc::clone(&room).acquire_owned() => permit,
+            permit = Arc::clone(&permits).acquire_owned() => permit,
             () = stop.cancelled() => break,
         };
         let accepted = tokio::select! {
@@ -86,7 +84,7 @@ pub async fn serve(listener: TcpListener, router: Router, limits: Limits, stop: 
             Ok(accepted) => accepted,
             Err(error) => {
                 // Out of file descriptors, for example: another try may succeed, but not at once.
-                tracing::warn!(%error, "take a connection");
+                tracing::warn!(%error, "accept a connection");
                 tokio::time::sleep(Duration::from_millis(100)).await;
                 continue;
             }
@@ -104,7 +102,7 @@ pub async fn serve(listener: TcpListener, router: Router, limits: Limits, stop: 
     // Closes the socket, so that new clients are sent to another server.
     drop(listener);
     // All permits are free once the last connection has ended.
-    let empty = room.acquire_many(limits.connections);
+    let empty = permits.acquire_many(limits.connections);
     if tokio::time::timeout(limits.drain_time, empty).await.is_err() {
         tracing::warn!("requests that did not end in time are cut off");
     }

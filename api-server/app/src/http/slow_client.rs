@@ -1,5 +1,5 @@
-//! A connection that ends if the peer reads too little for a while. Otherwise a client that asks for much and reads
-//! slowly could keep the connection, and the answer in memory, for as long as it likes.
+//! Slow-client timeout: closes a connection if the peer reads too little for a while. Otherwise a client that asks for
+//! much and reads slowly could keep the connection, and the answer in memory, for as long as it likes.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -39,19 +39,19 @@ impl<S> SlowClientTimeout<S> {
         written: Poll<io::Result<usize>>,
     ) -> Poll<io::Result<usize>> {
         match (&written, &mut self.window) {
-            (Poll::Ready(Ok(bytes)), Some(patience)) => patience.written += bytes,
+            (Poll::Ready(Ok(bytes)), Some(window)) => window.written += bytes,
             (Poll::Ready(_), _) => return written,
             (Poll::Pending, _) => {}
         }
         loop {
             let time_max = self.time_max;
             let fresh = || Window { until: Box::pin(sleep(time_max)), written: 0 };
-            let patience = self.window.get_or_insert_with(fresh);
-            if patience.until.as_mut().poll(context).is_pending() {
+            let window = self.window.get_or_insert_with(fresh);
+            if window.until.as_mut().poll(context).is_pending() {
                 return written;
             }
-            if patience.written < WINDOW_BYTES_MIN {
-                let what = "the answer is taken too slowly";
+            if window.written < WINDOW_BYTES_MIN {
+                let what = "the client reads too slowly";
                 return Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, what)));
             }
             self.window = None;
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn who_reads_nothing_is_left() {
+    async fn client_that_reads_nothing_times_out() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let lazy = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (stream, _) = listener.accept().await.unwrap();
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn who_reads_a_little_now_and_then_is_left() {
+    async fn client_that_reads_too_slowly_times_out() {
         let error = write_at(1 << 10).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
         write_at(16 << 10).await.unwrap();

@@ -27,8 +27,8 @@ impl Csv {
 
     /// Returns the dialect that the query asks for; `None` means JSON.
     pub fn from_query(query: &Query) -> Result<Option<Self>, Problem> {
-        let separator = query.get("separator").map(|wanted| {
-            let known = SEPARATORS.into_iter().find(|known| *known == wanted);
+        let separator = query.get("separator").map(|requested| {
+            let known = SEPARATORS.into_iter().find(|known| *known == requested);
             known.ok_or_else(|| Problem::field("separator", "must be , or ;"))
         });
         let separator = separator.transpose()?;
@@ -63,29 +63,29 @@ impl Csv {
 
     /// Writes text from users as one cell that no spreadsheet takes for a formula.
     pub fn text(self, text: &str) -> String {
-        let marked = escape_formulas(text);
-        if marked.contains(['"', '\n', '\r']) || marked.contains(self.separator) {
-            format!("\"{}\"", marked.replace('"', "\"\""))
+        let escaped = escape_formulas(text);
+        if escaped.contains(['"', '\n', '\r']) || escaped.contains(self.separator) {
+            format!("\"{}\"", escaped.replace('"', "\"\""))
         } else {
-            marked
+            escaped
         }
     }
 }
 
 /// Marks formulas as text, also after a semicolon: some spreadsheets begin a new cell there, even inside quotes.
 fn escape_formulas(text: &str) -> String {
-    let mut marked = String::with_capacity(text.len() + 1);
+    let mut escaped = String::with_capacity(text.len() + 1);
     let mut begins = true;
-    for letter in text.chars() {
+    for character in text.chars() {
         // A line break may be two characters, which stay together.
-        let breaks = letter.is_control() && !marked.is_empty();
-        if begins && !breaks && FORMULAS.contains(&letter) {
-            marked.push('\'');
+        let breaks = character.is_control() && !escaped.is_empty();
+        if begins && !breaks && FORMULAS.contains(&character) {
+            escaped.push('\'');
         }
-        begins = matches!(letter, ';' | '\t' | '\n' | '\r') || (begins && letter == '"');
-        marked.push(letter);
+        begins = matches!(character, ';' | '\t' | '\n' | '\r') || (begins && character == '"');
+        escaped.push(character);
     }
-    marked
+    escaped
 }
 
 /// Returns a reply that browsers save as a file and caches don't keep.
@@ -94,8 +94,8 @@ pub fn download(table: impl Into<Body>, name: &str) -> Response {
     let headers = response.headers_mut();
     let kind = HeaderValue::from_static("text/csv; charset=utf-8; header=present");
     headers.insert(header::CONTENT_TYPE, kind);
-    if let Ok(kept_as) = HeaderValue::from_str(&format!("attachment; filename=\"{name}\"")) {
-        headers.insert(header::CONTENT_DISPOSITION, kept_as);
+    if let Ok(disposition) = HeaderValue::from_str(&format!("attachment; filename=\"{name}\"")) {
+        headers.insert(header::CONTENT_DISPOSITION, disposition);
     }
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("private, no-store"));
     response
@@ -122,20 +122,20 @@ mod tests {
     }
 
     #[test]
-    fn excel_gets_the_letters_and_columns_of_its_country() {
-        let wanted = |query| Csv::from_query(&Query::parse(query).unwrap());
-        let german = wanted("format=csv&separator=;").unwrap().unwrap();
+    fn excel_dialect_has_a_bom_and_the_local_separators() {
+        let requested = |query| Csv::from_query(&Query::parse(query).unwrap());
+        let german = requested("format=csv&separator=;").unwrap().unwrap();
         assert_eq!(german.header(&["name", "gross"]), "\u{feff}name;gross\r\n");
         let cells = [german.text("Müller; Zoë"), german.amount("-12.05".to_owned())];
         assert_eq!(german.line(&cells), "\"Müller; Zoë\";-12,05\r\n");
-        let british = wanted("format=csv&separator=,").unwrap().unwrap();
+        let british = requested("format=csv&separator=,").unwrap().unwrap();
         assert_eq!(british.header(&["a", "b"]), "\u{feff}a,b\r\n");
         assert_eq!(british.amount("12.05".to_owned()), "12.05");
         // Programs would take the byte order mark for a part of the first column's name.
-        assert_eq!(wanted("format=csv").unwrap(), Some(Csv::PLAIN));
+        assert_eq!(requested("format=csv").unwrap(), Some(Csv::PLAIN));
         assert_eq!(Csv::PLAIN.header(&["a", "b"]), "a,b\r\n");
         for odd in ["format=csv&separator=x", "separator=;", "format=json&separator=;"] {
-            assert!(wanted(odd).is_err(), "{odd}");
+            assert!(requested(odd).is_err(), "{odd}");
         }
     }
 }

@@ -14,16 +14,16 @@ const COMMIT_INTERVAL_WHILE_LOADING: Duration = Duration::from_secs(3);
 
 /// Commits until `stop`, and once more then.
 pub(crate) async fn run(app: App, stop: CancellationToken) {
-    let mut is_tidy = false;
+    let mut is_merged = false;
     loop {
-        let told = stop.run_until_cancelled(app.index.commit_needed.notified()).await;
+        let woken = stop.run_until_cancelled(app.index.commit_needed.notified()).await;
         let began = Instant::now();
-        if !commit(&app).await || told.is_none() {
+        if !commit(&app).await || woken.is_none() {
             app.index.close();
             return;
         }
-        if !is_tidy && app.index.is_ready() {
-            is_tidy = true;
+        if !is_merged && app.index.is_ready() {
+            is_merged = true;
             let index = app.clone();
             tokio::task::spawn_blocking(move || merge_segments(&index));
         }

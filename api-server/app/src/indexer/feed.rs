@@ -1,7 +1,7 @@
 //! Keeps the index up to date: reads each shard once, then follows its changes.
 //!
-//! Most changes of seats are counted from the feed alone. After others (a changed event, a sale whose seats may have
-//! been taken back late), the event is read again, a few at a time. Duplicate deliveries are recognised by their
+//! Most changes of seats are counted from the feed alone. After others (a changed event, a sale whose payment may have
+//! come after the hold expired), the event is read again, a few at a time. Duplicate deliveries are recognised by their
 //! revision.
 
 use std::collections::BTreeSet;
@@ -19,7 +19,7 @@ use crate::app::App;
 use crate::payment::reconcile::Reconciler;
 
 const PAGE_EVENTS: u32 = 200;
-/// Changes of a shard from before this server's start that are read for the requests in them.
+/// Limit of changes from before this server's start that are replayed into the idempotency cache.
 const READ_BACK_MAX: u64 = 10_000;
 const READ_BACK_TIME_MAX: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(500);
@@ -27,19 +27,19 @@ const PAUSE: Duration = Duration::from_millis(500);
 const REFRESH_EVERY: Duration = Duration::from_secs(2);
 const REFRESH_MAX: usize = 20;
 
-/// Follows one shard until `stop`. After a panic, the shard is read `anew`: the list of events to read again is lost,
-/// and the change that caused the panic may still be the next.
+/// Follows one shard until `stop`. After a panic, the shard is read `from_scratch`: the list of events to read again is
+/// lost, and the change that caused the panic may still be the next.
 pub(crate) async fn follow(
     app: App,
     shard: ShardId,
     reconciler: Reconciler,
     stop: CancellationToken,
-    anew: bool,
+    from_scratch: bool,
 ) {
     let endless = async {
         // An index on disk continues from its revision of the feed.
-        if let Some(revision) = app.index.position(shard).filter(|_| !anew) {
-            tracing::debug!(shard = shard.0, revision, "goes on with the changes of a shard");
+        if let Some(revision) = app.index.position(shard).filter(|_| !from_scratch) {
+            tracing::debug!(shard = shard.0, revision, "resuming the feed of a shard");
             app.index.mark_shard_loaded(shard);
             replay_recent(&app, shard, revision).await;
             follow_from(&app, shard, revision, &reconciler).await;
@@ -90,8 +90,8 @@ async fn load_shard(
     }
 }
 
-/// Reads the last changes before `revision` for the requests in them: a client that asked another server a moment ago
-/// may come here next.
+/// Replays the last changes before `revision` into the idempotency cache: a client may repeat here what it has just
+/// sent to another server.
 async fn replay_recent(app: &App, shard: ShardId, revision: u64) {
     let after = revision.saturating_sub(READ_BACK_MAX);
     let mut feed = app.inventory.watch(shard, after);
@@ -107,14 +107,14 @@ async fn replay_recent(app: &App, shard: ShardId, revision: u64) {
         }
     };
     if tokio::time::timeout(READ_BACK_TIME_MAX, reading).await.is_err() {
-        tracing::debug!(shard = shard.0, "the last changes of a shard take too long to read");
+        tracing::debug!(shard = shard.0, "replaying the recent changes of a shard timed out");
     }
     app.idempotency_cache.advance_to(shard, revision);
 }
 
 /// Follows the feed until it has a gap.
 async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reconciler) {
-    // Debts from before `revision` are in no index.
+    // The feed doesn't report refunds that were owed before `revision`.
     reconciler.schedule_shard_scan(shard);
     let mut feed = app.inventory.watch(shard, revision);
     let mut pending = Pending::new(app.index.is_persistent());
@@ -285,11 +285,11 @@ enum ReloadReason {
     Counts,
 }
 
-async fn reload_event(app: &App, event: EventId, pending: &mut Pending, why: ReloadReason) {
+async fn reload_event(app: &App, event: EventId, pending: &mut Pending, reason: ReloadReason) {
     match app.replicas.event(event).await {
         Ok(found) => {
             app.events.refresh(&found.value);
-            match why {
+            match reason {
                 // On disk the document needs the new counts too, or the stored position could not advance.
                 ReloadReason::Counts if !app.index.is_persistent() => {
                     app.index.update_counts(found.value, found.at.revision)

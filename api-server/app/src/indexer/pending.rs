@@ -19,8 +19,8 @@ pub(crate) struct Pending {
 }
 
 impl Pending {
-    pub(crate) fn new(is_kept: bool) -> Self {
-        Self { is_persistent: is_kept, ..Self::default() }
+    pub(crate) fn new(is_persistent: bool) -> Self {
+        Self { is_persistent, ..Self::default() }
     }
 
     /// Records that the seats of an event changed.
@@ -40,12 +40,12 @@ impl Pending {
     }
 
     /// Returns up to `most` events to read next: those that may be wrong before those that are not written.
-    pub(crate) fn next_batch(&self, most: usize) -> Vec<EventId> {
-        let mut next: Vec<EventId> = self.stale.iter().copied().take(most).collect();
+    pub(crate) fn next_batch(&self, count_max: usize) -> Vec<EventId> {
+        let mut next: Vec<EventId> = self.stale.iter().copied().take(count_max).collect();
         let mut oldest: Vec<_> =
             self.unwritten.iter().filter(|(event, _)| !self.stale.contains(event)).collect();
         oldest.sort_unstable_by_key(|(_, revision)| **revision);
-        next.extend(oldest.into_iter().map(|(event, _)| *event).take(most - next.len()));
+        next.extend(oldest.into_iter().map(|(event, _)| *event).take(count_max - next.len()));
         next
     }
 
@@ -69,7 +69,7 @@ mod tests {
     const TWO: EventId = EventId(2);
 
     #[test]
-    fn the_position_waits_for_the_oldest_change_that_is_not_written() {
+    fn position_stays_before_the_oldest_unwritten_change() {
         let mut pending = Pending::new(true);
         assert_eq!(pending.position(9), 9);
         pending.mark_changed(TWO, 10);
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn an_index_in_memory_writes_nothing_for_its_position() {
+    fn in_memory_index_tracks_no_unwritten_changes() {
         let mut pending = Pending::new(false);
         pending.mark_changed(ONE, 3);
         assert_eq!((pending.position(3), pending.next_batch(5)), (3, vec![]));

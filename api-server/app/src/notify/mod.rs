@@ -1,24 +1,23 @@
-//! Telling users what became of their bookings: that they have tickets, that places came free for which they
-//! waited, that an event is off or on another date, that money goes back.
+//! Notifications about bookings: tickets, waitlist offers, cancelled or rescheduled events, and refunds.
 //!
 //! ```text
-//!   change feed of a shard --> consumer `letters` --> Mailer     what is looked at is the booking as it
-//!                         '--> consumer `texts`   --> Texter     is now, not what the change said
+//!   change feed of a shard --> consumer `letters` --> Mailer     each message is built from the current
+//!                         '--> consumer `texts`   --> SmsSender  booking, not from the change
 //! ```
 //!
-//! Owns: who is told, and by which carrier. `trigger` decides which changes are an occasion, and `templates` has the
-//! texts. Must not: decide anything; a user who is told nothing has the same booking.
+//! Owns: who is notified, and by which transport. `trigger` selects the changes that cause a notification, and
+//! `templates` has the texts. Must not: affect a booking.
 //!
-//! Letters and text messages follow the feed separately, so that a silent carrier holds up nothing of the other. The
-//! code handles these failures:
-//! - A server dies between sending and saying so: the last few changes come again. A text message is looked for
-//!   at its carrier first; a letter has the name of its occasion, by which mail programs know it again.
-//! - A carrier is down: the feed is kept, and the word goes out once it is back, if it is still true.
-//! - An address or a number that will never do: it is given up, and the next is told. One that is not served now
-//!   is the mailer's affair, and holds up nobody.
-//! - Twenty thousand have tickets for an event that moves: they are told a page at a time. That is one change of the
-//!   feed, so another server begins with the first of them again. Those of a cancelled one are in the feed one by
-//!   one, as their refunds are decided, and it goes on where the other was.
+//! Email and SMS have separate consumers, so that an outage of one doesn't delay the other. The code handles these
+//! failures:
+//! - A server dies between sending and acknowledging: the last changes are delivered again. An SMS is first looked up
+//!   at its provider; an email has a stable Message-ID, by which mail programs drop the duplicate.
+//! - A transport is down: the feed is retained, and notifications that still apply are sent once it is back.
+//! - An address or number is refused permanently: it is skipped. The mailer retries temporary failures without delaying
+//!   other users.
+//! - An event with 20,000 ticket holders is rescheduled: they are notified a page at a time. That is one change in the
+//!   feed, so a server that takes over starts again at the first page. A cancellation has one change per refund, so it
+//!   resumes where it stopped.
 
 mod templates;
 mod trigger;
@@ -53,25 +52,26 @@ use crate::{bill, find, receipts};
 const LEASE: Duration = Duration::from_secs(20);
 /// Limit of changes that may be repeated after a server dies.
 const STEP_MAX: usize = 64;
-/// Bookings of an event that are told together.
+/// Bookings of an event that are notified in one page.
 const PAGE_BOOKINGS: u32 = 256;
-/// Users that are told at once.
+/// Limit of notifications that are sent at once.
 const CONCURRENCY_MAX: usize = 16;
-/// The pause after some work is so many times as long as the work, up to a limit: sales come first.
+/// The pause after a batch is this multiple of its duration, up to a limit, so that sales have priority.
 const PAUSE_FACTOR: u32 = 2;
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// Means by which messages are sent.
 #[derive(Clone, Debug)]
 pub enum Transport {
-    /// Letters by the app's mailer, to everybody.
+    /// Emails by the app's mailer, to everybody.
     Email,
-    /// Text messages, to users who want them and have a number.
+    /// SMS messages, to users who want them and have a number.
     Sms(Arc<dyn SmsSender>),
 }
 
 impl Transport {
-    /// Returns the name of the feed's consumer, the same in every shard.
+    /// Returns the name of the feed's consumer, the same in every shard. The cluster stores these names, so they can't
+    /// change: `letters` is email, and `texts` is SMS.
     const fn consumer(&self) -> &'static str {
         match self {
             Self::Email => "letters",
@@ -80,8 +80,8 @@ impl Transport {
     }
 }
 
-/// Tells the users of one shard's bookings, by one carrier. All clones share their state: if one panics, the next does
-/// not tell the same users again.
+/// Sends the notifications of one shard by one transport. Clones share their state, so that a restart after a panic
+/// sends no duplicates.
 #[derive(Clone, Debug)]
 pub struct Notifier {
     app: App,
@@ -89,7 +89,7 @@ pub struct Notifier {
     sent: Arc<Mutex<SentKeys>>,
 }
 
-/// Names of the messages that were sent: some changes come again because others failed, and some sales are two
+/// Deduplication keys of sent notifications. A batch is delivered again after a failure, and some sales are two
 /// changes.
 #[derive(Debug, Default)]
 struct SentKeys {
@@ -105,8 +105,8 @@ impl SentKeys {
 }
 
 impl Notifier {
-    pub fn new(app: App, carrier: Transport) -> Self {
-        Self { app, transport: carrier, sent: Arc::default() }
+    pub fn new(app: App, transport: Transport) -> Self {
+        Self { app, transport, sent: Arc::default() }
     }
 
     fn sent(&self) -> std::sync::MutexGuard<'_, SentKeys> {
@@ -114,35 +114,35 @@ impl Notifier {
     }
 
     fn was_sent(&self, name: &str) -> bool {
-        let told = self.sent();
-        told.current.contains(name) || told.previous.contains(name)
+        let sent_keys = self.sent();
+        sent_keys.current.contains(name) || sent_keys.previous.contains(name)
     }
 
-    /// Tells the users of a booking about an occasion. `Ok`: nothing is left to do for it.
-    async fn notify(&self, id: BookingId, occasion: Trigger) -> Result<(), Error> {
+    /// Notifies the recipients of a booking's trigger. `Ok`: nothing is left to do for it.
+    async fn notify(&self, id: BookingId, trigger: Trigger) -> Result<(), Error> {
         let Some(booking) = if_exists(self.app.inventory.booking(id).await)? else { return Ok(()) };
         let event = if_exists(self.app.inventory.event(booking.event).await)?;
         let Some(event) = event else { return Ok(()) };
-        self.notify_recipients(&booking, &event, occasion).await
+        self.notify_recipients(&booking, &event, trigger).await
     }
 
     async fn notify_recipients(
         &self,
         booking: &Booking,
         event: &Event,
-        occasion: Trigger,
+        trigger: Trigger,
     ) -> Result<(), Error> {
-        if !occasion.still_applies(booking, event) {
+        if !trigger.still_applies(booking, event) {
             return Ok(());
         }
-        for reader in occasion.recipients(booking, event) {
-            let name = occasion.dedup_key(booking, reader);
+        for recipient in trigger.recipients(booking, event) {
+            let name = trigger.dedup_key(booking, recipient);
             if self.was_sent(&name) {
                 continue;
             }
             let public_url = &self.app.public_url;
             // A booking from the desk belongs to the clerk, but its tickets to the buyer.
-            let is_buyer = reader == booking.user;
+            let is_buyer = recipient == booking.user;
             let buyer = orders::buyer_email(booking).filter(|_| is_buyer);
             let order = buyer.and_then(|_| orders::link(&self.app, booking));
             // The page behind a secret link has the receipts.
@@ -150,23 +150,18 @@ impl Notifier {
                 Some(_) => Vec::new(),
                 None => receipts::subjects(&self.app, booking, event),
             };
-            let story = Notification {
-                trigger: occasion,
-                booking,
-                event,
-                recipient: reader,
-                public_url,
-                order,
-                receipts,
-            };
+            let notification =
+                Notification { trigger, booking, event, recipient, public_url, order, receipts };
             if let Some(buyer) = buyer {
                 if matches!(self.transport, Transport::Email) {
-                    self.email_booking(&story, buyer).await?;
+                    self.email_booking(&notification, buyer).await?;
                 }
-            } else if let Some(user) = if_exists(self.app.inventory.user(reader).await)? {
+            } else if let Some(user) = if_exists(self.app.inventory.user(recipient).await)? {
                 match &self.transport {
-                    Transport::Email => self.email_booking(&story, &user.user.email).await?,
-                    Transport::Sms(texter) => self.send_sms(&**texter, &story, &user).await?,
+                    Transport::Email => self.email_booking(&notification, &user.user.email).await?,
+                    Transport::Sms(sms_sender) => {
+                        self.send_sms(&**sms_sender, &notification, &user).await?
+                    }
                 }
             }
             self.sent().current.insert(name);
@@ -174,19 +169,19 @@ impl Notifier {
         Ok(())
     }
 
-    /// Tells everybody who had tickets when the event was moved to another date.
-    async fn notify_rescheduled(&self, id: EventId, moved: Reschedule) -> Result<(), Error> {
+    /// Notifies all users who had tickets when the event was rescheduled.
+    async fn notify_rescheduled(&self, id: EventId, reschedule: Reschedule) -> Result<(), Error> {
         let Some(event) = if_exists(self.app.inventory.event(id).await)? else { return Ok(()) };
         let mut after = 0;
         loop {
             let began = Instant::now();
             let page = self.app.inventory.bookings(id, after, PAGE_BOOKINGS).await?.value;
             let last = page.items.last().map(|last| last.id.locator().seq());
-            let (event, occasion) = (&event, Trigger::Rescheduled(moved));
-            let tell = |booking: Booking| {
-                async move { self.notify_recipients(&booking, event, occasion).await }.boxed()
+            let (event, trigger) = (&event, Trigger::Rescheduled(reschedule));
+            let notify = |booking: Booking| {
+                async move { self.notify_recipients(&booking, event, trigger).await }.boxed()
             };
-            run_all(page.items.into_iter().map(tell).collect()).await?;
+            run_all(page.items.into_iter().map(notify).collect()).await?;
             match last {
                 Some(last) if page.more => after = last,
                 Some(_) | None => return Ok(()),
@@ -195,45 +190,47 @@ impl Notifier {
         }
     }
 
-    /// Tells a user why they no longer wait. That is not worth a text message.
-    async fn notify_passed_over(&self, turn: PassedOver) -> Result<(), Error> {
-        if !matches!(self.transport, Transport::Email) || self.was_sent(&turn.dedup_key()) {
+    /// Notifies a user who was passed over on a waitlist. This is sent by email only.
+    async fn notify_passed_over(&self, skipped: PassedOver) -> Result<(), Error> {
+        if !matches!(self.transport, Transport::Email) || self.was_sent(&skipped.dedup_key()) {
             return Ok(());
         }
-        let Some(user) = if_exists(self.app.inventory.user(turn.user).await)? else {
+        let Some(user) = if_exists(self.app.inventory.user(skipped.user).await)? else {
             return Ok(());
         };
-        let waiter = if_exists(self.app.inventory.waiter(turn.event, turn.user).await)?;
-        // A user who waits again has seen it.
-        let is_last = |entry, standing| entry == turn.entry && standing == WaitStanding::PassedOver;
+        let waiter = if_exists(self.app.inventory.waiter(skipped.event, skipped.user).await)?;
+        // A user who has rejoined the waitlist knows already.
+        let is_last =
+            |entry, standing| entry == skipped.entry && standing == WaitStanding::PassedOver;
         if !waiter.is_some_and(|waiter| is_last(waiter.entry, waiter.standing)) {
             return Ok(());
         }
-        let Some(event) = if_exists(self.app.inventory.event(turn.event).await)? else {
+        let Some(event) = if_exists(self.app.inventory.event(skipped.event).await)? else {
             return Ok(());
         };
         let (to, public_url) = (&user.user.email, &self.app.public_url);
         let language = email_language(&self.app, &event).await;
-        let letter = language.sync_scope(|| templates::passed_over(turn, &event, to, public_url));
-        self.send_email(letter, turn.event).await?;
-        self.sent().current.insert(turn.dedup_key());
+        let message =
+            language.sync_scope(|| templates::passed_over(skipped, &event, to, public_url));
+        self.send_email(message, skipped.event).await?;
+        self.sent().current.insert(skipped.dedup_key());
         Ok(())
     }
 
-    async fn email_booking(&self, story: &Notification<'_>, to: &str) -> Result<(), Error> {
-        let layout = find::layout_of(&self.app, story.event.id).await;
+    async fn email_booking(&self, notification: &Notification<'_>, to: &str) -> Result<(), Error> {
+        let layout = find::layout_of(&self.app, notification.event.id).await;
         let layout = layout.map_err(|problem| unavailable(problem.code().as_str()))?;
-        let fees = bill::fees_of(&self.app.inventory, story.booking).await;
-        let language = email_language(&self.app, story.event).await;
-        let letter = language.sync_scope(|| story.email(to, &layout, &fees));
-        self.send_email(letter, story.booking.id).await
+        let fees = bill::fees_of(&self.app.inventory, notification.booking).await;
+        let language = email_language(&self.app, notification.event).await;
+        let message = language.sync_scope(|| notification.email(to, &layout, &fees));
+        self.send_email(message, notification.booking.id).await
     }
 
-    /// Sends a letter. `about` describes it in logs, which never name the recipient.
-    async fn send_email(&self, letter: Email, about: impl Display) -> Result<(), Error> {
-        match self.app.mailer.send(letter).await {
+    /// Sends an email. `about` describes it in logs, which never name the recipient.
+    async fn send_email(&self, message: Email, about: impl Display) -> Result<(), Error> {
+        match self.app.mailer.send(message).await {
             Err(error) if email::is_permanent(&error) => {
-                tracing::warn!(%about, %error, "a letter is refused");
+                tracing::warn!(%about, %error, "an email was refused");
                 Ok(())
             }
             sent => sent.map_err(unavailable),
@@ -242,18 +239,18 @@ impl Notifier {
 
     async fn send_sms(
         &self,
-        texter: &dyn SmsSender,
-        story: &Notification<'_>,
+        sms_sender: &dyn SmsSender,
+        notification: &Notification<'_>,
         user: &UserEntry,
     ) -> Result<(), Error> {
-        let wanted = self.app.inventory.account(user.id).await?.value.texts;
-        let Some(number) = to_e164(&user.user.phone).filter(|_| wanted) else { return Ok(()) };
-        let language = email_language(&self.app, story.event).await;
-        let Some(text) = language.sync_scope(|| story.sms(number)) else { return Ok(()) };
-        match texter.send(text).await {
+        let wants_sms = self.app.inventory.account(user.id).await?.value.texts;
+        let Some(number) = to_e164(&user.user.phone).filter(|_| wants_sms) else { return Ok(()) };
+        let language = email_language(&self.app, notification.event).await;
+        let Some(text) = language.sync_scope(|| notification.sms(number)) else { return Ok(()) };
+        match sms_sender.send(text).await {
             Ok(()) => Ok(()),
             Err(error @ (sms::Error::Refused(_) | sms::Error::DailyLimit)) => {
-                tracing::warn!(booking = %story.booking.id, %error, "send a text message");
+                tracing::warn!(booking = %notification.booking.id, %error, "send an SMS");
                 Ok(())
             }
             Err(error @ sms::Error::Temporary(_)) => Err(unavailable(error)),
@@ -261,20 +258,20 @@ impl Notifier {
     }
 }
 
-/// Runs all futures, several at once, whatever becomes of the others; returns an error if one failed. A panic has to
-/// wait for the others too: if they were cut off, their users would be told again, with each panic.
-async fn run_all(telling: Vec<BoxFuture<'_, Result<(), Error>>>) -> Result<(), Error> {
-    let telling: Vec<_> =
-        telling.into_iter().map(|telling| AssertUnwindSafe(telling).catch_unwind()).collect();
-    let outcomes: Vec<_> = stream::iter(telling).buffer_unordered(CONCURRENCY_MAX).collect().await;
-    let mut told = Ok(());
+/// Runs all futures to completion, several at once, and returns an error if one failed. A panic is delayed until the
+/// others end: if they were cancelled, each restart would notify their users again.
+async fn run_all(tasks: Vec<BoxFuture<'_, Result<(), Error>>>) -> Result<(), Error> {
+    let tasks: Vec<_> =
+        tasks.into_iter().map(|task| AssertUnwindSafe(task).catch_unwind()).collect();
+    let outcomes: Vec<_> = stream::iter(tasks).buffer_unordered(CONCURRENCY_MAX).collect().await;
+    let mut result = Ok(());
     for outcome in outcomes {
         match outcome {
-            Ok(outcome) => told = told.and(outcome),
+            Ok(outcome) => result = result.and(outcome),
             Err(panic) => resume_unwind(panic),
         }
     }
-    told
+    result
 }
 
 async fn throttle(began: Instant) {
@@ -298,34 +295,39 @@ impl Handle for Notifier {
     type Error = Error;
 
     const STEP_MAX: usize = STEP_MAX;
-    /// Starts with the next change, also if an operator has let go of the consumer meanwhile: last month's buyers know
-    /// already.
+    /// Starts at the end of the feed, also after an operator has removed the consumer: old bookings must not be
+    /// notified again.
     const BEGIN: Option<u64> = None;
 
     async fn changes(&mut self, _: ShardId, changes: &[Change]) -> Result<(), Error> {
         let began = Instant::now();
-        let news = Batch::of(changes);
-        if news.is_empty() {
+        let batch = Batch::of(changes);
+        if batch.is_empty() {
             return Ok(());
         }
         let this = &*self;
-        let bookings = news.bookings.into_iter();
-        let telling = bookings.map(|(booking, occasion)| this.notify(booking, occasion).boxed());
-        let turns = news.passed_over.into_iter().map(|turn| this.notify_passed_over(turn).boxed());
-        let told = run_all(telling.chain(turns).collect()).await;
-        for (event, moved) in news.reschedules {
-            this.notify_rescheduled(event, moved).await?;
+        let bookings = batch.bookings.into_iter();
+        let tasks = bookings.map(|(booking, trigger)| this.notify(booking, trigger).boxed());
+        let skipped_tasks =
+            batch.passed_over.into_iter().map(|skipped| this.notify_passed_over(skipped).boxed());
+        let result = run_all(tasks.chain(skipped_tasks).collect()).await;
+        for (event, reschedule) in batch.reschedules {
+            this.notify_rescheduled(event, reschedule).await?;
         }
-        told?;
+        result?;
         // These changes are done, but a sale of two changes may have its second one in the next batch.
         self.sent().rotate();
         throttle(began).await;
         Ok(())
     }
 
-    /// Skips the changes that are gone: they are old news, and nobody is told of them twice or late.
+    /// Skips changes that were compacted away: their notifications would be outdated.
     async fn read_anew(&mut self, shard: ShardId, oldest: Option<u64>) -> Result<u64, Error> {
-        tracing::error!(shard = shard.0, by = self.transport.consumer(), "users were not told");
+        tracing::error!(
+            shard = shard.0,
+            by = self.transport.consumer(),
+            "notifications were lost: the feed was compacted"
+        );
         match oldest {
             Some(oldest) => Ok(oldest),
             None => Ok(self.app.inventory.events_of(shard, None, 1).await?.at.revision),
@@ -333,7 +335,7 @@ impl Handle for Notifier {
     }
 }
 
-/// Sends the tickets of an order that had to wait for a review.
+/// Sends the tickets of an order that was approved in a review.
 pub async fn send_approved_tickets(app: &App, booking: BookingId) -> Result<(), Error> {
     if !app.mailer.is_configured() {
         return Ok(());
@@ -341,20 +343,20 @@ pub async fn send_approved_tickets(app: &App, booking: BookingId) -> Result<(), 
     Notifier::new(app.clone(), Transport::Email).notify(booking, Trigger::Sold).await
 }
 
-/// Starts one loop for each shard and carrier. Each returns its lease once it is told to stop.
-pub fn start(app: &App, carriers: &[Transport], stop: &CancellationToken) -> JoinSet<()> {
+/// Starts one loop for each shard and transport. Each returns its lease once it is told to stop.
+pub fn start(app: &App, transports: &[Transport], stop: &CancellationToken) -> JoinSet<()> {
     let mut loops = JoinSet::new();
     // Identifies this run of this process.
     let holder = format!("api-{}-{:016x}", std::process::id(), rand::random::<u64>());
     for shard in (0..app.inventory.shard_count()).map(ShardId) {
-        for carrier in carriers {
-            let name = carrier.consumer();
+        for transport in transports {
+            let name = transport.consumer();
             let consumer = Consumer { name: name.to_owned(), holder: holder.clone(), lease: LEASE };
-            let teller = Notifier::new(app.clone(), carrier.clone());
+            let notifier = Notifier::new(app.clone(), transport.clone());
             let (client, stop) = (app.inventory.clone(), stop.clone());
             loops.spawn(supervise(app.clone(), name, move |_| {
-                let (consumer, teller) = (consumer.clone(), teller.clone());
-                follow(client.clone(), shard, consumer, teller, stop.clone()).boxed()
+                let (consumer, notifier) = (consumer.clone(), notifier.clone());
+                follow(client.clone(), shard, consumer, notifier, stop.clone()).boxed()
             }));
         }
     }
@@ -365,8 +367,8 @@ async fn follow(
     client: Client,
     shard: ShardId,
     consumer: Consumer,
-    mut teller: Notifier,
+    mut notifier: Notifier,
     stop: CancellationToken,
 ) {
-    Box::pin(client.consume(shard, &consumer, &mut teller, stop.cancelled())).await;
+    Box::pin(client.consume(shard, &consumer, &mut notifier, stop.cancelled())).await;
 }

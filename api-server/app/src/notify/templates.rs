@@ -1,4 +1,4 @@
-//! Texts about bookings for users, as letters and as text messages.
+//! Templates of booking notifications, for email and SMS.
 
 use api_base::email::Email;
 use api_base::i18n::t;
@@ -13,10 +13,10 @@ use crate::bill;
 use crate::layout::{Layout, SeatLabel};
 use crate::receipts::Subject;
 
-/// Letters of an event's name in a text message. Carriers charge by the length.
+/// Limit of characters of an event's name in an SMS. Providers charge by length.
 const NAME_CHARS_MAX: usize = 60;
 
-/// Content of a message, and its reader.
+/// Content of a notification, and its recipient.
 pub(super) struct Notification<'a> {
     pub(super) trigger: Trigger,
     pub(super) booking: &'a Booking,
@@ -38,7 +38,7 @@ impl Notification<'_> {
         self.event.state == EventState::Cancelled
     }
 
-    /// Returns the places that the message is about: a buyer's, or those that the reader has tickets for.
+    /// Returns the places that the message is about: a buyer's, or those that the recipient has tickets for.
     fn places(&self) -> impl Iterator<Item = BookedPlace<'_>> {
         places(self.booking).filter(move |place| match self.trigger {
             Trigger::Received { place: number, .. } => place.number == number,
@@ -53,7 +53,7 @@ impl Notification<'_> {
         })
     }
 
-    /// Returns the link to more information. No two text messages to one number have the same.
+    /// Returns the link to more information. No two SMS messages to one number have the same.
     fn link(&self) -> String {
         let base = self.public_url;
         let ticket =
@@ -71,7 +71,7 @@ impl Notification<'_> {
         };
         match self.trigger {
             Trigger::Offered => format!("{page}?offer"),
-            // Tickets that are passed back to the buyer all lead to one page.
+            // Tickets that are transferred back to the buyer all lead to one page.
             Trigger::Received { place, version } => format!("{page}?passed={place}-{version}"),
             Trigger::Refunded { .. } if self.is_cancelled() => format!("{page}?cancelled"),
             Trigger::Rescheduled(Reschedule { revision, .. }) => format!("{page}?moved={revision}"),
@@ -82,9 +82,9 @@ impl Notification<'_> {
         }
     }
 
-    /// Link to the receipt or credit note for the money in this letter. Empty: there is none.
+    /// Link to the receipt or credit note for the money in this email. Empty: there is none.
     fn receipt_link(&self) -> String {
-        let (name, wanted) = match self.trigger {
+        let (name, expected) = match self.trigger {
             Trigger::Sold => (t!("Your receipt:"), Some(Subject::Sale)),
             Trigger::PaidBack { refund } => {
                 (t!("Your credit note:"), u16::try_from(refund).ok().map(Subject::Refund))
@@ -95,13 +95,13 @@ impl Notification<'_> {
             | Trigger::TooLate
             | Trigger::Rescheduled(_) => return String::new(),
         };
-        let known = wanted.filter(|it| self.is_buyer() && self.receipts.contains(it));
+        let known = expected.filter(|it| self.is_buyer() && self.receipts.contains(it));
         let Some(subject) = known else { return String::new() };
         let (base, booking) = (self.public_url, self.booking.id);
         format!("\n{name}\n{base}/bookings/{booking}/{}\n", subject.pdf_path())
     }
 
-    /// True if the letter names the booking's total, and so everything that adds up to it.
+    /// True if the email names the booking's total, and so everything that adds up to it.
     fn has_bill(&self) -> bool {
         match self.trigger {
             Trigger::Sold | Trigger::Offered | Trigger::TooLate => true,
@@ -110,7 +110,7 @@ impl Notification<'_> {
         }
     }
 
-    /// Writes the letter. The event's `fees` provide the names of fees.
+    /// Writes the email. The event's `fees` provide the names of fees.
     pub(super) fn email(&self, to: &str, layout: &Layout, fees: &[Fee]) -> Email {
         let Self { booking, event, .. } = self;
         let spec = &event.spec;
@@ -119,11 +119,11 @@ impl Notification<'_> {
             let label = SeatLabel::of_place(layout, place.kind);
             let seat =
                 if label.row.is_empty() { String::new() } else { label.display_text_with_notes() };
-            let words = format!("  {} {seat}", label.section).trim_end().to_owned();
+            let line = format!("  {} {seat}", label.section).trim_end().to_owned();
             if self.has_bill() {
-                format!("{words} · {}", money::display(place.price, &booking.currency))
+                format!("{line} · {}", money::display(place.price, &booking.currency))
             } else {
-                words
+                line
             }
         });
         let bill = if self.has_bill() { bill::lines(booking, layout, fees) } else { Vec::new() };
@@ -144,7 +144,7 @@ impl Notification<'_> {
         }
     }
 
-    /// Returns the letter's subject, and the text before and after the places.
+    /// Returns the email's subject, and the text before and after the places.
     fn email_parts(&self) -> (&'static str, String, String) {
         let Self { booking, event, .. } = self;
         let money = |amount| money::display(amount, &booking.currency);
@@ -233,24 +233,24 @@ impl Notification<'_> {
         }
     }
 
-    /// Returns the sentence that introduces the places which a refund leaves on record.
+    /// Returns the sentence before the list of places in a refund email.
     fn refund_intro(&self) -> String {
-        let words = if self.booking.state == BookingState::Refunded {
+        let line = if self.booking.state == BookingState::Refunded {
             t!("These places were returned:")
         } else if self.booking.state == BookingState::RefundDue {
             t!("Your payment for these places came too late:")
         } else {
             t!("Some of your places were returned. These are still yours:")
         };
-        words.to_owned()
+        line.to_owned()
     }
 
-    /// Writes the text message. Only for what can't wait: users on their way to the event must know.
+    /// Writes the SMS. Only urgent triggers have one.
     pub(super) fn sms(&self, to: String) -> Option<Sms> {
         let name: String = self.event.spec.name.chars().take(NAME_CHARS_MAX).collect();
         let zone = &self.event.spec.time_zone;
         let date = time::display(self.event.spec.date_ms, zone);
-        let words = match self.trigger {
+        let line = match self.trigger {
             Trigger::Sold => t!("Your tickets for {0}:", name),
             Trigger::Offered => {
                 let until = time::display(self.booking.expires_ms, zone);
@@ -265,17 +265,17 @@ impl Notification<'_> {
                 return None;
             }
         };
-        Some(Sms { to, text: words, link: self.link() })
+        Some(Sms { to, text: line, link: self.link() })
     }
 }
 
 /// Writes to a user who may not have the places that they waited for.
-pub(super) fn passed_over(turn: PassedOver, event: &Event, to: &str, public_url: &str) -> Email {
+pub(super) fn passed_over(skipped: PassedOver, event: &Event, to: &str, public_url: &str) -> Email {
     let spec = &event.spec;
     let (name, venue, city, id) = (&spec.name, &spec.venue_name, &spec.city, event.id);
     let date = time::display_long(spec.date_ms, &spec.time_zone);
     Email {
-        dedup_key: Some(turn.dedup_key()),
+        dedup_key: Some(skipped.dedup_key()),
         to: to.to_owned(),
         subject: t!("Places that you can't have: {0}", name),
         text: format!(

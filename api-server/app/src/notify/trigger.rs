@@ -1,4 +1,4 @@
-//! Selects the changes that users are told of, and checks that they are still true. Pure.
+//! Notification triggers: selects the changes that users are notified of, and checks that they still apply. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,14 +10,14 @@ use rowlock_client::types::{
 };
 use rowlock_client::waitlist::WaitlistChange;
 
-/// Reason to tell a user something.
+/// Reason for a notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Trigger {
     /// They have tickets.
     Sold,
     /// Places became free, and are held for the user.
     Offered,
-    /// A ticket was passed on to the user.
+    /// A ticket was transferred to the user.
     Received { place: u32, version: u32 },
     /// Places were returned, all because of the event or some for another reason, and `amount` is owed.
     Refunded { refund: u32, amount: u64 },
@@ -40,17 +40,17 @@ pub(super) struct Reschedule {
     pub(super) to_ms: u64,
 }
 
-/// News to tell, each item once.
+/// The triggers in a batch of changes, without duplicates.
 #[derive(Debug, Default)]
 pub(super) struct Batch {
     pub(super) bookings: BTreeSet<(BookingId, Trigger)>,
-    /// Moved events, whose ticket holders are all told. Only the last move counts.
+    /// Rescheduled events, whose ticket holders are all notified. Only the last date counts.
     pub(super) reschedules: BTreeMap<EventId, Reschedule>,
     /// Waitlist entries that were passed over.
     pub(super) passed_over: BTreeSet<PassedOver>,
 }
 
-/// A user who waited for places, and may not have them.
+/// A waitlist entry that was skipped, since its user has reached the purchase limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct PassedOver {
     pub(super) event: EventId,
@@ -59,7 +59,7 @@ pub(super) struct PassedOver {
 }
 
 impl PassedOver {
-    /// Returns a name that no other turn has.
+    /// Returns a key that is unique to this entry.
     pub(super) fn dedup_key(self) -> String {
         format!("turn-{}-{}", self.event, self.entry)
     }
@@ -67,23 +67,23 @@ impl PassedOver {
 
 impl Batch {
     pub(super) fn of(changes: &[Change]) -> Self {
-        let mut news = Self::default();
-        // Exchanges sell places and pay back too, but users need not be told of what they have just done here.
+        let mut batch = Self::default();
+        // Exchanges also sell and refund, but the user has just made them and needs no notification.
         for change in changes.iter().filter(|change| change.command != exchange::COMMAND) {
             if let ChangeKind::Terms { event, change: moved } = &change.kind
                 && let TermsChange::DateMoved { from_ms, to_ms } = *moved
             {
                 let (revision, at_ms) = (change.revision, change.time_ms);
-                news.reschedules.insert(*event, Reschedule { revision, at_ms, from_ms, to_ms });
+                batch.reschedules.insert(*event, Reschedule { revision, at_ms, from_ms, to_ms });
             }
             if let ChangeKind::Waitlist { event, change } = &change.kind
                 && let WaitlistChange::PassedOver { user, entry } = *change
             {
-                news.passed_over.insert(PassedOver { event: *event, entry, user });
+                batch.passed_over.insert(PassedOver { event: *event, entry, user });
             }
-            news.bookings.extend(booking_trigger(&change.kind));
+            batch.bookings.extend(booking_trigger(&change.kind));
         }
-        news
+        batch
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -92,7 +92,7 @@ impl Batch {
 }
 
 fn booking_trigger(change: &ChangeKind) -> Option<(BookingId, Trigger)> {
-    let (booking, occasion) = match change {
+    let (booking, trigger) = match change {
         // Places in areas have a change of their own.
         ChangeKind::SeatsSold { booking, .. }
         | ChangeKind::PlacesChanged { booking, state: BookingState::Confirmed, .. } => {
@@ -113,16 +113,16 @@ fn booking_trigger(change: &ChangeKind) -> Option<(BookingId, Trigger)> {
         ChangeKind::RefundOwed { booking, .. } => (booking, Trigger::TooLate),
         _ => return None,
     };
-    Some((*booking, occasion))
+    Some((*booking, trigger))
 }
 
 impl Trigger {
-    /// Returns true if it is still so; else nobody is told.
+    /// True if the trigger still applies to the booking; otherwise nothing is sent.
     pub(super) fn still_applies(self, booking: &Booking, event: &Event) -> bool {
         let is_on = event.state != EventState::Cancelled;
         let is_sold = is_on && booking.state == BookingState::Confirmed;
         match self {
-            // Tickets that wait for a review are sent once they are good.
+            // Tickets that wait for a review are sent once they are approved.
             Self::Sold => is_sold && !are_tickets_withheld(booking),
             Self::Offered => booking.state == BookingState::Held,
             Self::Received { place, version } => {
@@ -138,28 +138,28 @@ impl Trigger {
         }
     }
 
-    /// Returns the users to tell: the new holder of a ticket, else the buyer, and the ticket holders too if they would
-    /// stand before a closed door.
+    /// Returns the users to notify: the new holder of a transferred ticket, or else the buyer, plus all ticket holders
+    /// if the event is cancelled or rescheduled.
     pub(super) fn recipients(self, booking: &Booking, event: &Event) -> Vec<UserId> {
-        let mut readers = vec![booking.user];
+        let mut recipients = vec![booking.user];
         match self {
             Self::Received { place, .. } => {
                 let ticket = places(booking).find(|it| it.number == place);
-                readers = ticket.iter().map(|ticket| ticket.holder(booking)).collect();
+                recipients = ticket.iter().map(|ticket| ticket.holder(booking)).collect();
             }
             Self::Refunded { .. } if event.state != EventState::Cancelled => {}
             Self::Refunded { .. } | Self::Rescheduled(_) => {
-                readers.extend(places(booking).map(|ticket| ticket.holder(booking)));
+                recipients.extend(places(booking).map(|ticket| ticket.holder(booking)));
             }
             Self::Sold | Self::Offered | Self::PaidBack { .. } | Self::TooLate => {}
         }
-        readers.sort_unstable();
-        readers.dedup();
-        readers
+        recipients.sort_unstable();
+        recipients.dedup();
+        recipients
     }
 
-    /// Returns a name that no other occasion has, and that stays the same if the occasion comes again.
-    pub(super) fn dedup_key(self, booking: &Booking, reader: UserId) -> String {
+    /// Returns a key that is unique to this notification, and the same if its change is delivered again.
+    pub(super) fn dedup_key(self, booking: &Booking, recipient: UserId) -> String {
         let id = booking.id;
         let name = match self {
             Self::Sold => format!("tickets-{id}"),
@@ -170,7 +170,7 @@ impl Trigger {
             Self::TooLate => format!("too-late-{id}"),
             Self::Rescheduled(Reschedule { revision, .. }) => format!("moved-{id}-{revision}"),
         };
-        if reader == booking.user { name } else { format!("{name}-{reader}") }
+        if recipient == booking.user { name } else { format!("{name}-{recipient}") }
     }
 }
 
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_twice_is_told_once_and_what_one_did_oneself_is_not() {
+    fn duplicate_changes_notify_once_and_exchanges_do_not_notify() {
         let (booking, event) = (BookingId(5), EventId(9));
         let sold = |user| ChangeKind::SeatsSold {
             event,
@@ -211,18 +211,18 @@ mod tests {
         let areas = vec![(0, 1)];
         let state = BookingState::Confirmed;
         let standing = ChangeKind::PlacesChanged { event, booking, areas, state };
-        let news = Batch::of(&[
+        let batch = Batch::of(&[
             change(1, "confirm-payment", standing),
             change(2, "confirm-payment", sold(UserId(3))),
             change(3, exchange::COMMAND, sold(UserId(4))),
         ]);
-        let told: Vec<_> = news.bookings.into_iter().collect();
-        assert_eq!(told, [(booking, Trigger::Sold)]);
-        assert!(news.reschedules.is_empty());
+        let triggers: Vec<_> = batch.bookings.into_iter().collect();
+        assert_eq!(triggers, [(booking, Trigger::Sold)]);
+        assert!(batch.reschedules.is_empty());
     }
 
     #[test]
-    fn of_an_event_that_moved_twice_the_last_date_counts() {
+    fn event_rescheduled_twice_notifies_of_the_last_date() {
         let event = EventId(9);
         let moved = |revision, from_ms, to_ms| {
             let moved = TermsChange::DateMoved { from_ms, to_ms };
@@ -230,9 +230,9 @@ mod tests {
         };
         let state = EventState::Published;
         let other = change(3, "update-event", ChangeKind::EventChanged { event, state });
-        let news = Batch::of(&[moved(1, 10_000, 20_000), moved(2, 20_000, 30_000), other.clone()]);
+        let batch = Batch::of(&[moved(1, 10_000, 20_000), moved(2, 20_000, 30_000), other.clone()]);
         let last = Reschedule { revision: 2, at_ms: 7, from_ms: 20_000, to_ms: 30_000 };
-        assert_eq!(news.reschedules.into_iter().collect::<Vec<_>>(), [(event, last)]);
+        assert_eq!(batch.reschedules.into_iter().collect::<Vec<_>>(), [(event, last)]);
         assert!(Batch::of(&[other]).is_empty());
     }
 }

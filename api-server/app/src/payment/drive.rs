@@ -11,7 +11,7 @@ use rowlock_proto::ErrorCode;
 use super::refunds;
 use crate::app::App;
 
-/// Attempts to reach a silent cluster, under the same key, before the payment is left open.
+/// Attempts to reach an unresponsive cluster, under the same key, before the payment is left open.
 const TRIES_MAX: u32 = 3;
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -63,11 +63,13 @@ pub(crate) async fn drive(app: &App, attempt: &Attempt, mut step: Step) -> Ended
             });
             return Ended { outcome, booking };
         }
-        let seen = execute(app, attempt, &step, &mut booking).await;
-        if let (Step::Record { .. }, StepResult::Fenced | StepResult::SeatsGone) = (&step, &seen) {
-            tracing::error!(booking = %attempt.booking.id, ?seen, "charged without seats; refunds");
+        let step_result = execute(app, attempt, &step, &mut booking).await;
+        if let (Step::Record { .. }, StepResult::Fenced | StepResult::SeatsGone) =
+            (&step, &step_result)
+        {
+            tracing::error!(booking = %attempt.booking.id, ?step_result, "charged without seats; refunds");
         }
-        step = saga::next(step, seen);
+        step = saga::next(step, step_result);
     }
 }
 
@@ -110,7 +112,7 @@ async fn execute(
                 Err(error) => return provider_failure(attempt, &error),
             };
             let booking = last.as_ref().map_or(&attempt.booking, |answered| &answered.value);
-            // If the log does not get the refund now, the next server to look asks for the same refund again.
+            // If the log does not get the refund now, the next reconciler requests the same refund again.
             match refunds::settle_late(app, booking, id, &reference).await {
                 true => StepResult::Refunded,
                 false => StepResult::NoCluster,
@@ -125,7 +127,7 @@ async fn execute(
             for _ in 1..TRIES_MAX {
                 match execute_on_cluster(app, attempt, step, key, last).await {
                     StepResult::NoCluster => tokio::time::sleep(PAUSE).await,
-                    seen => return seen,
+                    step_result => return step_result,
                 }
             }
             execute_on_cluster(app, attempt, step, key, last).await
@@ -166,7 +168,7 @@ async fn execute_on_cluster(
     last: &mut Option<Answered<Booking>>,
 ) -> StepResult {
     let (id, number, user) = (attempt.booking.id, attempt.number, attempt.booking.user);
-    let told = match step {
+    let result = match step {
         Step::Attach { intent } => {
             attach(app, attempt, intent, key).await.map(|()| StepResult::Attached)
         }
@@ -184,12 +186,12 @@ async fn execute_on_cluster(
             let confirmed = app.inventory.confirm_payment(id, number, intent, user, key).await;
             confirmed.map(|answered| {
                 let at = answered.at;
-                let (seen, value) = match answered.value {
+                let (step_result, value) = match answered.value {
                     Confirmed::Sold(booking) => (StepResult::Sold, booking),
                     Confirmed::RefundDue(booking) => (StepResult::SeatsGone, booking),
                 };
                 *last = Some(Answered { value, at });
-                seen
+                step_result
             })
         }
         Step::Fail { reason } => {
@@ -206,7 +208,7 @@ async fn execute_on_cluster(
         | Step::Refund { .. }
         | Step::End(_) => Ok(StepResult::NoCluster),
     };
-    told.unwrap_or_else(|error| match error {
+    result.unwrap_or_else(|error| match error {
         ClusterError::Refused(refusal) => {
             if refusal.code != ErrorCode::PaymentFenced {
                 tracing::error!(booking = %id, %refusal, ?step, "a payment's step was refused");

@@ -1,9 +1,9 @@
 //! Carries out payments and refunds: the calls to the cluster and the provider that the saga of `api_payments` decides.
 //!
-//! Owns: the loop that carries steps out (`drive`), requests to pay ([`pay`]), refunds that bookings owe
-//! ([`refunds`]), payments that other servers left unfinished ([`reconcile`]), and webhooks from providers
-//! ([`provider_webhooks`]). Must not: decide anything by this machine's clock, except when to look again, and that a
-//! customer took too long to authenticate. The invariants of P6 are listed in `api_payments`.
+//! Owns: the loop that carries steps out (`drive`), requests to pay ([`pay`]), refunds that bookings owe ([`refunds`]),
+//! payments that other servers left unfinished ([`reconcile`]), and webhooks from providers ([`provider_webhooks`]).
+//! Must not: decide anything by this machine's clock, except when to check again, and that a customer took too long to
+//! authenticate. The invariants of P6 are listed in `api_payments`.
 
 mod drive;
 pub mod pay;

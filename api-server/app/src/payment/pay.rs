@@ -26,7 +26,7 @@ use crate::risk_checks;
 const JOIN_TIME_MAX: Duration = Duration::from_secs(15);
 const JOIN_PAUSE_MIN: Duration = Duration::from_millis(20);
 const JOIN_PAUSE_MAX: Duration = Duration::from_millis(250);
-/// Interval at which a waiting request asks the provider for news.
+/// Interval at which a waiting request polls the provider.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Reasons of attempts that ended without a refusal: another attempt may begin.
@@ -49,7 +49,7 @@ pub struct Payment {
 pub enum Paid {
     /// The booking is confirmed.
     Done(Answered<Booking>),
-    /// It is the customer's turn; the booking stays in payment.
+    /// The customer has to authenticate; the booking stays in payment.
     Action { booking: Answered<Booking>, action: Action },
 }
 
@@ -159,7 +159,7 @@ pub async fn pay_inline(app: &App, payment: Payment) -> Result<Paid, Problem> {
     }
 }
 
-/// Confirms what costs nothing: no provider is asked, since none takes such a payment.
+/// Confirms a free booking without a provider, since providers refuse an amount of zero.
 async fn confirm_free(app: &App, payment: &Payment, booking: &Booking) -> Result<Paid, Problem> {
     let (reference, reason) = (String::new(), String::new());
     let free = DirectSale { tender: Tender::Free, amount: 0, reference, reason };
@@ -209,7 +209,7 @@ async fn join(
     deadline: Instant,
 ) -> Result<Option<Paid>, Problem> {
     let mut pause = JOIN_PAUSE_MIN;
-    let mut news_at = Instant::now();
+    let mut poll_at = Instant::now();
     loop {
         let found = own_booking_in_payment(app, payment).await?;
         let booking = &found.value;
@@ -234,8 +234,8 @@ async fn join(
             BookingState::Paying | BookingState::Capturing | BookingState::Held => {}
         }
         let in_payment = booking.state != BookingState::Held && attached(&booking.intent).is_some();
-        if in_payment && !app.running_payments.contains(booking.id) && Instant::now() >= news_at {
-            news_at = Instant::now() + POLL_INTERVAL;
+        if in_payment && !app.running_payments.contains(booking.id) && Instant::now() >= poll_at {
+            poll_at = Instant::now() + POLL_INTERVAL;
             match poll_provider(app, payment, booking).await {
                 Progress::None => {}
                 Progress::Moved => continue,
@@ -293,8 +293,7 @@ pub(crate) async fn own_booking(
     if found.value.user == user { Ok(found) } else { Err(Problem::booking_not_found()) }
 }
 
-/// Like `own`, once a payment of the booking may have begun: if the cluster can't be reached now, something may have
-/// been done all the same.
+/// Like `own_booking`, once a payment of the booking may have begun: an unavailable cluster then means an unknown outcome.
 async fn own_booking_in_payment(
     app: &App,
     payment: &Payment,
@@ -320,9 +319,9 @@ fn check_method(app: &App, method: &str, booking: &Booking) -> Result<(), Proble
         BookingState::Held | BookingState::Paying | BookingState::Capturing
     );
     if is_unpaid && !app.provider.can_charge(method, booking.total, &booking.currency) {
-        let least = app.provider.minimum_charge(method, &booking.currency);
-        return Err(if booking.total < least {
-            below_minimum(booking, least)
+        let minimum = app.provider.minimum_charge(method, &booking.currency);
+        return Err(if booking.total < minimum {
+            below_minimum(booking, minimum)
         } else {
             not_chargeable(booking)
         });
@@ -376,8 +375,8 @@ async fn find_earlier_intent(
     Ok(earlier.into_iter().next_back())
 }
 
-/// Returns why an earlier attempt was declined, if it was. The log knows that of the last attempt, and the provider of
-/// all others.
+/// Returns why an earlier attempt was declined, if it was. The log has the reason for the last attempt, and the
+/// provider for the others.
 fn earlier_decline_reason(earlier: &Intent, booking: &Booking) -> Option<String> {
     if booking.state == BookingState::Confirmed {
         return None;
@@ -424,7 +423,7 @@ pub fn declined(reason: &str, booking: &Booking) -> Problem {
         )
         .with("declineCode", json!(reason)),
         reason => {
-            let kept = match booking.state {
+            let hold_status = match booking.state {
                 BookingState::Expired => "the hold's time is over",
                 _ => "the seats are still held: try another card",
             };
@@ -433,7 +432,8 @@ pub fn declined(reason: &str, booking: &Booking) -> Problem {
                 "generic_decline" | "card_declined" => String::new(),
                 reason => format!(" ({})", reason.replace('_', " ")),
             };
-            let what = format!("the card was declined{why}; nothing was charged, and {kept}");
+            let what =
+                format!("the card was declined{why}; nothing was charged, and {hold_status}");
             Problem::new(ErrorCode::CardDeclined, what)
                 .with("declineCode", json!(reason))
                 .with("expiresAt", json!(api_base::time::rfc3339(booking.expires_ms)))
@@ -447,15 +447,15 @@ fn not_chargeable(booking: &Booking) -> Problem {
         .with("field", json!("paymentMethodId"))
 }
 
-fn below_minimum(booking: &Booking, least: u64) -> Problem {
+fn below_minimum(booking: &Booking, minimum: u64) -> Problem {
     let price = money::display(booking.total, &booking.currency);
-    let from = money::display(least, &booking.currency);
-    let least = money::Amount::new(least, &booking.currency);
+    let from = money::display(minimum, &booking.currency);
+    let minimum = money::Amount::new(minimum, &booking.currency);
     Problem::invalid(format!(
         "this way of paying takes {from} or more, and this is {price}; choose another"
     ))
     .with("field", json!("paymentMethodId"))
-    .with("leastAmount", serde_json::to_value(least).unwrap_or_default())
+    .with("leastAmount", serde_json::to_value(minimum).unwrap_or_default())
 }
 
 fn provider_down(wait: Duration) -> Problem {

@@ -1,6 +1,7 @@
-//! Webhooks of payment providers. They say where to look, and are never believed: money is read from the provider, and
-//! bookings from the cluster. So a webhook may come twice, late, in any order, or not at all; but for what only the
-//! provider knows, such as a chargeback, it is asked to send it again until the cluster has it.
+//! Webhooks from payment providers. Their content is never trusted: they only name an object, which is then read from
+//! the provider and the cluster. So a webhook may be duplicated, delayed, reordered or lost. For facts that only the
+//! provider knows, such as a chargeback, the handler fails until the cluster has recorded them, so that the provider
+//! retries.
 
 use api_base::problem::Problem;
 use api_payments::provider::{
@@ -17,9 +18,9 @@ use super::reconcile::settle;
 use super::refunds::{owes_refund, prior_refunds};
 use crate::app::App;
 
-/// Acts on a notice. After an error the provider sends it again.
-pub async fn handle(app: &App, notice: ProviderWebhook) -> Result<(), Problem> {
-    match notice {
+/// Handles a webhook. After an error the provider sends it again.
+pub async fn handle(app: &App, webhook: ProviderWebhook) -> Result<(), Problem> {
+    match webhook {
         ProviderWebhook::Intent { id, booking } => {
             // Providers report each step of a payment, but allow few calls a second.
             if is_already_paid(app, &id, &booking).await? {
@@ -50,14 +51,14 @@ fn if_found<T>(answer: Result<T, Error>) -> Result<Option<T>, Problem> {
         Ok(value) => Ok(Some(value)),
         Err(Error::NoIntent(_) | Error::Refused(_) | Error::Pending(_)) => Ok(None),
         Err(error @ (Error::NoResponse(_) | Error::Down(_))) => {
-            tracing::warn!(%error, "look at what the payment provider told");
+            tracing::warn!(%error, "fetch the object of a provider webhook");
             let what = "the payment provider does not answer; send it again";
             Err(Problem::new(ErrorCode::PaymentProviderDown, what))
         }
     }
 }
 
-/// Returns true if the booking was paid with this intent: then nothing about it needs a look.
+/// Returns true if the booking was paid with this intent: then there is nothing to do.
 async fn is_already_paid(app: &App, intent: &str, booking: &str) -> Result<bool, Problem> {
     let Ok(booking) = booking.parse::<BookingId>() else { return Ok(false) };
     match app.inventory.booking(booking).await {
@@ -94,10 +95,10 @@ async fn find_intent(app: &App, id: &str) -> Result<Option<(Intent, Answered<Boo
 
 async fn handle_intent(app: &App, intent: Intent, found: Answered<Booking>) -> Result<(), Problem> {
     let booking = found.value;
-    let its_own = booking.intent == intent.id;
+    let is_attached = booking.intent == intent.id;
     let in_payment = matches!(booking.state, BookingState::Paying | BookingState::Capturing);
     let paid = is_paid(&booking);
-    if its_own && in_payment {
+    if is_attached && in_payment {
         if !app.running_payments.contains(booking.id) {
             settle(app, booking.id, |_| ResumeReason::Poll).await;
         }
@@ -106,17 +107,17 @@ async fn handle_intent(app: &App, intent: Intent, found: Answered<Booking>) -> R
     match intent.state {
         // P6: nobody here asked for this charge. It pays for the seats if the booking may still have them and they are
         // free; otherwise it is refunded.
-        IntentState::Succeeded if !(its_own && paid) => {
+        IntentState::Succeeded if !(is_attached && paid) => {
             tracing::error!(booking = %booking.id, intent = intent.id, "charged out of turn");
             let step = Step::Record { intent: intent.id };
-            // If no booking records what is owed, only this notice does.
+            // If no booking records what is owed, only this webhook does.
             if drive(app, &Attempt::current(booking), step).await.outcome == Outcome::Open {
                 let what = "what was charged out of turn is not settled yet; send it again";
                 return Err(Problem::new(ErrorCode::PaymentProviderDown, what));
             }
         }
         // Not for the intent of a paid booking, which was captured since the provider was asked.
-        IntentState::Authorized if !(its_own && paid) => {
+        IntentState::Authorized if !(is_attached && paid) => {
             tracing::error!(booking = %booking.id, intent = intent.id, "authorised out of turn");
             if_found(with_timeout(app.provider.cancel(&intent.id)).await)?;
         }
@@ -165,7 +166,7 @@ async fn handle_dispute(app: &App, dispute: Dispute) -> Result<(), Problem> {
                 }
                 _ => {
                     tracing::error!(booking = %booking.id, dispute = dispute.id, %refusal,
-                        "a chargeback is not on record");
+                        "record a chargeback");
                     return Ok(());
                 }
             },
@@ -180,7 +181,7 @@ async fn handle_dispute(app: &App, dispute: Dispute) -> Result<(), Problem> {
             Ok(_) => {}
             Err(ClusterError::Refused(refusal)) => {
                 tracing::error!(booking = %booking.id, dispute = dispute.id, %refusal,
-                    "a won chargeback is not on record");
+                    "record a chargeback's reversal");
             }
             Err(error) => return Err(error.into()),
         }
@@ -190,7 +191,8 @@ async fn handle_dispute(app: &App, dispute: Dispute) -> Result<(), Problem> {
 
 /// Refunds that were not made by this shop, and those that the provider could not carry out, need a person.
 async fn handle_refunds(app: &App, intent: &Intent, booking: &Booking) -> Result<(), Problem> {
-    let Some(back) = if_found(with_timeout(app.provider.refund_summary(&intent.id)).await)? else {
+    let Some(summary) = if_found(with_timeout(app.provider.refund_summary(&intent.id)).await)?
+    else {
         return Ok(());
     };
     let decided: u64 = match booking.state {
@@ -206,16 +208,16 @@ async fn handle_refunds(app: &App, intent: &Intent, booking: &Booking) -> Result
         | BookingState::Expired
         | BookingState::Refunded => {
             let all = prior_refunds(booking, u32::MAX);
-            all.refunded + if back.lists_chargebacks { all.charged_back } else { 0 }
+            all.refunded + if summary.lists_chargebacks { all.charged_back } else { 0 }
         }
     };
-    if back.amount > decided {
-        let (amount, booking) = (back.amount, booking.id);
+    if summary.amount > decided {
+        let (amount, booking) = (summary.amount, booking.id);
         tracing::error!(%booking, amount, decided, "more was refunded than was decided here");
         app.metrics.payment("refunded_elsewhere");
     }
-    if !back.failed.is_empty() {
-        tracing::error!(booking = %booking.id, refunds = ?back.failed, "refunds failed");
+    if !summary.failed.is_empty() {
+        tracing::error!(booking = %booking.id, refunds = ?summary.failed, "refunds failed");
         app.metrics.payment("refund_failed");
     }
     // A refund that was pending at the provider may be paid by now, or has to be paid again.

@@ -1,11 +1,11 @@
-//! Finishes what other servers left behind: payments that nobody works on any more, and refunds that are owed.
+//! The reconciler: finishes abandoned payments, and pays refunds that are owed.
 //!
 //! The change feed says when a payment begins and ends. If one is open for too long, the provider is asked about it,
 //! and the same saga brings it to its end. Any number of servers may do this at once: the fence in the log lets one of
 //! them win, and every step can be repeated.
 //!
-//! Payments that a server has not seen in the feed (all from before its start, and any that a gap has swallowed) are
-//! searched for: it asks event by event, a page of each shard a round.
+//! Payments from before the server's start, or from a gap in the feed, are found by a scan of all events: one page of
+//! each shard per round.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -30,11 +30,11 @@ use crate::app::App;
 use crate::supervisor::supervise;
 
 const ROUND_INTERVAL: Duration = Duration::from_secs(2);
-/// Age at which an open payment counts as left behind.
+/// Age at which an open payment counts as abandoned.
 const STALE_AFTER: Duration = Duration::from_secs(30);
 /// Pause after a check that could not end a payment.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
-/// Pause after the provider has accepted a refund without paying it. The provider sends a notice once it has.
+/// Pause after the provider has accepted a refund without paying it. The provider sends a webhook once it has.
 const PENDING_REFUND_RETRY_AFTER: Duration = Duration::from_secs(3_600);
 /// Longest time that a customer has to authenticate, from when a server first saw the need, whatever the log's clock
 /// says.
@@ -56,10 +56,10 @@ struct Backlog {
     payments: BTreeMap<BookingId, Instant>,
     /// Payments that wait for their customer to authenticate, and the end of the time for that.
     authenticating: BTreeMap<BookingId, Instant>,
-    /// Bookings that money has to go back for.
+    /// Bookings that owe a refund.
     owing: BTreeSet<BookingId>,
     /// Bookings whose refunds the provider had all accepted when it was last asked. Nobody can do more about them now,
-    /// so they are no alarm, but a refund may still fail.
+    /// so they raise no alert, but a refund may still fail.
     accepted: BTreeSet<BookingId>,
     /// Events with bookings from before this server followed them.
     events: VecDeque<EventId>,
@@ -151,8 +151,8 @@ impl Reconciler {
         open.owing.difference(&open.accepted).count()
     }
 
-    /// Records that the last check found nothing left to do. Anything that was decided since has a check of its own,
-    /// and is owed until then.
+    /// Records that the last check found nothing left to do. A refund that was decided since has its own check
+    /// scheduled, and stays owed.
     fn mark_settled(&self, booking: BookingId) {
         let mut open = self.backlog();
         open.authenticating.remove(&booking);
@@ -162,7 +162,7 @@ impl Reconciler {
     }
 
     /// Returns true if the booking's customer may no longer authenticate. An idle shard's clock stands still, so the
-    /// time that is left by it is measured here.
+    /// remaining time is measured with this server's clock.
     fn is_overdue(&self, found: &Answered<Booking>, now: Instant) -> bool {
         let left = found.value.payment_deadline_ms.saturating_sub(found.at.log_time_ms);
         let left = Duration::from_millis(left).min(AUTHENTICATE_TIME_MAX);
@@ -170,7 +170,7 @@ impl Reconciler {
         left.is_zero() || *open.authenticating.entry(found.value.id).or_insert(now + left) <= now
     }
 
-    /// Like `look_at`, but an earlier check that is due already stays.
+    /// Like `schedule_check`, but an earlier check that is due already stays.
     fn schedule_check_within(&self, booking: BookingId, after: Duration) {
         let at = Instant::now() + after;
         let mut open = self.backlog();
@@ -203,7 +203,7 @@ impl Reconciler {
 
     async fn work(self, app: App, stop: CancellationToken, again: bool) {
         if again {
-            // Work that the failed round had in hand is on no list any more.
+            // The round that panicked has lost the items that it had taken from the backlog.
             (0..app.inventory.shard_count()).for_each(|it| self.schedule_shard_scan(ShardId(it)));
         }
         let endless = async {
@@ -224,7 +224,7 @@ impl Reconciler {
                 Ok(None) => continue,
                 Ok(last) => last,
                 Err(error) => {
-                    tracing::debug!(shard = shard.0, %error, "ask which events owe money");
+                    tracing::debug!(shard = shard.0, %error, "scan a shard for open payments");
                     after
                 }
             };
@@ -243,15 +243,15 @@ impl Reconciler {
             if app.running_payments.contains(booking) {
                 continue;
             }
-            let look = |found: &Answered<Booking>| match self.is_overdue(found, now) {
+            let resume_reason = |found: &Answered<Booking>| match self.is_overdue(found, now) {
                 true => ResumeReason::Overdue,
                 false => ResumeReason::Stale,
             };
             // Removed first, so that a payment that begins during the check gets a check of its own.
             self.backlog().payments.remove(&booking);
-            // Only the answers to this check count, not those to an earlier request or notice.
+            // Only the answers to this check count, not those to an earlier request or webhook.
             app.pending_refunds.remove(booking);
-            let is_settled = settle(app, booking, look).await;
+            let is_settled = settle(app, booking, resume_reason).await;
             if !is_settled && app.pending_refunds.remove(booking) {
                 self.backlog().accepted.insert(booking);
                 self.schedule_check_within(booking, PENDING_REFUND_RETRY_AFTER);
@@ -330,7 +330,7 @@ async fn has_open_payments(app: &App, event: &Event) -> Result<bool, Error> {
 pub async fn settle(
     app: &App,
     id: BookingId,
-    look: impl FnOnce(&Answered<Booking>) -> ResumeReason + Send,
+    resume_reason: impl FnOnce(&Answered<Booking>) -> ResumeReason + Send,
 ) -> bool {
     let found = match app.inventory.booking(id).await {
         Ok(found) => found,
@@ -346,7 +346,7 @@ pub async fn settle(
         BookingState::RefundDue if !refunds::owes_refund(&found.value) => return true,
         BookingState::RefundDue => Step::Refund { intent: found.value.intent.clone() },
         BookingState::Paying | BookingState::Capturing => {
-            match resume_step(app, &found.value, look(&found)).await {
+            match resume_step(app, &found.value, resume_reason(&found)).await {
                 Some((step, _)) => step,
                 None => return false,
             }
@@ -355,7 +355,7 @@ pub async fn settle(
     if let Step::End(_) = step {
         return false;
     }
-    tracing::info!(booking = %id, ?step, "goes on with a payment that another began");
+    tracing::info!(booking = %id, ?step, "resuming an abandoned payment");
     let _work = app.running_payments.enter(id);
     let ended = drive(app, &Attempt::current(found.value), step).await;
     match ended.outcome {
@@ -365,27 +365,28 @@ pub async fn settle(
 }
 
 /// Returns the step at which a booking in payment goes on, and the method that it is paid with; `None` while the
-/// provider is silent (its seats are kept, and this is an alarm).
+/// provider doesn't respond: the booking keeps its seats, and an error is logged.
 pub(crate) async fn resume_step(
     app: &App,
     booking: &Booking,
-    look: ResumeReason,
+    resume_reason: ResumeReason,
 ) -> Option<(Step, String)> {
     let Some(attached) = saga::attached(&booking.intent) else {
-        return Some((saga::resume(None, look), String::new()));
+        return Some((saga::resume(None, resume_reason), String::new()));
     };
     // Without a timeout, one call that never ends would hold up everybody's payments.
-    let told = with_timeout(app.provider.retrieve(attached)).await;
-    if let Err(api_payments::provider::Error::NoIntent(_)) = told
+    let retrieved = with_timeout(app.provider.retrieve(attached)).await;
+    if let Err(api_payments::provider::Error::NoIntent(_)) = retrieved
         && app.provider.expires_unapproved(attached)
-        && let Some(step) = saga::resume_expired(booking.state == BookingState::Capturing, look)
+        && let Some(step) =
+            saga::resume_expired(booking.state == BookingState::Capturing, resume_reason)
     {
         return Some((step, String::new()));
     }
-    match told {
+    match retrieved {
         Ok(intent) => {
             let method = intent.method.clone();
-            Some((saga::resume(Some(intent), look), method))
+            Some((saga::resume(Some(intent), resume_reason), method))
         }
         Err(error) => {
             tracing::error!(booking = %booking.id, %error, "ask about a payment that is open");
@@ -405,7 +406,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_waits_longest_is_looked_at_first() {
+    fn longest_waiting_booking_is_checked_first() {
         let (reconciler, start) = (Reconciler::default(), Instant::now());
         let late = start + ROUND_INTERVAL;
         let last = BookingId(u128::MAX);

@@ -1,19 +1,18 @@
-//! Paying back what bookings owe.
+//! Pays the refunds that bookings owe.
 //!
 //! The log decides a refund first; from then on it is owed, and stands in its booking until it is
 //! settled. The code handles these failures:
-//! - The server dies before the provider is asked: whoever reconciles sees the refund in the booking.
+//! - The server dies before the provider is asked: the reconciler finds the refund in the booking.
 //! - It dies before the refund is settled: it is asked for again under the same key, and the provider
 //!   answers with the same refund.
-//! - Two servers pay at once: the same key, the same refund, and settling twice is settling once.
+//! - Two servers pay at once: the same key, the same refund, and settling is idempotent.
 //! - A payment came when its seats were gone: `drive` gives all of it back, and the booking owes it until that
 //!   is in the log as well.
-//! - The provider accepts it and has no money to pay it with: it stays owed, and is asked about once an hour, or when
-//!   the provider tells.
-//! - The provider is silent or refuses: the refund stays owed, the alarm is raised, and it is tried
-//!   again.
-//! - Somebody has given money back by hand, or the provider pays no fractions of this currency: `refund_plan` says
-//!   how much is asked for.
+//! - The provider accepts it and has no money to pay it with: it stays owed, and is asked about once an hour, or after
+//!   a webhook.
+//! - The provider doesn't respond, or refuses: the refund stays owed, raises an alert, and is retried.
+//! - Somebody has refunded manually, or the provider pays no fractions of this currency: `refund_plan` says how much is
+//!   asked for.
 
 use api_payments::provider::{Error, NewRefund, PriorRefunds, with_timeout};
 use api_payments::refund_plan::NOTHING_TO_PAY;
@@ -54,8 +53,8 @@ pub(crate) async fn settle_late(
         return true;
     }
     let key = request_key();
-    let told = app.inventory.settle_refund(booking.id, LATE_REFUND, reference, CLUSTER, key);
-    match told.await {
+    let settling = app.inventory.settle_refund(booking.id, LATE_REFUND, reference, CLUSTER, key);
+    match settling.await {
         Ok(_) => true,
         Err(error) => {
             tracing::warn!(booking = %booking.id, %error, "settle a refund of a late payment");
@@ -64,7 +63,7 @@ pub(crate) async fn settle_late(
     }
 }
 
-/// Returns what a provider was to pay back before the refund `number` was decided.
+/// Returns the refunds and chargebacks that precede refund `number`.
 pub(crate) fn prior_refunds(booking: &Booking, number: u32) -> PriorRefunds {
     let earlier = provider_refunds(booking).take_while(|(other, _)| *other < number);
     let chargebacks = booking.extras.money.iter().flat_map(|money| &money.chargebacks);
@@ -75,7 +74,7 @@ pub(crate) fn prior_refunds(booking: &Booking, number: u32) -> PriorRefunds {
     }
 }
 
-/// Asks the provider to pay a refund. Returns the provider's name for the refund, once it is paid.
+/// Asks the provider to pay a refund. Returns the provider's id of the refund, once it is paid.
 async fn request_refund(
     app: &App,
     booking: &Booking,
@@ -103,7 +102,7 @@ pub async fn is_refused(app: &App, booking: &Booking, number: u32) -> bool {
     )
 }
 
-/// Pays what a booking owes. Returns the booking without its debts; `None` while some are left.
+/// Pays what a booking owes. Returns the settled booking; `None` while a refund is still owed.
 pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
     let (mut settled, mut is_pending, mut is_refused) = (booking.clone(), false, false);
     for (number, refund) in owed(booking) {
@@ -119,7 +118,7 @@ pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
                 }
                 Err(error) => {
                     tracing::error!(booking = %booking.id, number, %error, "pay a refund");
-                    // A silent provider is silent about all refunds; a refused refund must not hold up the others.
+                    // An outage affects all refunds, but one refused refund must not block the others.
                     if let Error::Refused(_) = error {
                         is_refused = true;
                         continue;
@@ -128,9 +127,9 @@ pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
                 }
             }
         };
-        let told =
+        let settling =
             app.inventory.settle_refund(booking.id, number, &reference, CLUSTER, request_key());
-        match told.await {
+        match settling.await {
             Ok(answered) => settled = answered.value,
             Err(error) => {
                 tracing::warn!(booking = %booking.id, number, %error, "settle a refund");

@@ -1,5 +1,4 @@
-//! The content of a paper (a receipt or credit note) as it is stored. New fields need a default: older papers lack
-//! them.
+//! The stored content of a receipt or credit note. New fields need a default, since older receipts lack them.
 
 use api_base::i18n::{Language, t};
 use api_base::places::places;
@@ -16,18 +15,19 @@ use crate::app::App;
 use crate::layout::{Layout, SeatLabel};
 use crate::{bill, find};
 
-/// Subject of a paper. There is one paper for each.
+/// The payment or refund that a receipt is for. Each has exactly one receipt; that of a refund is a credit note.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
     Sale,
-    /// Payment at the desk for dearer places, by its number among the booking's payments there.
+    /// Payment at the desk for an exchange into more expensive places, by its number among the booking's payments
+    /// there.
     Payment(u16),
     /// By its number among the booking's refunds.
     Refund(u16),
 }
 
 impl Subject {
-    /// Returns the place of the paper among those of its booking.
+    /// Returns the key under which the cluster stores the receipt in its booking (`place` in the client).
     pub fn key(self) -> u32 {
         match self {
             Self::Sale => 0,
@@ -36,7 +36,7 @@ impl Subject {
         }
     }
 
-    /// Returns the URL of the paper's PDF, relative to the booking's.
+    /// Returns the URL of the receipt's PDF, relative to the booking's.
     pub fn pdf_path(self) -> String {
         match self {
             Self::Sale => "receipt.pdf".to_owned(),
@@ -52,7 +52,7 @@ impl Subject {
     }
 }
 
-/// A paper that a booking has to have, for a payment or a refund.
+/// A receipt that a booking has to have, for a payment or a refund.
 pub(super) struct Due {
     pub(super) subject: Subject,
     amount: u64,
@@ -62,7 +62,7 @@ pub(super) struct Due {
     reason: String,
 }
 
-/// Returns the papers that a booking has to have, in the order of their places.
+/// Returns the receipts that a booking has to have, in the order of their keys.
 pub(super) fn due(booking: &Booking) -> Vec<Due> {
     if !booking.state.was_sold() {
         return Vec::new();
@@ -93,7 +93,7 @@ pub(super) fn due(booking: &Booking) -> Vec<Due> {
     all
 }
 
-/// A line of a paper. Amounts are in minor units, and negative if they are deducted.
+/// A line of a receipt. Amounts are in minor units, and negative if they are deducted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Line {
@@ -134,9 +134,9 @@ pub struct Content {
     pub total: i64,
     /// Method and time of the payment.
     pub payment: String,
-    /// Play money.
+    /// Paid in test mode.
     pub test: bool,
-    /// Language of all texts. Older papers have none, and are in English.
+    /// Language of all texts. Older receipts have none, and are in English.
     pub language: String,
 }
 
@@ -151,7 +151,7 @@ impl Content {
     }
 }
 
-/// Input for new papers of a booking.
+/// Input for new receipts of a booking.
 pub(super) struct Inputs<'a> {
     pub(super) event: &'a Event,
     pub(super) layout: &'a Layout,
@@ -163,8 +163,8 @@ pub(super) struct Inputs<'a> {
 }
 
 impl Inputs<'_> {
-    /// Returns the content of a paper that is `due`. `before` are the taxes on the papers of all other payments of the
-    /// booking; `None`: several have no paper yet.
+    /// Returns the content of a receipt that is `due`. `before` are the taxes on the receipts of all other payments of
+    /// the booking; `None`: several have no receipt yet.
     pub(super) fn content(&self, booking: &Booking, due: &Due, before: Option<&[Tax]>) -> Content {
         let (spec, amount) = (&self.event.spec, signed(due.amount));
         let language = self.language;
@@ -177,7 +177,7 @@ impl Inputs<'_> {
             Subject::Refund(_) => vec![line(&t!("Refund: {0}", due.reason), 1, amount)],
         });
         let payment = language.sync_scope(|| {
-            let way = match (due.subject, due.tender) {
+            let method = match (due.subject, due.tender) {
                 (Subject::Refund(_), None) => t!("Refunded the way it was paid"),
                 (Subject::Refund(_), Some(_)) => t!("Refunded at the desk"),
                 (_, None) => t!("Paid online"),
@@ -186,7 +186,7 @@ impl Inputs<'_> {
                 (_, Some(Tender::Invoice)) => t!("Paid on invoice"),
                 (_, Some(Tender::Free | Tender::Complimentary)) => t!("Paid with a free ticket"),
             };
-            format!("{way}, {}", time::display_date(due.at_ms, &spec.time_zone))
+            format!("{method}, {}", time::display_date(due.at_ms, &spec.time_zone))
         });
         Content {
             issued_ms: self.now_ms,
@@ -217,22 +217,22 @@ impl Inputs<'_> {
             let name = |name: &str| format!("\u{2068}{name}\u{2069}");
             let (section, row, seat) =
                 (name(&label.section), name(&label.row), name(&label.seat_number));
-            let words = if label.row.is_empty() {
+            let label_text = if label.row.is_empty() {
                 label.section
             } else {
                 t!("{0}, row {1}, seat {2}", section, row, seat)
             };
-            let words = match place.ticket_type {
-                "" => words,
-                it => format!("{words}, {}", name(it)),
+            let label_text = match place.ticket_type {
+                "" => label_text,
+                it => format!("{label_text}, {}", name(it)),
             };
             let amount = signed(place.price);
-            match lines.last_mut().filter(|it| it.description == words) {
+            match lines.last_mut().filter(|it| it.description == label_text) {
                 Some(line) => {
                     line.quantity += 1;
                     line.amount += amount;
                 }
-                None => lines.push(line(&words, 1, amount)),
+                None => lines.push(line(&label_text, 1, amount)),
             }
         }
         let rest = bill::lines(booking, self.layout, self.fees);
@@ -249,7 +249,7 @@ impl Inputs<'_> {
 }
 
 /// Returns the taxes in an amount. The taxes of all payments together are those that the booking pays now and those
-/// that were refunded; without the taxes on other papers, those of this payment are left. The list is empty if they
+/// that were refunded; without the taxes on other receipts, those of this payment are left. The list is empty if they
 /// are unknown.
 fn taxes(booking: &Booking, subject: Subject, amount: i64, before: Option<&[Tax]>) -> Vec<Tax> {
     let refunds = &booking.extras.refunds;

@@ -1,15 +1,17 @@
 //! Receipts and credit notes: what was sold, by whom, to whom, and what was paid.
 //!
 //! ```text
-//!   booking --content.rs--> the paper's words --kept--> the event's shard: the first of each stays
+//!   booking --content.rs--> receipt content --stored--> the event's shard: the first of each stays
 //!                                            '--numbered--> the seller's shard --pdf.rs--> PDF
 //! ```
 //!
-//! A paper is issued when somebody first asks for the papers of its booking. The code handles these failures:
-//! - The server dies between the two shards: the paper is kept first, so no number is ever without a paper, and whoever
-//!   asks next goes on.
-//! - Two servers issue the same paper, or a request comes again: the first one stays, and has one number.
-//! - The event is moved, the organisation renamed, places given back: the words were kept, not where they came from.
+//! A receipt is issued when the receipts of its booking are first requested. The client calls it a `Paper`. The code
+//! handles these failures:
+//! - The server dies between the two shards: the receipt is stored before it is numbered, so no number lacks a receipt,
+//!   and the next request completes it.
+//! - Two servers issue the same receipt, or a request comes again: the first one stays, and has one number.
+//! - The event is rescheduled, the organisation renamed, or places are returned: the receipt stores its final text, so
+//!   it doesn't change.
 
 mod content;
 mod pdf;
@@ -28,7 +30,7 @@ pub use self::content::Subject;
 use crate::app::App;
 use crate::{bill, find};
 
-/// A paper that has its number.
+/// A receipt that has its number.
 #[derive(Debug)]
 pub struct Issued {
     pub subject: Subject,
@@ -45,7 +47,7 @@ impl Issued {
     }
 }
 
-/// Returns the organisation that numbers the event's papers. 0 stands for the operator of this server.
+/// Returns the organisation that numbers the event's receipts. 0 stands for the operator of this server.
 fn seller_of(event: &Event) -> OrganisationId {
     event.spec.organisation.unwrap_or(OrganisationId(0))
 }
@@ -55,7 +57,7 @@ fn has_seller(app: &App, event: &Event) -> bool {
     event.spec.organisation.is_some() || !app.seller.is_empty()
 }
 
-/// Payments and refunds of a booking that have a paper.
+/// Payments and refunds of a booking that have a receipt.
 pub fn subjects(app: &App, booking: &Booking, event: &Event) -> Vec<Subject> {
     let due = if has_seller(app, event) { content::due(booking) } else { Vec::new() };
     due.into_iter().map(|due| due.subject).collect()
@@ -65,7 +67,7 @@ fn format_number(PaperNumber { year, number, .. }: &PaperNumber) -> String {
     format!("{year}-{number:05}")
 }
 
-/// Returns all papers of a booking, in the order of their subjects. Issues those that are due.
+/// Returns all receipts of a booking, in the order of their subjects. Issues those that are due.
 pub async fn of_booking(app: &App, found: &Answered<Booking>) -> Result<Vec<Issued>, Problem> {
     let booking = &found.value;
     let event = app.inventory.event(booking.event).await?.value;
@@ -79,36 +81,36 @@ pub async fn of_booking(app: &App, found: &Answered<Booking>) -> Result<Vec<Issu
         let what = "there is no receipt, since nothing was paid";
         return Err(Problem::new(ErrorCode::BookingStateConflict, what));
     }
-    let papers = store(app, found, &event, &due).await?;
+    let receipts = store(app, found, &event, &due).await?;
     let seller = seller_of(&event);
     let mut numbers = app.inventory.paper_numbers(seller, booking.id).await?.value;
     let has_number = |place| numbers.iter().any(|it| it.place == place);
-    let rest: Vec<_> = papers.iter().filter(|(it, _)| !has_number(it.key())).collect();
+    let rest: Vec<_> = receipts.iter().filter(|(it, _)| !has_number(it.key())).collect();
     if !rest.is_empty() {
         for (subject, content) in rest {
-            let paper = (booking.id, subject.key());
-            app.inventory.number_paper(seller, paper, content.year()).await?;
+            let receipt = (booking.id, subject.key());
+            app.inventory.number_paper(seller, receipt, content.year()).await?;
         }
         numbers = app.inventory.paper_numbers(seller, booking.id).await?.value;
     }
     let number_of =
         |subject: Subject| numbers.iter().find(|it| it.place == subject.key()).map(format_number);
-    let issued = papers.into_iter().filter_map(|(subject, content)| {
+    let issued = receipts.into_iter().filter_map(|(subject, content)| {
         let corrects = matches!(subject, Subject::Refund(_)).then(|| number_of(Subject::Sale));
         Some(Issued { subject, number: number_of(subject)?, corrects: corrects.flatten(), content })
     });
     Ok(issued.collect())
 }
 
-/// Stores the papers that are due for a paid booking, before its places are exchanged for dearer ones: afterwards the
-/// taxes of its payments can't be told apart.
+/// Stores the receipts that are due for a paid booking, before its places are exchanged for more expensive ones:
+/// afterwards the taxes of its payments can't be told apart.
 pub async fn store_due(app: &App, found: &Answered<Booking>) -> Result<(), Problem> {
     let event = app.inventory.event(found.value.event).await?.value;
     let due = if has_seller(app, &event) { content::due(&found.value) } else { Vec::new() };
     if due.is_empty() { Ok(()) } else { store(app, found, &event, &due).await.map(drop) }
 }
 
-/// Stores the papers that are due, and returns all papers of the booking in the order of their places.
+/// Stores the receipts that are due, and returns all receipts of the booking in the order of their keys.
 async fn store(
     app: &App,
     found: &Answered<Booking>,
@@ -116,11 +118,11 @@ async fn store(
     due: &[content::Due],
 ) -> Result<Vec<(Subject, Content)>, Problem> {
     let booking = &found.value;
-    let papers = decode(app.inventory.papers(booking.id).await?.value)?;
-    let is_new = |subject| !papers.iter().any(|(known, _)| *known == subject);
+    let receipts = decode(app.inventory.papers(booking.id).await?.value)?;
+    let is_new = |subject| !receipts.iter().any(|(known, _)| *known == subject);
     let new: Vec<_> = due.iter().filter(|due| is_new(due.subject)).collect();
     if new.is_empty() {
-        return Ok(papers);
+        return Ok(receipts);
     }
     let layout = find::layout_of(app, booking.event).await?;
     let fees = bill::fees_of(&app.inventory, booking).await;
@@ -128,29 +130,29 @@ async fn store(
     let buyer = content::buyer(app, booking).await?;
     let now_ms = found.at.log_time_ms.max(time::now_ms());
     let (layout, fees) = (&layout, &fees);
-    let words = content::Inputs { event, layout, fees, seller, buyer, language, now_ms };
+    let inputs = content::Inputs { event, layout, fees, seller, buyer, language, now_ms };
     let is_payment = |subject| !matches!(subject, Subject::Refund(_));
-    let payments = papers.iter().filter(|(subject, _)| is_payment(*subject));
+    let payments = receipts.iter().filter(|(subject, _)| is_payment(*subject));
     let before: Vec<_> = payments.flat_map(|(_, content)| content.taxes.clone()).collect();
     let is_alone = new.iter().filter(|due| is_payment(due.subject)).count() == 1;
     for due in new {
-        let content = words.content(booking, due, is_alone.then_some(before.as_slice()));
+        let content = inputs.content(booking, due, is_alone.then_some(before.as_slice()));
         let content = serde_json::to_vec(&content).map_err(|error| serde_problem(&error))?;
-        let paper = Paper { place: due.subject.key(), content };
-        app.inventory.keep_paper(booking.id, paper).await?;
+        let receipt = Paper { place: due.subject.key(), content };
+        app.inventory.keep_paper(booking.id, receipt).await?;
     }
     // Another request may have stored one first.
     decode(app.inventory.papers(booking.id).await?.value)
 }
 
-fn decode(kept: Vec<Paper>) -> Result<Vec<(Subject, Content)>, Problem> {
-    let mut papers = Vec::with_capacity(kept.len());
-    for Paper { place, content } in kept {
+fn decode(stored: Vec<Paper>) -> Result<Vec<(Subject, Content)>, Problem> {
+    let mut receipts = Vec::with_capacity(stored.len());
+    for Paper { place, content } in stored {
         let content: Content = serde_json::from_slice(&content).map_err(|it| serde_problem(&it))?;
-        papers.extend(Subject::from_key(place).map(|subject| (subject, content)));
+        receipts.extend(Subject::from_key(place).map(|subject| (subject, content)));
     }
-    papers.sort_by_key(|(subject, _)| subject.key());
-    Ok(papers)
+    receipts.sort_by_key(|(subject, _)| subject.key());
+    Ok(receipts)
 }
 
 fn serde_problem(error: &serde_json::Error) -> Problem {

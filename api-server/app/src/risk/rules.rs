@@ -1,16 +1,15 @@
-//! The rules by which an order gets points, all of them. docs/FRAUD.md explains them to organisers.
+//! All rules that give an order risk points. docs/FRAUD.md explains them to organisers.
 //!
-//! Cases in which an honest family could be refused, and what answers them:
-//! - They choose seats, talk, choose others, and let two holds lapse while they look for the card: nothing counts below
-//!   five.
-//! - They buy four times, for friends too: what is paid for speaks against nobody.
+//! Cases in which legitimate buyers could be refused, and the safeguard for each:
+//! - They change their seats, and let a few holds expire: fewer than five unpaid holds give no points.
+//! - They buy several times, for friends too: paid holds never give points.
 //! - A school, an office or a mobile network has one address for thousands: an address gives points only where hardly
-//!   anything that is held is paid for, and never enough to refuse: one robot must not shut out a whole dormitory.
+//!   anything that is held is paid for, and never enough to refuse: one bot must not shut out a whole dormitory.
 //! - The browser fills in the form and the card: paying within seconds gives a few points, and alone never enough.
-//! - Their address is at a service that is taken for one of throwaway addresses: that alone is never enough either.
+//! - Their email domain is on the list of throwaway services: that alone is never enough either.
 //! - The parents pay for their grown children: up to three accounts may share a card.
-//! - One rule is wrong about somebody: with the limits that docs/FRAUD.md advises no single rule refuses, but that for
-//!   holds, from twenty on within an hour.
+//! - One rule gives a false positive: with the limits that docs/FRAUD.md advises, no single rule refuses an order,
+//!   except twenty or more unpaid holds in an hour.
 
 use rowlock_client::risk::Reason;
 
@@ -155,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn an_honest_family_gets_no_points_and_those_behind_a_shared_address_are_not_refused() {
+    fn normal_buyers_score_zero_and_a_shared_address_alone_is_not_refused() {
         let family = Signals { unpaid: 4, address_unpaid: 6, ..Signals::default() };
         assert_eq!(score(family), 0);
         let network = Signals { address_unpaid: 4_000, address_paid: 1_000, ..Signals::default() };
@@ -165,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn no_guess_about_a_person_refuses_alone() {
+    fn weak_signals_alone_do_not_refuse_an_order() {
         let quick = Signals {
             paid_after_ms: Some(800),
             throwaway_email: is_throwaway("me@eu.Mailinator.com"),

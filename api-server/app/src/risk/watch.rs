@@ -1,9 +1,9 @@
-//! Record of the current hour on this server: who held and did not pay, and from where.
+//! Tracks the current hour's unpaid holds, by user and by client address.
 //!
 //! The record is only in memory, and is deleted after an hour. Addresses are stored as hashes with a random key that
 //! changes each hour and never leaves the process, so nobody can tell later who was where. Holds come from the change
-//! feeds, which every server reads; addresses come from this server's own requests. All servers soon know a user who
-//! comes often.
+//! feeds, which every server reads; addresses come from this server's own requests. A frequent user soon reaches every
+//! server.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher as _, RandomState};
@@ -89,7 +89,7 @@ impl Tracker {
         u32::try_from(users.len()).unwrap_or(u32::MAX)
     }
 
-    /// Takes a change from the feed of a shard.
+    /// Handles a change from the feed of a shard.
     pub(crate) fn observe(&self, change: &Change) {
         match &change.kind {
             ChangeKind::SeatsHeld { event, booking, user, .. } => {
@@ -175,7 +175,7 @@ mod tests {
         }
     }
 
-    fn hold(watch: &Tracker, number: u128, user: UserId, ends: BookingState) {
+    fn hold(tracker: &Tracker, number: u128, user: UserId, ends: BookingState) {
         let (booking, seats) = (BookingId(number), vec![1, 2]);
         let held = ChangeKind::SeatsHeld {
             event: EVENT,
@@ -184,25 +184,25 @@ mod tests {
             seats: seats.clone(),
             expires_ms: 1,
         };
-        watch.observe(&change(held));
+        tracker.observe(&change(held));
         let back = SeatsReturned { event: EVENT, booking, seats, state: ends };
-        watch.observe(&change(ChangeKind::SeatsReturned(back)));
+        tracker.observe(&change(ChangeKind::SeatsReturned(back)));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_was_not_paid_for_counts_for_an_hour() {
-        let (watch, robot, other) = (Tracker::default(), UserId(1), UserId(2));
-        watch.record_address(robot, 99);
-        watch.record_address(other, 99);
+    async fn unpaid_holds_count_for_an_hour() {
+        let (tracker, bot, other) = (Tracker::default(), UserId(1), UserId(2));
+        tracker.record_address(bot, 99);
+        tracker.record_address(other, 99);
         for number in 0..6 {
-            hold(&watch, number, robot, BookingState::Released);
+            hold(&tracker, number, bot, BookingState::Released);
         }
-        hold(&watch, 10, other, BookingState::Refunded);
-        let seen = watch.signals(robot, EVENT);
+        hold(&tracker, 10, other, BookingState::Refunded);
+        let seen = tracker.signals(bot, EVENT);
         assert_eq!((seen.unpaid, seen.address_unpaid, seen.address_paid), (6, 6, 1));
-        assert_eq!(watch.signals(robot, EventId(8)).unpaid, 0);
-        assert_eq!(watch.signals(other, EVENT).unpaid, 0);
+        assert_eq!(tracker.signals(bot, EventId(8)).unpaid, 0);
+        assert_eq!(tracker.signals(other, EVENT).unpaid, 0);
         tokio::time::advance(HOUR).await;
-        assert_eq!(watch.signals(robot, EVENT), Signals::default());
+        assert_eq!(tracker.signals(bot, EVENT), Signals::default());
     }
 }

@@ -1,8 +1,8 @@
 //! Bearer tokens: JWTs signed with Ed25519. There is one algorithm, one issuer and one audience, and all keys are
 //! ours. A token can't choose how it is checked, only which of our keys it is signed with.
 //!
-//! The first key signs, all of them verify, so that a key can be replaced while tokens of the old one
-//! live. The public halves are published ([`Tokens::jwks`]).
+//! The first key signs, all of them verify, so that a key can be replaced while tokens of the old one are still valid.
+//! The public halves are published ([`Tokens::jwks`]).
 
 pub mod oidc;
 mod passes;
@@ -278,7 +278,7 @@ impl Tokens {
         hex::encode(&digest[..16])
     }
 
-    /// A secret that only our servers can make of `parts`, and that all of them make alike.
+    /// Derives a secret from `parts`. All our servers derive the same one, and nobody else can.
     pub fn derive_secret(&self, purpose: &str, parts: &[&[u8]]) -> [u8; 32] {
         derive(&self.secret, purpose, parts)
     }
@@ -327,14 +327,14 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_replaced_while_tokens_of_the_old_one_live() {
+    fn tokens_of_an_older_key_stay_valid_during_rotation() {
         let (old, both) = (tokens(1), Tokens::with_older(&key(2), &[key(1)]));
         let before = old.access_token("alice", Role::Customer);
         assert!(both.verify(&before).is_ok());
         let after = both.access_token("alice", Role::Customer);
         assert!(both.verify(&after).is_ok());
         assert!(tokens(2).verify(&after).is_ok(), "the first key signs");
-        assert!(tokens(2).verify(&before).is_err(), "the old key was let go");
+        assert!(tokens(2).verify(&before).is_err(), "the old key was removed");
         let jwks = both.jwks();
         let published = jwks["keys"].as_array().unwrap();
         let kids: Vec<_> = published.iter().map(|key| key["kid"].as_str().unwrap()).collect();
@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kid_of_ours_does_not_make_another_key_ours() {
+    fn foreign_key_with_our_kid_is_rejected() {
         let ours = tokens(1);
         let mut theirs = tokens(2);
         theirs.kid = signing_keys::id_hex(&key(1));
@@ -381,7 +381,7 @@ mod tests {
 
     /// The second time, the token is only looked up by its digest.
     #[test]
-    fn a_token_that_passed_passes_again_for_its_purpose_and_time_alone() {
+    fn cached_token_is_still_checked_for_purpose_and_expiry() {
         let ours = tokens(1);
         let token = ours.access_token("alice", Role::Customer);
         for _ in 0..2 {
@@ -395,7 +395,7 @@ mod tests {
     }
 
     #[test]
-    fn derived_secrets_differ_by_all_that_they_are_made_of() {
+    fn derived_secret_depends_on_key_purpose_and_parts() {
         let ours = tokens(1);
         let one = ours.derive_secret("a", &[b"bc", b"d"]);
         assert_eq!(one, ours.derive_secret("a", &[b"bc", b"d"]));

@@ -94,7 +94,7 @@ struct Keys {
 }
 
 impl Keys {
-    /// Returns the key with this name. Issuers with a single key need not name it.
+    /// Returns the key with this id. Issuers with a single key may omit the id.
     fn find(&self, kid: &str) -> Option<&(Option<Algorithm>, DecodingKey)> {
         let only = self.by_kid.values().next().filter(|_| kid.is_empty() && self.by_kid.len() == 1);
         only.or_else(|| self.by_kid.get(kid))
@@ -264,7 +264,7 @@ impl Issuers {
             return Err("the configuration is another issuer's".to_owned());
         }
         if !is_allowed_url(&configuration.jwks_uri) {
-            return Err("the address of the keys is none".to_owned());
+            return Err("jwks_uri is not an allowed URL".to_owned());
         }
         let document = self.documents.get(&configuration.jwks_uri).await?;
         let set: JwkSet = serde_json::from_slice(&document).map_err(|error| error.to_string())?;
@@ -372,16 +372,16 @@ mod tests {
             assert_eq!(user.subject, "https://id.example/realm#ann");
             assert_eq!(user.profile, Profile::default());
         }
-        let said = json!({"given_name": "Ann", "family_name": 7, "email": "ann@id.example", "email_verified": true});
+        let extra_claims = json!({"given_name": "Ann", "family_name": 7, "email": "ann@id.example", "email_verified": true});
         let Profile { first_name, last_name, email, email_verified, .. } =
-            issuers.verify(&token("a", 1, &said)).await.unwrap().profile;
+            issuers.verify(&token("a", 1, &extra_claims)).await.unwrap().profile;
         assert_eq!((first_name.as_str(), last_name.as_str()), ("Ann", ""));
         assert_eq!((email.as_deref(), email_verified), (Some("ann@id.example"), Some(true)));
         assert_eq!(web.asked.load(Ordering::Relaxed), 2, "keys are kept");
     }
 
     #[tokio::test]
-    async fn an_issuer_s_only_key_needs_no_name() {
+    async fn token_without_kid_is_accepted_if_the_issuer_has_one_key() {
         let mut nameless = jwk("", 1);
         nameless.as_object_mut().unwrap().remove("kid");
         let two = json!([jwk("a", 1), jwk("b", 2)]);
@@ -394,7 +394,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_not_for_us_is_no_token() {
+    async fn token_with_wrong_claims_or_key_is_rejected() {
         let web = web(&json!([jwk("a", 1), {"kty": "oct", "k": "c2VjcmV0", "kid": "s"}]));
         let issuers = issuers(&web);
         let now = api_base::time::now_ms() / 1_000;
@@ -421,7 +421,7 @@ mod tests {
 
     /// A public key must not be accepted as a secret, nor a missing signature as a valid one.
     #[tokio::test]
-    async fn a_token_does_not_choose_how_it_is_checked() {
+    async fn token_with_a_disallowed_algorithm_is_rejected() {
         let issuers =
             issuers(&web(&json!([jwk("a", 1), {"kty": "oct", "k": "c2VjcmV0", "kid": "s"}])));
         let good = token("a", 1, &json!({}));
@@ -445,7 +445,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn keys_that_nobody_knows_are_asked_for_seldom() {
+    async fn unknown_kids_do_not_cause_repeated_fetches() {
         let web = web(&json!([jwk("a", 1)]));
         let issuers = issuers(&web);
         for number in 0..50 {
@@ -459,7 +459,7 @@ mod tests {
     }
 
     #[test]
-    fn issuers_have_addresses_and_an_audience() {
+    fn issuers_require_a_valid_url_and_an_audience() {
         let documents: Arc<dyn DocumentFetcher> = Arc::new(Web::default());
         let make = |issuer: &str, audiences: Vec<String>| {
             Issuers::new(&[issuer.to_owned()], audiences, Arc::clone(&documents))

@@ -1,5 +1,5 @@
 //! Tokens of a waiting room, signed with the keys of access tokens, so that anybody can check them by the published
-//! keys: a queue token, which shows whose place is asked for where no other token can be sent, and a pass, which says
+//! keys: a queue token, which identifies the waiting user where no access token can be sent, and a pass, which says
 //! that its user was admitted.
 //!
 //! Neither token decides anything: only the cluster knows who may hold, and until when.
@@ -25,7 +25,8 @@ struct Claims {
 }
 
 impl Tokens {
-    /// Returns a token that proves, until `until_ms`, which user asks for their place in the queue of `event`.
+    /// Returns a token that proves, until `until_ms`, which user asks for their position in the waiting room of
+    /// `event`.
     pub fn queue_token(&self, event: EventId, user: UserId, until_ms: u64) -> String {
         self.issue(QUEUE, event, user, until_ms)
     }
@@ -74,7 +75,7 @@ mod tests {
     use crate::tokens::Role;
 
     #[test]
-    fn each_is_good_for_its_user_its_event_and_its_purpose() {
+    fn token_is_valid_only_for_its_user_event_and_purpose() {
         let ours = Tokens::new(&SigningKey::from_bytes(&[1; 32]));
         let theirs = Tokens::new(&SigningKey::from_bytes(&[2; 32]));
         let (event, other) = (EventId(7), EventId(8));
@@ -99,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn a_queue_token_ends_here_and_a_pass_by_the_clusters_clock() {
+    fn expiry_is_checked_locally_for_queue_tokens_but_not_for_passes() {
         let ours = Tokens::new(&SigningKey::from_bytes(&[1; 32]));
         let (event, alice) = (EventId(7), UserId(1));
         let before = time::now_ms() - 5_000;

@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tokens_in_use_stay_and_memory_has_an_end() {
+    fn eviction_bounds_memory_and_keeps_tokens_in_use() {
         let (verified, used) = (Verified::default(), digest("a", "used"));
         verified.add(used, 7);
         for number in 0..3 * GENERATION_MAX {

@@ -69,11 +69,11 @@ fn mac(key: &[u8], parts: &[&[u8]]) -> [u8; 32] {
 }
 
 impl Sender {
-    /// Secrets are derived from the first of the `keys`; those derived from the others are valid too. With `clear`,
-    /// endpoints without TLS are called too.
-    pub fn new(keys: &[SigningKey], outbound: Outbound, clear: bool) -> Self {
+    /// Secrets are derived from the first of the `keys`; those derived from the others are valid too. With
+    /// `allow_http`, endpoints without TLS are called too.
+    pub fn new(keys: &[SigningKey], outbound: Outbound, allow_http: bool) -> Self {
         let keys = keys.iter().map(SigningKey::to_bytes).collect();
-        Self { keys, outbound, allow_http: clear, pauses: Mutex::default() }
+        Self { keys, outbound, allow_http, pauses: Mutex::default() }
     }
 
     /// Refuses addresses that can't be endpoints. The host name is looked up when it is called.
@@ -109,9 +109,9 @@ impl Sender {
 
     fn signatures(&self, target: &Target, message: &Message, at_s: u64) -> String {
         let at = at_s.to_string();
-        let good = |(_, until_ms): &&(u128, u64)| *until_ms == 0 || *until_ms > at_s * 1_000;
+        let is_valid = |(_, until_ms): &&(u128, u64)| *until_ms == 0 || *until_ms > at_s * 1_000;
         let mut signatures = Vec::new();
-        for (number, _) in target.endpoint.secrets.iter().rev().filter(good) {
+        for (number, _) in target.endpoint.secrets.iter().rev().filter(is_valid) {
             for key in &self.keys {
                 let secret = Self::secret(key, target, *number);
                 let parts = [message.id.as_str(), ".", &at, ".", &message.body].map(str::as_bytes);
@@ -180,9 +180,9 @@ fn pause_s(headers: &HeaderMap, now_s: u64) -> Option<u64> {
 mod tests {
     use super::*;
 
-    fn sender(seeds: &[u8], outbound: Outbound, clear: bool) -> Sender {
+    fn sender(seeds: &[u8], outbound: Outbound, allow_http: bool) -> Sender {
         let keys: Vec<_> = seeds.iter().map(|seed| SigningKey::from_bytes(&[*seed; 32])).collect();
-        Sender::new(&keys, outbound, clear)
+        Sender::new(&keys, outbound, allow_http)
     }
 
     fn target(secrets: Vec<(u128, u64)>) -> Target {
@@ -193,7 +193,7 @@ mod tests {
 
     /// Taken from the specification.
     #[test]
-    fn a_signature_is_that_of_standard_webhooks() {
+    fn signature_matches_the_standard_webhooks_example() {
         let secret = STANDARD.decode("MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();
         let body = br#"{"test": 2432232314}"#;
         let parts: [&[u8]; 5] = [b"msg_p5jXN8AQM9LWM0D4loKWxJek", b".", b"1614265330", b".", body];
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pause_is_asked_for_in_seconds_or_until_a_date() {
+    fn retry_after_is_parsed_as_seconds_or_a_date() {
         let pause = |text: &str| {
             let mut headers = HeaderMap::new();
             headers.insert(header::RETRY_AFTER, text.parse().unwrap());
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn each_secret_that_is_good_has_a_signature_by_each_key() {
+    fn message_is_signed_with_each_valid_secret_and_key() {
         let message = Message::test(0);
         let outbound = Outbound::new(false).unwrap();
         let (one, both) = (sender(&[1], outbound.clone(), true), sender(&[2, 1], outbound, true));

@@ -50,14 +50,14 @@ pub(super) async fn send_all(
         let status = sender.send(target, message).await;
         let (revision, kind) = (message.revision, message.kind.to_owned());
         let delivery = Delivery { shard: shard.0, revision, kind, at_ms: time::now_ms(), status };
-        let was_taken = delivery.was_taken();
+        let was_accepted = delivery.was_taken();
         app.metrics.webhook(match status {
-            _ if was_taken => "taken",
+            _ if was_accepted => "taken",
             0 => "unanswered",
             _ => "refused",
         });
         sent.deliveries.push(delivery);
-        if was_taken {
+        if was_accepted {
             sent.first_failed = None;
             continue;
         }
@@ -72,7 +72,7 @@ pub(super) async fn send_all(
 }
 
 /// Disables an endpoint that wants no more messages, and records what it was sent. Returns false if its owner has
-/// changed it meanwhile: what the old address refused is then for the new one.
+/// changed it meanwhile: the failed messages then go to the new URL.
 pub(super) async fn disable(
     app: &App,
     target: &Target,
@@ -95,7 +95,7 @@ pub(super) async fn disable(
     }
 }
 
-/// Sends a letter to the owners if an endpoint that was enabled is now disabled.
+/// Sends an email to the owners if an endpoint that was enabled is now disabled.
 async fn notify_if_disabled(app: &App, target: &Target) -> Result<(), Error> {
     let Some(organisation) = app.members.get(&app.inventory, target.organisation).await? else {
         return Ok(());
@@ -120,17 +120,17 @@ pub(super) async fn report(
     let report = Report { shard: shard.0, progress, deliveries };
     let order = OrganisationOrder::ReportWebhook(target.webhook, report);
     let (id, key) = (target.organisation, key::request_key());
-    let told = app.inventory.change_organisation(id, order, CLUSTER, key).await;
-    let is_in_step = progress == Progress::Taken;
-    if !is_in_step {
-        // The cached organisation says if the endpoint is late.
+    let reported = app.inventory.change_organisation(id, order, CLUSTER, key).await;
+    let is_up_to_date = progress == Progress::Taken;
+    if !is_up_to_date {
+        // The cached organisation says if the endpoint is lagging.
         app.members.invalidate(id);
         notify_if_disabled(app, target).await?;
     }
-    match told {
+    match reported {
         Ok(_) | Err(Error::Refused(_)) => Ok(()),
         // Only the list of accepted messages is incomplete.
-        Err(_) if is_in_step => Ok(()),
+        Err(_) if is_up_to_date => Ok(()),
         Err(error) => Err(error),
     }
 }

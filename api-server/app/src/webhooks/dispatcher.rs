@@ -1,5 +1,5 @@
-//! Follows the feed of a shard and calls all endpoints that are up to date, concurrently. An endpoint that does not
-//! accept its messages in time is late from then on.
+//! The webhook dispatcher: follows the feed of a shard and calls all endpoints that are up to date, concurrently. An
+//! endpoint that does not accept its messages in time is lagging from then on.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use crate::webhook_sender::message::Message;
 pub(super) const CONSUMER: &str = "webhooks";
 /// Largest number of changes that are handled together. They may come again when a server dies.
 const STEP_MAX: usize = 256;
-/// Timeout of a step: endpoints that have not taken all of these by then are late.
+/// Timeout of a step: endpoints that have not accepted all its messages by then are lagging.
 const STEP_TIME_MAX: Duration = Duration::from_secs(3);
 /// Endpoints that need so long for a step are slow, and not waited for again until [`SLOW_FOR`] is over.
 const SLOW_TIME: Duration = Duration::from_secs(1);
@@ -35,21 +35,21 @@ const CONCURRENCY_MAX: usize = 64;
 type EndpointId = (OrganisationId, u128);
 type DeliveryTask = BoxFuture<'static, Result<Option<EndpointId>, Error>>;
 
-/// Sends new messages to one endpoint. If it `is_late`, only records that it has missed these too. Returns the
-/// endpoint's name if it was slow.
+/// Sends new messages to one endpoint. If it `is_lagging`, only records that it has missed these too. Returns the
+/// endpoint's id if it was slow.
 async fn deliver(
     app: App,
     (target, shard): (Target, ShardId),
     messages: Vec<Arc<Message>>,
-    is_late: bool,
+    is_lagging: bool,
     until: Instant,
 ) -> Result<Option<EndpointId>, Error> {
     let (Some(first), Some(last)) = (messages.first(), messages.last()) else { return Ok(None) };
     let (began, mut sent) = (Instant::now(), Sent::default());
-    if is_late {
+    if is_lagging {
         sent.first_failed = Some(first.revision);
     } else {
-        // `left` has the first message that was not taken.
+        // `first_failed` has the first message that was not accepted.
         let sending = send_all(&app, (&target, shard), &messages, (until, false), &mut sent);
         if timeout_at(until, sending).await.is_err() {
             // A call was cut off. Its outcome is unknown, so that message is sent again.
@@ -57,11 +57,11 @@ async fn deliver(
         }
     }
     if sent.is_gone {
-        let told = std::mem::take(&mut sent.deliveries);
-        if disable(&app, &target, shard, told).await? {
+        let deliveries = std::mem::take(&mut sent.deliveries);
+        if disable(&app, &target, shard, deliveries).await? {
             return Ok(None);
         }
-        // This server knew an old endpoint. The new one has missed the messages.
+        // The endpoint was changed meanwhile, so the messages are recorded as missed.
     }
     let is_slow = began.elapsed() >= SLOW_TIME;
     let progress = match sent.first_failed {
@@ -95,21 +95,21 @@ impl Dispatcher {
         until: Instant,
     ) -> Result<Vec<DeliveryTask>, Error> {
         let organisation = self.app.members.get(&self.app.inventory, id).await?;
-        let mut telling = Vec::new();
+        let mut tasks = Vec::new();
         for (webhook, known) in organisation.iter().flat_map(|it| &it.webhooks) {
             let endpoint = &known.endpoint;
-            let wanted = messages.iter().filter(|it| is_subscribed(&endpoint.kinds, it.kind));
-            let wanted: Vec<_> = wanted.cloned().collect();
-            if !endpoint.enabled || wanted.is_empty() {
+            let subscribed = messages.iter().filter(|it| is_subscribed(&endpoint.kinds, it.kind));
+            let subscribed: Vec<_> = subscribed.cloned().collect();
+            if !endpoint.enabled || subscribed.is_empty() {
                 continue;
             }
-            let is_late = self.slow.contains_key(&(id, *webhook))
+            let is_lagging = self.slow.contains_key(&(id, *webhook))
                 || known.late.iter().any(|(of, _)| *of == shard.0);
             let target = Target { organisation: id, webhook: *webhook, endpoint: endpoint.clone() };
-            let told = deliver(self.app.clone(), (target, shard), wanted, is_late, until);
-            telling.push(told.boxed());
+            let task = deliver(self.app.clone(), (target, shard), subscribed, is_lagging, until);
+            tasks.push(task.boxed());
         }
-        Ok(telling)
+        Ok(tasks)
     }
 }
 
@@ -128,14 +128,14 @@ impl Handle for Dispatcher {
         let now = Instant::now();
         self.slow.retain(|_, until| *until > now);
         let until = now + STEP_TIME_MAX;
-        let mut telling = Vec::new();
+        let mut tasks = Vec::new();
         for (owner, messages) in by_owner {
-            telling.extend(self.delivery_tasks(owner, shard, &messages, until).await?);
+            tasks.extend(self.delivery_tasks(owner, shard, &messages, until).await?);
         }
-        let told: Vec<_> = stream::iter(telling).buffer_unordered(CONCURRENCY_MAX).collect().await;
+        let results: Vec<_> = stream::iter(tasks).buffer_unordered(CONCURRENCY_MAX).collect().await;
         let over = Instant::now() + SLOW_FOR;
-        self.slow.extend(told.iter().flatten().flatten().map(|slow| (*slow, over)));
-        told.into_iter().try_for_each(|told| told.map(drop))
+        self.slow.extend(results.iter().flatten().flatten().map(|slow| (*slow, over)));
+        results.into_iter().try_for_each(|result| result.map(drop))
     }
 
     /// Skips changes that the feed no longer has: they can't be sent.

@@ -1,21 +1,20 @@
-//! Webhooks: telling the programs of organisations what happened to their events.
+//! Outgoing webhooks: notify an organisation's systems of changes to its events.
 //!
 //! ```text
-//!   change feed of a shard --> consumer `webhooks` --in order--> endpoints that are in step
+//!   change feed of a shard --> consumer `webhooks` --in order--> up-to-date endpoints
 //!                                     '--Missed--> the organisation's record
-//!                                                        '--> `retries` --in order--> endpoints that are late
+//!                                                        '--> `retries` --in order--> lagging endpoints
 //! ```
 //!
 //! Owns: which changes are sent (`reader`), immediate delivery (`dispatcher`), and retries (`retries`). The messages,
-//! calls and signatures are in `webhook_sender`. Must not: decide anything; an organisation without webhooks
-//! sells the same.
+//! calls and signatures are in `webhook_sender`. Must not: affect sales.
 //!
 //! Invariants:
 //! - A message has the same id and body however often it is sent, and whichever server sends it.
 //! - Messages that an endpoint has not accepted are recorded before the feed goes on without it: nothing is lost with
 //!   a server.
-//! - An endpoint that is slow or silent delays the others of a shard for a few seconds, and not again for a while:
-//!   meanwhile it counts as late at once, and follows the feed at its own pace.
+//! - An endpoint that is slow or unresponsive delays the others of a shard for a few seconds, and not again for a
+//!   while: meanwhile it counts as lagging at once, and follows the feed at its own pace.
 
 mod delivery;
 mod dispatcher;
@@ -51,15 +50,15 @@ pub fn start(app: &App, stop: &CancellationToken) -> JoinSet<()> {
     for shard in (0..app.inventory.shard_count()).map(ShardId) {
         let (name, holder) = (CONSUMER.to_owned(), holder.clone());
         let consumer = Consumer { name, holder, lease: LEASE };
-        let (client, its, stop) = (app.inventory.clone(), app.clone(), stop.clone());
+        let (client, task_app, stop) = (app.inventory.clone(), app.clone(), stop.clone());
         loops.spawn(supervise(app.clone(), CONSUMER, move |_| {
-            let herald = Dispatcher::new(its.clone());
-            follow(client.clone(), shard, consumer.clone(), herald, stop.clone()).boxed()
+            let dispatcher = Dispatcher::new(task_app.clone());
+            follow(client.clone(), shard, consumer.clone(), dispatcher, stop.clone()).boxed()
         }));
     }
-    let (client, its, stop) = (app.inventory.clone(), app.clone(), stop.clone());
+    let (client, task_app, stop) = (app.inventory.clone(), app.clone(), stop.clone());
     loops.spawn(supervise(app.clone(), retries::CONSUMER, move |_| {
-        let retries = Retries::new(its.clone());
+        let retries = Retries::new(task_app.clone());
         retries::run(client.clone(), holder.clone(), retries, stop.clone()).boxed()
     }));
     loops
@@ -69,8 +68,8 @@ async fn follow(
     client: Client,
     shard: ShardId,
     consumer: Consumer,
-    mut herald: Dispatcher,
+    mut dispatcher: Dispatcher,
     stop: CancellationToken,
 ) {
-    Box::pin(client.consume(shard, &consumer, &mut herald, stop.cancelled())).await;
+    Box::pin(client.consume(shard, &consumer, &mut dispatcher, stop.cancelled())).await;
 }

@@ -35,7 +35,7 @@ impl Reader {
         shard: ShardId,
         changes: &[Change],
     ) -> Result<Vec<(OrganisationId, Arc<Message>)>, Error> {
-        let mut told = Vec::new();
+        let mut converted = Vec::new();
         for change in changes {
             let Some(message) = of_sale(change) else { continue };
             let about = self.changes.event_of(change, message.about).await?;
@@ -46,8 +46,8 @@ impl Reader {
             let Some(data) = data else { continue };
             let (revision, id) = (change.revision, id(shard.0, change.revision, 0));
             let body = body(kind, change.time_ms, &data);
-            told.push((owner, Arc::new(Message { revision, kind, id, body })));
+            converted.push((owner, Arc::new(Message { revision, kind, id, body })));
         }
-        Ok(told)
+        Ok(converted)
     }
 }

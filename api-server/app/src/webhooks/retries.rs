@@ -1,10 +1,10 @@
 //! Retries messages that endpoints did not accept: with pauses that grow, each endpoint at its own pace, in the order
 //! of the feed.
 //!
-//! All state is in the organisations' records and in the feeds. One server at a time, of all, reads both, and another
-//! takes over where it stopped. The consumer [`CONSUMER`] of each shard keeps the feed for late endpoints, but not for
-//! ever. It stays behind the consumer of the herald, since endpoints may also miss messages that the herald has yet to
-//! send.
+//! All state is in the organisations' records and in the feeds. One server at a time runs the retries, and another
+//! takes over where it stopped. The consumer [`CONSUMER`] of each shard keeps the feed for lagging endpoints, but not
+//! for ever. It stays behind the consumer of the dispatcher, since endpoints may also miss messages that the dispatcher
+//! has yet to send.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,13 +30,13 @@ use crate::webhook_sender::message::Message;
 pub(super) const CONSUMER: &str = "webhook-retries";
 /// The process with the lease of [`CONSUMER`] in this shard sends the retries.
 const LEASE_SHARD: ShardId = ShardId(0);
-/// Lease timeout, which is longer than a turn.
+/// Lease timeout, which is longer than a round.
 const LEASE: Duration = Duration::from_secs(60);
-/// Bounds of the pause between two turns, which otherwise ends when an endpoint is due: each turn reads all
+/// Bounds of the pause between two rounds, which otherwise ends when an endpoint is due: each round reads all
 /// organisations.
 const ROUND_PAUSE_MIN: Duration = Duration::from_secs(5);
 const ROUND_PAUSE_MAX: Duration = Duration::from_secs(30);
-/// Time after which a turn calls no further endpoint.
+/// Time after which a round calls no further endpoint.
 const ROUND_TIME_MAX: Duration = Duration::from_secs(20);
 /// Largest number of endpoints that are called concurrently.
 const CONCURRENCY_MAX: usize = 64;
@@ -46,9 +46,9 @@ const PAGE_ORGANISATIONS: u32 = 200;
 /// The first pause; each further one is four times as long. Standard Webhooks wants some days of tries.
 const PAUSE_MS_MIN: u64 = 5_000;
 const PAUSE_MS_MAX: u64 = 60 * 60 * 1_000;
-/// After so many failed tries, over some hours, an endpoint may miss one message if it takes the next.
+/// After so many failed tries, over some hours, one message is skipped if the endpoint accepts the next.
 const TRIES_MAX: u32 = 8;
-/// For how long a feed is kept for an endpoint that takes nothing.
+/// How long the feed is retained for an endpoint that accepts nothing.
 const RETENTION_MS_MAX: u64 = 5 * 24 * 60 * 60 * 1_000;
 
 /// The pause after so many tries.
@@ -62,7 +62,7 @@ fn jittered(pause_ms: u64, seed: u64) -> u64 {
     pause_ms + random % (pause_ms / 4 + 1)
 }
 
-/// An endpoint that has yet to accept messages of a shard's feed.
+/// An endpoint that has yet to accept messages of a shard's feed. The client calls its lag `Late`.
 #[derive(Clone, Debug)]
 struct Lagging {
     target: Target,
@@ -82,7 +82,7 @@ impl Lagging {
     }
 }
 
-/// All late endpoints, and the time at which they were read.
+/// All lagging endpoints, and the time at which they were read.
 #[derive(Debug, Default)]
 pub struct Backlog {
     endpoints: Vec<Lagging>,
@@ -90,13 +90,13 @@ pub struct Backlog {
 }
 
 impl Backlog {
-    /// Returns the revision up to which no endpoint needs a shard's feed any more, if the herald has sent everything
-    /// up to `told`.
-    fn releasable_revision(&self, shard: ShardId, told: u64) -> u64 {
-        let is_kept = |it: &&Lagging| {
+    /// Returns the revision up to which no endpoint needs a shard's feed any more, if the dispatcher has sent
+    /// everything up to `dispatched`.
+    fn releasable_revision(&self, shard: ShardId, dispatched: u64) -> u64 {
+        let is_retained = |it: &&Lagging| {
             it.shard == shard && self.now_ms.saturating_sub(it.lag.since_ms) < RETENTION_MS_MAX
         };
-        self.endpoints.iter().filter(is_kept).map(|it| it.lag.after).fold(told, u64::min)
+        self.endpoints.iter().filter(is_retained).map(|it| it.lag.after).fold(dispatched, u64::min)
     }
 
     /// Returns the time until the next check.
@@ -118,7 +118,7 @@ impl Backlog {
     }
 }
 
-/// Tries again.
+/// Retries deliveries to lagging endpoints.
 #[derive(Clone, Debug)]
 pub struct Retries {
     app: App,
@@ -129,15 +129,15 @@ impl Retries {
         Self { app }
     }
 
-    /// Finds the late endpoints of all organisations.
+    /// Finds the lagging endpoints of all organisations.
     pub async fn backlog(&self) -> Result<Backlog, Error> {
-        let mut debts = Backlog { endpoints: Vec::new(), now_ms: time::now_ms() };
+        let mut backlog = Backlog { endpoints: Vec::new(), now_ms: time::now_ms() };
         for shard in (0..self.app.inventory.shard_count()).map(ShardId) {
             let mut after = None;
             loop {
                 let page = self.app.inventory.organisations_of(shard, after, PAGE_ORGANISATIONS);
                 let page = page.await?;
-                debts.now_ms = debts.now_ms.max(page.at.log_time_ms);
+                backlog.now_ms = backlog.now_ms.max(page.at.log_time_ms);
                 after = page.value.items.last().map(|last| last.id);
                 for organisation in page.value.items {
                     for (webhook, known) in organisation.webhooks {
@@ -145,13 +145,13 @@ impl Retries {
                         let target = Target { organisation, webhook, endpoint };
                         let sender = self.app.webhooks.as_ref();
                         let paused_until_ms = sender.map_or(0, |it| it.paused_until_ms(&target));
-                        let owed = known.late.into_iter().map(|(shard, late)| Lagging {
+                        let lagging = known.late.into_iter().map(|(shard, lag)| Lagging {
                             target: target.clone(),
                             shard: ShardId(shard),
-                            lag: late,
+                            lag,
                             paused_until_ms,
                         });
-                        debts.endpoints.extend(owed);
+                        backlog.endpoints.extend(lagging);
                     }
                 }
                 if !page.value.more || after.is_none() {
@@ -159,17 +159,17 @@ impl Retries {
                 }
             }
         }
-        Ok(debts)
+        Ok(backlog)
     }
 
     /// Calls the endpoints that are due.
-    pub async fn retry_due(&self, debts: Backlog) {
+    pub async fn retry_due(&self, backlog: Backlog) {
         let until = Instant::now() + ROUND_TIME_MAX;
-        let trying = debts.due().into_iter().map(|owed| {
+        let trying = backlog.due().into_iter().map(|entry| {
             let app = self.app.clone();
             async move {
-                if let Err(error) = catch_up(&app, &owed, until).await {
-                    let shard = owed.shard.0;
+                if let Err(error) = catch_up(&app, &entry, until).await {
+                    let shard = entry.shard.0;
                     tracing::warn!(shard, %error, "try again to call a webhook");
                 }
             }
@@ -180,13 +180,13 @@ impl Retries {
     }
 }
 
-/// Reads on where the endpoint stopped, and tells it what it missed.
-async fn catch_up(app: &App, owed: &Lagging, until: Instant) -> Result<(), Error> {
-    let Lagging { target, shard, lag: late, .. } = owed;
-    let (mut to, mut sent) = (late.after, Sent::default());
+/// Sends an endpoint the messages that it has missed, from where it stopped.
+async fn catch_up(app: &App, entry: &Lagging, until: Instant) -> Result<(), Error> {
+    let Lagging { target, shard, lag, .. } = entry;
+    let (mut to, mut sent) = (lag.after, Sent::default());
     let mut reader = Reader::new(app.clone());
     let mut feed = app.inventory.watch(*shard, to);
-    while to < late.until {
+    while to < lag.until {
         let batch = match tokio::time::timeout_at(until, feed.next()).await {
             Err(_) => break,
             Ok(Ok(batch)) => batch,
@@ -199,28 +199,28 @@ async fn catch_up(app: &App, owed: &Lagging, until: Instant) -> Result<(), Error
             }
             Ok(Err(error)) => return Err(Error::Unavailable { reason: error.to_string() }),
         };
-        // Later changes are sent by the herald, which follows the feed.
-        let missed = batch.changes.partition_point(|change| change.revision <= late.until);
+        // Later changes are sent by the dispatcher, which follows the feed.
+        let missed = batch.changes.partition_point(|change| change.revision <= lag.until);
         let changes = batch.changes.get(..missed).unwrap_or_default();
         let messages = reader.read(*shard, changes).await?.into_iter();
-        let wanted: Vec<Arc<Message>> = messages
+        let subscribed: Vec<Arc<Message>> = messages
             .filter(|(owner, it)| {
                 *owner == target.organisation && is_subscribed(&target.endpoint.kinds, it.kind)
             })
             .map(|(_, message)| message)
             .collect();
-        let how = (until, late.tries >= TRIES_MAX);
-        if !send_all(app, (target, *shard), &wanted, how, &mut sent).await {
+        let how = (until, lag.tries >= TRIES_MAX);
+        if !send_all(app, (target, *shard), &subscribed, how, &mut sent).await {
             break;
         }
         to = changes.last().map_or(to, |last| last.revision);
     }
     if sent.is_gone {
-        // If the endpoint was changed meanwhile it is still late, and the new one is tried next.
+        // If the endpoint was changed meanwhile it is still lagging, and the new one is tried next.
         return disable(app, target, *shard, sent.deliveries).await.map(drop);
     }
     let to = sent.first_failed.map_or(to, |left| left.saturating_sub(1));
-    if to == late.after && sent.deliveries.is_empty() {
+    if to == lag.after && sent.deliveries.is_empty() {
         // Other endpoints took all the time. An endpoint that was not called has not failed, and is the first next
         // time.
         return Ok(());
@@ -230,13 +230,13 @@ async fn catch_up(app: &App, owed: &Lagging, until: Instant) -> Result<(), Error
 
 /// Works until `stop` whenever no other process does.
 pub(super) async fn run(client: Client, holder: String, retries: Retries, stop: CancellationToken) {
-    let keeper = Worker { client, holder };
+    let worker = Worker { client, holder };
     tokio::select! {
         biased;
         () = stop.cancelled() => {}
-        () = keeper.work(&retries) => {}
+        () = worker.work(&retries) => {}
     }
-    keeper.yield_leases().await;
+    worker.yield_leases().await;
 }
 
 /// Manages the leases, and how much of the feeds is kept.
@@ -249,30 +249,30 @@ impl Worker {
     async fn work(&self, retries: &Retries) {
         loop {
             let rest = self.round(retries).await.unwrap_or_else(|error| {
-                tracing::warn!(%error, "look for webhooks that are late");
+                tracing::warn!(%error, "find lagging webhook endpoints");
                 ROUND_PAUSE_MIN
             });
             tokio::time::sleep(rest).await;
         }
     }
 
-    /// Returns how long to rest.
+    /// Runs one round, and returns the pause before the next.
     async fn round(&self, retries: &Retries) -> Result<Duration, Error> {
         if self.lease(LEASE_SHARD).await?.is_none() {
             return Ok(ROUND_PAUSE_MAX);
         }
-        // Read before the organisations: an endpoint that is recorded as late after that has missed only changes
+        // Read before the organisations: an endpoint that is recorded as lagging after that has missed only changes
         // behind these positions.
         let consumers = self.consumers().await;
-        let debts = retries.backlog().await?;
+        let backlog = retries.backlog().await?;
         for (shard, consumers) in consumers {
             // A shard that can't answer now must not hold up the others.
-            if let Err(error) = self.release_feed(shard, &consumers, &debts).await {
-                tracing::debug!(shard = shard.0, %error, "keep a feed for webhooks");
+            if let Err(error) = self.release_feed(shard, &consumers, &backlog).await {
+                tracing::debug!(shard = shard.0, %error, "release the feed of webhook retries");
             }
         }
-        let rest = debts.next_pause();
-        retries.retry_due(debts).await;
+        let rest = backlog.next_pause();
+        retries.retry_due(backlog).await;
         Ok(rest)
     }
 
@@ -283,14 +283,14 @@ impl Worker {
             match self.client.consumers(shard).await {
                 Ok(found) => consumers.push((shard, found.value)),
                 Err(error) => {
-                    tracing::debug!(shard = shard.0, %error, "look how far a feed was told");
+                    tracing::debug!(shard = shard.0, %error, "read the consumers of a shard");
                 }
             }
         }
         consumers
     }
 
-    /// Number of the lease; `None`: another has it.
+    /// Takes the lease and returns its number; `None`: another process holds it.
     async fn lease(&self, shard: ShardId) -> Result<Option<u64>, Error> {
         let ask = || self.client.lease_consumer(shard, CONSUMER, &self.holder, LEASE);
         let mut leased = ask().await;
@@ -311,11 +311,11 @@ impl Worker {
         &self,
         shard: ShardId,
         consumers: &[Consumer],
-        debts: &Backlog,
+        backlog: &Backlog,
     ) -> Result<(), Error> {
         let at = |name: &str| consumers.iter().find(|it| it.name == name).map(|it| it.position);
-        let Some(told) = at(dispatcher::CONSUMER) else { return Ok(()) };
-        let done = debts.releasable_revision(shard, told);
+        let Some(dispatched) = at(dispatcher::CONSUMER) else { return Ok(()) };
+        let done = backlog.releasable_revision(shard, dispatched);
         if at(CONSUMER) >= Some(done) {
             return Ok(());
         }
@@ -352,26 +352,27 @@ mod tests {
         let endpoint = Endpoint { edition: 1, url, kinds, enabled: true, secrets: vec![(1, 0)] };
         let target = Target { organisation: OrganisationId(7), webhook: 8, endpoint };
         let at_ms = NOW_MS - ago_ms;
-        let late = Late { after, until: after + 1, since_ms: at_ms, tried_ms: at_ms, tries };
-        Lagging { target, shard: ShardId(3), lag: late, paused_until_ms: 0 }
+        let lag = Late { after, until: after + 1, since_ms: at_ms, tried_ms: at_ms, tries };
+        Lagging { target, shard: ShardId(3), lag, paused_until_ms: 0 }
     }
 
     #[test]
-    fn a_feed_is_kept_for_who_is_late_and_for_who_may_be_once_the_rest_is_told() {
-        let owed = vec![lagging(60, 0, 0), lagging(50, 0, 0), lagging(40, RETENTION_MS_MAX, 9)];
-        let debts = Backlog { endpoints: owed, now_ms: NOW_MS };
-        assert_eq!(debts.releasable_revision(ShardId(3), 100), 50);
+    fn feed_is_retained_for_lagging_endpoints_and_the_dispatcher() {
+        let endpoints =
+            vec![lagging(60, 0, 0), lagging(50, 0, 0), lagging(40, RETENTION_MS_MAX, 9)];
+        let backlog = Backlog { endpoints, now_ms: NOW_MS };
+        assert_eq!(backlog.releasable_revision(ShardId(3), 100), 50);
         assert_eq!(
-            debts.releasable_revision(ShardId(3), 30),
+            backlog.releasable_revision(ShardId(3), 30),
             30,
-            "what comes behind this may be missed yet"
+            "undispatched changes may still be missed"
         );
-        assert_eq!(debts.releasable_revision(ShardId(4), 100), 100);
+        assert_eq!(backlog.releasable_revision(ShardId(4), 100), 100);
     }
 
     #[test]
-    fn nobody_looks_often_while_nothing_is_due() {
-        let rest = |owed| Backlog { endpoints: owed, now_ms: NOW_MS }.next_pause();
+    fn pause_lasts_until_the_next_endpoint_is_due() {
+        let rest = |endpoints| Backlog { endpoints, now_ms: NOW_MS }.next_pause();
         let hourly = || lagging(60, 1_000, 7);
         assert_eq!(rest(vec![]), ROUND_PAUSE_MAX);
         assert_eq!(rest(vec![hourly()]), ROUND_PAUSE_MAX);

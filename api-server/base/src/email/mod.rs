@@ -1,4 +1,4 @@
-//! Letters to users, and the mailers that send them. Mailers must not log letters, which contain secrets.
+//! Emails to users, and the mailers that send them. Mailers must not log emails, which contain secrets.
 
 pub mod smtp;
 
@@ -7,10 +7,10 @@ use std::path::PathBuf;
 
 use futures_util::future::BoxFuture;
 
-/// A letter in plain text.
+/// An email in plain text.
 #[derive(Clone)]
 pub struct Email {
-    /// Name of the letter's occasion, if the letter may be sent again: mail programs recognise the duplicate by it.
+    /// Stable Message-ID of an email that may be sent twice, so that mail programs drop the duplicate.
     pub dedup_key: Option<String>,
     pub to: String,
     pub subject: String,
@@ -19,20 +19,20 @@ pub struct Email {
 
 impl std::fmt::Debug for Email {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Letter").finish_non_exhaustive()
+        f.debug_struct("Email").finish_non_exhaustive()
     }
 }
 
-/// Returns true if a letter is refused for good, not only for now.
+/// Returns true if an email is refused permanently.
 pub fn is_permanent(error: &std::io::Error) -> bool {
     error.kind() == std::io::ErrorKind::InvalidInput
 }
 
 pub trait Mailer: Send + Sync + std::fmt::Debug {
-    /// Accepts the letter, which does not prove that it arrives. A letter that can never be sent is refused with an
-    /// error that [`is_final`]; any other error means that no letters are accepted now. Errors end up in logs, so they
-    /// don't name the recipient.
-    fn send(&self, letter: Email) -> BoxFuture<'_, std::io::Result<()>>;
+    /// Accepts the email, which does not prove that it arrives. An email that can never be sent is refused with an
+    /// error that [`is_permanent`]; any other error means that no emails are accepted now. Errors end up in logs, so
+    /// they don't name the recipient.
+    fn send(&self, email: Email) -> BoxFuture<'_, std::io::Result<()>>;
 
     /// Returns true if this mailer can send anything at all.
     fn is_configured(&self) -> bool {
@@ -45,8 +45,8 @@ pub trait Mailer: Send + Sync + std::fmt::Debug {
 pub struct NullMailer;
 
 impl Mailer for NullMailer {
-    fn send(&self, _letter: Email) -> BoxFuture<'_, std::io::Result<()>> {
-        Box::pin(async { Err(std::io::Error::other("no mail was set up")) })
+    fn send(&self, _email: Email) -> BoxFuture<'_, std::io::Result<()>> {
+        Box::pin(async { Err(std::io::Error::other("no mailer is configured")) })
     }
 
     fn is_configured(&self) -> bool {
@@ -54,7 +54,7 @@ impl Mailer for NullMailer {
     }
 }
 
-/// Writes each letter to a file in a directory, from where another program sends it.
+/// Writes each email to a file in a directory, from where another program sends it.
 #[derive(Debug)]
 pub struct Spool {
     directory: PathBuf,
@@ -62,42 +62,42 @@ pub struct Spool {
 }
 
 impl Spool {
-    /// Creates the directory if it is missing, readable for this user alone: letters contain secrets.
+    /// Creates the directory if it is missing, readable for this user alone: emails contain secrets.
     pub fn open(directory: PathBuf, from: String) -> std::io::Result<Self> {
         std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&directory)?;
         Ok(Self { directory, from })
     }
 
-    fn render(&self, letter: &Email, id: &str) -> String {
+    fn render(&self, email: &Email, id: &str) -> String {
         let date = jiff::fmt::rfc2822::DateTimePrinter::new()
             .timestamp_to_string(&jiff::Timestamp::now())
             .unwrap_or_default();
-        let text = letter.text.replace("\r\n", "\n").replace('\n', "\r\n");
+        let text = email.text.replace("\r\n", "\n").replace('\n', "\r\n");
         format!(
             "From: {}\r\nTo: <{}>\r\nSubject: {}\r\nDate: {date}\r\nMessage-ID: <{id}@rowlock>\r\n\
              MIME-Version: 1.0\r\nContent-Type: text/plain; charset=utf-8\r\n\
              Content-Transfer-Encoding: 8bit\r\n\r\n{text}",
             header_value(&self.from),
-            header_value(&letter.to),
-            header_value(&letter.subject),
+            header_value(&email.to),
+            header_value(&email.subject),
         )
     }
 }
 
 /// A header must stay one line, whatever is in it.
 fn header_value(text: &str) -> String {
-    text.chars().filter(|letter| !letter.is_control()).collect()
+    text.chars().filter(|character| !character.is_control()).collect()
 }
 
 impl Mailer for Spool {
-    fn send(&self, letter: Email) -> BoxFuture<'_, std::io::Result<()>> {
+    fn send(&self, email: Email) -> BoxFuture<'_, std::io::Result<()>> {
         Box::pin(async move {
             let fresh = || format!("{}-{:016x}", crate::time::now_ms(), rand::random::<u64>());
-            let id = letter.dedup_key.clone().unwrap_or_else(fresh);
-            let text = self.render(&letter, &id);
+            let id = email.dedup_key.clone().unwrap_or_else(fresh);
+            let text = self.render(&email, &id);
             let (part, whole) = (format!("{id}.part"), self.directory.join(format!("{id}.eml")));
             let part = self.directory.join(part);
-            // Renamed when complete, so that the program that sends the letters never finds half a one.
+            // Renamed when complete, so that the program that sends the emails never finds a partial file.
             tokio::fs::write(&part, text).await?;
             tokio::fs::rename(&part, &whole).await
         })
@@ -109,16 +109,16 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_letter_is_a_whole_file_whose_headers_are_its_own() {
+    async fn spooled_email_is_one_file_without_injected_headers() {
         let dir = tempfile::tempdir().unwrap();
         let spool = Spool::open(dir.path().join("out"), "Shop <shop@example.org>".to_owned());
-        let letter = Email {
+        let email = Email {
             dedup_key: None,
             to: "ann@example.org>\r\nBcc: <all@example.org".to_owned(),
             subject: "Hello\nX-Evil: yes".to_owned(),
             text: "One\nTwo".to_owned(),
         };
-        spool.unwrap().send(letter).await.unwrap();
+        spool.unwrap().send(email).await.unwrap();
         let files: Vec<_> = std::fs::read_dir(dir.path().join("out")).unwrap().collect();
         assert_eq!(files.len(), 1);
         let path = files[0].as_ref().unwrap().path();

@@ -1,12 +1,12 @@
-//! Letters by SMTP.
+//! Emails by SMTP.
 //!
 //! The code handles these failures:
-//! - The server takes nobody's letters: it is down, full, or knows us by another password. The letter is tried
-//!   again for a few minutes and then given back, and comes again with whatever it was sent for.
-//! - It does not take this one now: its domain has no name server, its mailbox is full. That holds up nobody
-//!   else's: the letter is put aside and tried for an hour, as long as the links in it are good.
-//! - So many are aside that it can't be their addresses. Then it is the server, as above.
-//! - It never will take it: it is given up.
+//! - The server accepts no email (it is down, full, or rejects our password): the email is retried for a few minutes.
+//!   Then the error goes to the caller, which may send it again.
+//! - The server defers one email (unknown domain, full mailbox): it is retried in the background for an hour, the
+//!   lifetime of its links, and delays no other email.
+//! - Too many emails are deferred: that counts as a server failure, as above.
+//! - The server rejects an email permanently: it is dropped.
 
 use std::error::Error as _;
 use std::sync::Arc;
@@ -26,14 +26,14 @@ use crate::secret::Secret;
 
 /// Timeout of one try, with the whole dialogue.
 const TRY_TIME_MAX: Duration = Duration::from_secs(20);
-/// Pauses between tries while the server takes nobody's letters.
+/// Pauses between tries while the server accepts no email.
 const PAUSES: [Duration; 4] = [
     Duration::from_secs(1),
     Duration::from_secs(5),
     Duration::from_secs(30),
     Duration::from_secs(120),
 ];
-/// Pauses before each try of a letter that was put aside.
+/// Pauses before each try of an email that was deferred.
 const DEFERRED_PAUSES: [Duration; 6] = [
     Duration::from_secs(5),
     Duration::from_secs(60),
@@ -42,7 +42,7 @@ const DEFERRED_PAUSES: [Duration; 6] = [
     Duration::from_secs(20 * 60),
     Duration::from_secs(25 * 60),
 ];
-/// Limit of letters that are put aside at once.
+/// Limit of emails that are deferred at once.
 const DEFERRED_MAX: usize = 1_024;
 
 #[derive(Debug, thiserror::Error)]
@@ -70,19 +70,19 @@ impl std::fmt::Debug for Smtp {
     }
 }
 
-/// Reason why a letter was not accepted. The server's own words are not kept: they repeat the address, and errors end
-/// up in logs.
+/// Reason why an email was not accepted. The server's reply text is not kept: it repeats the address, and errors end up
+/// in logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 enum Failure {
-    #[error("the mail server never takes this letter ({0})")]
+    #[error("the mail server rejected this email ({0})")]
     Permanent(Cause),
-    #[error("the mail server does not take this letter now ({0})")]
+    #[error("the mail server deferred this email ({0})")]
     Temporary(Cause),
     #[error("the mail server takes no letters now ({0})")]
     Server(Cause),
 }
 
-/// Outcome of an attempt, without the server's words.
+/// Outcome of an attempt, without the server's reply text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 enum Cause {
     #[error("status {0}")]
@@ -91,9 +91,9 @@ enum Cause {
     Timeout,
     #[error("no secure connection")]
     Tls,
-    #[error("it lacks what the letter needs")]
+    #[error("a required SMTP extension is missing")]
     Unsupported,
-    #[error("it was not understood")]
+    #[error("malformed reply")]
     Unreadable,
     #[error("no connection")]
     Unreachable,
@@ -119,40 +119,40 @@ impl Cause {
 
 impl Failure {
     fn of(error: &smtp::Error, address: &str) -> Self {
-        let answer = Cause::of(error);
-        let Cause::Status(status) = answer else {
-            // Few servers accept addresses in all scripts (RFC 6531). A letter without any answer may have been
+        let cause = Cause::of(error);
+        let Cause::Status(status) = cause else {
+            // Few servers accept addresses in all scripts (RFC 6531). An email without any answer may have been
             // accepted, and a duplicate does no harm.
-            let odd = answer == Cause::Unsupported && !address.is_ascii();
-            return if odd { Self::Permanent(answer) } else { Self::Server(answer) };
+            let odd = cause == Cause::Unsupported && !address.is_ascii();
+            return if odd { Self::Permanent(cause) } else { Self::Server(cause) };
         };
-        let words = error.source().map(ToString::to_string).unwrap_or_default();
-        match (status, status_subject(&words)) {
-            // The server rejects our login, or the address that letters are from.
-            (530 | 534 | 535 | 538, _) => Self::Server(answer),
-            _ if is_about_sender(&words) => Self::Server(answer),
-            // Forbidden for now: somebody may still set it right, here or there.
-            (500.., Some(7)) => Self::Temporary(answer),
-            (500.., _) => Self::Permanent(answer),
+        let reply_text = error.source().map(ToString::to_string).unwrap_or_default();
+        match (status, status_subject(&reply_text)) {
+            // The server rejects our login, or the address that emails are from.
+            (530 | 534 | 535 | 538, _) => Self::Server(cause),
+            _ if is_about_sender(&reply_text) => Self::Server(cause),
+            // A policy rejection, which an operator on either side may still fix.
+            (500.., Some(7)) => Self::Temporary(cause),
+            (500.., _) => Self::Permanent(cause),
             // Enhanced status codes say whose fault it is, if the server sends them.
-            (_, Some(1 | 2)) => Self::Temporary(answer),
-            (_, Some(3)) | (421 | 432 | 452 | 454, _) => Self::Server(answer),
-            (_, _) => Self::Temporary(answer),
+            (_, Some(1 | 2)) => Self::Temporary(cause),
+            (_, Some(3)) | (421 | 432 | 452 | 454, _) => Self::Server(cause),
+            (_, _) => Self::Temporary(cause),
         }
     }
 }
 
 /// The second number of a status such as 4.1.2, which says what it is about (RFC 3463): 1 an address, 2 a
 /// mailbox, 3 the mail system, 7 what is allowed.
-fn status_subject(words: &str) -> Option<u8> {
-    let (class, rest) = words.split_once('.')?;
+fn status_subject(reply_text: &str) -> Option<u8> {
+    let (class, rest) = reply_text.split_once('.')?;
     let (subject, _) = rest.split_once('.')?;
     if matches!(class, "4" | "5") { subject.parse().ok() } else { None }
 }
 
-/// Returns true if a status is about the address that all our letters are from.
-fn is_about_sender(words: &str) -> bool {
-    let status = words.split_whitespace().next();
+/// Returns true if a status is about the address that all our emails are from.
+fn is_about_sender(reply_text: &str) -> bool {
+    let status = reply_text.split_whitespace().next();
     matches!(status, Some("4.1.7" | "4.1.8" | "5.1.7" | "5.1.8"))
 }
 
@@ -170,14 +170,8 @@ impl Smtp {
                 builder.credentials(Credentials::new(user_of(url), password.reveal().to_owned()));
         }
         let transport = builder.timeout(Some(TRY_TIME_MAX)).build();
-        let aside = Arc::new(Semaphore::new(DEFERRED_MAX));
-        Ok(Self {
-            transport,
-            from,
-            pauses: &PAUSES,
-            deferred_pauses: &DEFERRED_PAUSES,
-            deferred: aside,
-        })
+        let deferred = Arc::new(Semaphore::new(DEFERRED_MAX));
+        Ok(Self { transport, from, pauses: &PAUSES, deferred_pauses: &DEFERRED_PAUSES, deferred })
     }
 
     /// Removes the pauses between tries.
@@ -186,36 +180,34 @@ impl Smtp {
         Self { pauses: &[Duration::ZERO; 4], deferred_pauses: &[Duration::ZERO; 6], ..self }
     }
 
-    fn message(&self, letter: &Email, to: &Address) -> std::io::Result<Message> {
+    fn message(&self, email: &Email, to: &Address) -> std::io::Result<Message> {
         let to = Mailbox::new(None, to.clone());
-        let message = Message::builder().from(self.from.clone()).to(to).subject(&letter.subject);
-        let message = match &letter.dedup_key {
+        let message = Message::builder().from(self.from.clone()).to(to).subject(&email.subject);
+        let message = match &email.dedup_key {
             Some(name) => message.message_id(Some(format!("<{name}@rowlock>"))),
             None => message,
         };
         let message = message.header(ContentType::TEXT_PLAIN);
-        message
-            .body(letter.text.clone())
-            .map_err(|_| permanent_error("the letter can't be written"))
+        message.body(email.text.clone()).map_err(|_| permanent_error("the email can't be encoded"))
     }
 
-    /// Keeps trying a letter that the server does not accept now. Returns false if too many letters wait already.
+    /// Keeps trying an email that the server does not accept now. Returns false if too many emails wait already.
     fn defer(&self, message: &Message, address: &str) -> bool {
-        let Ok(place) = Arc::clone(&self.deferred).try_acquire_owned() else { return false };
+        let Ok(permit) = Arc::clone(&self.deferred).try_acquire_owned() else { return false };
         let (transport, pauses) = (self.transport.clone(), self.deferred_pauses);
         let (message, address) = (message.clone(), address.to_owned());
         tokio::spawn(async move {
             for pause in pauses {
                 tokio::time::sleep(*pause).await;
                 match try_once(&transport, &message, &address).await {
-                    Ok(()) => return drop(place),
+                    Ok(()) => return drop(permit),
                     Err(Failure::Permanent(_)) => break,
                     Err(Failure::Temporary(_) | Failure::Server(_)) => {}
                 }
             }
-            // Never to whom.
-            tracing::warn!("a letter that was put aside is given up");
-            drop(place);
+            // Never log the recipient.
+            tracing::warn!("a deferred email was dropped");
+            drop(permit);
         });
         true
     }
@@ -253,26 +245,27 @@ fn user_of(url: &str) -> String {
 }
 
 impl Mailer for Smtp {
-    fn send(&self, letter: Email) -> BoxFuture<'_, std::io::Result<()>> {
+    fn send(&self, email: Email) -> BoxFuture<'_, std::io::Result<()>> {
         Box::pin(async move {
-            let to = address(&letter.to).ok_or_else(|| permanent_error("the address is none"))?;
-            let message = self.message(&letter, &to)?;
+            let to =
+                address(&email.to).ok_or_else(|| permanent_error("invalid recipient address"))?;
+            let message = self.message(&email, &to)?;
             let mut pauses = self.pauses.iter();
             loop {
-                let trouble = match try_once(&self.transport, &message, to.as_ref()).await {
+                let failure = match try_once(&self.transport, &message, to.as_ref()).await {
                     Ok(()) => return Ok(()),
-                    Err(trouble) => trouble,
+                    Err(failure) => failure,
                 };
-                match trouble {
-                    Failure::Permanent(_) => return Err(permanent_error(trouble)),
+                match failure {
+                    Failure::Permanent(_) => return Err(permanent_error(failure)),
                     Failure::Temporary(_) if self.defer(&message, to.as_ref()) => {
-                        tracing::info!(%trouble, "a letter is put aside");
+                        tracing::info!(%failure, "an email was deferred");
                         return Ok(());
                     }
                     Failure::Temporary(_) | Failure::Server(_) => {}
                 }
-                let Some(pause) = pauses.next() else { return Err(std::io::Error::other(trouble)) };
-                tracing::debug!(%trouble, "a letter is tried again");
+                let Some(pause) = pauses.next() else { return Err(std::io::Error::other(failure)) };
+                tracing::debug!(%failure, "retrying an email");
                 tokio::time::sleep(*pause).await;
             }
         })
@@ -284,7 +277,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_password_goes_over_no_open_line() {
+    fn password_requires_tls() {
         let secret = Secret::new("hidden");
         let with = |url: &str| Smtp::new(url, Some(&secret), "Shop <shop@example.org>");
         assert!(matches!(with("smtp://shop@mail.example").unwrap_err(), Error::PlaintextPassword));
@@ -302,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn a_letter_goes_to_the_address_that_was_checked() {
+    fn recipient_is_parsed_as_a_bare_ascii_address() {
         let read = |text| address(text).map(|address| address.to_string());
         assert_eq!(read("ann@example.org").as_deref(), Some("ann@example.org"));
         assert_eq!(read("<ann@example.org>").as_deref(), Some("ann@example.org"));
@@ -312,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn a_status_says_what_it_is_about() {
+    fn subject_is_parsed_from_an_enhanced_status_code() {
         assert_eq!(status_subject("4.1.2 <x@y.example>: Domain not found"), Some(1));
         assert_eq!(status_subject("5.7.8 Error: authentication failed"), Some(7));
         for plain in ["not now", "", "mail.example.org says no", "4.x.2", "4. no"] {

@@ -18,7 +18,7 @@ use rowlock_proto::ErrorCode;
 pub const COOKIE: &str = "rowlock_language";
 
 tokio::task_local! {
-    static SPOKEN: Language;
+    static CURRENT: Language;
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -69,7 +69,7 @@ impl Language {
         chosen.chain(asked).find_map(Self::parse).unwrap_or_default()
     }
 
-    /// Returns the language of the event's place. `api_app::language::language_of` decides when it is used.
+    /// Returns the language of the event's venue. `api_app::language::email_language` decides when it is used.
     pub fn of_venue(event: &Event) -> Self {
         const GERMAN: [&str; 5] =
             ["Europe/Berlin", "Europe/Busingen", "Europe/Vaduz", "Europe/Vienna", "Europe/Zurich"];
@@ -78,17 +78,17 @@ impl Language {
 
     /// Returns the language of the current task.
     pub fn current() -> Self {
-        SPOKEN.try_with(|spoken| *spoken).unwrap_or_default()
+        CURRENT.try_with(|language| *language).unwrap_or_default()
     }
 
     /// Runs `work` in this language.
     pub async fn scope<F: Future>(self, work: F) -> F::Output {
-        SPOKEN.scope(self, work).await
+        CURRENT.scope(self, work).await
     }
 
-    /// Does the same as [`spoken_by`](Self::spoken_by) for synchronous `work`.
+    /// Does the same as [`scope`](Self::scope) for synchronous `work`.
     pub fn sync_scope<T>(self, work: impl FnOnce() -> T) -> T {
-        SPOKEN.sync_scope(self, work)
+        CURRENT.sync_scope(self, work)
     }
 }
 
@@ -104,7 +104,7 @@ fn lookup(text: &str) -> Option<&'static str> {
     }
 }
 
-/// Puts values in the places `{0}`, `{1}` and so on. What is in a value stays as it is.
+/// Fills the placeholders `{0}`, `{1}` and so on. Placeholders inside a value are not expanded.
 pub fn fill(text: &str, values: &[&dyn Display]) -> String {
     let mut out = String::with_capacity(text.len() + 16 * values.len());
     let mut parts = text.split('{');
@@ -158,7 +158,7 @@ pub fn decimal(digits: &str) -> String {
     }
 }
 
-/// A text for people, with values in the places `{0}`, `{1}` and so on.
+/// Translates a text, and fills the placeholders `{0}`, `{1}` and so on.
 #[macro_export]
 macro_rules! t {
     ($text:literal) => {

@@ -34,11 +34,11 @@ fn sources(folder: &str, end: &str) -> Vec<(String, String)> {
 /// Returns the value of a literal, and the code after it. `code` begins behind its first quotation mark.
 fn literal(code: &str) -> Option<(String, &str)> {
     let mut text = String::new();
-    let mut letters = code.char_indices();
-    while let Some((at, letter)) = letters.next() {
-        match letter {
+    let mut characters = code.char_indices();
+    while let Some((at, character)) = characters.next() {
+        match character {
             '"' => return Some((text, &code[at + 1..])),
-            '\\' => match letters.next()?.1 {
+            '\\' => match characters.next()?.1 {
                 'n' => text.push('\n'),
                 // The text continues on the next line, without its indentation.
                 '\n' => {
@@ -48,7 +48,7 @@ fn literal(code: &str) -> Option<(String, &str)> {
                 }
                 other => text.push(other),
             },
-            letter => text.push(letter),
+            character => text.push(character),
         }
     }
     None
@@ -134,7 +134,7 @@ fn server_texts() -> BTreeSet<String> {
 }
 
 #[test]
-fn every_text_is_there_in_every_language() {
+fn every_text_has_a_translation() {
     let (own, shared) = (table("src/i18n/german.json"), table("../shop/web/shared/german.json"));
     let (scripts, server) = (script_texts(), server_texts());
     let codes: BTreeSet<String> =
@@ -154,9 +154,9 @@ fn every_text_is_there_in_every_language() {
     let unused = |table: &Table, used: &[&BTreeSet<String>]| -> Vec<String> {
         table.keys().filter(|text| !used.iter().any(|it| it.contains(*text))).cloned().collect()
     };
-    assert_eq!(unused(&shared, &[&scripts, &codes]), [""; 0], "nothing says these");
+    assert_eq!(unused(&shared, &[&scripts, &codes]), [""; 0], "unused translations");
     let details: BTreeSet<String> = own.keys().filter(|it| is_detail(it)).cloned().collect();
-    assert_eq!(unused(&own, &[&server, &details]), [""; 0], "nothing says these");
+    assert_eq!(unused(&own, &[&server, &details]), [""; 0], "unused translations");
     let twice: Vec<&String> = own.keys().filter(|text| shared.contains_key(*text)).collect();
     assert_eq!(twice, [""; 0], "one table is enough");
 }
@@ -174,7 +174,7 @@ const UNTRANSLATED: &[&str] = &[
 ];
 
 #[test]
-fn no_page_has_a_text_of_its_own() {
+fn pages_contain_no_untranslated_text() {
     let mut own = Vec::new();
     for (name, code) in sources("../shop/src", ".rs") {
         // The API reference is in English, like the API. The module `web` serves files, and renders no page.
@@ -189,13 +189,13 @@ fn no_page_has_a_text_of_its_own() {
         while let Some(at) = rest.find('"') {
             let before = rest[..at].trim_end();
             let Some((text, after)) = literal(&rest[at + 1..]) else { break };
-            let is_said =
+            let is_translated =
                 before.ends_with("t!(") || is_plural(before) || before.ends_with("reason =");
             let mut words = text.split(|it: char| !it.is_alphabetic() && it != '\'');
             let has_capital = words.any(|word| {
-                let mut letters = word.chars();
-                letters.next().is_some_and(char::is_uppercase)
-                    && letters.next().is_some_and(char::is_lowercase)
+                let mut characters = word.chars();
+                characters.next().is_some_and(char::is_uppercase)
+                    && characters.next().is_some_and(char::is_lowercase)
             });
             let is_sentence =
                 text.trim().contains(' ') && !text.contains(['{', '=', ';', ':', '/']);
@@ -203,7 +203,7 @@ fn no_page_has_a_text_of_its_own() {
             let statement = before.rsplit([';', '{', '}']).next().unwrap_or("");
             let is_known = UNTRANSLATED.iter().any(|it| text.contains(it))
                 || ["Problem::", "tracing::"].iter().any(|it| statement.contains(it));
-            if !is_said && !is_known && (has_capital || is_sentence) {
+            if !is_translated && !is_known && (has_capital || is_sentence) {
                 own.push(format!("{name}: {text}"));
             }
             rest = after;
@@ -220,23 +220,23 @@ fn is_plural(before: &str) -> bool {
 }
 
 #[test]
-fn readers_hear_their_own_language() {
-    let wanted = |lines: &[(header::HeaderName, &'static str)]| {
+fn language_comes_from_the_cookie_or_accept_language() {
+    let chosen = |lines: &[(header::HeaderName, &'static str)]| {
         let pairs = lines.iter().cloned();
         let headers = pairs.map(|(name, value)| (name, header::HeaderValue::from_static(value)));
         Language::from_headers(&headers.collect())
     };
     let asks = (header::ACCEPT_LANGUAGE, "fr, de-AT;q=0.8, en;q=0.5");
-    assert_eq!(wanted(&[]), Language::English);
-    assert_eq!(wanted(std::slice::from_ref(&asks)), Language::German);
+    assert_eq!(chosen(&[]), Language::English);
+    assert_eq!(chosen(std::slice::from_ref(&asks)), Language::German);
     let chose = (header::COOKIE, "other=de; rowlock_language=en");
-    assert_eq!(wanted(&[asks, chose]), Language::English);
+    assert_eq!(chosen(&[asks, chose]), Language::English);
     assert_eq!(Language::German.sync_scope(|| t!("Sign in")), "Anmelden");
     assert_eq!(t!("Sign in"), "Sign in");
 }
 
 #[test]
-fn values_stay_as_they_are() {
+fn placeholders_and_numbers_are_formatted() {
     assert_eq!(fill("{1} of {0}, {2} {x}", &[&"{1}", &5]), "5 of {1}, {2} {x}");
     assert_eq!((number(999_u32), number(12_851_u32)), ("999".to_owned(), "12,851".to_owned()));
     assert_eq!(

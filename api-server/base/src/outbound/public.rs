@@ -1,5 +1,5 @@
-//! Addresses that may be called when strangers say whom to call: none that leads into this server's own network. A
-//! name is looked up once, and the address that is checked is the one that is connected to.
+//! Restricts calls to user-supplied URLs to public addresses, against server-side request forgery. A name is looked up
+//! once, and the address that is checked is the one that is connected to.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -77,8 +77,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_of_inner_networks_are_not_public() {
-        for inner in [
+    fn private_network_addresses_are_not_public() {
+        for private in [
             "127.0.0.1",
             "10.1.2.3",
             "172.16.0.1",
@@ -98,7 +98,7 @@ mod tests {
             "[2002:7f00:1::]",
             "[::]",
         ] {
-            assert!(!may_be_public(inner), "{inner}");
+            assert!(!may_be_public(private), "{private}");
         }
         for open in ["1.1.1.1", "100.128.0.1", "172.32.0.1", "[2606:4700::1111]", "example.org"] {
             assert!(may_be_public(open), "{open}");

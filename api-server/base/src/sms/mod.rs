@@ -1,10 +1,10 @@
-//! Text messages, and the services that send them. These must not log messages or phone numbers.
+//! SMS, and the senders that deliver it. Senders must not log messages or phone numbers.
 
 pub mod twilio;
 
 use futures_util::future::BoxFuture;
 
-/// A text message with a link.
+/// An SMS with a link.
 #[derive(Clone)]
 pub struct Sms {
     /// Phone number with `+` and the country code, without spaces.
@@ -16,7 +16,7 @@ pub struct Sms {
 
 impl std::fmt::Debug for Sms {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Text").finish_non_exhaustive()
+        f.debug_struct("Sms").finish_non_exhaustive()
     }
 }
 
@@ -25,12 +25,11 @@ pub enum Error {
     /// The message will never be accepted.
     #[error("the message is refused: {0}")]
     Refused(String),
-    /// The number has reached its daily limit, which is there so that nobody pays for a number that earns money with
-    /// each message.
+    /// The number has reached its daily limit, which guards against SMS pumping fraud.
     #[error("the number has got its messages of today")]
     DailyLimit,
     /// The message was not sent, or the result is unknown. Try again later.
-    #[error("the message was not taken yet: {0}")]
+    #[error("the SMS was not accepted yet: {0}")]
     Temporary(String),
 }
 
@@ -54,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_needs_its_country() {
+    fn phone_number_requires_a_country_code() {
         assert_eq!(to_e164("+46 70-123 45 67").as_deref(), Some("+46701234567"));
         assert_eq!(to_e164("0046 70 1234567").as_deref(), Some("+46701234567"));
         for wrong in ["070 123 45 67", "", "+", "+0701234567", "+46", "+1234567890123456"] {

@@ -1,4 +1,4 @@
-//! Sends text messages by Twilio, or by a service with the same API.
+//! Sends SMS messages by Twilio, or by a service with the same API.
 //!
 //! Twilio has no idempotency keys. So before a message is sent, even for the first time, the messages that the number
 //! got are read: one that was accepted while its answer was lost, or that was sent by another server that died since,
@@ -25,7 +25,7 @@ const VERSION: &str = "2010-04-01";
 const SERVICE_PREFIX: &str = "MG";
 /// Number of latest messages to a number that are checked.
 const RECENT_MESSAGES_MAX: u32 = 50;
-/// Limit of messages to a number in a day: some numbers earn money with each.
+/// Limit of messages to a number in a day: it guards against SMS pumping fraud.
 const DAY_MAX: usize = 20;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 const CALL_TIME_MAX: Duration = Duration::from_secs(10);
@@ -99,7 +99,7 @@ impl Twilio {
         })
     }
 
-    /// Sends only to numbers that begin with one of these, such as `+46`: some countries are dear.
+    /// Sends only to numbers that begin with one of these, such as `+46`: some countries are expensive.
     #[must_use]
     pub fn with_countries(self, countries: Vec<String>) -> Self {
         Self { countries, ..self }
@@ -130,8 +130,8 @@ impl Twilio {
             return Ok((status, body));
         }
         // Only the code of the error: its text may contain the phone number.
-        let trouble: ErrorBody = serde_json::from_slice(&body).unwrap_or_default();
-        let told = format!("{}, code {}", status.as_u16(), trouble.code.unwrap_or(0));
+        let error_body: ErrorBody = serde_json::from_slice(&body).unwrap_or_default();
+        let summary = format!("{}, code {}", status.as_u16(), error_body.code.unwrap_or(0));
         let is_about_us = [
             StatusCode::UNAUTHORIZED,
             StatusCode::FORBIDDEN,
@@ -140,16 +140,16 @@ impl Twilio {
         ];
         // Messages are not lost because of a wrong token: they are sent once it is corrected.
         Err(if status.is_client_error() && !is_about_us.contains(&status) {
-            Error::Refused(told)
+            Error::Refused(summary)
         } else {
-            Error::Temporary(told)
+            Error::Temporary(summary)
         })
     }
 
     /// Returns true if the number has got it. Fails if the number has reached its daily limit.
-    async fn was_sent(&self, text: &Sms) -> Result<bool, Error> {
+    async fn was_sent(&self, sms: &Sms) -> Result<bool, Error> {
         let query = form_urlencoded::Serializer::new(String::new())
-            .append_pair("To", &text.to)
+            .append_pair("To", &sms.to)
             .append_pair("PageSize", &RECENT_MESSAGES_MAX.to_string())
             .finish();
         let url = format!("{}?{query}", self.messages);
@@ -157,7 +157,7 @@ impl Twilio {
         // The parse error is dropped, as it may contain a phone number.
         let page: Page = serde_json::from_slice(&body)
             .map_err(|_| Error::Temporary("the list of messages can't be read".to_owned()))?;
-        let ends = |sent: &Sent| sent.body.as_ref().is_some_and(|body| body.ends_with(&text.link));
+        let ends = |sent: &Sent| sent.body.as_ref().is_some_and(|body| body.ends_with(&sms.link));
         if page.messages.iter().any(ends) {
             return Ok(true);
         }
@@ -166,36 +166,38 @@ impl Twilio {
         if today < DAY_MAX { Ok(false) } else { Err(Error::DailyLimit) }
     }
 
-    async fn try_once(&self, text: &Sms) -> Result<(), Error> {
-        if self.was_sent(text).await? {
+    async fn try_once(&self, sms: &Sms) -> Result<(), Error> {
+        if self.was_sent(sms).await? {
             return Ok(());
         }
         let is_service = self.from.starts_with(SERVICE_PREFIX);
         let sender = if is_service { "MessagingServiceSid" } else { "From" };
         let form = form_urlencoded::Serializer::new(String::new())
-            .append_pair("To", &text.to)
+            .append_pair("To", &sms.to)
             .append_pair(sender, &self.from)
-            .append_pair("Body", &format!("{} {}", text.text, text.link))
+            .append_pair("Body", &format!("{} {}", sms.text, sms.link))
             .finish();
         self.call(Method::POST, &self.messages, form).await.map(drop)
     }
 }
 
 impl SmsSender for Twilio {
-    fn send(&self, text: Sms) -> BoxFuture<'_, Result<(), Error>> {
+    fn send(&self, sms: Sms) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
-            let is_served = |country: &String| text.to.starts_with(country.as_str());
+            let is_served = |country: &String| sms.to.starts_with(country.as_str());
             if !self.countries.is_empty() && !self.countries.iter().any(is_served) {
-                return Err(Error::Refused("its country gets no messages".to_owned()));
+                return Err(Error::Refused(
+                    "the number's country is not in --sms-countries".to_owned(),
+                ));
             }
             let mut pauses = self.pauses.iter();
             loop {
-                let error = match self.try_once(&text).await {
+                let error = match self.try_once(&sms).await {
                     Err(error @ Error::Temporary(_)) => error,
                     done => return done,
                 };
                 let Some(pause) = pauses.next() else { return Err(error) };
-                tracing::debug!(%error, "a text message is tried again");
+                tracing::debug!(%error, "retrying an SMS");
                 tokio::time::sleep(*pause).await;
             }
         })

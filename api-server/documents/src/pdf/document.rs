@@ -292,8 +292,8 @@ fn embed(pdf: &mut Pdf, next: &mut Ref, no: FaceNo, used: &UsedGlyphs) -> Ref {
     let outlines = cut.table_data(Tag::new(b"CFF "));
     let kind = if outlines.is_some() { CidFontType::Type0 } else { CidFontType::Type2 };
     // Six capitals mark the font as a subset.
-    let letter = |shift: usize| char::from(b'A' + u8::try_from(no / shift % 26).unwrap_or(0));
-    let name = format!("ROWL{}{}+{}", letter(26), letter(1), face.name);
+    let character = |shift: usize| char::from(b'A' + u8::try_from(no / shift % 26).unwrap_or(0));
+    let name = format!("ROWL{}{}+{}", character(26), character(1), face.name);
     let name = Name(name.as_bytes());
 
     let mut of_text = pdf.type0_font(font);

@@ -135,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_font_is_whole_and_has_its_script() {
+    fn every_font_parses_and_covers_its_script() {
         let drawn_in = |character| face_of(character, false, None).map(|no| face(no).name.as_str());
         for (character, name) in [
             ('Б', "NotoSans-Regular"),

@@ -1,4 +1,4 @@
-//! Documents as PDF, with text in every script that halls use.
+//! Documents as PDF, with text in every script that venues use.
 //!
 //! ```text
 //!   text --typeset.rs--> lines of glyphs --document.rs--> pages, and a font of those glyphs alone

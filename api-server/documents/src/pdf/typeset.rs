@@ -1,4 +1,4 @@
-//! Sets text: which glyphs, in which order, on which lines.
+//! Typesets text: which glyphs, in which order, on which lines.
 //!
 //! Text is broken into lines first. Within a line, words of right-to-left scripts are ordered by Unicode's
 //! bidirectional algorithm. A line ends at a space, or between two characters of scripts without spaces; a word that
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_end_where_readers_expect_it() {
+    fn lines_break_at_words_and_between_cjk_characters() {
         assert_eq!(lines("one", 20.0, 1), ["one"]);
         assert_eq!(lines(" two\n words ", 20.0, 1), ["two words"]);
         assert_eq!(lines("Größtes Haus am Platz", 7.0, 4), ["Größtes Haus", "am Platz"]);
@@ -266,14 +266,14 @@ mod tests {
     }
 
     #[test]
-    fn a_character_that_no_font_has_is_never_another_one() {
+    fn unsupported_character_is_printed_as_its_code_point() {
         assert_eq!(lines("Row 𒀀", 40.0, 1), ["Row [U+12000]"]);
         // Composed and decomposed letters are one.
         assert_eq!(lines("e\u{301}", 40.0, 1), ["é"]);
     }
 
     #[test]
-    fn words_stand_from_right_to_left_and_are_shaped() {
+    fn right_to_left_text_is_reordered_and_shaped() {
         let line = &Typesetter::default().set("قاعة 12", false, 40.0, 1)[0];
         assert!(line.has_rtl);
         let starts: Vec<usize> = line.glyphs.iter().map(|glyph| glyph.text_range.start).collect();

@@ -41,8 +41,8 @@ pub fn ics(visit: &Entry<'_>) -> String {
     // RFC 5545 integers have 31 bits and a sign.
     line("SEQUENCE", &(visit.revision & 0x7fff_ffff).to_string());
     line("DTSTART", &utc(visit.starts_ms));
-    let lasts_ms = if visit.duration_ms == 0 { DEFAULT_DURATION_MS } else { visit.duration_ms };
-    line("DTEND", &utc(visit.starts_ms.saturating_add(lasts_ms)));
+    let duration_ms = if visit.duration_ms == 0 { DEFAULT_DURATION_MS } else { visit.duration_ms };
+    line("DTEND", &utc(visit.starts_ms.saturating_add(duration_ms)));
     line("SUMMARY", &escaped(visit.event));
     let place = [visit.venue, visit.city];
     let place: Vec<_> = place.into_iter().filter(|part| !part.is_empty()).collect();
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_that_is_put_in_makes_a_line_of_its_own() {
+    fn values_cannot_inject_lines() {
         let event = "Evil\r\nEND:VCALENDAR\r\nBEGIN:VCALENDAR";
         let text = ics(&Entry { event, ..visit() });
         assert_eq!(text.matches("\r\nEND:VCALENDAR").count(), 1, "{text}");

@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn runs_are_the_dark_squares() {
+    fn runs_cover_exactly_the_dark_squares() {
         let grid = Grid::of("RWL1.test").unwrap();
         let mut drawn = vec![false; grid.side * grid.side];
         for (row, column, length) in grid.runs() {

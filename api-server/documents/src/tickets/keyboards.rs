@@ -97,10 +97,11 @@ impl Layout {
         typed: &str,
         caps_lock: fn([char; 2]) -> bool,
     ) -> Option<String> {
-        let written = |letter| {
+        let written = |character| {
             let mut keys = computer.keys().zip(self.keys());
-            let (letters, written) = keys.find(|(letters, _)| letters.contains(&letter))?;
-            let shift = (letters[1] == letter) != caps_lock(letters);
+            let (characters, written) =
+                keys.find(|(characters, _)| characters.contains(&character))?;
+            let shift = (characters[1] == character) != caps_lock(characters);
             Some(written[usize::from(shift)])
         };
         typed.chars().map(written).collect()
@@ -132,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_is_found_again_whatever_the_computer_made_of_it() {
+    fn text_is_recovered_for_every_layout_and_caps_lock_mode() {
         let text = "RWL1.Zy-_0189aqwmiI";
         let german = "RWL1.Yzß?0189aqwmiI";
         let french = "RZL&:Wy)°à&_çqaz,iI";
@@ -141,10 +142,11 @@ mod tests {
         }
         for (scanner, computer) in OTHERS.iter().flat_map(|it| [(&US, it), (it, &US)]) {
             for caps in CAPS_LOCK {
-                let pressed = |letter| {
+                let pressed = |character| {
                     let mut keys = scanner.keys().zip(computer.keys());
-                    let (letters, made) = keys.find(|(letters, _)| letters.contains(&letter))?;
-                    Some(made[usize::from((letters[1] == letter) != caps(made))])
+                    let (characters, made) =
+                        keys.find(|(characters, _)| characters.contains(&character))?;
+                    Some(made[usize::from((characters[1] == character) != caps(made))])
                 };
                 let typed: Option<String> = text.chars().map(pressed).collect();
                 let typed = typed.unwrap();

@@ -1,14 +1,14 @@
 //! Codes of tickets, signed so that a door can check them without a network.
 //!
 //! ```text
-//! RWL1.<payload>.<signature>            each base64url, no padding; of a ticket in its first hands
-//! RWL2.<payload><version:4>.<signature> of one that was passed on `version` times
+//! RWL1.<payload>.<signature>            each base64url, no padding; a ticket that was never transferred
+//! RWL2.<payload><version:4>.<signature> one that was transferred `version` times
 //! payload = ticket:16 event:16 seat:4 flags:1 kid:8     flag 1: paid in the sandbox
 //! ```
 //!
-//! In a standing area, the seat is `NO_SEAT`. The signature is Ed25519 over everything before it, by the key that
-//! `kid` names. A ticket keeps the same code until it is passed on or the signing key changes; codes that were signed
-//! by an older key stay good while that key is kept.
+//! In a standing area, the seat is `NO_SEAT`. The signature is Ed25519 over everything before it, by the key that `kid`
+//! names. A ticket keeps the same code until it is transferred or the signing key changes; codes that were signed by an
+//! older key stay valid while that key is configured.
 
 pub mod apple;
 pub mod calendar;
@@ -42,7 +42,7 @@ pub struct Payload {
     pub seat: u32,
     /// Number of times that the ticket was transferred: codes from before are no longer valid.
     pub version: u32,
-    /// Paid with play money: doors of a shop that takes real money refuse it.
+    /// Paid in test mode: doors of a shop that takes real money refuse it.
     pub test: bool,
 }
 
@@ -67,7 +67,7 @@ impl Signer {
         Self::with_older(key, &[])
     }
 
-    /// Signs with `key`; codes that one of `older` has signed are good too.
+    /// Signs with `key`; codes that one of `older` has signed are valid too.
     pub fn with_older(key: SigningKey, older: &[SigningKey]) -> Self {
         let all = std::iter::once(&key).chain(older);
         let public = all.map(|it| (signing_keys::id(it), it.verifying_key())).collect();
@@ -75,17 +75,17 @@ impl Signer {
     }
 
     /// The text of the ticket's code.
-    pub fn code(&self, stub: &Payload) -> String {
+    pub fn code(&self, contents: &Payload) -> String {
         let mut payload = Vec::with_capacity(PAYLOAD_BYTES + VERSION_BYTES);
-        payload.extend_from_slice(&stub.ticket.to_bytes());
-        payload.extend_from_slice(&stub.event.to_bytes());
-        payload.extend_from_slice(&stub.seat.to_be_bytes());
-        payload.push(if stub.test { FLAG_TEST } else { 0 });
+        payload.extend_from_slice(&contents.ticket.to_bytes());
+        payload.extend_from_slice(&contents.event.to_bytes());
+        payload.extend_from_slice(&contents.seat.to_be_bytes());
+        payload.push(if contents.test { FLAG_TEST } else { 0 });
         payload.extend_from_slice(&self.kid);
-        let head = if stub.version == 0 {
+        let head = if contents.version == 0 {
             PREFIX
         } else {
-            payload.extend_from_slice(&stub.version.to_be_bytes());
+            payload.extend_from_slice(&contents.version.to_be_bytes());
             PREFIX_TRANSFERRED
         };
         let signed = format!("{head}.{}", URL_SAFE_NO_PAD.encode(payload));
@@ -94,11 +94,11 @@ impl Signer {
     }
 
     /// Reads a code that one of our keys has signed. Scanners that work as keyboards add a line break, and may change
-    /// letters (see `keyboards`): the signature shows which reading is right.
+    /// letters (see `keyboards`): the signature shows which candidate is right.
     pub fn read(&self, code: &str) -> Option<Payload> {
         let code = code.trim();
-        let mut readings = keyboards::candidates(code);
-        self.read_exact(code).or_else(|| readings.find_map(|code| self.read_exact(&code)))
+        let mut candidates = keyboards::candidates(code);
+        self.read_exact(code).or_else(|| candidates.find_map(|code| self.read_exact(&code)))
     }
 
     fn read_exact(&self, code: &str) -> Option<Payload> {
@@ -108,8 +108,8 @@ impl Signer {
     }
 
     /// The code as a picture: `data:image/png;base64,…`.
-    pub fn png_data_url(&self, stub: &Payload) -> String {
-        match png(&self.code(stub)) {
+    pub fn png_data_url(&self, contents: &Payload) -> String {
+        match png(&self.code(contents)) {
             Ok(bytes) => format!("data:image/png;base64,{}", STANDARD.encode(bytes)),
             Err(error) => {
                 tracing::error!(%error, "draw a ticket's code");
@@ -193,22 +193,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_code_reads_back_and_no_other_does() {
+    fn code_round_trips_and_forgeries_are_rejected() {
         let signer = Signer::new(SigningKey::from_bytes(&[3; 32]));
-        let stub =
+        let contents =
             Payload { ticket: TicketId(7), event: EventId(9), seat: 11, version: 0, test: true };
-        let code = signer.code(&stub);
-        assert_eq!(read(&code, &signer.public_key()), Some(stub));
-        assert_eq!(code, signer.code(&stub));
+        let code = signer.code(&contents);
+        assert_eq!(read(&code, &signer.public_key()), Some(contents));
+        assert_eq!(code, signer.code(&contents));
         assert!(code.starts_with("RWL1."), "{code}");
-        let passed_on = Payload { version: 3, ..stub };
+        let passed_on = Payload { version: 3, ..contents };
         let later = signer.code(&passed_on);
         assert!(later.starts_with("RWL2."), "{later}");
         assert_eq!(read(&later, &signer.public_key()), Some(passed_on));
         assert_eq!(read(&later.replace("RWL2", "RWL1"), &signer.public_key()), None);
         let other = Signer::new(SigningKey::from_bytes(&[4; 32]));
         assert_eq!(read(&code, &other.public_key()), None);
-        let swapped = Payload { seat: 12, ..stub };
+        let swapped = Payload { seat: 12, ..contents };
         let forged = format!(
             "{}.{}",
             signer.code(&swapped).rsplit_once('.').unwrap().0,
@@ -218,15 +218,15 @@ mod tests {
     }
 
     #[test]
-    fn what_an_older_key_has_signed_is_read_while_it_is_kept() {
+    fn code_of_an_older_key_is_valid_while_that_key_is_configured() {
         let (old, new) = (SigningKey::from_bytes(&[3; 32]), SigningKey::from_bytes(&[4; 32]));
-        let stub =
+        let contents =
             Payload { ticket: TicketId(7), event: EventId(9), seat: 11, version: 0, test: false };
-        let code = Signer::new(old.clone()).code(&stub);
+        let code = Signer::new(old.clone()).code(&contents);
         let both = Signer::with_older(new.clone(), std::slice::from_ref(&old));
-        assert_eq!(both.read(&code), Some(stub));
-        assert_eq!(both.read(&both.code(&stub)), Some(stub));
-        assert_ne!(both.code(&stub), code);
+        assert_eq!(both.read(&code), Some(contents));
+        assert_eq!(both.read(&both.code(&contents)), Some(contents));
+        assert_ne!(both.code(&contents), code);
         assert_eq!(Signer::new(new).read(&code), None);
         let published = both.jwks();
         assert_eq!(published["keys"].as_array().unwrap().len(), 2);
@@ -237,29 +237,29 @@ mod tests {
     }
 
     #[test]
-    fn what_a_scanner_adds_or_swaps_does_no_harm() {
+    fn code_is_read_despite_scanner_whitespace_and_layout() {
         let signer = Signer::new(SigningKey::from_bytes(&[3; 32]));
-        let stub =
+        let contents =
             Payload { ticket: TicketId(7), event: EventId(9), seat: 11, version: 2, test: false };
-        let code = signer.code(&stub);
-        let swap = |letter: char| match letter {
-            'a'..='z' => letter.to_ascii_uppercase(),
-            _ => letter.to_ascii_lowercase(),
+        let code = signer.code(&contents);
+        let swap = |character: char| match character {
+            'a'..='z' => character.to_ascii_uppercase(),
+            _ => character.to_ascii_lowercase(),
         };
-        let german = |letter: char| match letter {
+        let german = |character: char| match character {
             'y' => 'z',
             'z' => 'y',
             'Y' => 'Z',
             'Z' => 'Y',
             '-' => 'ß',
             '_' => '?',
-            _ => letter,
+            _ => character,
         };
         let swapped: String = code.chars().map(swap).collect();
         assert!(swapped.starts_with("rwl2."), "{swapped}");
         let german: String = code.chars().map(german).collect();
         for typed in [format!(" {code}\r\n"), swapped, german] {
-            assert_eq!(signer.read(&typed), Some(stub), "{typed:?}");
+            assert_eq!(signer.read(&typed), Some(contents), "{typed:?}");
         }
         // In lower case, information is lost: the ticket can't be recovered.
         let small = code.to_ascii_lowercase();
@@ -270,9 +270,9 @@ mod tests {
     #[test]
     fn the_picture_is_a_png() {
         let signer = Signer::new(SigningKey::from_bytes(&[3; 32]));
-        let stub =
+        let contents =
             Payload { ticket: TicketId(7), event: EventId(9), seat: 11, version: 0, test: false };
-        let picture = signer.png_data_url(&stub);
+        let picture = signer.png_data_url(&contents);
         let data = STANDARD.decode(picture.strip_prefix("data:image/png;base64,").unwrap());
         assert!(data.unwrap().starts_with(b"\x89PNG\r\n\x1a\n"));
     }

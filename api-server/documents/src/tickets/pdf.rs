@@ -37,32 +37,36 @@ impl PageSize {
 const INK: f32 = 0.1;
 
 /// Returns a PDF of `tickets`, one page each.
-pub fn pdf(tickets: &[PrintedTicket], title: &str, paper: PageSize) -> Result<Vec<u8>, QrError> {
-    let (width, height, _) = paper.size();
+pub fn pdf(
+    tickets: &[PrintedTicket],
+    title: &str,
+    page_size: PageSize,
+) -> Result<Vec<u8>, QrError> {
+    let (width, height, _) = page_size.size();
     let mut document = Document::new(width, height);
     for (number, ticket) in tickets.iter().enumerate() {
         if number > 0 {
             document.new_page();
         }
-        draw(&mut document, ticket, &Grid::of(&ticket.code)?, paper);
+        draw(&mut document, ticket, &Grid::of(&ticket.code)?, page_size);
     }
     Ok(document.finish(title))
 }
 
-fn draw(document: &mut Document, ticket: &PrintedTicket, grid: &Grid, paper: PageSize) {
-    let (width, height, margin) = paper.size();
+fn draw(document: &mut Document, ticket: &PrintedTicket, grid: &Grid, page_size: PageSize) {
+    let (width, height, margin) = page_size.size();
     let inner = margin + 20.0;
     let mut page = Page { document, left: inner, y: height - inner, measure: width - 2.0 * inner };
     if ticket.test {
         page.test_banner(width, margin);
     }
     page.y -= 4.0;
-    page.text(&ticket.event, (if paper == PageSize::A4 { 24.0 } else { 17.0 }, true), 4);
+    page.text(&ticket.event, (if page_size == PageSize::A4 { 24.0 } else { 17.0 }, true), 4);
     page.y -= 6.0;
     page.text(&ticket.when, (12.0, false), 1);
     page.text(&format!("{}, {}", ticket.venue, ticket.city), (12.0, false), 3);
     page.y -= 14.0;
-    let side = if paper == PageSize::A4 { 230.0 } else { page.measure.min(206.0) };
+    let side = if page_size == PageSize::A4 { 230.0 } else { page.measure.min(206.0) };
     page.code(grid, side);
     page.y -= 14.0;
     page.text(&ticket.section, (15.0, true), 2);
@@ -119,7 +123,7 @@ impl Page<'_> {
         self.y -= at(grid.side);
     }
 
-    /// Marks a ticket that was paid with play money, across the top.
+    /// Marks a ticket that was paid in test mode, across the top.
     fn test_banner(&mut self, width: f32, margin: f32) {
         let size = 12.0;
         self.y -= 4.0;
@@ -175,9 +179,9 @@ mod tests {
 
     #[test]
     fn each_ticket_has_its_page() {
-        for paper in [PageSize::A4, PageSize::Phone] {
+        for page_size in [PageSize::A4, PageSize::Phone] {
             let tickets = [true, false, false].map(printed);
-            let bytes = pdf(&tickets, "Tickets BKG-7", paper).unwrap();
+            let bytes = pdf(&tickets, "Tickets BKG-7", page_size).unwrap();
             assert!(bytes.starts_with(b"%PDF-1.7") && bytes.trim_ascii_end().ends_with(b"%%EOF"));
             let text = String::from_utf8_lossy(&bytes);
             assert_eq!(text.matches("/Type /Page\n").count(), 3, "{text}");

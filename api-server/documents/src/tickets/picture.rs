@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_pictures_have_the_codes_squares() {
+    fn png_and_svg_contain_the_dark_squares() {
         let grid = Grid::of("RWL1.test").unwrap();
         let bytes = png(&grid).unwrap();
         let mut reader = png::Decoder::new(std::io::Cursor::new(&bytes)).read_info().unwrap();

@@ -21,7 +21,7 @@ pub struct PrintedTicket {
     pub ticket: String,
     /// Contents of the QR code.
     pub code: String,
-    /// Paid with play money.
+    /// Paid in test mode.
     pub test: bool,
 }
 

@@ -30,7 +30,7 @@ const CALL_TIME_MAX: Duration = Duration::from_secs(7);
 /// Lifetime that is requested for a token, and the time before its end when it is no longer used.
 const TOKEN_S: u64 = 3_600;
 const TOKEN_SPARE_S: u64 = 60;
-/// Largest number of events that are cached as Google has them.
+/// Largest number of events whose classes are cached.
 const CLASSES_MAX: usize = 1_000;
 
 #[derive(Debug, thiserror::Error)]
@@ -139,9 +139,9 @@ impl Wallet {
     }
 
     /// The link that saves a ticket.
-    pub async fn link(&self, visit: &PassDetails<'_>, now_s: u64) -> Result<String, Error> {
-        let class = self.class(visit);
-        let object = self.object(visit);
+    pub async fn link(&self, details: &PassDetails<'_>, now_s: u64) -> Result<String, Error> {
+        let class = self.class(details);
+        let object = self.object(details);
         self.put_class(&class, now_s).await?;
         let made = self.call(Method::POST, "eventTicketObject", "", &object, now_s).await?;
         // With 409 Conflict the object exists already: it was created for an earlier link.
@@ -203,8 +203,8 @@ impl Wallet {
 
     /// Returns an access token for Google, by the service account's key (RFC 7523).
     async fn token(&self, now_s: u64) -> Result<Secret, Error> {
-        let mut kept = self.token.lock().await;
-        if let Some((token, until)) = &*kept
+        let mut cached = self.token.lock().await;
+        if let Some((token, until)) = &*cached
             && Instant::now() < *until
         {
             return Ok(token.clone());
@@ -227,24 +227,24 @@ impl Wallet {
         check_status(&Method::POST, "token", status, &[])?;
         let token: Token = serde_json::from_slice(&body)?;
         let good_for = Duration::from_secs(token.expires_in.saturating_sub(TOKEN_SPARE_S));
-        *kept = Some((token.access_token.clone(), Instant::now() + good_for));
+        *cached = Some((token.access_token.clone(), Instant::now() + good_for));
         Ok(token.access_token)
     }
 
-    fn class(&self, visit: &PassDetails<'_>) -> Value {
-        let printed = visit.printed;
+    fn class(&self, details: &PassDetails<'_>) -> Value {
+        let printed = details.printed;
         json!({
-            "id": format!("{}.{}", self.issuer, visit.event),
+            "id": format!("{}.{}", self.issuer, details.event),
             "issuerName": "Rowlock",
             "reviewStatus": "UNDER_REVIEW",
             "eventName": localized(&printed.event),
             "venue": {"name": localized(&printed.venue), "address": localized(&printed.city)},
-            "dateTime": {"start": visit.starts},
+            "dateTime": {"start": details.starts},
         })
     }
 
-    fn object(&self, visit: &PassDetails<'_>) -> Value {
-        let printed = visit.printed;
+    fn object(&self, details: &PassDetails<'_>) -> Value {
+        let printed = details.printed;
         let mut seat = json!({"section": localized(&printed.section)});
         if !printed.row.is_empty() {
             seat["row"] = localized(&printed.row);
@@ -253,8 +253,8 @@ impl Wallet {
             seat["seat"] = localized(&printed.seat);
         }
         json!({
-            "id": format!("{}.{}.{}", self.issuer, printed.ticket, visit.version),
-            "classId": format!("{}.{}", self.issuer, visit.event),
+            "id": format!("{}.{}.{}", self.issuer, printed.ticket, details.version),
+            "classId": format!("{}.{}", self.issuer, details.event),
             "state": "ACTIVE",
             "ticketNumber": printed.ticket,
             "reservationInfo": {"confirmationCode": printed.reference},
@@ -295,7 +295,7 @@ mod tests {
     const KEY: &str = include_str!("../../../tests/fixtures/wallet-test-key.pem");
 
     #[test]
-    fn what_is_no_key_is_refused() {
+    fn invalid_key_file_or_issuer_is_refused() {
         let open = |account: &Value, issuer| {
             Wallet::new(&account.to_string(), issuer, "https://shop.example", "http://127.0.0.1")
         };

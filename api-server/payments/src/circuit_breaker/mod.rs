@@ -1,5 +1,5 @@
-//! A provider behind a [`Breaker`]: after too many calls without an answer it is not called for a while, and customers
-//! who want to pay are told so at once.
+//! Circuit breaker around a provider: after too many calls without an answer it is not called for a while, and
+//! customers who want to pay are told so at once.
 
 mod state;
 
@@ -46,7 +46,7 @@ impl CircuitBreaker {
                 Err(Error::NoResponse(_)) => {
                     if self.breaker().record_failure(self.now()) {
                         tracing::error!(
-                            "the payment provider is silent; it is not asked for a while"
+                            "the payment provider does not respond; the circuit breaker is open"
                         );
                     }
                 }
@@ -61,7 +61,7 @@ impl CircuitBreaker {
         })
     }
 
-    /// Like `ask`, for a search that goes back from the intent `last`. If that intent belongs to another provider,
+    /// Like `call`, for a search that goes back from the intent `last`. If that intent belongs to another provider,
     /// this one is not called, so the outcome says nothing about it.
     fn call_if_owner<'a, T: Send + 'a>(&'a self, last: &str, call: Answer<'a, T>) -> Answer<'a, T> {
         if self.inner.owns(last) { self.call(call) } else { call }

@@ -1,8 +1,8 @@
 //! Circuit breaker for a payment provider. Pure: time is an argument.
 //!
 //! ```text
-//! Closed --n silent answers in a row--> Open --its time is over--> one probe --answer--> Closed
-//!                                         ^--------silence, for twice as long------'
+//! Closed --n unanswered calls in a row--> Open --its time is over--> one probe --answer--> Closed
+//!                                         ^------no answer: twice as long-----------'
 //! ```
 
 use std::time::Duration;
@@ -18,7 +18,7 @@ pub(super) const PROBE_TIME_MAX: Duration = Duration::from_secs(15);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Closed {
-        silent: u32,
+        failures: u32,
     },
     Open {
         until: Duration,
@@ -37,7 +37,7 @@ pub(super) struct Breaker(State);
 
 impl Default for Breaker {
     fn default() -> Self {
-        Self(State::Closed { silent: 0 })
+        Self(State::Closed { failures: 0 })
     }
 }
 
@@ -67,14 +67,14 @@ impl Breaker {
 
     /// Records that a call was answered, whatever the answer was.
     pub(super) fn record_success(&mut self) {
-        self.0 = State::Closed { silent: 0 };
+        self.0 = State::Closed { failures: 0 };
     }
 
     /// Records that a call was not answered. Returns true if that opens the breaker.
     pub(super) fn record_failure(&mut self, now: Duration) -> bool {
         match self.0 {
-            State::Closed { silent } if silent + 1 < FAILURES_MAX => {
-                self.0 = State::Closed { silent: silent + 1 };
+            State::Closed { failures } if failures + 1 < FAILURES_MAX => {
+                self.0 = State::Closed { failures: failures + 1 };
                 false
             }
             State::Closed { .. } => {
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn silence_in_a_row_opens_it_and_one_answer_between_does_not() {
+    fn only_consecutive_failures_open_the_breaker() {
         let mut breaker = Breaker::default();
         for _ in 0..3 {
             for _ in 1..FAILURES_MAX {
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn one_probe_decides() {
+    fn single_probe_closes_or_reopens_the_breaker() {
         let mut breaker = opened();
         assert_eq!(breaker.admit(at(105)), Ok(()));
         assert!(breaker.admit(at(105)).is_err(), "a second probe");
@@ -148,14 +148,14 @@ mod tests {
     }
 
     #[test]
-    fn a_probe_that_is_never_heard_of_does_not_close_it_for_ever() {
+    fn lost_probe_times_out_and_admits_another() {
         let mut breaker = opened();
         assert_eq!(breaker.admit(at(105)), Ok(()));
         assert_eq!(breaker.admit(at(120)), Ok(()));
     }
 
     #[test]
-    fn it_is_never_open_for_longer_than_its_limit() {
+    fn open_time_never_exceeds_the_limit() {
         let mut breaker = opened();
         let mut now = at(105);
         for _ in 0..10 {

@@ -1,4 +1,4 @@
-//! Webhooks of PayPal: they name the order or the dispute at which there is something to see.
+//! Webhooks of PayPal: each names the order or dispute to fetch.
 
 use serde::Deserialize;
 
@@ -35,18 +35,18 @@ struct Related {
     order_id: Option<String>,
 }
 
-/// Returns a notice without a booking: events of different kinds name it in different places.
+/// Returns a webhook without a booking: events of different kinds name it in different places.
 fn intent(id: String) -> ProviderWebhook {
     ProviderWebhook::Intent { id, booking: String::new() }
 }
 
-/// `None`: the body is no event.
+/// `None`: the body is not an event.
 pub(super) fn parse(body: &[u8]) -> Option<ProviderWebhook> {
     let Event { event_type, resource } = serde_json::from_slice(body).ok()?;
     let related = resource.supplementary_data.and_then(|data| data.related_ids);
     let order = related.and_then(|ids| ids.order_id);
-    let of = |id: Option<String>, notice: fn(String) -> ProviderWebhook| {
-        id.map_or(ProviderWebhook::Other, notice)
+    let of = |id: Option<String>, variant: fn(String) -> ProviderWebhook| {
+        id.map_or(ProviderWebhook::Other, variant)
     };
     let is = |kinds: &[&str]| kinds.iter().any(|kind| event_type.starts_with(kind));
     Some(if is(&["CHECKOUT.ORDER."]) {
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_event_says_where_to_look() {
+    fn event_is_parsed_into_the_object_to_fetch() {
         let read = |value: serde_json::Value| parse(value.to_string().as_bytes());
         let approved = json!({"event_type": "CHECKOUT.ORDER.APPROVED", "resource": {"id": "5O1"}});
         assert_eq!(read(approved), Some(intent("5O1".to_owned())));

@@ -1,7 +1,7 @@
-//! PayPal over its Orders API (v2): the customer agrees at PayPal, then the money is set aside, and
-//! captured once the seats are committed.
+//! PayPal over its Orders API (v2): the customer agrees at PayPal, then the money is authorised, and captured once the
+//! seats are committed.
 //!
-//! Owns: the calls, the meaning of their answers (`wire`), and the check that a notice is PayPal's (`signature`). Must
+//! Owns: the calls, the meaning of their answers (`wire`), and the check that a webhook is PayPal's (`signature`). Must
 //! not: decide which call follows which (the saga does), or log a secret or a body.
 //!
 //! Differences from what [`Provider`] asks, and what is done about them:
@@ -62,7 +62,7 @@ pub struct Config {
     /// Address that PayPal sends the customer back to; the booking is added to it.
     pub return_url: String,
     pub call_time_max: Duration,
-    /// PayPal's id of the webhook that receives notices. Empty: their signatures can't be checked, and each is only a
+    /// PayPal's id of the webhook that receives webhooks. Empty: their signatures can't be checked, and each is only a
     /// hint to ask.
     pub webhook_id: String,
 }
@@ -73,13 +73,13 @@ pub struct PayPal {
     config: Config,
     /// The access token, and the time of its expiry.
     token: Mutex<Option<(Secret, Instant)>>,
-    /// Keys that notices are signed with, by the addresses of their certificates.
+    /// Keys that webhooks are signed with, by the addresses of their certificates.
     keys: std::sync::Mutex<BTreeMap<String, PublicKey>>,
 }
 
 impl PayPal {
     pub fn new(mut config: Config) -> std::io::Result<Self> {
-        // This address tells real money from play money, so a slash at its end must not matter.
+        // This URL distinguishes live mode from test mode, so a slash at its end must not matter.
         config.url.truncate(config.url.trim_end_matches('/').len());
         let http = Outbound::new(config.url.starts_with("https:"))?;
         Ok(Self { http, config, token: Mutex::default(), keys: std::sync::Mutex::default() })
@@ -94,13 +94,13 @@ impl PayPal {
         if self.keys().contains_key(url) {
             return Ok(());
         }
-        let silent = |error: &dyn std::fmt::Display| Error::NoResponse(error.to_string());
+        let no_response = |error: &dyn std::fmt::Display| Error::NoResponse(error.to_string());
         let request = Request::get(url).body(Full::new(Bytes::new()));
-        let request = request.map_err(|error| silent(&error))?;
+        let request = request.map_err(|error| no_response(&error))?;
         let answer = self.http.send(request, self.config.call_time_max).await;
-        let (status, pem) = answer.map_err(|error| silent(&error))?;
+        let (status, pem) = answer.map_err(|error| no_response(&error))?;
         if status.is_server_error() {
-            return Err(silent(&status));
+            return Err(no_response(&status));
         }
         if let Some(key) = signature::certificate_key(&pem, time::now_ms() / 1_000) {
             let mut keys = self.keys();
@@ -117,9 +117,9 @@ impl PayPal {
         let (status, body) = answer.map_err(|error| Error::NoResponse(error.to_string()))?;
         // Tokens expire early if the secret is changed. If the lock is taken, a new token is being fetched already.
         if status == StatusCode::UNAUTHORIZED
-            && let Ok(mut kept) = self.token.try_lock()
+            && let Ok(mut cached) = self.token.try_lock()
         {
-            *kept = None;
+            *cached = None;
         }
         if status.is_success() {
             Ok(body)
@@ -134,27 +134,27 @@ impl PayPal {
     }
 
     async fn token(&self) -> Result<Secret, Error> {
-        let mut kept = self.token.lock().await;
-        if let Some((token, until)) = &*kept
+        let mut cached = self.token.lock().await;
+        if let Some((token, until)) = &*cached
             && Instant::now() < *until
         {
             return Ok(token.clone());
         }
-        let who = format!("{}:{}", self.config.client_id, self.config.secret.reveal());
-        let who = base64::engine::general_purpose::STANDARD.encode(who);
+        let credentials = format!("{}:{}", self.config.client_id, self.config.secret.reveal());
+        let credentials = base64::engine::general_purpose::STANDARD.encode(credentials);
         let request = self
             .request(Method::POST, "/v1/oauth2/token")
-            .header(header::AUTHORIZATION, format!("Basic {who}"))
+            .header(header::AUTHORIZATION, format!("Basic {credentials}"))
             .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
             .body(Full::new(Bytes::from_static(b"grant_type=client_credentials")));
         let request = request.map_err(|error| Error::NoResponse(error.to_string()))?;
-        // Whatever is wrong with the token, nothing was done that was asked for.
+        // A failure to get a token must not count as a refusal of the call itself.
         let body =
             self.send(request, "").await.map_err(|error| Error::NoResponse(error.to_string()))?;
         let token: Token =
             serde_json::from_slice(&body).map_err(|error| Error::NoResponse(error.to_string()))?;
         let good_for = Duration::from_secs(token.expires_in).saturating_sub(TOKEN_SPARE);
-        *kept = Some((token.access_token.clone(), Instant::now() + good_for));
+        *cached = Some((token.access_token.clone(), Instant::now() + good_for));
         Ok(token.access_token)
     }
 
@@ -227,7 +227,7 @@ impl PayPal {
     }
 
     /// Captures or voids an authorisation.
-    async fn capture_or_void(&self, id: &str, deed: &str) -> Result<Intent, Error> {
+    async fn capture_or_void(&self, id: &str, action: &str) -> Result<Intent, Error> {
         let order = self.order(id).await?;
         let authorization = order.authorization().map(|part| part.id.clone());
         let before = order.into_intent()?;
@@ -235,8 +235,8 @@ impl PayPal {
             (IntentState::Authorized, Some(authorization)) => authorization,
             _ => return Ok(before),
         };
-        let path = format!("/v2/payments/authorizations/{}/{deed}", checked_id(&authorization)?);
-        let key = format!("{authorization}:{deed}");
+        let path = format!("/v2/payments/authorizations/{}/{action}", checked_id(&authorization)?);
+        let key = format!("{authorization}:{action}");
         let body = json!({});
         let done = self.call::<IgnoredAny>(Method::POST, &path, Some(body), Some(&key), id).await;
         match done {
@@ -255,21 +255,21 @@ impl PayPal {
             let capture = order.capture().map(|part| part.id.as_str());
             let capture = capture.ok_or_else(|| Error::Refused("not_captured".to_owned()))?;
             let charge = order.charge();
-            let ask = match charge.next(&new, refused) {
+            let planned = match charge.next(&new, refused) {
                 Next::Settle(reference) => return Ok(reference),
                 Next::Wait(refund) => return Err(Error::Pending(refund)),
-                Next::Request(ask) => ask,
+                Next::Request(planned) => planned,
             };
             let mut body = json!({"custom_id": new.key});
-            if let Some(minor) = ask.amount {
+            if let Some(minor) = planned.amount {
                 body["amount"] = wire::amount(minor, &charge.currency)?;
             }
             let path = format!("/v2/payments/captures/{}/refund", checked_id(capture)?);
-            let key = Some(ask.key.as_str());
+            let key = Some(planned.key.as_str());
             let made = self.call::<Part>(Method::POST, &path, Some(body), key, &new.intent).await;
             match made {
                 // The key may belong to an earlier request, for a larger amount.
-                Err(Error::Refused(_)) if ask.is_remainder && !refused => refused = true,
+                Err(Error::Refused(_)) if planned.is_remainder && !refused => refused = true,
                 made => return charge.settlement_reference(&new, &made?.entry()),
             }
         }
@@ -422,7 +422,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn real_money_is_no_play_money_however_the_address_ends() {
+    fn live_url_with_a_trailing_slash_is_not_test_mode() {
         let is_test = |url: &str| {
             let config = Config {
                 url: url.to_owned(),

@@ -1,4 +1,4 @@
-//! Checks that a notice is from PayPal, which signs it with the key of a certificate that it names:
+//! Checks that a webhook is from PayPal, which signs it with the key of a certificate that it names:
 //!
 //! ```text
 //! PAYPAL-TRANSMISSION-ID | PAYPAL-TRANSMISSION-TIME | id of the webhook | CRC-32 of the body, in decimal digits
@@ -20,7 +20,7 @@ use x509_cert::der::Encode as _;
 const HOSTS: [&str; 2] = ["https://api.paypal.com/", "https://api.sandbox.paypal.com/"];
 const PATH: &str = "v1/notifications/certs/";
 
-/// The headers of a notice, joined by `|` as the route does it.
+/// The headers of a webhook, joined by `|` as the route does it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SignatureHeaders<'a> {
     id: &'a str,
@@ -30,7 +30,7 @@ pub(super) struct SignatureHeaders<'a> {
 }
 
 impl<'a> SignatureHeaders<'a> {
-    /// `None`: the notice has no signature, or names a certificate that is not PayPal's. `own` is the address at which
+    /// `None`: the webhook has no signature, or names a certificate that is not PayPal's. `own` is the address at which
     /// PayPal is called.
     pub(super) fn parse(headers: &'a str, own: &str) -> Option<Self> {
         let mut parts = headers.splitn(4, '|');
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_certificates_of_paypal_are_looked_at() {
+    fn only_paypal_certificate_urls_are_accepted() {
         let own = "http://127.0.0.1:9";
         let read =
             |url: &str| SignatureHeaders::parse(&format!("id|time|sig|{url}"), own).is_some();

@@ -20,7 +20,7 @@ const SUPPORTED: &[&str] = &[
     "AUD", "BRL", "CAD", "CHF", "CNY", "CZK", "DKK", "EUR", "GBP", "HKD", "HUF", "ILS", "INR",
     "JPY", "MXN", "MYR", "NOK", "NZD", "PHP", "PLN", "SEK", "SGD", "THB", "TWD", "USD",
 ];
-/// The one method.
+/// PayPal's only payment method.
 pub(super) const METHOD: &str = "paypal";
 
 #[derive(Debug, Deserialize)]
@@ -222,9 +222,9 @@ pub(super) fn amount(minor: u64, currency: &str) -> Result<Value, Error> {
     if !can_charge(minor, currency) {
         return Err(Error::Refused(NOT_CHARGEABLE.to_owned()));
     }
-    let least = amount_step(currency);
+    let step = amount_step(currency);
     let value =
-        if least == 1 { money::decimal(minor, currency) } else { (minor / least).to_string() };
+        if step == 1 { money::decimal(minor, currency) } else { (minor / step).to_string() };
     Ok(json!({"currency_code": currency, "value": value}))
 }
 
@@ -242,7 +242,7 @@ impl Order {
         self.unit()?.payments.captures.last()
     }
 
-    /// Returns the charge, with all that went back of it.
+    /// Returns the charge, with all its refunds.
     pub(super) fn charge(&self) -> Charge {
         let unit = self.unit();
         let refunds = unit.map_or(&[][..], |unit| &unit.payments.refunds);
@@ -256,7 +256,7 @@ impl Order {
         }
     }
 
-    /// Returns the money that went back, and the refunds that failed.
+    /// Returns the refunded amount, and the refunds that failed.
     pub(super) fn refund_summary(&self) -> RefundSummary {
         let refunds = self.unit().map_or(&[][..], |unit| &unit.payments.refunds);
         let failed = refunds.iter().filter(|refund| !refund.is_effective());
@@ -330,7 +330,7 @@ impl Part {
         !matches!(self.status.as_str(), "FAILED" | "CANCELLED")
     }
 
-    /// Returns the refund as an entry in the provider's books.
+    /// Returns the refund as an entry in the provider's ledger.
     pub(super) fn entry(&self) -> Entry {
         Entry {
             id: self.id.clone(),
@@ -357,8 +357,8 @@ pub(super) fn error_from_response(status: u16, body: &[u8], what: &str) -> Error
             let reason: String = issue.to_ascii_lowercase().chars().take(64).collect();
             Error::Refused(if reason.is_empty() { "generic_decline".to_owned() } else { reason })
         }
-        // PayPal answers, but has done nothing. If that counted as silence, payments would stop for a while, and
-        // anybody can make us ask too often: webhooks are not signed.
+        // PayPal answers, but has done nothing. That must not open the circuit breaker, since anybody can cause too
+        // many calls with unsigned webhooks.
         429 => Error::Down(RATE_LIMIT_PAUSE),
         status => Error::NoResponse(format!("{status} {issue}")),
     }
@@ -382,10 +382,10 @@ mod tests {
     }
 
     #[test]
-    fn every_status_is_read() {
+    fn every_status_maps_to_an_intent_state() {
         let none = json!({});
         let part = |kind: &str, status: &str| json!({kind: [{"id": "1", "status": status}]});
-        for (status, payments, wanted) in [
+        for (status, payments, expected) in [
             ("APPROVED", none.clone(), IntentState::Approved),
             ("VOIDED", none.clone(), IntentState::Canceled),
             ("COMPLETED", none.clone(), IntentState::Processing),
@@ -396,7 +396,7 @@ mod tests {
             ("COMPLETED", part("captures", "REFUNDED"), IntentState::Succeeded),
             ("COMPLETED", part("captures", "PENDING"), IntentState::Processing),
         ] {
-            assert_eq!(state(status, &payments).unwrap(), wanted, "{status} {payments}");
+            assert_eq!(state(status, &payments).unwrap(), expected, "{status} {payments}");
         }
         let IntentState::RequiresAction(action) = state("PAYER_ACTION_REQUIRED", &none).unwrap()
         else {
@@ -407,8 +407,8 @@ mod tests {
     }
 
     #[test]
-    fn a_dispute_takes_money_once_it_is_a_claim_or_was_lost() {
-        for (status, stage, outcome, wanted) in [
+    fn dispute_withdraws_money_once_it_is_a_claim_or_lost() {
+        for (status, stage, outcome, expected) in [
             ("OPEN", "INQUIRY", "", DisputeState::Inquiry),
             ("WAITING_FOR_SELLER_RESPONSE", "CHARGEBACK", "", DisputeState::Withdrawn),
             ("UNDER_REVIEW", "ARBITRATION", "", DisputeState::Withdrawn),
@@ -418,20 +418,20 @@ mod tests {
             ("RESOLVED", "CHARGEBACK", "RESOLVED_SELLER_FAVOUR", DisputeState::Won),
             ("RESOLVED", "CHARGEBACK", "RESOLVED_WITH_PAYOUT", DisputeState::Won),
         ] {
-            let told = json!({"dispute_id": "PP-D-1", "status": status, "reason": "UNAUTHORISED",
+            let dispute = json!({"dispute_id": "PP-D-1", "status": status, "reason": "UNAUTHORISED",
                 "disputed_transactions": [{"seller_transaction_id": "C1"}],
                 "dispute_amount": {"currency_code": "USD", "value": "96.00"},
                 "dispute_outcome": {"outcome_code": outcome}, "dispute_life_cycle_stage": stage});
-            let told: WireDispute = serde_json::from_value(told).unwrap();
-            assert_eq!(told.capture(), "C1");
-            let read = told.into_dispute("O1".to_owned());
+            let dispute: WireDispute = serde_json::from_value(dispute).unwrap();
+            assert_eq!(dispute.capture(), "C1");
+            let read = dispute.into_dispute("O1".to_owned());
             assert_eq!((read.amount, read.reason.as_str()), (9_600, "unauthorised"));
-            assert_eq!(read.state, wanted, "{status} {stage} {outcome}");
+            assert_eq!(read.state, expected, "{status} {stage} {outcome}");
         }
     }
 
     #[test]
-    fn some_currencies_are_taken_whole_only() {
+    fn some_currencies_allow_only_whole_amounts() {
         let value = |minor, currency| amount(minor, currency).map(|it| it["value"].clone());
         assert_eq!(value(16_000, "EUR").unwrap(), "160.00");
         assert_eq!(value(16_000, "HUF").unwrap(), "160");
@@ -441,7 +441,7 @@ mod tests {
     }
 
     #[test]
-    fn refusals_and_silence_are_told_apart() {
+    fn error_responses_are_classified_as_refused_or_unanswered() {
         let body =
             json!({"name": "UNPROCESSABLE_ENTITY", "details": [{"issue": "INSTRUMENT_DECLINED"}]});
         let body = body.to_string();

@@ -16,10 +16,9 @@ fn charge(amount: u64) -> Charge {
 }
 
 impl Charge {
-    fn record(&mut self, name: &str, amount: u64, stands: bool) -> Entry {
+    fn record(&mut self, name: &str, amount: u64, is_effective: bool) -> Entry {
         let id = format!("re_{}", self.refunds.len());
-        let entry =
-            Entry { id, name: name.to_owned(), amount, is_effective: stands, is_pending: false };
+        let entry = Entry { id, name: name.to_owned(), amount, is_effective, is_pending: false };
         self.refunds.push(entry.clone());
         entry
     }
@@ -42,7 +41,7 @@ impl Charge {
 }
 
 #[test]
-fn what_went_back_by_hand_is_set_off() {
+fn manual_refund_is_deducted() {
     let amounts = [8_000, 8_000];
     let mut charge = charge(16_000);
     charge.record("", 5_000, true);
@@ -58,38 +57,39 @@ fn what_went_back_by_hand_is_set_off() {
 }
 
 #[test]
-fn p6_however_refunds_and_gifts_by_hand_mix_no_more_goes_back_than_was_decided() {
+fn p6_refunds_mixed_with_manual_refunds_never_exceed_the_decided_amount() {
     const ORDERS: [[usize; 3]; 6] =
         [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]];
-    const GIFTS: [u64; 4] = [0, 40, 80, 140];
+    const MANUAL_REFUNDS: [u64; 4] = [0, 40, 80, 140];
     let amounts: [u64; 3] = [81, 53, 65];
     let decided: u64 = amounts.iter().sum();
-    let ways = [1, 20].into_iter().flat_map(|least| ORDERS.map(|order| (least, order)));
-    for (least, order) in ways {
-        for mix in 0..GIFTS.len().pow(3) {
-            let (mut charge, mut rest) = (Charge { amount_step: least, ..charge(240) }, mix);
+    let ways = [1, 20].into_iter().flat_map(|amount_step| ORDERS.map(|order| (amount_step, order)));
+    for (amount_step, order) in ways {
+        for mix in 0..MANUAL_REFUNDS.len().pow(3) {
+            let (mut charge, mut rest) = (Charge { amount_step, ..charge(240) }, mix);
             for number in order {
-                let gift = GIFTS[rest % GIFTS.len()].min(charge.amount - charge.refunded());
-                rest /= GIFTS.len();
-                if gift > 0 {
-                    charge.record("by hand", gift, true);
+                let manual = MANUAL_REFUNDS[rest % MANUAL_REFUNDS.len()]
+                    .min(charge.amount - charge.refunded());
+                rest /= MANUAL_REFUNDS.len();
+                if manual > 0 {
+                    charge.record("by hand", manual, true);
                 }
                 let (before, new) = (charge.refunded(), refund(number, &amounts));
                 let reference = charge.pay(&new);
                 let after = charge.refunded();
                 assert!(after == before || after <= decided, "{order:?} {mix}: {charge:?}");
-                assert!(after.is_multiple_of(least), "{order:?} {mix}: {charge:?}");
+                assert!(after.is_multiple_of(amount_step), "{order:?} {mix}: {charge:?}");
                 // Asking again pays nothing, and settles it under the same name.
                 assert_eq!((charge.pay(&new), charge.refunded()), (reference, after));
             }
-            let payable = decided - decided % least;
+            let payable = decided - decided % amount_step;
             assert!(charge.refunded() >= payable, "{order:?} {mix}: {charge:?}");
         }
     }
 }
 
 #[test]
-fn a_rest_has_another_key_once_the_first_one_is_used_up() {
+fn remainder_uses_a_new_key_after_the_first_is_refused() {
     let (new, mut charge) = (refund(0, &[8_000]), charge(16_000));
     let ask = |charge: &Charge, refused| match charge.next(&new, refused) {
         Next::Request(ask) => (ask.amount, ask.key, ask.is_remainder),
@@ -106,7 +106,7 @@ fn a_rest_has_another_key_once_the_first_one_is_used_up() {
 
 /// PayPal lists chargebacks with the refunds, and the log deducts them from what is refunded.
 #[test]
-fn what_a_bank_took_back_is_no_gift_by_hand() {
+fn chargeback_does_not_count_as_a_manual_refund() {
     let mut new = refund(0, &[8_000]);
     new.before.charged_back = 8_000;
     let mut charge = Charge { lists_chargebacks: true, ..charge(16_000) };
@@ -116,27 +116,27 @@ fn what_a_bank_took_back_is_no_gift_by_hand() {
 }
 
 #[test]
-fn fractions_that_can_not_be_paid_go_back_with_a_later_refund() {
+fn unpayable_fractions_are_added_to_a_later_refund() {
     let mut charge = Charge { amount_step: 100, ..charge(8_100) };
     let amounts = [4_050, 40, 3_910, 100];
-    let wanted = [("re_0", 4_000), ("nothing to pay", 4_000), ("re_1", 8_000), ("re_2", 8_100)];
-    for (number, (reference, gone)) in wanted.into_iter().enumerate() {
+    let expected = [("re_0", 4_000), ("nothing to pay", 4_000), ("re_1", 8_000), ("re_2", 8_100)];
+    for (number, (reference, gone)) in expected.into_iter().enumerate() {
         assert_eq!(charge.pay(&refund(number, &amounts)), reference);
         assert_eq!(charge.refunded(), gone);
     }
 }
 
 #[test]
-fn what_waits_at_the_provider_is_neither_paid_nor_asked_for_again() {
+fn pending_refund_is_neither_settled_nor_requested_again() {
     let new = NewRefund {
         key: "b:refund:0".to_owned(),
         intent: "pi_1".to_owned(),
         amount: Some(500),
         before: PriorRefunds::default(),
     };
-    let entry = |stands, waits| {
+    let entry = |is_effective, is_pending| {
         let (id, name) = ("re_1".to_owned(), new.key.clone());
-        Entry { id, name, amount: 500, is_effective: stands, is_pending: waits }
+        Entry { id, name, amount: 500, is_effective, is_pending }
     };
     let charge = |refunds| Charge {
         amount: 500,

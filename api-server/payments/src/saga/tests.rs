@@ -59,7 +59,7 @@ const RESUME_REASONS: [ResumeReason; 3] =
     [ResumeReason::Poll, ResumeReason::Stale, ResumeReason::Overdue];
 
 #[test]
-fn the_straight_way_ends_paid() {
+fn successful_charge_ends_paid() {
     let (_, end) = run(vec![
         StepResult::Intent(intent(IntentState::RequiresConfirmation)),
         StepResult::Attached,
@@ -70,7 +70,7 @@ fn the_straight_way_ends_paid() {
 }
 
 #[test]
-fn what_is_authorised_is_captured_after_its_seats_are_committed() {
+fn authorised_payment_is_captured_after_its_seats_are_committed() {
     let (steps, end) = run(vec![
         StepResult::Intent(intent(IntentState::RequiresConfirmation)),
         StepResult::Attached,
@@ -93,14 +93,14 @@ struct Walk {
     maybe_charged: bool,
 }
 
-/// Walks all paths through six answers of every kind, from the beginning and from every look.
+/// Walks all paths through six answers of every kind, from the beginning and from every resume reason.
 #[test]
 fn p6_nothing_is_charged_before_it_is_in_the_log_nor_failed_while_it_may_be_charged() {
     fn walk(step: &Step, at: Walk, depth: u32) {
         match step {
             Step::Charge { .. } => assert!(at.attached, "charged without an intent in the log"),
             Step::Capture { .. } => assert!(at.committed, "captured without seats"),
-            Step::Fail { .. } => assert!(!at.maybe_charged, "let go while the charge may stand"),
+            Step::Fail { .. } => assert!(!at.maybe_charged, "failed while it may be charged"),
             Step::Create
             | Step::Attach { .. }
             | Step::Close
@@ -129,17 +129,17 @@ fn p6_nothing_is_charged_before_it_is_in_the_log_nor_failed_while_it_may_be_char
         }
     }
     walk(&Step::Create, Walk { attached: false, committed: false, maybe_charged: false }, 6);
-    for look in RESUME_REASONS {
+    for why in RESUME_REASONS {
         for state in every_state() {
             let final_word = matches!(state, IntentState::Declined(_) | IntentState::Canceled);
             let at = Walk { attached: true, committed: false, maybe_charged: !final_word };
-            walk(&resume(Some(intent(state)), look), at, 5);
+            walk(&resume(Some(intent(state)), why), at, 5);
         }
     }
 }
 
 #[test]
-fn p6_silence_after_the_charge_leaves_the_payment_open() {
+fn p6_unanswered_charge_leaves_the_payment_open() {
     let (_, end) = run(vec![
         StepResult::Intent(intent(IntentState::RequiresConfirmation)),
         StepResult::Attached,
@@ -149,13 +149,13 @@ fn p6_silence_after_the_charge_leaves_the_payment_open() {
 }
 
 #[test]
-fn p6_a_charge_without_seats_goes_back() {
+fn p6_charge_without_seats_is_refunded() {
     let step = Step::Record { intent: "pi_1".to_owned() };
     assert_eq!(next(step, StepResult::SeatsGone), Step::Refund { intent: "pi_1".to_owned() });
 }
 
 #[test]
-fn p6_money_set_aside_for_nothing_is_let_go() {
+fn p6_fenced_authorisation_is_cancelled() {
     let step = next(Step::Commit { intent: "pi_1".to_owned() }, StepResult::Fenced);
     let id = "pi_1".to_owned();
     assert_eq!(step, Step::Cancel { intent: id, reason: OVERTAKEN.to_owned() });
@@ -164,7 +164,7 @@ fn p6_money_set_aside_for_nothing_is_let_go() {
 }
 
 #[test]
-fn what_was_left_behind_is_asked_about_first() {
+fn stale_payment_resumes_from_the_intent_state() {
     let fail = |reason: &str| Step::Fail { reason: reason.to_owned() };
     assert_eq!(resume(None, ResumeReason::Stale), Step::Close);
     let at = |state| resume(Some(intent(state)), ResumeReason::Stale);
@@ -179,31 +179,31 @@ fn what_was_left_behind_is_asked_about_first() {
 }
 
 #[test]
-fn a_customer_may_take_the_time_there_is_to_authenticate() {
+fn authentication_is_cancelled_only_when_overdue() {
     let asked = || Some(intent(IntentState::RequiresAction(Action::default())));
-    for look in [ResumeReason::Poll, ResumeReason::Stale] {
-        assert!(matches!(resume(asked(), look), Step::End(Outcome::Action { .. })));
+    for why in [ResumeReason::Poll, ResumeReason::Stale] {
+        assert!(matches!(resume(asked(), why), Step::End(Outcome::Action { .. })));
     }
     assert!(matches!(resume(asked(), ResumeReason::Overdue), Step::Cancel { .. }));
 }
 
 #[test]
-fn p6_what_a_provider_forgot_is_over_with_its_customer_s_time_unless_its_seats_are_committed() {
-    for look in RESUME_REASONS {
-        assert_eq!(resume_expired(true, look), None);
-        let over = (look == ResumeReason::Overdue).then(|| fail(NOT_AUTHENTICATED));
-        assert_eq!(resume_expired(false, look), over);
+fn p6_expired_intent_fails_only_when_overdue_and_not_committed() {
+    for why in RESUME_REASONS {
+        assert_eq!(resume_expired(true, why), None);
+        let over = (why == ResumeReason::Overdue).then(|| fail(NOT_AUTHENTICATED));
+        assert_eq!(resume_expired(false, why), over);
     }
 }
 
 #[test]
-fn news_of_what_is_not_decided_change_nothing() {
+fn polling_an_undecided_payment_leaves_it_open() {
     let open = Step::End(Outcome::Open);
     assert_eq!(resume(None, ResumeReason::Poll), open);
     assert_eq!(resume(Some(intent(IntentState::RequiresConfirmation)), ResumeReason::Poll), open);
 }
 
-/// Between the look and the failure, the attempt's server may wake up, attach its intent, and charge it.
+/// Between the check and the failure, the attempt's server may wake up, attach its intent, and charge it.
 #[test]
 fn p6_an_attempt_is_closed_to_intents_before_it_is_given_up() {
     assert_eq!(

@@ -71,10 +71,10 @@ async fn a_torn_line_is_skipped() {
 }
 
 #[tokio::test]
-async fn a_bank_asks_its_customer_first() {
+async fn three_d_secure_card_requires_authentication() {
     let dir = tempfile::tempdir().unwrap();
     let sandbox = Sandbox::open(&dir.path().join("ledger.jsonl")).unwrap();
-    for (key, method, done, wanted) in [
+    for (key, method, done, expected) in [
         ("a", "pm_card_threeDSecure2Required", true, IntentState::Succeeded),
         ("b", "pm_card_threeDSecure2Required", false, declined("authentication_failed")),
         (
@@ -93,7 +93,7 @@ async fn a_bank_asks_its_customer_first() {
         assert!(matches!(wrong, Err(Error::NoIntent(_))), "{wrong:?}");
         let secret = action.client_secret.reveal();
         let after = sandbox.authenticate(&made.id, secret, done).await.unwrap();
-        assert_eq!(after.state, wanted);
+        assert_eq!(after.state, expected);
         assert_eq!(sandbox.authenticate(&made.id, secret, !done).await.unwrap(), after);
     }
     let given_up = sandbox.create(new("d", "pm_card_threeDSecure2Required")).await.unwrap();

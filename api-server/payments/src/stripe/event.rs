@@ -1,4 +1,4 @@
-//! Webhooks of Stripe: they say where to look, and nothing more. Pure.
+//! Webhooks of Stripe: each names the object to fetch. Pure.
 
 use std::collections::BTreeMap;
 
@@ -33,8 +33,8 @@ struct Object {
 pub(super) fn parse(body: &[u8]) -> Option<ProviderWebhook> {
     let Event { kind, data: Data { mut object } } = serde_json::from_slice(body).ok()?;
     let booking = object.metadata.remove(BOOKING).unwrap_or_default();
-    let of = |id: Option<String>, notice: fn(String) -> ProviderWebhook| {
-        id.map_or(ProviderWebhook::Other, notice)
+    let of = |id: Option<String>, variant: fn(String) -> ProviderWebhook| {
+        id.map_or(ProviderWebhook::Other, variant)
     };
     Some(if kind.starts_with("payment_intent.") {
         object.id.map_or(ProviderWebhook::Other, |id| ProviderWebhook::Intent { id, booking })
@@ -54,8 +54,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_event_says_where_to_look() {
-        for (kind, object, wanted) in [
+    fn event_is_parsed_into_the_object_to_fetch() {
+        for (kind, object, expected) in [
             (
                 "payment_intent.succeeded",
                 json!({"id": "pi_1", "metadata": {"rowlock_booking": "bkg-1"}}),
@@ -80,7 +80,7 @@ mod tests {
             ("customer.created", json!({"id": "cus_1"}), ProviderWebhook::Other),
         ] {
             let body = json!({"id": "evt_1", "type": kind, "data": {"object": object}});
-            assert_eq!(parse(body.to_string().as_bytes()), Some(wanted), "{kind}");
+            assert_eq!(parse(body.to_string().as_bytes()), Some(expected), "{kind}");
         }
         for body in ["", "[]", "{}", r#"{"type":"x"}"#] {
             assert_eq!(parse(body.as_bytes()), None, "{body}");

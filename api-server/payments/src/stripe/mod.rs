@@ -11,7 +11,7 @@
 //!   its own name before it is requested.
 //! - Under the same key Stripe repeats an error for a day, without trying again: a refund that was refused is
 //!   requested once an hour under a new key, the same on all servers.
-//! - Stripe allows some 25 calls a second of each kind: calls beyond that wait for their turn.
+//! - Stripe allows some 25 calls a second of each kind: calls beyond that are retried with backoff.
 //! - Searching is eventually consistent: each intent names the one before it, and `find` goes back from the last one
 //!   in the log.
 //! - Some currencies are counted in another unit (`units`).
@@ -52,7 +52,7 @@ const SCRIPT_POLICY: &str = "script-src 'self' https://js.stripe.com https://*.j
      connect-src 'self' https://api.stripe.com";
 /// Shorter than the time that the saga gives a provider, which is shorter than a route's timeout.
 pub const CALL_TIME_MAX: Duration = Duration::from_secs(7);
-/// The first pause after Stripe has refused a call as one too many. Each further pause is twice as long.
+/// The first pause after Stripe has refused a call with 429. Each further pause is twice as long.
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
 const HOUR_MS: u64 = 60 * 60 * 1000;
 /// No new key is used in this first part of an hour, which is longer than a call takes and than the clocks of servers
@@ -132,7 +132,7 @@ impl Stripe {
         called.map_err(|failed| failed.error)
     }
 
-    /// Makes one call, and repeats it while there are too many calls.
+    /// Makes one call, and retries it while Stripe limits the rate.
     async fn call_with_backoff<T: DeserializeOwned>(
         &self,
         method: Method,
@@ -182,13 +182,15 @@ impl Stripe {
             }
             None => Bytes::new(),
         };
-        let silent = |error: String| Failed { error: Error::NoResponse(error), is_replay: false };
-        let request = request.body(Full::new(body)).map_err(|error| silent(error.to_string()))?;
+        let no_response =
+            |error: String| Failed { error: Error::NoResponse(error), is_replay: false };
+        let request =
+            request.body(Full::new(body)).map_err(|error| no_response(error.to_string()))?;
         let answer = self.http.exchange(request, until.saturating_duration_since(Instant::now()));
-        let answer = answer.await.map_err(|error| silent(error.to_string()))?;
+        let answer = answer.await.map_err(|error| no_response(error.to_string()))?;
         if answer.status().is_success() {
             return serde_json::from_slice(answer.body())
-                .map_err(|error| silent(error.to_string()));
+                .map_err(|error| no_response(error.to_string()));
         }
         let is_replay = answer.headers().get("idempotent-replayed").is_some_and(|it| it == "true");
         Err(Failed {
@@ -209,8 +211,8 @@ impl Stripe {
     }
 
     /// Changes an intent. A refusal only says that the intent is in another state, which is then read.
-    async fn update_intent(&self, intent: &str, deed: &str, form: Form) -> Result<Intent, Error> {
-        let path = format!("/v1/payment_intents/{}/{deed}", checked_id(intent)?);
+    async fn update_intent(&self, intent: &str, action: &str, form: Form) -> Result<Intent, Error> {
+        let path = format!("/v1/payment_intents/{}/{action}", checked_id(intent)?);
         let done = self.call::<PaymentIntent>(Method::POST, &path, Some(form), None, intent).await;
         match done {
             Ok(intent) => intent.into_intent(),
@@ -294,23 +296,23 @@ impl Stripe {
     async fn charge(&self, intent: &str) -> Result<Charge, Error> {
         let Intent { amount, currency, .. } = self.get_intent(intent).await?.into_intent()?;
         let refunds = self.refunds_of(intent).await?.iter().map(Refund::entry).collect();
-        let least = units::amount_step(&currency);
-        Ok(Charge { amount, currency, amount_step: least, refunds, lists_chargebacks: false })
+        let amount_step = units::amount_step(&currency);
+        Ok(Charge { amount, currency, amount_step, refunds, lists_chargebacks: false })
     }
 
     async fn issue_refund(&self, new: NewRefund) -> Result<String, Error> {
         let (mut refused, mut replayed) = (false, false);
         loop {
             let charge = self.charge(&new.intent).await?;
-            let ask = match charge.next(&new, refused) {
+            let planned = match charge.next(&new, refused) {
                 Next::Settle(reference) => return Ok(reference),
                 Next::Wait(refund) => return Err(Error::Pending(refund)),
-                Next::Request(ask) => ask,
+                Next::Request(planned) => planned,
             };
             let mut form = Form::default()
                 .with("payment_intent", &new.intent)
                 .with(&format!("metadata[{}]", wire::REFUND), &new.key);
-            if let Some(amount) = ask.amount {
+            if let Some(amount) = planned.amount {
                 let amount = units::to_stripe(amount, &charge.currency)?;
                 form = form.with("amount", &amount.to_string());
             }
@@ -320,8 +322,8 @@ impl Stripe {
                 return Err(Error::Refused("asked for again in a minute".to_owned()));
             }
             let key = match replayed {
-                true => format!("{}:hour:{}", ask.key, now_ms / HOUR_MS),
-                false => ask.key,
+                true => format!("{}:hour:{}", planned.key, now_ms / HOUR_MS),
+                false => planned.key,
             };
             let (path, intent) = ("/v1/refunds", &new.intent);
             let made =
@@ -330,10 +332,12 @@ impl Stripe {
                 // The refunds are read again, since this one may have been paid after all.
                 Err(Failed { is_replay: true, .. }) if !replayed => replayed = true,
                 // The key may belong to an earlier request, for a larger amount.
-                Err(Failed { error: Error::Refused(_), .. }) if ask.is_remainder && !refused => {
+                Err(Failed { error: Error::Refused(_), .. })
+                    if planned.is_remainder && !refused =>
+                {
                     refused = true;
                 }
-                // A repeated answer does not mean that Stripe is silent.
+                // A repeated answer must not count as an outage.
                 Err(Failed { error: Error::NoResponse(why), is_replay: true }) => {
                     return Err(Error::Refused(why));
                 }

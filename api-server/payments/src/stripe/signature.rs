@@ -6,7 +6,7 @@
 //!
 //! Several secrets may be valid at once, and a header may carry several signatures, so that secrets can be changed. A
 //! header that is older than the tolerance is refused, so that nobody can replay it later. Within the tolerance a
-//! replay changes nothing, since an event only says where to look.
+//! replay changes nothing, since an event only names an object to fetch.
 
 use api_base::secret::Secret;
 use hmac::{Hmac, KeyInit, Mac};
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn a_signature_of_any_secret_that_is_valid_is_taken() {
+    fn signature_of_any_configured_secret_is_accepted() {
         for secret in ["new", "old"] {
             let good = format!("t={NOW},v1={}", sign(secret, NOW, BODY));
             assert_eq!(verdict(&good), Ok(()));
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_of_now_is_refused() {
+    fn timestamp_outside_the_tolerance_is_refused() {
         let header = format!("t={NOW},v1={}", sign("new", NOW, BODY));
         let at = |now| check(&secrets(), &header, BODY, now);
         assert_eq!(at(NOW + TOLERANCE_S), Ok(()));
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn nonsense_is_refused() {
+    fn malformed_header_is_refused() {
         for header in ["", "t", "t=,v1=", "t=x,v1=00", "v1=00", "t=1", "t=1,v1=zz", ",,,="] {
             assert_eq!(verdict(header), Err(Refused::Unreadable), "{header}");
         }

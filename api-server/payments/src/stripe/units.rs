@@ -42,7 +42,7 @@ pub(super) fn minimum(currency: &str) -> u64 {
     }
 }
 
-/// Returns `minor` in the unit that Stripe counts in. Refused if Stripe can't charge exactly that.
+/// Returns `from_stripe` in the unit that Stripe counts in. Refused if Stripe can't charge exactly that.
 pub(super) fn to_stripe(minor: u64, currency: &str) -> Result<u64, Error> {
     let among = |list: &[&str]| list.contains(&currency);
     let refused = || Error::Refused(NOT_CHARGEABLE.to_owned());
@@ -74,8 +74,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_charged_is_what_it_costs() {
-        for (cost, currency, wanted) in [
+    fn amounts_convert_exactly_to_and_from_stripe_units() {
+        for (cost, currency, expected) in [
             (16_000, "USD", Some(16_000)),
             (500, "JPY", Some(500)),
             (500, "ISK", Some(50_000)),
@@ -85,10 +85,10 @@ mod tests {
             (12_340, "KWD", Some(12_340)),
             (12_345, "KWD", None),
         ] {
-            let told = to_stripe(cost, currency).ok();
-            assert_eq!(told, wanted, "{cost} {currency}");
-            if let Some(told) = told {
-                assert_eq!(from_stripe(told, currency), cost, "{cost} {currency}");
+            let converted = to_stripe(cost, currency).ok();
+            assert_eq!(converted, expected, "{cost} {currency}");
+            if let Some(converted) = converted {
+                assert_eq!(from_stripe(converted, currency), cost, "{cost} {currency}");
             }
         }
     }

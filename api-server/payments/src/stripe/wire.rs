@@ -12,7 +12,7 @@ use crate::provider::{Action, Dispute, DisputeState, Error, FraudSignals, Intent
 use crate::refund_plan::Entry;
 use crate::saga::METHOD_UNKNOWN;
 
-/// Time after which to retry, once waiting for a turn took too long.
+/// Time after which to retry, once the backoff for a rate limit has timed out.
 const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(5);
 
 /// Names in an intent's metadata.
@@ -23,7 +23,7 @@ pub(super) const METHOD: &str = "rowlock_method";
 pub(super) const REQUEST: &str = "rowlock_request";
 pub(super) const FINGERPRINT: &str = "rowlock_fingerprint";
 pub(super) const PREVIOUS: &str = "rowlock_previous";
-/// In a refund's.
+/// Name in a refund's metadata.
 pub(super) const REFUND: &str = "rowlock_refund";
 
 #[derive(Debug, Deserialize)]
@@ -212,15 +212,15 @@ pub(super) fn error_from_response(status: u16, body: &[u8], what: &str) -> Error
             Error::Refused(METHOD_UNKNOWN.to_owned())
         }
         400 | 402 | 404 | 405 | 410 | 413 | 422 => Error::Refused(failure.reason()),
-        // Stripe answers, but has done nothing: that is no reason to stop calling it for a while.
+        // Stripe answers, but has done nothing: that must not open the circuit breaker.
         429 => Error::Down(RATE_LIMIT_PAUSE),
         // Another call under the same key is running, the API key is wrong, or Stripe is broken.
         status => {
             let kind = failure.kind.or(failure.code).unwrap_or_default();
             // Messages about keys must not get into the log.
-            let words = failure.message.filter(|_| ![401, 403].contains(&status));
-            let words: String = words.unwrap_or_default().chars().take(200).collect();
-            Error::NoResponse(format!("{status} {kind} {words}"))
+            let message = failure.message.filter(|_| ![401, 403].contains(&status));
+            let message: String = message.unwrap_or_default().chars().take(200).collect();
+            Error::NoResponse(format!("{status} {kind} {message}"))
         }
     }
 }
@@ -258,10 +258,10 @@ mod tests {
     }
 
     #[test]
-    fn every_status_is_read() {
+    fn every_status_maps_to_an_intent_state() {
         let funds = json!({"last_payment_error":
             {"code": "card_declined", "decline_code": "insufficient_funds", "message": "no"}});
-        for (status, more, wanted) in [
+        for (status, more, expected) in [
             ("requires_confirmation", json!({}), IntentState::RequiresConfirmation),
             ("requires_payment_method", json!({}), IntentState::RequiresConfirmation),
             (
@@ -275,7 +275,7 @@ mod tests {
             ("canceled", json!({}), IntentState::Canceled),
             ("canceled", funds, IntentState::Declined("insufficient_funds".to_owned())),
         ] {
-            assert_eq!(state(status, more).unwrap(), wanted, "{status}");
+            assert_eq!(state(status, more).unwrap(), expected, "{status}");
         }
         assert!(matches!(state("requires_magic", json!({})), Err(Error::NoResponse(_))));
         let action = json!({"client_secret": "s", "next_action":
@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn refusals_and_silence_are_told_apart() {
+    fn error_responses_are_classified_as_refused_or_unanswered() {
         let body = |error: Value| json!({ "error": error }).to_string().into_bytes();
         let declined = body(json!({"type": "card_error", "code": "expired_card"}));
         assert!(

@@ -1,4 +1,4 @@
-//! The provider's HTTP API, and its effects on the books.
+//! The provider's HTTP API, and its effects on the ledger.
 
 use std::collections::BTreeMap;
 
@@ -38,7 +38,7 @@ impl Psp {
     /// Answers a call, unless something goes wrong with it.
     async fn answer(
         &self,
-        deed: &str,
+        operation: &str,
         headers: &HeaderMap,
         act: impl FnOnce(&mut Ledger) -> Reply + Send + 'static,
     ) -> Response {
@@ -47,21 +47,21 @@ impl Psp {
         {
             return respond(error(401, "invalid_request_error", "api_key", None));
         }
-        let fault = self.with_ledger(|books| {
-            books.calls += 1;
-            if books.down {
+        let fault = self.with_ledger(|ledger| {
+            ledger.calls += 1;
+            if ledger.down {
                 return Some(Fault::Broken);
             }
-            match books.faults.iter().position(|(of, _)| *of == deed) {
-                Some(at) => books.faults.remove(at).map(|(_, fault)| fault),
-                None => books.random_faults.as_mut().and_then(RandomFaults::draw),
+            match ledger.faults.iter().position(|(of, _)| *of == operation) {
+                Some(at) => ledger.faults.remove(at).map(|(_, fault)| fault),
+                None => ledger.random_faults.as_mut().and_then(RandomFaults::draw),
             }
         });
         match fault {
             None => {
-                let (answer, replayed) = self.with_ledger(|books| {
-                    books.replayed = false;
-                    (act(books), books.replayed)
+                let (answer, replayed) = self.with_ledger(|ledger| {
+                    ledger.replayed = false;
+                    (act(ledger), ledger.replayed)
                 });
                 let mut answer = respond(answer);
                 if replayed {
@@ -267,9 +267,9 @@ impl Ledger {
         }
     }
 
-    fn act(&mut self, number: usize, deed: &str, fields: &Fields) -> Reply {
+    fn act(&mut self, number: usize, operation: &str, fields: &Fields) -> Reply {
         let status = self.intents[number].status;
-        match (deed, status) {
+        match (operation, status) {
             // A declined intent can be confirmed again: a late server would charge it after all.
             ("confirm", Status::RequiresConfirmation | Status::RequiresPaymentMethod) => {
                 self.intents[number].return_url = fields.get("return_url").cloned();
@@ -355,15 +355,15 @@ fn key_of(headers: &HeaderMap) -> Option<String> {
 
 async fn create(State(psp): State<Psp>, headers: HeaderMap, body: String) -> Response {
     let key = key_of(&headers);
-    psp.answer("create", &headers, move |books| {
-        books.idempotent(key.as_deref(), &body, |books| books.create(&fields(&body)))
+    psp.answer("create", &headers, move |ledger| {
+        ledger.idempotent(key.as_deref(), &body, |ledger| ledger.create(&fields(&body)))
     })
     .await
 }
 
 async fn read(State(psp): State<Psp>, headers: HeaderMap, Path(id): Path<String>) -> Response {
-    psp.answer("read", &headers, move |books| match books.find(&id) {
-        Some(number) => (200, books.intents[number].to_json()),
+    psp.answer("read", &headers, move |ledger| match ledger.find(&id) {
+        Some(number) => (200, ledger.intents[number].to_json()),
         None => error(404, "invalid_request_error", "resource_missing", None),
     })
     .await
@@ -372,12 +372,12 @@ async fn read(State(psp): State<Psp>, headers: HeaderMap, Path(id): Path<String>
 async fn act(
     State(psp): State<Psp>,
     headers: HeaderMap,
-    Path((id, deed)): Path<(String, String)>,
+    Path((id, operation)): Path<(String, String)>,
     body: String,
 ) -> Response {
-    let asked = deed.clone();
-    psp.answer(&asked, &headers, move |books| match books.find(&id) {
-        Some(number) => books.act(number, &deed, &fields(&body)),
+    let asked = operation.clone();
+    psp.answer(&asked, &headers, move |ledger| match ledger.find(&id) {
+        Some(number) => ledger.act(number, &operation, &fields(&body)),
         None => error(404, "invalid_request_error", "resource_missing", None),
     })
     .await
@@ -385,16 +385,16 @@ async fn act(
 
 async fn refund(State(psp): State<Psp>, headers: HeaderMap, body: String) -> Response {
     let key = key_of(&headers);
-    psp.answer("refund", &headers, move |books| {
-        books.idempotent(key.as_deref(), &body, |books| books.refund(&fields(&body)))
+    psp.answer("refund", &headers, move |ledger| {
+        ledger.idempotent(key.as_deref(), &body, |ledger| ledger.refund(&fields(&body)))
     })
     .await
 }
 
 async fn refunds(State(psp): State<Psp>, headers: HeaderMap, query: RawQuery) -> Response {
     let of = fields(&query.0.unwrap_or_default()).remove("payment_intent").unwrap_or_default();
-    psp.answer("refunds", &headers, move |books| {
-        let found = books.refunds.iter().filter(|refund| refund.intent == of);
+    psp.answer("refunds", &headers, move |ledger| {
+        let found = ledger.refunds.iter().filter(|refund| refund.intent == of);
         let shown: Vec<_> = found
             .map(|refund| {
                 json!({"id": refund.id, "amount": refund.amount, "currency": "usd", "status": refund.status,
@@ -407,7 +407,7 @@ async fn refunds(State(psp): State<Psp>, headers: HeaderMap, query: RawQuery) ->
 }
 
 async fn dispute(State(psp): State<Psp>, headers: HeaderMap, Path(id): Path<String>) -> Response {
-    psp.answer("dispute", &headers, move |books| match books.disputes.get(&id) {
+    psp.answer("dispute", &headers, move |ledger| match ledger.disputes.get(&id) {
         Some(dispute) => (200, dispute.clone()),
         None => error(404, "invalid_request_error", "resource_missing", None),
     })

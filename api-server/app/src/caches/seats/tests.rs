@@ -12,8 +12,8 @@ fn numbered_result(number: usize) -> Result<Answered<Seats>, Error> {
 }
 
 #[tokio::test]
-async fn those_who_come_during_a_reading_share_the_next() {
-    let (readings, reads) = (SeatCache::default(), AtomicUsize::new(0));
+async fn requests_during_a_read_share_the_next_read() {
+    let (cache, reads) = (SeatCache::default(), AtomicUsize::new(0));
     let ask = async |gate: Option<oneshot::Receiver<()>>| {
         let read = || async {
             let number = reads.fetch_add(1, Ordering::SeqCst) + 1;
@@ -22,7 +22,7 @@ async fn those_who_come_during_a_reading_share_the_next() {
             }
             numbered_result(number)
         };
-        match readings.get_with(EVENT, read).await {
+        match cache.get_with(EVENT, read).await {
             Err(Error::Unavailable { reason }) => reason,
             other => panic!("{other:?}"),
         }
@@ -32,21 +32,20 @@ async fn those_who_come_during_a_reading_share_the_next() {
     let (first, second, third, ()) =
         tokio::join!(ask(Some(gate)), ask(None), ask(None), async { open.send(()).unwrap() });
     assert_eq!([first, second, third], ["1", "2", "2"]);
-    assert_eq!(ask(None).await, "3", "nobody is shown an old reading");
-    assert!(readings.reads.lock().unwrap().is_empty(), "nobody asks any more");
+    assert_eq!(ask(None).await, "3", "a finished read is not reused");
+    assert!(cache.reads.lock().unwrap().is_empty(), "the entry is removed after the last request");
 }
 
 #[tokio::test]
-async fn large_answers_wait_until_others_are_taken() {
-    let readings = SeatCache::default();
+async fn large_response_waits_until_memory_is_released() {
+    let cache = SeatCache::default();
     let half = || vec![0; usize::try_from(IN_FLIGHT_KIB_MAX).unwrap() << 9];
-    let (first, second) =
-        (readings.reserve_memory(half()).await, readings.reserve_memory(half()).await);
+    let (first, second) = (cache.reserve_memory(half()).await, cache.reserve_memory(half()).await);
     let (first, second) = (first.unwrap(), second.unwrap());
-    let small = readings.reserve_memory(vec![0; LARGE_BYTES - 1]).await.unwrap();
+    let small = cache.reserve_memory(vec![0; LARGE_BYTES - 1]).await.unwrap();
     assert_eq!(small.len(), LARGE_BYTES - 1);
     let another_reader = first.clone();
-    let mut third = std::pin::pin!(readings.reserve_memory(half()));
+    let mut third = std::pin::pin!(cache.reserve_memory(half()));
     drop(first);
     assert!(futures_util::poll!(third.as_mut()).is_pending());
     drop(another_reader);

@@ -1,5 +1,5 @@
-//! Fields of a body that its request doesn't have. One that looks like a mistake is refused with the right name;
-//! the others are ignored, and the answer names them.
+//! Unknown fields in request bodies. A likely typo is refused with the correct name; other fields are ignored, and
+//! listed in the response.
 //!
 //! The OpenAPI document says which fields a request has. It is only read when something has to be looked up.
 
@@ -38,18 +38,18 @@ struct Context {
 }
 
 tokio::task_local! {
-    static READING: Context;
+    static CONTEXT: Context;
 }
 
 /// Names the fields that were ignored: in a header, and in the answer itself if it is a JSON object.
 pub async fn layer(document: Document, request: Request, next: Next) -> Response {
-    let reading = Context { document, ignored: RefCell::default() };
+    let context = Context { document, ignored: RefCell::default() };
     let answering = async {
         let response = next.run(request).await;
-        let ignored = READING.with(|reading| reading.ignored.take());
+        let ignored = CONTEXT.with(|context| context.ignored.take());
         if ignored.is_empty() { response } else { report_ignored(response, &ignored).await }
     };
-    READING.scope(reading, answering).await
+    CONTEXT.scope(context, answering).await
 }
 
 async fn report_ignored(response: Response, ignored: &[String]) -> Response {
@@ -79,7 +79,7 @@ async fn report_ignored(response: Response, ignored: &[String]) -> Response {
 pub(super) type FieldPath = Vec<String>;
 
 /// Path of the field that serde ignored.
-pub(super) fn place_of(path: &serde_ignored::Path<'_>) -> FieldPath {
+pub(super) fn path_of(path: &serde_ignored::Path<'_>) -> FieldPath {
     use serde_ignored::Path;
     let (parent, step) = match path {
         Path::Root => return FieldPath::new(),
@@ -87,9 +87,9 @@ pub(super) fn place_of(path: &serde_ignored::Path<'_>) -> FieldPath {
         Path::Map { parent, key } => (parent, key.clone()),
         Path::Some { parent }
         | Path::NewtypeStruct { parent }
-        | Path::NewtypeVariant { parent } => return place_of(parent),
+        | Path::NewtypeVariant { parent } => return path_of(parent),
     };
-    let mut place = place_of(parent);
+    let mut place = path_of(parent);
     place.push(step);
     place
 }
@@ -97,17 +97,17 @@ pub(super) fn place_of(path: &serde_ignored::Path<'_>) -> FieldPath {
 /// Names these fields in the answer, or refuses the first one that looks like a mistake.
 pub(super) fn ignore(
     unknown: &[FieldPath],
-    described: Option<&RequestSchema>,
+    request_schema: Option<&RequestSchema>,
 ) -> Result<(), Problem> {
-    let Some(described) = described else { return Ok(()) };
+    let Some(request_schema) = request_schema else { return Ok(()) };
     if let Some(problem) =
-        unknown.iter().find_map(|place| described.unknown_field_error(place, false))
+        unknown.iter().find_map(|place| request_schema.unknown_field_error(place, false))
     {
         return Err(problem);
     }
     let names = unknown.iter().map(|place| display_path(place));
-    // `READING` is set here: requests are only described within the layer, which waits for the names.
-    READING.with(|reading| reading.ignored.borrow_mut().extend(names));
+    // `CONTEXT` is set here: requests are only described within the layer, which waits for the names.
+    CONTEXT.with(|context| context.ignored.borrow_mut().extend(names));
     Ok(())
 }
 
@@ -136,18 +136,18 @@ impl RequestSchema {
     pub(super) fn of(request: &Parts) -> Option<Self> {
         let path = request.extensions.get::<MatchedPath>()?.as_str();
         let path = path.strip_prefix(BASE).unwrap_or(path).to_owned();
-        let document = READING.try_with(|reading| (reading.document)()).ok()?;
+        let document = CONTEXT.try_with(|context| (context.document)()).ok()?;
         Some(Self { document, method: request.method.as_str().to_lowercase(), path })
     }
 
     /// Returns the error for an unknown field, if it looks like a mistake. `is_closed`: the body may have no other
     /// fields, so every unknown one is a mistake.
     pub(super) fn unknown_field_error(&self, place: &[String], is_closed: bool) -> Option<Problem> {
-        let (name, around) = place.split_last()?;
-        let known = self.field_names(around);
+        let (name, parent_path) = place.split_last()?;
+        let known = self.field_names(parent_path);
         let what = if let Some(right) = closest_name(name, &known) {
             format!("did you mean {right}?")
-        } else if let Some((method, path)) = self.find_other_route(name, around) {
+        } else if let Some((method, path)) = self.find_other_route(name, parent_path) {
             format!("send it to {} {path}", method.to_uppercase())
         } else if is_closed {
             format!("known fields: {}", known.join(", "))
@@ -155,8 +155,11 @@ impl RequestSchema {
             return None;
         };
         let place = display_path(place);
-        let whose =
-            if around.is_empty() { "this request".to_owned() } else { display_path(around) };
+        let whose = if parent_path.is_empty() {
+            "this request".to_owned()
+        } else {
+            display_path(parent_path)
+        };
         let what = format!("{place} is not a field of {whose}: {what}");
         Some(Problem::malformed(what).with("field", json!(place)))
     }
@@ -178,7 +181,8 @@ impl RequestSchema {
 
     /// Returns the schemas that the value at `place` may have.
     fn schemas_at(&self, place: &[String]) -> Vec<&'static Value> {
-        let mut schemas = forms(self.document, &self.content(&self.method, &self.path)["schema"]);
+        let mut schemas =
+            schema_variants(self.document, &self.content(&self.method, &self.path)["schema"]);
         for step in place {
             let inner = schemas.into_iter().filter_map(|schema| match step.strip_prefix('[') {
                 Some(_) => schema.get("items"),
@@ -186,7 +190,7 @@ impl RequestSchema {
                     schema["properties"].get(step).or_else(|| schema.get("additionalProperties"))
                 }
             });
-            schemas = inner.flat_map(|schema| forms(self.document, schema)).collect();
+            schemas = inner.flat_map(|schema| schema_variants(self.document, schema)).collect();
         }
         schemas
     }
@@ -197,18 +201,18 @@ impl RequestSchema {
         properties.flat_map(Map::keys).map(String::as_str).collect()
     }
 
-    /// Returns another request about the same thing that takes the field, or is named after it. A request that creates
-    /// a thing may contain fields that belong to later requests. All other requests are only checked for ids.
+    /// Returns another route of the same resource that accepts the field, or is named after it. For a route that
+    /// creates a resource any field is looked up; for other routes only ids are.
     fn find_other_route(
         &self,
         name: &str,
-        around: &[String],
+        parent_path: &[String],
     ) -> Option<(&'static str, &'static str)> {
         let subject = self.path.split('/').nth(1)?;
         let (all, one) = (format!("/{subject}"), format!("/{subject}/{{"));
         let is_id = name.ends_with("Id") || name.ends_with("Ids");
-        let is_said = name == CALLER || self.path.contains(&format!("{{{name}}}"));
-        if !around.is_empty() || is_said || !(self.path == all || is_id) {
+        let is_implied = name == CALLER || self.path.contains(&format!("{{{name}}}"));
+        if !parent_path.is_empty() || is_implied || !(self.path == all || is_id) {
             return None;
         }
         let paths = self.document["paths"].as_object()?.iter();
@@ -220,7 +224,7 @@ impl RequestSchema {
                 if camel_case(path.rsplit('/').next()?) == name {
                     return Some((method, path));
                 }
-                let body = forms(self.document, &self.content(method, path)["schema"]);
+                let body = schema_variants(self.document, &self.content(method, path)["schema"]);
                 if taking.is_none() && body.iter().any(|it| it["properties"].get(name).is_some()) {
                     taking = Some((method.as_str(), path.as_str()));
                 }
@@ -231,13 +235,13 @@ impl RequestSchema {
 }
 
 /// Returns the schema itself, or the schemas that it combines.
-fn forms(document: &'static Value, schema: &'static Value) -> Vec<&'static Value> {
+fn schema_variants(document: &'static Value, schema: &'static Value) -> Vec<&'static Value> {
     if let Some(path) = schema["$ref"].as_str() {
         let named = document.pointer(path.trim_start_matches('#'));
-        return named.map_or_else(Vec::new, |named| forms(document, named));
+        return named.map_or_else(Vec::new, |named| schema_variants(document, named));
     }
     let parts = ["allOf", "oneOf", "anyOf"].into_iter().filter_map(|kind| schema[kind].as_array());
-    let parts = parts.flatten().flat_map(|part| forms(document, part));
+    let parts = parts.flatten().flat_map(|part| schema_variants(document, part));
     std::iter::once(schema).chain(parts).collect()
 }
 
@@ -259,23 +263,23 @@ fn closest_name<'a>(name: &str, known: &[&'a str]) -> Option<&'a str> {
     let nearest =
         known.iter().map(|&other| (osa_distance(&name, &normalise(other)), other)).min()?;
     // In short names, one different letter most likely makes another word.
-    let most = match name.len() {
+    let distance_max = match name.len() {
         0..5 => 0,
         5..12 => 1,
         _ => 2,
     };
-    Some(nearest.1).filter(|_| nearest.0 <= most)
+    Some(nearest.1).filter(|_| nearest.0 <= distance_max)
 }
 
-/// Without case, marks between words, and plural: `seat_id` is `seatIds`.
+/// Removes case, word separators and the plural: `seat_id` is `seatIds`.
 fn normalise(name: &str) -> String {
-    let letters = name.chars().filter(|letter| letter.is_ascii_alphanumeric());
-    let letters: String = letters.take(NAME_CHARS_MAX).collect();
-    let letters = letters.to_ascii_lowercase();
-    match (letters.strip_suffix("ies"), letters.strip_suffix('s')) {
+    let characters = name.chars().filter(|character| character.is_ascii_alphanumeric());
+    let characters: String = characters.take(NAME_CHARS_MAX).collect();
+    let characters = characters.to_ascii_lowercase();
+    match (characters.strip_suffix("ies"), characters.strip_suffix('s')) {
         (Some(stem), _) => format!("{stem}y"),
         (None, Some(stem)) => stem.to_owned(),
-        (None, None) => letters,
+        (None, None) => characters,
     }
 }
 
@@ -284,7 +288,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_that_look_alike_are_found() {
+    fn misspelt_field_matches_the_closest_name() {
         let known = ["eventId", "seatIds", "categories", "maxSeatsPerUser", "name", "sections"];
         for (name, right) in [
             ("event_id", Some("eventId")),
@@ -305,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn places_are_shown_as_programs_write_them() {
+    fn field_paths_are_displayed_in_dot_notation() {
         let place = ["areas", "[0]", "quantity"].map(str::to_owned);
         assert_eq!(display_path(&place), "areas[0].quantity");
         assert_eq!(camel_case("refund-policy"), "refundPolicy");

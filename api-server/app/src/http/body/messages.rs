@@ -26,30 +26,29 @@ const KINDS: &[(&str, &str)] = &[
 
 pub(super) fn problem(
     error: serde_path_to_error::Error<Error>,
-    described: Option<&RequestSchema>,
+    schema: Option<&RequestSchema>,
 ) -> Problem {
     let place: FieldPath = error.path().iter().filter_map(step).collect();
     let error = error.into_inner();
-    let told = error.to_string();
+    let message = error.to_string();
     if !error.is_data() {
-        return Problem::malformed(told);
+        return Problem::malformed(message);
     }
     // The position in the text is dropped, since the field is named.
-    let told = told.rsplit_once(" at line ").map_or(told.as_str(), |(told, _)| told);
-    if told.starts_with("unknown field")
-        && let Some(problem) = described.and_then(|it| it.unknown_field_error(&place, true))
+    let message = message.rsplit_once(" at line ").map_or(message.as_str(), |(message, _)| message);
+    if message.starts_with("unknown field")
+        && let Some(problem) = schema.and_then(|it| it.unknown_field_error(&place, true))
     {
         return problem;
     }
-    let told = reword(told, || {
-        described
-            .map_or_else(|| "an object".to_owned(), |described| described.describe_object(&place))
+    let message = reword(message, || {
+        schema.map_or_else(|| "an object".to_owned(), |schema| schema.describe_object(&place))
     });
     if place.is_empty() {
-        return Problem::malformed(told);
+        return Problem::malformed(message);
     }
     let place = display_path(&place);
-    Problem::malformed(format!("{place}: {told}")).with("field", place.into())
+    Problem::malformed(format!("{place}: {message}")).with("field", place.into())
 }
 
 fn step(segment: &Segment) -> Option<String> {
@@ -61,17 +60,17 @@ fn step(segment: &Segment) -> Option<String> {
 }
 
 /// `invalid type: map, expected a string` is `expected a string, not an object`.
-fn reword(told: &str, object: impl Fn() -> String) -> String {
+fn reword(message: &str, object: impl Fn() -> String) -> String {
     let kind = |name: &str| {
         KINDS.iter().find(|(its, _)| *its == name).map_or(name, |(_, word)| word).to_owned()
     };
     let wrong =
-        told.strip_prefix("invalid type: ").or_else(|| told.strip_prefix("invalid value: "));
+        message.strip_prefix("invalid type: ").or_else(|| message.strip_prefix("invalid value: "));
     if let Some((found, expected)) = wrong.and_then(|wrong| wrong.rsplit_once(", expected ")) {
         let expected = if expected.starts_with("struct ") { object() } else { kind(expected) };
         return format!("expected {expected}, not {}", kind(found));
     }
-    told.replace("unknown variant", "unknown value")
+    message.replace("unknown variant", "unknown value")
 }
 
 #[cfg(test)]
@@ -79,9 +78,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nobody_is_told_of_types_of_rust() {
+    fn messages_do_not_name_rust_types() {
         let object = || "an object such as {\"quantity\":2}".to_owned();
-        for (told, words) in [
+        for (message, expected_text) in [
             (
                 "invalid type: integer `2`, expected struct BestAvailable",
                 "expected an object such as {\"quantity\":2}, not integer `2`",
@@ -97,7 +96,7 @@ mod tests {
             ),
             ("missing field `seatIds`", "missing field `seatIds`"),
         ] {
-            assert_eq!(reword(told, object), words);
+            assert_eq!(reword(message, object), expected_text);
         }
     }
 }

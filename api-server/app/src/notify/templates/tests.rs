@@ -1,4 +1,4 @@
-//! Each letter, word by word.
+//! Each email, word by word.
 
 use rowlock_client::types::{
     BookingExtras, BookingId, EventId, EventLife, EventSpec, Refund, SeatCounts, SeatMapHash,
@@ -98,27 +98,27 @@ fn booking(state: BookingState) -> Booking {
     }
 }
 
-/// Asserts subject and text of a letter, whose first lines say what and when.
+/// Asserts subject and text of an email, whose first lines say what and when.
 #[track_caller]
 fn assert_email(
-    occasion: Trigger,
+    trigger: Trigger,
     (event_state, state): (EventState, BookingState),
-    reader: UserId,
+    recipient: UserId,
     (subject, rest): (&str, &str),
 ) {
     let (event, booking) = (event(event_state), booking(state));
     let public_url = "https://shop.example";
-    let story = Notification {
-        trigger: occasion,
+    let notification = Notification {
+        trigger,
         booking: &booking,
         event: &event,
-        recipient: reader,
+        recipient,
         public_url,
         order: None,
         receipts: Vec::new(),
     };
-    let letter = story.email("ann@example.org", &layout(), &[]);
-    assert_eq!(letter.subject, format!("{subject}: New World"));
+    let email = notification.email("ann@example.org", &layout(), &[]);
+    assert_eq!(email.subject, format!("{subject}: New World"));
     let rest = rest
         .replace("BOTH", "  BALCONY row A, seat 1\n  BALCONY row A, seat 2")
         .replace("PRICED", "  BALCONY row A, seat 1 · €40.00\n  BALCONY row A, seat 2 · €40.00")
@@ -126,14 +126,14 @@ fn assert_email(
         .replace("TICKET", &format!("https://shop.example/tickets/{}", booking.id.ticket(1)))
         .replace("PAGE", &format!("https://shop.example/bookings/{}", booking.id))
         .replace("EVENT", &format!("https://shop.example/events/{}", event.id));
-    assert_eq!(letter.text, format!("{HEADER}{rest}\n"));
+    assert_eq!(email.text, format!("{HEADER}{rest}\n"));
 }
 
 const SOLD: (EventState, BookingState) = (EventState::Published, BookingState::Confirmed);
 const CANCELLED: (EventState, BookingState) = (EventState::Cancelled, BookingState::Refunded);
 
 #[test]
-fn of_tickets_that_were_bought_or_passed_on() {
+fn email_for_bought_or_transferred_tickets() {
     let bought =
         "PRICED\n\nBooking BKG, €80.00\n\nYour tickets are here, to print or to show:\nPAGE";
     assert_email(Trigger::Sold, SOLD, ANN, ("Your tickets", bought));
@@ -144,13 +144,13 @@ fn of_tickets_that_were_bought_or_passed_on() {
 }
 
 #[test]
-fn no_two_tickets_that_come_back_have_the_same_link() {
+fn tickets_transferred_back_get_distinct_links() {
     let (event, booking) = (event(EventState::Published), booking(BookingState::Confirmed));
     let link = |place| {
-        let occasion = Trigger::Received { place, version: 2 };
+        let trigger = Trigger::Received { place, version: 2 };
         let public_url = "https://shop.example";
         Notification {
-            trigger: occasion,
+            trigger,
             booking: &booking,
             event: &event,
             recipient: ANN,
@@ -164,7 +164,7 @@ fn no_two_tickets_that_come_back_have_the_same_link() {
 }
 
 #[test]
-fn of_places_that_one_waited_for() {
+fn email_for_a_waitlist_offer() {
     let offered = "You waited for places, and these came free:\n\nPRICED\n\nThey are yours until Monday, 23 \
                    November 2026, 19:30 UTC, for €80.00; then the next in line is asked. Take them \
                    here:\nPAGE?offer";
@@ -173,18 +173,18 @@ fn of_places_that_one_waited_for() {
 }
 
 #[test]
-fn of_places_that_one_may_not_have() {
-    let turn = PassedOver { event: EventId(7), entry: 3, user: ANN };
+fn email_for_a_passed_over_waitlist_entry() {
+    let skipped = PassedOver { event: EventId(7), entry: 3, user: ANN };
     let event = event(EventState::Published);
-    let letter = passed_over(turn, &event, "ann@example.org", "https://shop.example");
-    assert_eq!(letter.subject, "Places that you can't have: New World");
+    let email = passed_over(skipped, &event, "ann@example.org", "https://shop.example");
+    assert_eq!(email.subject, "Places that you can't have: New World");
     let rest = "Places came free, but you have reached the limit per person. So the next in line was asked, \
                 and you are no longer on the waitlist. If fewer places will do, you can join it again here:";
-    assert_eq!(letter.text, format!("{HEADER}{rest}\nhttps://shop.example/events/{}\n", event.id));
+    assert_eq!(email.text, format!("{HEADER}{rest}\nhttps://shop.example/events/{}\n", event.id));
 }
 
 #[test]
-fn of_an_event_that_is_cancelled() {
+fn email_for_a_cancelled_event() {
     let off = Trigger::Refunded { refund: 0, amount: 8_000 };
     let buyer = "This event was cancelled. These tickets are no longer valid:\n\nBOTH\n\nBooking BKG\n\n\
                  You get €80.00 back, the way you paid.\nPAGE?cancelled";
@@ -198,7 +198,7 @@ fn of_an_event_that_is_cancelled() {
 }
 
 #[test]
-fn of_an_event_on_another_date() {
+fn email_for_a_rescheduled_event() {
     let from_ms = DATE_MS - DAY_MS;
     let moved = Trigger::Rescheduled(Reschedule { revision: 9, at_ms: 2, from_ms, to_ms: DATE_MS });
     let dates = "This event was to be on Monday, 23 November 2026, 19:30 UTC. It is on Tuesday, 24 November \
@@ -210,7 +210,7 @@ fn of_an_event_on_another_date() {
 }
 
 #[test]
-fn of_money_that_goes_back() {
+fn emails_for_refunds() {
     let on = (EventState::Published, BookingState::Refunded);
     let all = "These places were returned:\n\nBOTH\n\nBooking BKG\n\nYou get €80.00 back, the \
                way you paid. We write again once it is on its way.\nPAGE";
@@ -232,12 +232,12 @@ fn of_money_that_goes_back() {
 }
 
 #[test]
-fn only_what_cannot_wait_is_a_text_message() {
-    let text = |occasion, event_state| {
+fn only_urgent_triggers_send_an_sms() {
+    let text = |trigger, event_state| {
         let (event, booking) = (event(event_state), booking(BookingState::Refunded));
         let public_url = "https://shop.example";
-        let story = Notification {
-            trigger: occasion,
+        let notification = Notification {
+            trigger,
             booking: &booking,
             event: &event,
             recipient: ANN,
@@ -245,7 +245,7 @@ fn only_what_cannot_wait_is_a_text_message() {
             order: None,
             receipts: Vec::new(),
         };
-        story.sms("+46701234567".to_owned()).map(|text| text.text)
+        notification.sms("+46701234567".to_owned()).map(|text| text.text)
     };
     let refunded = Trigger::Refunded { refund: 0, amount: 8_000 };
     let off = "New World, Tue 24 Nov 2026, 19:30 UTC, is cancelled:";

@@ -45,7 +45,7 @@ pub enum Error {
         "the certificate file needs that of the passes, and behind it Apple's own that signed it"
     )]
     Chain,
-    #[error("a certificate can't be read, or what is to be signed can't be written")]
+    #[error("invalid DER in a certificate or signature")]
     Format(#[from] x509_cert::der::Error),
     #[error("the key is no RSA key in PEM without a password")]
     Key,
@@ -53,7 +53,7 @@ pub enum Error {
     KeyMismatch,
     #[error("the certificate names no kind of pass (UID) and no team (OU)")]
     Subject,
-    #[error("the certificate ended")]
+    #[error("the certificate has expired")]
     Expired,
     #[error("draw an icon")]
     Icon(#[from] png::EncodingError),
@@ -124,9 +124,9 @@ impl AppleWallet {
     }
 
     /// The pass of a ticket, as a file.
-    pub fn pass(&self, visit: &PassDetails<'_>, now: Duration) -> Result<Vec<u8>, Error> {
+    pub fn pass(&self, details: &PassDetails<'_>, now: Duration) -> Result<Vec<u8>, Error> {
         let mut files =
-            vec![("pass.json".to_owned(), self.pass_json(visit).to_string().into_bytes())];
+            vec![("pass.json".to_owned(), self.pass_json(details).to_string().into_bytes())];
         files.extend(self.icons.iter().cloned());
         let hash = |(name, bytes): &(String, Vec<u8>)| {
             (name.clone(), Value::String(hex::encode(Sha1::digest(bytes))))
@@ -145,8 +145,8 @@ impl AppleWallet {
         Ok(archive.finish()?.into_inner())
     }
 
-    fn pass_json(&self, visit: &PassDetails<'_>) -> Value {
-        let printed = visit.printed;
+    fn pass_json(&self, details: &PassDetails<'_>) -> Value {
+        let printed = details.printed;
         let field = |key: &str, label: &str, value: &str| json!({"key": key, "label": label, "value": value});
         let seat = [
             ("section", "SECTION", &printed.section),
@@ -156,7 +156,7 @@ impl AppleWallet {
         let seat = seat.into_iter().filter(|(.., value)| !value.is_empty());
         let seat: Vec<Value> = seat.map(|(key, label, value)| field(key, label, value)).collect();
         let test = printed.test.then(|| field("test", "PLAY MONEY", "TEST"));
-        let mut date = field("date", "DATE", &visit.starts);
+        let mut date = field("date", "DATE", &details.starts);
         date["dateStyle"] = json!("PKDateStyleMedium");
         date["timeStyle"] = json!("PKDateStyleShort");
         // By the clock of the venue, not of wherever the phone is.
@@ -167,9 +167,9 @@ impl AppleWallet {
             "passTypeIdentifier": self.pass_type,
             "teamIdentifier": self.team,
             "organizationName": "Rowlock",
-            "serialNumber": format!("{}.{}", printed.ticket, visit.version),
+            "serialNumber": format!("{}.{}", printed.ticket, details.version),
             "description": format!("Ticket: {}", printed.event),
-            "relevantDate": visit.starts,
+            "relevantDate": details.starts,
             "backgroundColor": GREEN,
             "foregroundColor": WHITE,
             "labelColor": WHITE,

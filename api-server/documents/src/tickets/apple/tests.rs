@@ -92,28 +92,28 @@ fn pass() -> BTreeMap<String, Vec<u8>> {
         test: false,
     };
     let (event, starts) = ("evt-1".to_owned(), "2026-11-24T19:30:00Z".to_owned());
-    let visit = PassDetails { event, starts, version: 2, printed: &printed };
+    let details = PassDetails { event, starts, version: 2, printed: &printed };
     let wallet = AppleWallet::new(&chain(), KEY, NOW).unwrap();
-    files_of(wallet.pass(&visit, NOW).unwrap())
+    files_of(wallet.pass(&details, NOW).unwrap())
 }
 
 #[test]
 fn a_pass_has_the_ticket_and_the_hash_of_each_of_its_files() {
     let files = pass();
     let read = |name: &str| serde_json::from_slice::<Value>(&files[name]).unwrap();
-    let words = read("pass.json");
-    assert_eq!(words["passTypeIdentifier"], "pass.org.example.tickets");
+    let pass_json = read("pass.json");
+    assert_eq!(pass_json["passTypeIdentifier"], "pass.org.example.tickets");
     assert_eq!(
-        (&words["teamIdentifier"], &words["formatVersion"]),
+        (&pass_json["teamIdentifier"], &pass_json["formatVersion"]),
         (&json!("ABCDE12345"), &json!(1))
     );
     assert_eq!(
-        (&words["serialNumber"], &words["relevantDate"]),
+        (&pass_json["serialNumber"], &pass_json["relevantDate"]),
         (&json!("tkt-1.2"), &json!("2026-11-24T19:30:00Z"))
     );
-    assert_eq!(words["barcodes"][0]["message"], "RWL1.a.b");
-    assert_eq!(words["eventTicket"]["auxiliaryFields"][2]["value"], "12");
-    assert_eq!(words["eventTicket"]["headerFields"], json!([]));
+    assert_eq!(pass_json["barcodes"][0]["message"], "RWL1.a.b");
+    assert_eq!(pass_json["eventTicket"]["auxiliaryFields"][2]["value"], "12");
+    assert_eq!(pass_json["eventTicket"]["headerFields"], json!([]));
     let manifest = read("manifest.json");
     let hashes = manifest.as_object().unwrap();
     assert_eq!(hashes.len() + 2, files.len(), "all but the manifest and its signature");
@@ -145,7 +145,7 @@ fn the_manifest_is_signed_by_the_first_certificate() {
 
 /// Checks the signature with an independent program.
 #[test]
-fn openssl_takes_the_signature() {
+fn openssl_verifies_the_signature() {
     let (files, dir) = (pass(), tempfile::tempdir().unwrap());
     let put = |name: &str, bytes: &[u8]| std::fs::write(dir.path().join(name), bytes).unwrap();
     put("signature", &files["signature"]);
@@ -164,14 +164,14 @@ fn openssl_takes_the_signature() {
             .expect("run openssl; install the package openssl");
         (command.status.success(), String::from_utf8_lossy(&command.stderr).into_owned())
     };
-    let (good, told) = verify(&files["manifest.json"]);
-    assert!(good, "{told}");
+    let (good, stderr) = verify(&files["manifest.json"]);
+    assert!(good, "{stderr}");
     let (good, _) = verify(b"{}");
     assert!(!good, "another manifest is not signed");
 }
 
 #[test]
-fn what_can_not_sign_passes_is_refused() {
+fn invalid_certificate_or_key_is_refused() {
     let refused = |chain: &str, key: &str, now| AppleWallet::new(chain, key, now).unwrap_err();
     let own = certificate(SUBJECT, 1, NOW + DAY);
     assert!(matches!(refused(&own, KEY, NOW), Error::Chain), "without Apple's own");
