@@ -1,7 +1,7 @@
 //! The stateless HTTP server: search, booking, payment, tickets, pages.
 //!
-//! Owns: the configuration ([`config`]), the [`router`], and the start and stop of the server ([`run`]). Everything else
-//! is in the crates beside this one. Must not: keep anything that another server would need; the cluster and the
+//! Owns: the configuration ([`config`]), the [`router`], and the start and stop of the server ([`run`]). Everything
+//! else is in the crates beside this one. Must not: keep anything that another server would need; the cluster and the
 //! payment provider are the only memory.
 //!
 //! Invariants:

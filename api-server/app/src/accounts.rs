@@ -186,7 +186,7 @@ pub async fn reauthenticate(
     caller: &Caller,
     password: Option<String>,
 ) -> Result<(), Problem> {
-    // Tokens without a session don't come from a password, and an ended session is refused for that reason.
+    // A token without a session was not issued for a password. An ended session is refused by another check.
     let Some(session) = caller.session else { return Ok(()) };
     let account = app.inventory.account(caller.user).await?;
     let session = account.value.sessions.iter().find(|it| it.session == session);

@@ -42,7 +42,7 @@ use crate::webhook_sender::Sender;
 /// Limit of concurrent requests, most of which wait for other servers. Beyond it the answer is 503, at once.
 /// `overload` refuses requests earlier if the processors don't keep up.
 const IN_FLIGHT_MAX: usize = 4_096;
-/// Limit of emails that are being sent. Beyond it, users who ask for one are told to come back later.
+/// Limit of emails that are being sent. Beyond it, requests for one get 503.
 const EMAILS_MAX: usize = 64;
 
 /// Limit of unsigned provider webhooks that are handled at once. Each causes a call to the provider.

@@ -97,8 +97,8 @@ pub async fn outer(State(app): State<App>, request: Request, next: Next) -> Resp
     response
 }
 
-/// Returns the method, if a route can have it. Labels and logs must not repeat what callers invent: there would be no
-/// end of values.
+/// Returns the method, if a route can have it. Labels and logs must not repeat what callers invent: their cardinality
+/// would be unbounded.
 const fn method_label(method: &Method) -> &'static str {
     match *method {
         Method::GET => "GET",

@@ -11,7 +11,7 @@ use tokio::sync::Semaphore;
 
 /// Hashes at once: each takes 19 MiB and tens of milliseconds of a core.
 const CONCURRENCY_MAX: usize = 2;
-/// Limit of waiting callers; any others are told to come back.
+/// Limit of waiting callers; further ones get 503.
 const WAITING_MAX: usize = 64;
 const CHARS_MIN: usize = 8;
 pub(crate) const BYTES_MAX: usize = 256;

@@ -37,8 +37,7 @@ impl Drop for RunningGuard {
     }
 }
 
-/// Bookings with a refund that the provider had accepted, but not paid, when it was last asked, and none that it had
-/// refused.
+/// Bookings whose refunds were pending at the provider at the last check, with none refused.
 #[derive(Debug, Default)]
 pub(crate) struct PendingRefunds(Mutex<BTreeSet<BookingId>>);
 

@@ -11,7 +11,7 @@ use crate::problem::Problem;
 pub const STATUSES: [&str; 7] =
     ["DRAFT", "UPCOMING", "ON_SALE", "SOLD_OUT", "PAUSED", "ENDED", "CANCELLED"];
 
-/// Returns the status of an event with so many places left.
+/// Returns the status of an event with `available` places left.
 pub const fn status(event: &Event, available: u32, now_ms: u64) -> &'static str {
     // An event that is still on sale is not over.
     let (begins_ms, sale_ends_ms) = (event.spec.date_ms, event.life.sale_ends_ms);

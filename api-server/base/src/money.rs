@@ -203,7 +203,7 @@ impl Decimal {
         if thousandths > 100_000 { Err(Error::TooLarge) } else { Ok(thousandths) }
     }
 
-    /// Returns the number without its point, with so many decimal places.
+    /// Returns the number multiplied by 10 to the power of `places`.
     fn scaled(&self, places: u32) -> Result<u64, Error> {
         let text = self.0.as_str();
         if let Some(rest) = text.strip_prefix('-') {
@@ -231,7 +231,7 @@ fn is_decimal(text: &str) -> bool {
 
 impl<'de> Deserialize<'de> for Decimal {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        // The shortest digits of a double are what was written, up to 15 of them; prices have 13.
+        // A double preserves up to 15 decimal digits exactly; prices have at most 13.
         serde_json::Number::deserialize(deserializer).map(|number| Self(number.to_string()))
     }
 }

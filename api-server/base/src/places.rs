@@ -12,7 +12,7 @@ use rowlock_proto::SeatId;
 
 /// Prefix of the ids of areas, which otherwise look like ids of seats: the event, and a number.
 const AREA_PREFIX: &str = "area-";
-/// Stands for the seat of a place in an area.
+/// Seat number of a place in an area, which has no seat.
 pub(crate) const NO_SEAT: u32 = u32::MAX;
 
 /// Prefix of the ids of entries of an event's waitlist.

@@ -1,4 +1,4 @@
-//! The current trace of a task: what the task logs has the trace's ids, and its calls to the cluster and others have
+//! The current trace of a task: the task's logs have the trace's ids, and its calls to the cluster and others have
 //! spans.
 
 use std::borrow::Cow;
@@ -108,8 +108,7 @@ pub fn current() -> Option<Arc<Trace>> {
     TRACE.try_with(Arc::clone).ok()
 }
 
-/// Runs `work` as a part of `trace`: what it logs has the trace's ids, and its calls to the cluster and others have
-/// spans.
+/// Runs `work` as a part of `trace`: its logs have the trace's ids, and its calls to the cluster and others have spans.
 pub async fn within<T>(trace: Option<Arc<Trace>>, work: impl Future<Output = T>) -> T {
     let Some(trace) = trace else { return work.await };
     let span = tracing::info_span!("request", trace = %trace.id(), id = &*trace.request);

@@ -75,7 +75,7 @@ pub struct NewIntent {
     /// Idempotency key: the same key creates the same intent.
     pub key: String,
     pub booking: String,
-    /// For people who look at the provider's dashboard, as `user` is: nothing here depends on it.
+    /// Like `user`, only shown in the provider's dashboard.
     pub event: String,
     pub user: String,
     pub amount: u64,
@@ -111,7 +111,7 @@ pub struct Dispute {
 pub enum DisputeState {
     /// No money has moved.
     Inquiry,
-    /// The bank has taken the money back, perhaps not for good.
+    /// The bank has taken the money back, but the dispute may still be won.
     Withdrawn,
     /// The money was returned to the shop.
     Won,

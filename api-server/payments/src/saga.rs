@@ -9,10 +9,10 @@
 //!    |         |        '--3-D Secure--> Action (the customer's turn; goes on by `resume`,
 //!    |         |                           with Charge where the customer only agrees first)
 //!    |         '--fenced--> Overtaken (never charged)
-//!    '--no response-->  Fail (nothing in the log was charged)
+//!    '--no response--> Fail (nothing in the log was charged)
 //!
 //! abandoned before Attach:   Close --> Fail
-//!                              '--somebody was only slow--> (it is checked again)
+//!                              '--the server was only slow--> (it is checked again)
 //! ```
 //!
 //! If the cluster or the provider doesn't respond after the intent is attached, the payment stays *open*: the booking
@@ -119,7 +119,8 @@ pub enum ResumeReason {
     Overdue,
 }
 
-/// Stands in the log in place of an intent, once none may be attached any more. No provider uses this id.
+/// Placeholder intent that closes an attempt in the log, so that no real intent can be attached. No provider uses this
+/// id.
 pub const NO_INTENT: &str = "none";
 
 /// The attempt failed because its server disappeared before the charge.

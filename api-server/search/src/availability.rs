@@ -161,7 +161,8 @@ impl LiveCounts {
     }
 
     /// Changes the counts of an event whose places changed hands at `revision`. Returns false if the event has to be
-    /// read: it is unknown, or some of its places are allocated to channels, and changes don't say if it was those.
+    /// read: it is unknown, or some of its places are allocated to channels, and changes don't say whether those were
+    /// affected.
     pub(crate) fn adjust(
         &mut self,
         event: EventId,

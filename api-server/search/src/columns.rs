@@ -1,7 +1,7 @@
 //! The columns of one segment as plain arrays, read once: a search looks at them millions of times.
 //!
-//! A segment never changes, so neither do its columns; documents that were deleted since are in the
-//! view (`view.rs`). Documents stand in the order of their dates, so a range of dates is a slice.
+//! A segment never changes, so neither do its columns; documents that were deleted since are in the view (`view.rs`).
+//! Documents are sorted by date, so a range of dates is a slice.
 
 use std::ops::Range;
 use std::sync::{PoisonError, RwLock};

@@ -1,8 +1,8 @@
 //! The search index: takes events from the feed, and answers searches.
 //!
 //! ```text
-//!  feed, routes ──put──> queue ──committer──────> storage (tantivy) ──> view <── searches
-//!       └───────count──> live (places left) ───────────────────────────────────────┘
+//!  feed, routes ──put──> queue ──committer──> storage (tantivy) ──> view <── searches
+//!       └───────count──> live (places left) ─────────────────────────────────────┘
 //! ```
 //!
 //! Locks are taken in this order, and held briefly: storage (only the committer), queue, live, view.

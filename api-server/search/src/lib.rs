@@ -1,8 +1,8 @@
 //! Event search, with an index that may be deleted at any time, since the shards have all of its data.
 //!
-//! Owns: the documents (tantivy: `schema`, `storage`), the numbers of places left, beside them (`availability`), and the
-//! search request (`query`) and its execution (`matcher`, `find`, [`index`]). `api_app::indexer` keeps all of it in step
-//! with the shards. Must not: be asked whether a seat is free; only the cluster knows that.
+//! Owns: the documents (tantivy: `schema`, `storage`), the numbers of places left, beside them (`availability`), and
+//! the search request (`query`) and its execution (`matcher`, `find`, [`index`]). `api_app::indexer` keeps all of it in
+//! step with the shards. Must not: be asked whether a seat is free; only the cluster knows that.
 //!
 //! Invariants:
 //! - Only published events are found, except by a staff search (`staff`).

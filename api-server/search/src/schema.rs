@@ -79,8 +79,8 @@ pub(crate) const ORGANISATION: &str = "organisation";
 /// Number of text fields, which are in order of their weight.
 pub(crate) const TEXTS: usize = 3;
 
-/// Data of an event for lists, besides the columns: in the format of the API, so that a reply takes the text of each
-/// member as it stands.
+/// Data of an event for lists, besides the columns: in the format of the API, so that a reply can copy the text
+/// unchanged.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Card {

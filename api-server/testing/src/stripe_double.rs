@@ -73,9 +73,9 @@ pub enum Fault {
     Broken,
     /// The answer is that there are too many calls.
     TooMany,
-    /// The call is carried out at once, and answered so much later.
+    /// The call is carried out at once, and answered after this delay.
     Slow(Duration),
-    /// The connection breaks, and the call is carried out so much later: after newer ones.
+    /// The connection breaks, and the call is carried out after this delay, so newer calls overtake it.
     Late(Duration),
 }
 
@@ -166,7 +166,7 @@ impl Psp {
         self.with_ledger(|ledger| ledger.faults.push_back((operation, fault)));
     }
 
-    /// Refuses so many refunds, each under its key.
+    /// Refuses the next `refunds` refunds, each under its key.
     pub fn refuse_refunds(&self, refunds: u32) {
         self.with_ledger(|ledger| ledger.refuse_refunds = refunds);
     }
@@ -184,7 +184,7 @@ impl Psp {
         });
     }
 
-    /// Gives so many of a thousand calls each fault from now on. Empty: none.
+    /// Injects random faults from now on, each with its rate per thousand calls. Empty: none.
     pub fn fail_randomly(&self, seed: u64, faults: &[(u32, Fault)]) {
         let random_faults =
             RandomFaults { random: StdRng::seed_from_u64(seed), faults: faults.to_vec() };

@@ -122,7 +122,7 @@ pub fn guest_caller(
         return Err(Problem::malformed(what));
     }
     let request = sent.request(&format!("guest {email}"), route);
-    // A repeated request comes from the same user.
+    // The user id is derived from the request, so a repeated request gets the same one.
     let user = subject::user_id(&format!("guest {}", hex::encode(request.bytes(4))));
     Ok((Caller::guest(user), request))
 }

@@ -26,7 +26,7 @@ pub fn check_email(email: &str) -> Result<(), Problem> {
     }
 }
 
-/// True for a domain name that mail servers can look up: it has a dot, and is no IP address.
+/// True for a domain name that mail servers can look up: it has a dot, and is not an IP address.
 fn is_host(domain: &str) -> bool {
     let name = idna::domain_to_ascii_strict(domain).unwrap_or_default();
     let last = name.rsplit_once('.').map_or("", |(_, last)| last);

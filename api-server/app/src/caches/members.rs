@@ -52,7 +52,8 @@ impl OrganisationCache {
             Err(error) => return Err(error),
         };
         let mut entries = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        // A change made here meanwhile may be newer than what was read: a removed member would be back in.
+        // A change made here meanwhile may be newer than what was read: caching the read could restore a removed
+        // member.
         if entries.invalidations == invalidations {
             if entries.by_id.len() >= ORGANISATIONS_MAX {
                 entries.by_id.clear();

@@ -1,4 +1,4 @@
-//! Caches of what the cluster has answered. Each is bounded, and may be lost at any time.
+//! Caches of the cluster's data. Each is bounded, and may be lost at any time.
 
 pub(crate) mod events;
 pub(crate) mod idempotency;

@@ -175,7 +175,7 @@ fn check(
     let mut track = Track::new();
     let known = serde_ignored::Deserializer::new(&mut json, &mut record_unknown);
     let outcome = deserialize(Deserializer::new(known, &mut track));
-    // Reports a misspelt field first: that says more than that the right one is missing.
+    // Reports a misspelt field first: that helps more than "missing field".
     if !unknown.is_empty() {
         fields::ignore(&unknown, schema().as_ref())?;
     }

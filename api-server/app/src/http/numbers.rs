@@ -24,7 +24,7 @@ fn next_zero_fraction(text: &[u8], from: usize) -> Option<(usize, usize)> {
         if byte == b'"' {
             at = end_of_string(text, at);
         } else if byte.is_ascii_digit() {
-            // Takes all that could be the rest of the number: text with two fractions is no number, and stays as it
+            // Takes all that could be the rest of the number: text with two fractions is not a number, and stays as it
             // is.
             let is_part = |byte: &&u8| byte.is_ascii_digit() || b".eE+-".contains(byte);
             let end = at + text[at..].iter().take_while(is_part).count();

@@ -97,7 +97,7 @@ pub(crate) fn requirement(method: &Method, route: &str) -> Requirement {
 }
 
 /// True if a valid token is not enough, and its session must not have ended: for requests that can't be undone or that
-/// others rely on, and for answers with codes of tickets. Anybody who has seen a code can get in with it.
+/// others rely on, and for answers with codes of tickets. Anybody who has seen a code can be admitted with it.
 pub(crate) fn needs_session(method: &Method, route: &str) -> bool {
     let parts: Vec<&str> = route.trim_matches('/').split('/').collect();
     let reads = *method == Method::GET || *method == Method::HEAD;

@@ -74,7 +74,7 @@ async fn load_shard(
     loop {
         app.index.wait_for_room().await;
         let page = app.replicas.events_of(shard, after, PAGE_EVENTS).await?;
-        // The first page is the oldest: the feed goes on from there, and counts what is newer.
+        // The first page is the oldest: the feed resumes at its revision, and applies all later changes.
         from = from.min(page.at.revision);
         after = page.value.items.last().map(|event| event.id);
         for event in page.value.items {
@@ -224,13 +224,13 @@ fn apply_change(
             }
         }
         ChangeKind::SeatsSold { event, .. } => {
-            // The seats were held, or free if the payment came late: the event is read again to know.
+            // The seats were held, or free if the payment came late: only a new read gives the right counts.
             app.index.adjust(*event, 0, |_| {});
             pending.mark_changed(*event, revision);
             pending.mark_stale(*event);
         }
-        // Sold seats came back, free ones were taken out of sale, or other places are on public sale: the event is
-        // read again to know.
+        // Sold seats came back, free ones were taken out of sale, or other places are on public sale: only a new read
+        // gives the right counts.
         ChangeKind::SeatsBlocked { event, .. }
         | ChangeKind::SeatsUnblocked { event, .. }
         | ChangeKind::PlacesBlocked { event, .. }

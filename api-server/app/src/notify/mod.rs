@@ -48,7 +48,7 @@ use crate::language::email_language;
 use crate::supervisor::supervise;
 use crate::{bill, find, receipts};
 
-/// Lease of a consumer: the other servers wait so long for a process that is gone.
+/// Lease of a consumer: the other servers take over from a dead process after this time.
 const LEASE: Duration = Duration::from_secs(20);
 /// Limit of changes that may be repeated after a server dies.
 const STEP_MAX: usize = 64;

@@ -124,7 +124,7 @@ pub async fn pay_inline(app: &App, payment: Payment) -> Result<Paid, Problem> {
             Ok(begun) if begun.value.booking.state == BookingState::Confirmed => {
                 return Ok(Paid::Done(begun.map(|begun| begun.booking)));
             }
-            // The attempt began without our knowledge, and is over: another one needs another key.
+            // An earlier call with this key began an attempt, which has ended. A new attempt needs a new key.
             Ok(begun) if begun.value.booking.state == BookingState::Held => {
                 begin_key = key::request_key();
             }
@@ -293,7 +293,8 @@ pub(crate) async fn own_booking(
     if found.value.user == user { Ok(found) } else { Err(Problem::booking_not_found()) }
 }
 
-/// Like `own_booking`, once a payment of the booking may have begun: an unavailable cluster then means an unknown outcome.
+/// Like `own_booking`, for use once a payment of the booking may have begun: an unavailable cluster then means an
+/// unknown outcome.
 async fn own_booking_in_payment(
     app: &App,
     payment: &Payment,
@@ -427,7 +428,7 @@ pub fn declined(reason: &str, booking: &Booking) -> Problem {
                 BookingState::Expired => "the hold's time is over",
                 _ => "the seats are still held: try another card",
             };
-            // These codes of the bank say nothing more.
+            // These decline codes give no further reason.
             let why = match reason {
                 "generic_decline" | "card_declined" => String::new(),
                 reason => format!(" ({})", reason.replace('_', " ")),

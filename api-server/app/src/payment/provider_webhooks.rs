@@ -45,7 +45,7 @@ pub async fn handle(app: &App, webhook: ProviderWebhook) -> Result<(), Problem> 
     }
 }
 
-/// Returns the provider's answer; `None` if it knows no such thing, which is then not ours.
+/// Returns the provider's answer; `None` if it doesn't know the object.
 fn if_found<T>(answer: Result<T, Error>) -> Result<Option<T>, Problem> {
     match answer {
         Ok(value) => Ok(Some(value)),
@@ -105,18 +105,18 @@ async fn handle_intent(app: &App, intent: Intent, found: Answered<Booking>) -> R
         return Ok(());
     }
     match intent.state {
-        // P6: nobody here asked for this charge. It pays for the seats if the booking may still have them and they are
-        // free; otherwise it is refunded.
+        // P6: no attempt of ours made this charge. It pays for the seats if the booking may still have them and they
+        // are free; otherwise it is refunded.
         IntentState::Succeeded if !(is_attached && paid) => {
             tracing::error!(booking = %booking.id, intent = intent.id, "charged out of turn");
             let step = Step::Record { intent: intent.id };
-            // If no booking records what is owed, only this webhook does.
+            // No booking records this charge yet, so the provider has to send the webhook again.
             if drive(app, &Attempt::current(booking), step).await.outcome == Outcome::Open {
                 let what = "what was charged out of turn is not settled yet; send it again";
                 return Err(Problem::new(ErrorCode::PaymentProviderDown, what));
             }
         }
-        // Not for the intent of a paid booking, which was captured since the provider was asked.
+        // The guard excludes a paid booking's own intent, which was captured after it was fetched.
         IntentState::Authorized if !(is_attached && paid) => {
             tracing::error!(booking = %booking.id, intent = intent.id, "authorised out of turn");
             if_found(with_timeout(app.provider.cancel(&intent.id)).await)?;

@@ -36,8 +36,8 @@ const STALE_AFTER: Duration = Duration::from_secs(30);
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 /// Pause after the provider has accepted a refund without paying it. The provider sends a webhook once it has.
 const PENDING_REFUND_RETRY_AFTER: Duration = Duration::from_secs(3_600);
-/// Longest time that a customer has to authenticate, from when a server first saw the need, whatever the log's clock
-/// says.
+/// Longest time that a customer has to authenticate, measured by this server's clock from when it first saw the
+/// payment.
 const AUTHENTICATE_TIME_MAX: Duration = Duration::from_secs(3_600);
 /// Bookings that are settled in one round, and events that are searched.
 const SETTLED_MAX: usize = 50;
@@ -145,7 +145,7 @@ impl Reconciler {
         open.accepted.remove(&booking);
     }
 
-    /// Returns the number of bookings with refunds that somebody may have to look after.
+    /// Returns the number of bookings with owed refunds that may need an operator.
     fn owed_count(&self) -> usize {
         let open = self.backlog();
         open.owing.difference(&open.accepted).count()
@@ -364,7 +364,7 @@ pub async fn settle(
     }
 }
 
-/// Returns the step at which a booking in payment goes on, and the method that it is paid with; `None` while the
+/// Returns the step at which a booking in payment resumes, and the method that it is paid with; `None` while the
 /// provider doesn't respond: the booking keeps its seats, and an error is logged.
 pub(crate) async fn resume_step(
     app: &App,

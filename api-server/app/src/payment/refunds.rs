@@ -1,7 +1,7 @@
 //! Pays the refunds that bookings owe.
 //!
-//! The log decides a refund first; from then on it is owed, and stands in its booking until it is
-//! settled. The code handles these failures:
+//! The log decides a refund first; from then on it is owed, and is recorded in its booking until it is settled. The
+//! code handles these failures:
 //! - The server dies before the provider is asked: the reconciler finds the refund in the booking.
 //! - It dies before the refund is settled: it is asked for again under the same key, and the provider
 //!   answers with the same refund.
@@ -48,7 +48,7 @@ pub(crate) async fn settle_late(
     intent: &str,
     reference: &str,
 ) -> bool {
-    // Charges that nobody asked for are in no booking.
+    // Unexpected charges are not recorded in any booking.
     if !booking.owes_late() || booking.intent != intent {
         return true;
     }

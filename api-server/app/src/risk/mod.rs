@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use self::watch::Tracker;
 
-/// Time for which limits are cached: other servers may apply the old ones for so long.
+/// Time for which limits are cached: other servers may apply the old ones for this long.
 const LIMITS_TIME: Duration = Duration::from_secs(10);
 const EVENTS_MAX: usize = 10_000;
 

@@ -25,7 +25,7 @@ pub(super) const CONSUMER: &str = "webhooks";
 const STEP_MAX: usize = 256;
 /// Timeout of a step: endpoints that have not accepted all its messages by then are lagging.
 const STEP_TIME_MAX: Duration = Duration::from_secs(3);
-/// Endpoints that need so long for a step are slow, and not waited for again until [`SLOW_FOR`] is over.
+/// Endpoints that need this long for a step are slow, and not waited for again until [`SLOW_FOR`] is over.
 const SLOW_TIME: Duration = Duration::from_secs(1);
 const SLOW_FOR: Duration = Duration::from_secs(10 * 60);
 /// Largest number of endpoints that are called concurrently.
@@ -77,7 +77,7 @@ async fn deliver(
 pub struct Dispatcher {
     app: App,
     reader: Reader,
-    /// Slow endpoints, and until when nobody waits for them.
+    /// Slow endpoints, and the time until which each counts as lagging.
     slow: BTreeMap<EndpointId, Instant>,
 }
 

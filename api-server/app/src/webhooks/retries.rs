@@ -46,12 +46,12 @@ const PAGE_ORGANISATIONS: u32 = 200;
 /// The first pause; each further one is four times as long. Standard Webhooks wants some days of tries.
 const PAUSE_MS_MIN: u64 = 5_000;
 const PAUSE_MS_MAX: u64 = 60 * 60 * 1_000;
-/// After so many failed tries, over some hours, one message is skipped if the endpoint accepts the next.
+/// After this many failed tries, over some hours, one message is skipped if the endpoint accepts the next.
 const TRIES_MAX: u32 = 8;
 /// How long the feed is retained for an endpoint that accepts nothing.
 const RETENTION_MS_MAX: u64 = 5 * 24 * 60 * 60 * 1_000;
 
-/// The pause after so many tries.
+/// Returns the backoff after `tries` failures.
 fn pause_ms(tries: u32) -> u64 {
     PAUSE_MS_MIN.saturating_mul(4_u64.saturating_pow(tries)).min(PAUSE_MS_MAX)
 }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! Closed --n unanswered calls in a row--> Open --its time is over--> one probe --answer--> Closed
-//!                                         ^------no answer: twice as long-----------'
+//!                                         ^---no answer: twice as long---'
 //! ```
 
 use std::time::Duration;

@@ -48,7 +48,7 @@ pub const PAYPAL_URL: &str = "https://api-m.paypal.com";
 pub const CALL_TIME_MAX: Duration = Duration::from_secs(7);
 /// Tokens are renewed this long before they expire.
 const TOKEN_SPARE: Duration = Duration::from_secs(60);
-/// Attempts of one booking that `find` looks at.
+/// Limit of attempts of one booking that `find` reads.
 const ATTEMPTS_MAX: usize = 10;
 const ID_CHARS_MAX: usize = 64;
 /// Certificates that are remembered. PayPal changes its own about once a year.
@@ -63,7 +63,7 @@ pub struct Config {
     pub return_url: String,
     pub call_time_max: Duration,
     /// PayPal's id of the webhook that receives webhooks. Empty: their signatures can't be checked, and each is only a
-    /// hint to ask.
+    /// hint to fetch the order.
     pub webhook_id: String,
 }
 
@@ -276,7 +276,7 @@ impl PayPal {
     }
 }
 
-/// Returns true if it looks like an id of PayPal's, and may stand in a path.
+/// Returns true if it looks like an id of PayPal's, and is safe in a path.
 fn is_id(text: &str) -> bool {
     (1..=ID_CHARS_MAX).contains(&text.len())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')

@@ -60,9 +60,9 @@ const HOUR_MS: u64 = 60 * 60 * 1000;
 const HOUR_BEGIN_MS: u64 = 60 * 1000;
 /// The version of the API whose fields `wire` reads.
 const VERSION: &str = "2025-03-31.basil";
-/// Attempts of one booking that `find` looks at.
+/// Limit of attempts of one booking that `find` reads.
 const ATTEMPTS_MAX: usize = 10;
-/// Refunds of one intent that are looked at, in pages of Stripe's greatest size.
+/// Limit of pages of refunds that are read for one intent, and Stripe's largest page size.
 const PAGES_MAX: usize = 5;
 const PAGE: u32 = 100;
 const METHOD_CHARS_MAX: usize = 255;
@@ -146,7 +146,7 @@ impl Stripe {
         loop {
             let called = self.call_once(method.clone(), path, form.as_ref(), key, what, until);
             match called.await {
-                // Random pauses, so that calls refused together come back apart.
+                // Jitter, so that calls that were refused together are not retried together.
                 Err(Failed { error: Error::Down(_), .. }) if Instant::now() + 2 * pause < until => {
                     tokio::time::sleep(pause.mul_f64(rand::random_range(0.5..1.5))).await;
                     pause *= 2;

@@ -14,7 +14,7 @@ use sha2::Sha256;
 
 /// Tolerance for the difference between the signer's clock and ours, and for late deliveries.
 pub const TOLERANCE_S: u64 = 300;
-/// Signatures of one header that are looked at.
+/// Limit of signatures that are checked in one header.
 const SIGNATURES_MAX: usize = 8;
 pub const SECRETS_MAX: usize = 8;
 

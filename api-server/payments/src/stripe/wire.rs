@@ -160,7 +160,7 @@ impl PaymentIntent {
 }
 
 impl Refund {
-    /// Returns true if the money went back, or is on its way.
+    /// Returns true if the refund is paid or pending.
     pub(super) fn is_effective(&self) -> bool {
         !matches!(self.status.as_deref(), Some("failed" | "canceled"))
     }

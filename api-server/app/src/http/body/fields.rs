@@ -18,7 +18,7 @@ use strsim::osa_distance;
 
 use crate::http::path::BASE;
 
-/// Unknown fields of one body that are looked at. Any more are ignored without being named.
+/// Limit of unknown fields that are examined in one body. Any more are ignored without being named.
 pub(super) const UNKNOWN_MAX: usize = 20;
 /// Characters of a name that is repeated in an answer.
 const NAME_CHARS_MAX: usize = 64;
@@ -26,7 +26,7 @@ const NAME_CHARS_MAX: usize = 64;
 const EXAMPLE_CHARS_MAX: usize = 200;
 /// Header that names the ignored fields of the body, each encoded as in a query string.
 const IGNORED: HeaderName = HeaderName::from_static("rowlock-ignored-fields");
-/// Field that names the caller in the requests that have it. In other requests it is no mistake.
+/// Field that names the caller in the requests that have it. Other requests ignore it.
 const CALLER: &str = "userId";
 
 /// The OpenAPI document.
