@@ -14,7 +14,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("rowlock-proto", &["rowlock-derive"]),
     ("rowlock-features", &[]),
     ("rowlock-tls", &[]),
-    ("rowlock-types", &["rowlock-proto"]),
+    ("rowlock-types", &["rowlock-derive", "rowlock-proto"]),
     ("rowlock-core", &["rowlock-proto", "rowlock-types"]),
     ("rowlock-raft-store", &["rowlock-proto", "rowlock-types", "rowlock-core"]),
     (

@@ -1,30 +1,17 @@
 //! The services of a node: decode, call, encode.
 //!
-//! Owns: the translation between wire messages and core types, and every check of what a message
-//! may hold. Must not: decide anything about inventory or Raft. Wire types stop here.
+//! Owns: decoding and checking calls, and encoding answers. Commands, changes and replies derive their conversions in
+//! `rowlock_types`. Must not: decide anything about inventory or Raft. Wire types stop here.
 
-mod accounts;
 mod backup;
-mod blocked;
 mod cluster;
 mod command;
-mod consumers;
 mod feeds;
 mod inventory;
-mod life;
 mod members;
-mod money;
-mod organisations;
 mod query;
-mod queue;
 mod repair;
 mod reply;
-mod risk;
-mod shifts;
-mod terms;
-mod user_lists;
-mod waitlist;
-mod webhooks;
 
 pub(crate) use backup::Service as Backup;
 pub(crate) use cluster::{Service as Cluster, audit};

@@ -1,10 +1,13 @@
 //! Decodes queries from wire messages.
+//!
+//! This is written by hand, because it limits pages and lists, and some messages stand for two queries.
 
-use rowlock_proto::{BookingLocator, v1};
+use std::collections::BTreeSet;
+
+use rowlock_proto::{BookingId, BookingLocator, v1};
 use rowlock_types::Refusal;
 
-use super::command::{booking, event, malformed, map_hash, organisation, user, venue};
-use super::user_lists;
+use super::command::{field, malformed};
 use crate::group::Query;
 use v1::query::Kind;
 
@@ -12,6 +15,10 @@ use v1::query::Kind;
 const PAGE_MAX: u32 = 1000;
 /// Most bytes of an email address in a query.
 const EMAIL_BYTES_MAX: usize = 320;
+/// Most bookings in one query.
+const BOOKINGS_MAX: usize = 256;
+/// Most bookings that a query can leave out of a list.
+const KNOWN_MAX: usize = 1_000;
 
 /// Returns the size of a page: the largest if `asked` is 0.
 fn limit(asked: u32) -> usize {
@@ -21,96 +28,104 @@ fn limit(asked: u32) -> usize {
 
 /// Decodes the query of a call, or returns why it makes no sense.
 pub(crate) fn decode(wire: v1::Query) -> Result<Query, Refusal> {
-    let kind = wire.kind.ok_or_else(|| malformed("a query of no kind"))?;
+    let kind = wire.kind.ok_or_else(|| malformed("missing or unknown query type"))?;
     Ok(match kind {
-        Kind::GetEvent(wire) => Query::Event(event(&wire.event)?),
+        Kind::GetEvent(wire) => Query::Event(field("event", wire.event)?),
         Kind::ListEvents(wire) => {
-            let after = after(&wire.after, event)?;
+            let after = field("after", wire.after)?;
             Query::Events { after, limit: limit(wire.limit) }
         }
         Kind::ListEventIds(wire) => {
-            let after = after(&wire.after, event)?;
+            let after = field("after", wire.after)?;
             Query::EventIds { after, limit: limit(wire.limit) }
         }
-        Kind::GetSeats(wire) => Query::Seats(event(&wire.event)?),
-        Kind::GetBlocked(wire) => Query::Blocked(event(&wire.event)?),
-        Kind::GetSeatMap(wire) => Query::SeatMap { map: map_hash(&wire.map)?, part: wire.part },
-        Kind::HasSeatMap(wire) => Query::HasSeatMap(map_hash(&wire.map)?),
+        Kind::GetSeats(wire) => Query::Seats(field("event", wire.event)?),
+        Kind::GetBlocked(wire) => Query::Blocked(field("event", wire.event)?),
+        Kind::GetSeatMap(wire) => Query::SeatMap { map: field("map", wire.map)?, part: wire.part },
+        Kind::HasSeatMap(wire) => Query::HasSeatMap(field("map", wire.map)?),
         Kind::GetBooking(wire) if wire.booking.is_empty() => {
             Query::BookingByLocator(BookingLocator::from_bits(wire.locator))
         }
-        Kind::GetBooking(wire) => Query::Booking(booking(&wire.booking)?),
-        Kind::GetVenue(wire) => Query::Venue(venue(&wire.venue)?),
+        Kind::GetBooking(wire) => Query::Booking(field("booking", wire.booking)?),
+        Kind::GetVenue(wire) => Query::Venue(field("venue", wire.venue)?),
         Kind::ListVenues(wire) => {
-            let after = after(&wire.after, venue)?;
+            let after = field("after", wire.after)?;
             Query::Venues { after, limit: limit(wire.limit) }
         }
-        Kind::GetUser(wire) => Query::User(user(&wire.user)?),
+        Kind::GetUser(wire) => Query::User(field("user", wire.user)?),
         Kind::FindUser(wire) => {
             if wire.email.len() > EMAIL_BYTES_MAX {
-                return Err(malformed("no e-mail address is that long"));
+                return Err(malformed("email address is too long"));
             }
             Query::UserByEmail(wire.email)
         }
         Kind::ListBookings(wire) => Query::Bookings {
-            event: event(&wire.event)?,
+            event: field("event", wire.event)?,
             after_seq: wire.after_seq,
             limit: limit(wire.limit),
         },
-        Kind::GetDoors(wire) => Query::Doors(event(&wire.event)?),
-        Kind::GetEventMoney(wire) => Query::Revenue(event(&wire.event)?),
-        Kind::GetAuditHead(wire) => Query::AuditHead(event(&wire.event)?),
+        Kind::GetDoors(wire) => Query::Doors(field("event", wire.event)?),
+        Kind::GetEventMoney(wire) => Query::Revenue(field("event", wire.event)?),
+        Kind::GetAuditHead(wire) => Query::AuditHead(field("event", wire.event)?),
         Kind::ListConsumers(_) => Query::Consumers,
         Kind::ShardStats(_) => Query::Stats,
-        Kind::GetQueue(wire) => Query::Queue(event(&wire.event)?),
-        Kind::GetQueuePlace(wire) => {
-            Query::QueuePlace { event: event(&wire.event)?, user: user(&wire.user)? }
-        }
-        Kind::GetTerms(v1::GetTerms { event: id, after_code, limit }) => {
+        Kind::GetQueue(wire) => Query::Queue(field("event", wire.event)?),
+        Kind::GetQueuePlace(wire) => Query::QueuePlace {
+            event: field("event", wire.event)?,
+            user: field("user", wire.user)?,
+        },
+        Kind::GetTerms(v1::GetTerms { event, after_code, limit }) => {
             let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-            Query::Terms { event: event(&id)?, after_code, limit }
+            Query::Terms { event: field("event", event)?, after_code, limit }
         }
-        Kind::GetWaitlist(wire) => Query::Waitlist(event(&wire.event)?),
+        Kind::GetWaitlist(wire) => Query::Waitlist(field("event", wire.event)?),
         Kind::GetWaiter(wire) => {
-            Query::Waiter { event: event(&wire.event)?, user: user(&wire.user)? }
+            Query::Waiter { event: field("event", wire.event)?, user: field("user", wire.user)? }
         }
-        Kind::GetBookings(wire) => user_lists::get_bookings(&wire)?,
-        Kind::GetAccount(wire) => Query::Account(user(&wire.user)?),
-        Kind::GetOrganisation(wire) => Query::Organisation(organisation(&wire.organisation)?),
+        Kind::GetBookings(wire) => get_bookings(wire)?,
+        Kind::GetAccount(wire) => Query::Account(field("user", wire.user)?),
+        Kind::GetOrganisation(wire) => {
+            Query::Organisation(field("organisation", wire.organisation)?)
+        }
         Kind::ListOrganisations(wire) => {
-            let after = after(&wire.after, organisation)?;
+            let after = field("after", wire.after)?;
             Query::Organisations { after, limit: limit(wire.limit) }
         }
-        Kind::GetMemberships(wire) => Query::Memberships(user(&wire.user)?),
-        Kind::GetPapers(wire) => Query::Papers(booking(&wire.booking)?),
+        Kind::GetMemberships(wire) => Query::Memberships(field("user", wire.user)?),
+        Kind::GetPapers(wire) => Query::Papers(field("booking", wire.booking)?),
         Kind::GetRisk(wire) => Query::Risk {
-            event: event(&wire.event)?,
+            event: field("event", wire.event)?,
             after_seq: wire.after_seq,
             limit: limit(wire.limit),
         },
         Kind::GetPaperNumbers(wire) => Query::PaperNumbers {
-            seller: organisation(&wire.organisation)?,
-            booking: booking(&wire.booking)?,
+            seller: field("organisation", wire.organisation)?,
+            booking: field("booking", wire.booking)?,
         },
-        Kind::GetTills(wire) => Query::Tills(organisation(&wire.organisation)?),
+        Kind::GetTills(wire) => Query::Tills(field("organisation", wire.organisation)?),
         Kind::ListShifts(wire) => Query::Shifts {
-            seller: organisation(&wire.organisation)?,
-            clerk: after(&wire.clerk, user)?,
+            seller: field("organisation", wire.organisation)?,
+            clerk: field("clerk", wire.clerk)?,
             opened_ms: (wire.from_ms, wire.until_ms),
         },
-        Kind::GetUserList(wire) => user_lists::get_list(&wire, limit(wire.limit))?,
+        Kind::GetUserList(wire) => get_list(wire)?,
         Kind::ListUserBookings(wire) => {
-            Query::UserBookings { user: user(&wire.user)?, limit: limit(wire.limit) }
+            Query::UserBookings { user: field("user", wire.user)?, limit: limit(wire.limit) }
         }
-        Kind::ListOldListings(wire) => user_lists::list_old(&wire, limit(wire.limit))?,
+        Kind::ListOldListings(wire) => Query::OldListings {
+            source: wire.source,
+            revision: wire.revision,
+            after: field("after", wire.after)?,
+            limit: limit(wire.limit),
+        },
         Kind::ListWaiters(wire) => Query::Waiters {
-            event: event(&wire.event)?,
+            event: field("event", wire.event)?,
             from: wire.from,
             limit: limit(wire.limit),
             live_only: wire.live_only,
         },
         Kind::ListRefunds(wire) => Query::Refunds {
-            event: event(&wire.event)?,
+            event: field("event", wire.event)?,
             after_seq: wire.after_seq,
             limit: limit(wire.limit),
             owed_only: wire.owed_only,
@@ -118,10 +133,29 @@ pub(crate) fn decode(wire: v1::Query) -> Result<Query, Refusal> {
     })
 }
 
-/// Decodes the key after which a page begins. Empty bytes mean the first page.
-fn after<T>(
-    bytes: &[u8],
-    read: impl FnOnce(&[u8]) -> Result<T, Refusal>,
-) -> Result<Option<T>, Refusal> {
-    if bytes.is_empty() { Ok(None) } else { read(bytes).map(Some) }
+fn get_list(wire: v1::GetUserList) -> Result<Query, Refusal> {
+    let (after, limit) = (field("after", wire.after)?, limit(wire.limit));
+    let skip = usize::try_from(wire.skip).unwrap_or(usize::MAX);
+    let user = field("user", wire.user)?;
+    if !wire.paid_only {
+        return Ok(Query::UserList { user, after, skip, limit });
+    }
+    if wire.known.len() > KNOWN_MAX {
+        return Err(malformed(format!("at most {KNOWN_MAX} bookings are left out of a list")));
+    }
+    let known = BTreeSet::from_iter(field::<Vec<_>, _>("known", wire.known)?);
+    Ok(Query::PaidList { user, after, skip, limit, known })
+}
+
+/// Decodes a query for bookings. All must be of one event, which may have to be read back from disk as a whole.
+fn get_bookings(wire: v1::GetBookings) -> Result<Query, Refusal> {
+    let ids: Vec<BookingId> = field("bookings", wire.bookings)?;
+    if ids.is_empty() || ids.len() > BOOKINGS_MAX {
+        return Err(malformed(format!("1 to {BOOKINGS_MAX} bookings are asked for at once")));
+    }
+    let event = |id: &BookingId| (id.slot(), id.locator().event_no());
+    if ids.windows(2).any(|pair| matches!(pair, [a, b] if event(a) != event(b))) {
+        return Err(malformed("the bookings are not of one event"));
+    }
+    Ok(Query::BookingsById(ids))
 }

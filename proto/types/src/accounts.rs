@@ -5,6 +5,7 @@ use rowlock_proto::ids::UserId;
 
 use crate::command::invalid;
 use crate::reply::Refusal;
+use crate::wire::{FromWire, IntoWire};
 
 /// Limits of a session's idle timeout.
 pub const SESSION_MS_MIN: u64 = 60_000;
@@ -18,16 +19,11 @@ const PASSWORD_HASH_BYTES_MAX: usize = 512;
 const WORD_BYTES_MAX: usize = 64;
 const SCOPES_MAX: usize = 16;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = AccountCommand, shared(user))]
 pub enum AccountCommand {
     /// Starts a session for a user who signed in with the password of number `passwords`.
-    StartSession {
-        user: UserId,
-        session: u128,
-        secret: SecretHash,
-        ttl_ms: u64,
-        passwords: u32,
-    },
+    StartSession { user: UserId, session: u128, secret: SecretHash, ttl_ms: u64, passwords: u32 },
     /// Exchanges a session's secret for the next one. `keyed`: the request has a key that only its sender knows.
     RotateSession {
         user: UserId,
@@ -38,47 +34,33 @@ pub enum AccountCommand {
         keyed: bool,
     },
     /// Ends one session, or all of them.
-    EndSessions {
-        user: UserId,
-        session: Option<u128>,
-    },
+    #[wire(cases(EndSession, EndSessions), from = crate::wire::end_sessions)]
+    EndSessions { user: UserId, session: Option<u128> },
     /// Sets a password, and ends all sessions of the old one. If the proof is a letter, it also removes all that
     /// others may have left in the account.
-    SetPassword {
-        user: UserId,
-        password_hash: String,
-        proof: Proof,
-    },
+    SetPassword { user: UserId, password_hash: String, proof: Proof },
     /// Issues a link, which replaces the earlier one for the same purpose.
-    IssueLink {
-        user: UserId,
-        purpose: Purpose,
-        secret: SecretHash,
-        ttl_ms: u64,
-    },
+    IssueLink { user: UserId, purpose: Purpose, secret: SecretHash, ttl_ms: u64 },
     VerifyEmail {
         user: UserId,
+        #[wire(flatten)]
         secret: SecretHash,
     },
     /// Deletes all that is known of a user, but for what they bought.
-    DeleteUser {
-        user: UserId,
-    },
+    DeleteUser { user: UserId },
     /// Grants or revokes an API key of the user.
-    SetApiKey {
-        user: UserId,
-        key: u128,
-        grant: Option<Box<ApiKey>>,
-    },
+    SetApiKey { user: UserId, key: u128, grant: Option<Box<ApiKey>> },
     /// Turns text messages to the user on or off.
     SetTexts {
         user: UserId,
+        #[wire(flatten)]
         wanted: bool,
     },
 }
 
 /// Permission for a program to act for a user or an organisation. The servers decide what roles and scopes mean.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = ApiKey)]
 pub struct ApiKey {
     pub secret: SecretHash,
     pub name: String,
@@ -105,7 +87,10 @@ impl ApiKey {
 
 /// Purpose of an email to the user.
 // The order of the variants is the stored format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, FromWire, IntoWire,
+)]
+#[wire(enumeration = LinkPurpose)]
 pub enum Purpose {
     Verify,
     Reset,
@@ -113,7 +98,8 @@ pub enum Purpose {
 
 /// Proof that a password may be changed.
 // The order of the variants and of their fields is the stored format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(oneof = set_password::Proof)]
 pub enum Proof {
     /// The old password was shown: the one with this number.
     Passwords(u32),
@@ -192,7 +178,8 @@ impl ApiKey {
 pub type SecretHash = [u8; 32];
 
 /// An account as readers see it: without hashes of secrets, except those of API keys, which servers compare.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, IntoWire)]
+#[wire(message = Account)]
 pub struct AccountView {
     pub passwords: u32,
     pub verified_ms: u64,
@@ -204,7 +191,8 @@ pub struct AccountView {
     pub texts: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[wire(message = Session)]
 pub struct SessionView {
     pub session: u128,
     pub started_ms: u64,

@@ -6,6 +6,7 @@ use rowlock_proto::ids::{RequestKey, UserId};
 use crate::command::{NAME_BYTES_MAX, TEXT_BYTES_MAX, text};
 use crate::reply::Refusal;
 use crate::terms::{Day, TaxLine};
+use crate::wire::{FromWire, IntoWire};
 
 /// The terms of its event that a booking was made under, by their numbers; 0: none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -21,7 +22,8 @@ pub struct BookingTerms {
 }
 
 /// Places in one area without seats.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
+#[wire(message = AreaLine)]
 pub struct AreaLine {
     pub area: u16,
     pub count: u32,
@@ -30,9 +32,11 @@ pub struct AreaLine {
 }
 
 /// Money that is owed to the customer until the provider has paid it back.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[wire(message = Refund)]
 pub struct Refund {
     /// The request that it came from, for its repeats (P4).
+    #[wire(skip)]
     pub key: RequestKey,
     pub amount: u64,
     pub decided_ms: u64,
@@ -44,12 +48,14 @@ pub struct Refund {
 }
 
 /// A ticket that was passed on, or used at the door.
-#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode, IntoWire)]
+#[wire(message = Ticket, except(place))]
 pub struct Ticket {
     /// Holder of the ticket, if that is not the buyer any more.
     pub holder: Option<UserId>,
     /// Counts how often it changed hands: codes printed before are dead.
     pub version: u32,
+    #[wire(fields(redeemed_ms, door), into = crate::wire::redemption)]
     pub redeemed: Option<Redeemed>,
 }
 
@@ -63,7 +69,8 @@ pub struct Redeemed {
 }
 
 /// Each part may be empty.
-#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = Buyer)]
 pub struct Buyer {
     pub name: String,
     pub email: String,

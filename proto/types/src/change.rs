@@ -11,9 +11,11 @@ use crate::reply::EventState;
 use crate::terms::{Limits, RefundPolicy};
 use crate::waiting_room::QueueChange;
 use crate::waitlist::WaitlistChange;
+use crate::wire::IntoWire;
 
 /// One change. Revisions of a shard are dense: every change has the next one.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[wire(message = Change)]
 pub struct Change {
     pub revision: u64,
     /// Log index of the entry that made it.
@@ -22,13 +24,15 @@ pub struct Change {
     pub time_ms: u64,
     pub principal: UserId,
     /// The command, and the key of its request.
+    #[wire(into = crate::wire::command_name)]
     pub command: CommandCode,
     pub key: RequestKey,
     pub kind: ChangeKind,
 }
 
 // The order of the variants and of their fields is the stored format.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
+#[wire(oneof = change::Kind)]
 pub enum ChangeKind {
     EventChanged {
         event: EventId,
@@ -131,18 +135,27 @@ pub enum ChangeKind {
         booking: BookingId,
         place: u32,
     },
+    #[wire(name = QueueChanged)]
     Queue {
         event: EventId,
+        #[wire(flatten)]
         change: QueueChange,
     },
+    #[wire(cases(TicketVoided, ScanConflict))]
     Door(DoorChange),
+    #[wire(name = MoneyChanged)]
     Money(MoneyChange),
+    #[wire(name = ConsumerChanged)]
     Consumer(ConsumerChange),
+    #[wire(name = WaitlistChanged)]
     Waitlist(WaitlistChange),
+    #[wire(name = TermsChanged)]
     Terms {
         event: EventId,
+        #[wire(flatten)]
         change: TermsChange,
     },
+    #[wire(name = OrganisationChanged)]
     Organisation(OrganisationChange),
     /// Number of an area's places that are now blocked for this reason; 0: none any more.
     PlacesBlocked {
@@ -155,41 +168,53 @@ pub enum ChangeKind {
 
 /// Changes to the terms of an event.
 // The order of the variants and of their fields is the stored format.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
+#[wire(message = TermsChanged, except(event))]
 pub enum TermsChange {
     LimitsSet {
+        #[wire(flatten)]
         limits: Limits,
     },
     FeesSet {
+        #[wire(flatten)]
         version: u16,
     },
     ChannelPut {
+        #[wire(flatten)]
         channel: String,
     },
+    #[wire(message = KeptSeats)]
     SeatsKept {
         channel: String,
         seats: Vec<u32>,
     },
+    #[wire(message = KeptSeats, except(channel))]
     SeatsFreed {
         seats: Vec<u32>,
     },
     ChannelReleased {
+        #[wire(flatten)]
         channel: String,
     },
+    #[wire(message = CodesChanged)]
     CodesAdded {
         channel: String,
         count: u32,
     },
     CodesRevoked {
+        #[wire(flatten)]
         count: u32,
     },
     PromotionAdded {
+        #[wire(flatten)]
         code: String,
     },
     PromotionClosed {
+        #[wire(flatten)]
         code: String,
     },
     /// With an empty code, the promotion was removed.
+    #[wire(message = ApplyPromotion)]
     PromotionApplied {
         booking: BookingId,
         code: String,
@@ -214,7 +239,8 @@ pub enum ConsumerChange {
 
 /// Changes at doors.
 // The order of the variants and of their fields is the stored format.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
+#[wire(oneof = change::Kind)]
 pub enum DoorChange {
     TicketVoided {
         booking: BookingId,
@@ -235,7 +261,8 @@ pub enum DoorChange {
 }
 
 /// Seats that came back.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
+#[wire(message = SeatsReturned)]
 pub struct Returned {
     pub event: EventId,
     pub booking: BookingId,

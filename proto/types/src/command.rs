@@ -24,6 +24,7 @@ use crate::terms::{TYPE_BYTES_MAX, TermsCommand};
 use crate::user_lists::UserListCommand;
 use crate::waiting_room::QueueCommand;
 use crate::waitlist::WaitlistCommand;
+use crate::wire::FromWire;
 
 /// Seats of one hold.
 pub const SEATS_PER_HOLD_MAX: usize = 100;
@@ -73,7 +74,8 @@ pub struct Command {
     pub kind: CommandKind,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(oneof = command::Kind)]
 pub enum CommandKind {
     PutSeatMapPart {
         map: SeatMapHash,
@@ -83,6 +85,7 @@ pub enum CommandKind {
     },
     PutVenue {
         venue: VenueId,
+        #[wire(from = crate::wire::checked_venue)]
         doc: Box<Venue>,
     },
     CreateEvent {
@@ -91,6 +94,7 @@ pub enum CommandKind {
     },
     UpdateEvent {
         event: EventId,
+        #[wire(flatten)]
         patch: Box<EventPatch>,
     },
     PublishEvent {
@@ -127,10 +131,12 @@ pub enum CommandKind {
     },
     RegisterUser {
         user: UserId,
+        #[wire(from = crate::wire::new_user)]
         doc: Box<User>,
     },
     UpdateUser {
         user: UserId,
+        #[wire(flatten)]
         patch: Box<UserPatch>,
     },
     ExpireDue {
@@ -142,6 +148,7 @@ pub enum CommandKind {
     /// Several kinds of places at once, all or nothing.
     HoldCart {
         event: EventId,
+        #[wire(flatten)]
         cart: Box<Cart>,
     },
     /// Restarts the full time of a hold from now; possible only once.
@@ -166,6 +173,7 @@ pub enum CommandKind {
     /// Sets the number of an area's places that are blocked for this reason; 0: puts them back on sale.
     BlockPlaces {
         event: EventId,
+        #[wire(invalid)]
         area: u16,
         count: u32,
         reason: String,
@@ -173,6 +181,7 @@ pub enum CommandKind {
     /// Takes sold places back and owes their price; all that are left if `places` is empty.
     RefundPlaces {
         booking: BookingId,
+        #[wire(flatten)]
         refund: Box<RefundOrder>,
     },
     /// The provider has paid refund number `refund`, counted from 0, of a booking. A payment that came when
@@ -209,7 +218,9 @@ pub enum CommandKind {
     /// The waiting room of an event.
     Queue(QueueCommand),
     /// Pauses, ends and tends events.
+    #[wire(cases(PauseSales, ResumeSales, EndSales, SetSaleEnd, SetEventTimes, TendEvents))]
     Life(LifeCommand),
+    #[wire(cases(VoidTicket, MergeScans))]
     Door(DoorCommand),
     /// Sales without a payment provider, and other commands about money.
     Money(MoneyCommand),
@@ -225,6 +236,7 @@ pub enum CommandKind {
     /// Organisations: people who sell together.
     Organisation(OrganisationCommand),
     /// Replaces the cluster's own record, if it is still of this epoch.
+    #[wire(skip)]
     SetClusterRecord {
         epoch: u64,
         record: Vec<u8>,
@@ -234,13 +246,16 @@ pub enum CommandKind {
 }
 
 /// Places that one hold takes.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, FromWire)]
+#[wire(message = HoldCart, except(event), or_default)]
 pub struct Cart {
     /// These very seats.
     pub seats: Vec<u32>,
     /// The best available seats.
+    #[wire(invalid)]
     pub best: Option<Wanted>,
     /// Places in areas without seats: area and count.
+    #[wire(invalid)]
     pub areas: Vec<(u16, u32)>,
     /// Names of the ticket types of all these places in this order, one for each. An empty name, or no names at all:
     /// the event's first.
@@ -257,7 +272,8 @@ impl Cart {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, FromWire)]
+#[wire(message = RefundPlaces, except(booking))]
 pub struct RefundOrder {
     /// Numbers of places in the booking, and seats of it; none of either: all that are left.
     pub places: Vec<u32>,
@@ -603,10 +619,12 @@ pub fn check_cart(cart: &Cart) -> Result<(), Refusal> {
 
 /// Required closeness of a party's seats.
 // The order of the variants is the stored format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire)]
+#[wire(enumeration = Together)]
 pub enum Together {
     /// As near to one another as possible.
     #[default]
+    #[wire(other)]
     Preferred,
     /// All in one row.
     SameRow,
@@ -615,7 +633,8 @@ pub enum Together {
 }
 
 /// Seats that a party asks for.
-#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire)]
+#[wire(message = BestAvailable)]
 pub struct Wanted {
     pub quantity: u32,
     /// Indexes into the map's categories; none: any.

@@ -4,6 +4,7 @@ use bincode::{Decode, Encode};
 
 use crate::command::{invalid, required};
 use crate::reply::Refusal;
+use crate::wire::{FromWire, IntoWire};
 
 /// Bytes of a consumer's name: it is a label of metrics too.
 pub const CONSUMER_NAME_BYTES_MAX: usize = 64;
@@ -12,15 +13,20 @@ pub const HOLDER_BYTES_MAX: usize = 128;
 pub const LEASE_MS_MIN: u64 = 1_000;
 pub const LEASE_MS_MAX: u64 = 10 * 60 * 1_000;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = ConsumerCommand, shared(name))]
 pub enum ConsumerCommand {
     /// Registers a consumer, for which the feed is kept after revision `after`. `None`: from the next change on.
+    #[wire(message = RegisterConsumer)]
     Register { name: String, after: Option<u64> },
     /// Takes the lease, or renews the holder's own.
+    #[wire(message = LeaseConsumer)]
     Lease { name: String, holder: String, ttl_ms: u64 },
     /// Acknowledges all changes up to `revision`.
+    #[wire(message = AcknowledgeChanges)]
     Acknowledge { name: String, holder: String, lease: u64, revision: u64 },
     /// Gives the lease back before its time.
+    #[wire(message = YieldConsumer)]
     Yield { name: String, holder: String, lease: u64 },
     /// Removes a consumer: the feed is no longer kept for it.
     Unregister { name: String },
@@ -83,11 +89,13 @@ pub struct Lease {
 }
 
 /// A consumer as readers see it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[wire(message = Consumer)]
 pub struct ConsumerView {
     pub name: String,
     pub position: u64,
     pub moved_ms: u64,
     /// May have ended.
+    #[wire(fields(lease, holder, until_ms), into = crate::wire::lease)]
     pub lease: Option<Lease>,
 }

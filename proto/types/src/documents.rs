@@ -3,13 +3,17 @@
 use bincode::{Decode, Encode};
 use rowlock_proto::ids::{OrganisationId, SeatMapHash, VenueId};
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+use crate::wire::{FromWire, IntoWire};
+
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = Venue)]
 pub struct Venue {
     pub name: String,
     pub city: String,
     pub country: String,
     pub address: String,
     /// Millionths of a degree, latitude and longitude.
+    #[wire(fields(latitude_e6, longitude_e6))]
     pub position_e6: Option<(i64, i64)>,
     pub map: SeatMapHash,
     pub capacity: u32,
@@ -19,7 +23,8 @@ pub struct Venue {
     pub organisation: Option<OrganisationId>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = EventSpec)]
 pub struct EventSpec {
     pub name: String,
     pub description: String,
@@ -29,11 +34,13 @@ pub struct EventSpec {
     pub venue_name: String,
     pub city: String,
     pub country: String,
+    #[wire(fields(latitude_e6, longitude_e6), from = crate::wire::checked_position)]
     pub position_e6: Option<(i64, i64)>,
     pub time_zone: String,
     pub date_ms: u64,
     pub sale_start_ms: u64,
     /// ISO 4217, three capitals.
+    #[wire(invalid)]
     pub currency: [u8; 3],
     /// Minor units, one for each category of the seat map.
     pub prices: Vec<u64>,
@@ -47,7 +54,8 @@ pub struct EventSpec {
 }
 
 /// Fields that are `None` stay as they are, and so do empty `prices`.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, FromWire)]
+#[wire(message = UpdateEvent, except(event))]
 pub struct EventPatch {
     pub name: Option<String>,
     pub description: Option<String>,
@@ -62,16 +70,19 @@ pub struct EventPatch {
 }
 
 /// Corrected venue details of an event.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, FromWire)]
+#[wire(message = EventPlace)]
 pub struct EventPlace {
     pub venue_name: String,
     pub city: String,
     pub country: String,
+    #[wire(fields(latitude_e6, longitude_e6))]
     pub position_e6: Option<(i64, i64)>,
     pub time_zone: String,
 }
 
-#[derive(Clone, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = User)]
 pub struct User {
     pub email: String,
     pub password_hash: String,
@@ -89,7 +100,8 @@ impl std::fmt::Debug for User {
     }
 }
 
-#[derive(Clone, PartialEq, Eq, Default, Encode, Decode)]
+#[derive(Clone, PartialEq, Eq, Default, Encode, Decode, FromWire)]
+#[wire(message = UpdateUser, except(user))]
 pub struct UserPatch {
     pub first_name: Option<String>,
     pub last_name: Option<String>,

@@ -7,20 +7,25 @@ use rowlock_proto::ids::{BookingId, EventId, RequestKey};
 
 use crate::command::{NAME_BYTES_MAX, invalid, required, text};
 use crate::reply::Refusal;
+use crate::wire::{FromWire, IntoWire};
 
 /// Scans of one batch: bounds how long it keeps the shard.
 pub const SCANS_MAX: usize = 1_000;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(oneof = command::Kind, partial)]
 pub enum DoorCommand {
     /// Makes a ticket worthless. Its place stays sold.
+    #[wire(name = VoidTicket)]
     Void { booking: BookingId, place: u32, reason: String },
     /// Scans that a door made without a network.
+    #[wire(name = MergeScans)]
     Merge { event: EventId, scans: Vec<Scan> },
 }
 
 /// One scan, as the door saw it.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire)]
+#[wire(message = Scan)]
 pub struct Scan {
     /// Names the scan, however often it is sent.
     pub key: RequestKey,
@@ -56,9 +61,11 @@ impl DoorCommand {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
+#[wire(message = VoidedTicket, except(place))]
 pub struct Void {
     /// The request that it came from, for its repeats (P4).
+    #[wire(skip)]
     pub key: RequestKey,
     pub at_ms: u64,
     pub reason: String,

@@ -1,6 +1,7 @@
 //! Commands, changes and replies of the inventory, each defined once for the core, the node and the client.
 //!
 //! Owns: the data that crosses a process boundary or enters the log, its limits, and the checks that need no state.
+//! With the feature `grpc`, the types derive their conversions from and to protobuf messages.
 //! Must not: know the state of a shard, or do I/O.
 //!
 //! A type that derives `Encode` and `Decode` is stored in logs, feeds and backups by the positions of its fields and
@@ -28,6 +29,12 @@ pub mod user_lists;
 pub mod waiting_room;
 pub mod waitlist;
 pub mod webhooks;
+#[cfg(feature = "grpc")]
+mod wire;
+#[cfg(not(feature = "grpc"))]
+mod wire {
+    pub(crate) use rowlock_derive::{NoWire as FromWire, NoWire as IntoWire};
+}
 
 pub use self::accounts::{AccountCommand, AccountView};
 pub use self::booking::*;

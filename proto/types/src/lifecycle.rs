@@ -4,6 +4,7 @@ use rowlock_proto::ids::EventId;
 
 use crate::command::{NAME_BYTES_MAX, invalid, text};
 use crate::reply::Refusal;
+use crate::wire::FromWire;
 
 /// Steps of one `Tend`: bounds how long it keeps the shard. A step is an event that ends, or a booking
 /// of a cancelled one that is looked at.
@@ -14,41 +15,30 @@ const LASTS_MS_MAX: u64 = 90 * 24 * 60 * 60 * 1_000;
 /// Bookings that one `Collect` looks at: limits how long it blocks the shard.
 pub const COLLECT_MAX: u32 = 4_096;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(oneof = command::Kind, partial)]
 pub enum LifeCommand {
     /// Stops new holds until the event is resumed; existing holds may be paid.
-    Pause {
-        event: EventId,
-        reason: String,
-    },
-    Resume {
-        event: EventId,
-    },
+    #[wire(name = PauseSales)]
+    Pause { event: EventId, reason: String },
+    #[wire(name = ResumeSales)]
+    Resume { event: EventId },
     /// Ends the sale for good; payments that were begun may finish.
-    End {
-        event: EventId,
-    },
+    #[wire(name = EndSales)]
+    End { event: EventId },
     /// Sets the time at which the sale ends; 0: none.
-    SetEnd {
-        event: EventId,
-        ends_ms: u64,
-    },
+    #[wire(name = SetSaleEnd)]
+    SetEnd { event: EventId, ends_ms: u64 },
     /// Sets how long before the beginning doors open, and how long the event lasts; 0: not set. Both move with its
     /// date.
-    SetTimes {
-        event: EventId,
-        doors_before_ms: u64,
-        lasts_ms: u64,
-    },
+    #[wire(name = SetEventTimes)]
+    SetTimes { event: EventId, doors_before_ms: u64, lasts_ms: u64 },
     /// Does the work that is due by time or after cancellations, in at most `max` steps.
-    Tend {
-        max: u32,
-    },
+    #[wire(name = TendEvents)]
+    Tend { max: u32 },
     /// Deletes data that the event no longer needs, looking at no more than `max` of its bookings.
-    Collect {
-        event: EventId,
-        max: u32,
-    },
+    #[wire(skip)]
+    Collect { event: EventId, max: u32 },
 }
 
 impl LifeCommand {

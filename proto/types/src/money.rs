@@ -1,39 +1,66 @@
 //! Money outside the payment fence: desk sales, captures, chargebacks, exchanges, returns and receipts.
 
 use bincode::{Decode, Encode};
-use rowlock_proto::ids::{BookingId, RequestKey};
+use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 
 use crate::command::{
     Cart, NAME_BYTES_MAX, PRICE_MAX, SEATS_PER_HOLD_MAX, TEXT_BYTES_MAX, check_cart, check_named,
     invalid, required, text,
 };
 use crate::reply::Refusal;
+use crate::wire::{FromWire, IntoWire};
 
 /// The most that one booking costs.
 const AMOUNT_MAX: u64 = PRICE_MAX * SEATS_PER_HOLD_MAX as u64;
 
 pub const PAPER_BYTES_MAX: usize = 64 << 10;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = MoneyCommand, shared(booking))]
 pub enum MoneyCommand {
     /// Sells what is held without a payment provider.
-    ConfirmDirect { booking: BookingId, sale: Box<DirectSale> },
+    ConfirmDirect {
+        booking: BookingId,
+        #[wire(flatten)]
+        sale: Box<DirectSale>,
+    },
     /// The provider has authorised the attempt, and is about to be asked to capture it.
     CommitAuthorized { booking: BookingId, attempt: u32, intent: String },
     /// Exchanges some places of a hold, or of a sold booking, for others: all or nothing.
-    Exchange { booking: BookingId, order: Box<ExchangeOrder> },
+    Exchange {
+        booking: BookingId,
+        #[wire(flatten)]
+        order: Box<ExchangeOrder>,
+    },
     /// The customer gives sold places back, by the refund policy that they were sold under.
-    ReturnPlaces { booking: BookingId, order: Box<ReturnOrder> },
+    ReturnPlaces {
+        booking: BookingId,
+        #[wire(flatten)]
+        order: Box<ReturnOrder>,
+    },
     /// Records a chargeback: a bank took money back.
-    MarkChargeback { booking: BookingId, order: Box<ChargebackOrder> },
+    MarkChargeback {
+        booking: BookingId,
+        #[wire(flatten)]
+        order: Box<ChargebackOrder>,
+    },
     /// Reverses a chargeback: its money was returned.
-    ReverseChargeback { booking: BookingId, reference: String },
+    ReverseChargeback {
+        booking: BookingId,
+        #[wire(flatten)]
+        reference: String,
+    },
     /// Keeps a receipt or a credit note, as it was issued.
-    KeepPaper { booking: BookingId, paper: Box<Paper> },
+    KeepPaper {
+        booking: BookingId,
+        #[wire(flatten)]
+        paper: Box<Paper>,
+    },
 }
 
 /// Money that a bank took back.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire)]
+#[wire(message = Chargeback, except(at_ms, reversed_ms))]
 pub struct ChargebackOrder {
     /// The provider's ID for it.
     pub reference: String,
@@ -44,7 +71,8 @@ pub struct ChargebackOrder {
 }
 
 /// Places to give up, and the cart to take for them.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, FromWire)]
+#[wire(message = ExchangePlaces)]
 pub struct ExchangeOrder {
     /// Places to give up, by number and by seat; both empty: all that are left. Tickets that were passed on move to
     /// the new places in the same order: the first to the first, and so on.
@@ -56,7 +84,8 @@ pub struct ExchangeOrder {
 }
 
 /// Sold places that a customer gives back.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, FromWire)]
+#[wire(message = ReturnPlaces)]
 pub struct ReturnOrder {
     /// Numbers of places in the booking, and seats of it; none of either: all that are left.
     pub places: Vec<u32>,
@@ -66,7 +95,8 @@ pub struct ReturnOrder {
 }
 
 /// Sale of a hold without a payment provider.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire)]
+#[wire(message = DirectSale)]
 pub struct DirectSale {
     pub tender: Tender,
     /// Amount taken: the price, or nothing.
@@ -154,7 +184,10 @@ impl DirectSale {
 
 /// Payment method of a booking that was paid for without a payment provider.
 // The order of the variants is the stored format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, FromWire, IntoWire,
+)]
+#[wire(enumeration = Tender)]
 pub enum Tender {
     /// It costs nothing.
     Free,
@@ -166,9 +199,11 @@ pub enum Tender {
 }
 
 /// Money that was taken without a payment provider.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
+#[wire(message = Receipt)]
 pub struct Receipt {
     /// The request that it came from, for its repeats (P4).
+    #[wire(skip)]
     pub key: RequestKey,
     pub tender: Tender,
     pub amount: u64,
@@ -179,7 +214,8 @@ pub struct Receipt {
 }
 
 /// Money that a bank took back from the seller.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
+#[wire(message = Chargeback)]
 pub struct Chargeback {
     /// The provider's ID for it; no two of a booking have the same.
     pub reference: String,
@@ -193,9 +229,11 @@ pub struct Chargeback {
 }
 
 // The order of the variants and of their fields is the stored format.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
+#[wire(message = MoneyChanged, shared(booking))]
 pub enum MoneyChange {
     /// A hold was sold without a payment provider.
+    #[wire(message = DirectSale)]
     SoldDirect {
         booking: BookingId,
         tender: Tender,
@@ -204,34 +242,21 @@ pub enum MoneyChange {
         reason: String,
     },
     /// Money that was taken at the desk is owed there, under refund number `refund`.
-    DeskRefundOwed {
-        booking: BookingId,
-        refund: u32,
-        amount: u64,
-    },
+    #[wire(message = RefundPart)]
+    DeskRefundOwed { booking: BookingId, refund: u32, amount: u64 },
     /// The payment is authorised, and about to be captured: the seats now belong to the booking.
-    PaymentCommitted {
-        booking: BookingId,
-        attempt: u32,
-        intent: String,
-    },
-    ChargedBack {
-        booking: BookingId,
-        reference: String,
-        amount: u64,
-        reason: String,
-        void: bool,
-    },
+    #[wire(message = CommitAuthorized)]
+    PaymentCommitted { booking: BookingId, attempt: u32, intent: String },
+    #[wire(message = Chargeback, except(at_ms, reversed_ms))]
+    ChargedBack { booking: BookingId, reference: String, amount: u64, reason: String, void: bool },
     ChargebackReversed {
         booking: BookingId,
+        #[wire(flatten)]
         reference: String,
     },
     /// A refund that was still owed was reduced by a chargeback: only this amount is left of it.
-    RefundCut {
-        booking: BookingId,
-        refund: u32,
-        amount: u64,
-    },
+    #[wire(message = RefundPart)]
+    RefundCut { booking: BookingId, refund: u32, amount: u64 },
     /// Places of a booking were exchanged for others, all by their numbers in it. Changes about the seats come before
     /// this one; the change about money owed, if any, comes after it.
     PlacesExchanged {
@@ -243,7 +268,8 @@ pub enum MoneyChange {
     },
 }
 
-#[derive(Clone, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = Paper)]
 pub struct Paper {
     /// Its place among the papers of its booking, chosen by the servers.
     pub place: u32,
@@ -264,4 +290,21 @@ impl Paper {
         }
         Err(invalid(format!("a paper has 1 to {PAPER_BYTES_MAX} bytes")))
     }
+}
+
+/// A refund, owed or paid.
+#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[wire(message = RefundLine)]
+pub struct RefundLine {
+    pub booking: BookingId,
+    pub user: UserId,
+    /// Its number in the booking; `None`: the payment came too late, and all of it goes back.
+    pub refund: Option<u32>,
+    pub amount: u64,
+    pub decided_ms: u64,
+    pub reason: String,
+    /// The provider's ID for it; empty: still owed.
+    pub reference: String,
+    /// The payment that it is taken from; empty: it is paid at the desk.
+    pub intent: String,
 }

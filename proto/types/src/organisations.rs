@@ -8,6 +8,7 @@ use crate::command::{NAME_BYTES_MAX, TEXT_BYTES_MAX, invalid, required, text};
 use crate::reply::Refusal;
 use crate::shifts::{Opening, Till, check_currency};
 use crate::webhooks::{Endpoint, Report, Webhook};
+use crate::wire::{FromWire, IntoWire};
 
 /// Bytes of a language's tag, such as `de` or `pt-BR`.
 const LANGUAGE_BYTES_MAX: usize = 16;
@@ -15,8 +16,10 @@ const LANGUAGE_BYTES_MAX: usize = 16;
 pub const INVITATION_MS_MIN: u64 = 60_000;
 pub const INVITATION_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1_000;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = OrganisationCommand, shared(organisation))]
 pub enum OrganisationCommand {
+    #[wire(message = CreateOrganisation)]
     Create {
         organisation: OrganisationId,
         /// Its first member.
@@ -25,63 +28,56 @@ pub enum OrganisationCommand {
     },
     Rename {
         organisation: OrganisationId,
+        #[wire(flatten)]
         name: String,
     },
     /// Invites somebody, by a letter.
     Invite {
         organisation: OrganisationId,
         invitation: u128,
+        #[wire(flatten)]
         invite: Box<Invite>,
     },
     Withdraw {
         organisation: OrganisationId,
+        #[wire(flatten)]
         invitation: u128,
     },
     /// Accepts an invitation: the user has read the letter, and becomes a member.
-    Accept {
-        organisation: OrganisationId,
-        invitation: u128,
-        secret: SecretHash,
-        user: UserId,
-    },
+    #[wire(message = AcceptInvitation)]
+    Accept { organisation: OrganisationId, invitation: u128, secret: SecretHash, user: UserId },
     /// Changes the role of a member.
-    SetRole {
-        organisation: OrganisationId,
-        user: UserId,
-        role: MemberRole,
-    },
+    #[wire(message = Member)]
+    SetRole { organisation: OrganisationId, user: UserId, role: MemberRole },
     /// Removes a member, or lets one leave.
     Remove {
         organisation: OrganisationId,
+        #[wire(flatten)]
         user: UserId,
     },
     /// Grants or revokes an API key of the organisation.
-    SetApiKey {
-        organisation: OrganisationId,
-        key: u128,
-        grant: Option<Box<ApiKey>>,
-    },
+    SetApiKey { organisation: OrganisationId, key: u128, grant: Option<Box<ApiKey>> },
     /// Sets or removes an endpoint for webhooks.
-    SetWebhook {
-        organisation: OrganisationId,
-        webhook: u128,
-        endpoint: Option<Box<Endpoint>>,
-    },
+    SetWebhook { organisation: OrganisationId, webhook: u128, endpoint: Option<Box<Endpoint>> },
     /// Reports deliveries to a webhook. Only the cluster itself may do so.
     ReportWebhook {
         organisation: OrganisationId,
         webhook: u128,
+        #[wire(flatten)]
         report: Box<Report>,
     },
     /// Tells the shard of a user about a membership, so that users find their organisations.
+    #[wire(from = crate::wire::membership_note)]
     Note(Membership),
     SetLegal {
         organisation: OrganisationId,
+        #[wire(flatten)]
         legal: Box<Legal>,
     },
     /// The language of letters and papers to customers. Empty: that of the place.
     SetLanguage {
         organisation: OrganisationId,
+        #[wire(flatten)]
         language: String,
     },
     /// Gives a paper the next running number of a year. Only the cluster itself may do so.
@@ -90,18 +86,16 @@ pub enum OrganisationCommand {
         organisation: OrganisationId,
         booking: BookingId,
         /// Its place among the papers of the booking.
+        #[wire(name = place)]
         paper: u32,
         year: u16,
     },
     /// Opens a till, which adds up what a clerk takes at the desk from now on. Only the cluster itself may send this
     /// command and the next two.
-    OpenTill {
-        organisation: OrganisationId,
-        clerk: UserId,
-        currency: [u8; 3],
-    },
+    OpenTill { organisation: OrganisationId, clerk: UserId, currency: [u8; 3] },
     OpenShift {
         organisation: OrganisationId,
+        #[wire(flatten)]
         opening: Box<Opening>,
     },
     CloseShift {
@@ -114,7 +108,8 @@ pub enum OrganisationCommand {
 }
 
 /// Legal details of a seller. Each part may be empty.
-#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = LegalDetails)]
 pub struct Legal {
     pub name: String,
     /// As it stands on an envelope, in lines.
@@ -135,7 +130,8 @@ impl Legal {
 }
 
 /// Recipient of an invitation, and the role that it gives.
-#[derive(Clone, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, PartialEq, Eq, Encode, Decode, FromWire)]
+#[wire(message = InviteMember, except(invitation))]
 pub struct Invite {
     pub email: String,
     pub role: MemberRole,
@@ -193,7 +189,10 @@ impl OrganisationCommand {
 
 /// Roles of members, from most rights to least. The servers decide what a role means for events.
 // The order of the variants is the stored format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, FromWire, IntoWire,
+)]
+#[wire(enumeration = MemberRole)]
 pub enum MemberRole {
     /// May do everything, including managing members.
     Owner,
@@ -202,11 +201,13 @@ pub enum MemberRole {
     Door,
 }
 
-#[derive(Clone, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, PartialEq, Eq, Encode, Decode, IntoWire)]
+#[wire(message = Invitation, except(invitation))]
 pub struct Invitation {
     /// Empty once it was used or withdrawn.
     pub email: String,
     pub role: MemberRole,
+    #[wire(skip)]
     pub secret: SecretHash,
     pub until_ms: u64,
 }
@@ -226,7 +227,8 @@ impl Invitation {
 }
 
 /// An organisation as readers see it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[wire(message = Organisation)]
 pub struct OrganisationView {
     pub organisation: OrganisationId,
     pub name: String,
@@ -249,4 +251,13 @@ pub enum OrganisationChange {
     Changed { organisation: OrganisationId },
     /// Without a role: the user is no member any more.
     MemberSet { organisation: OrganisationId, user: UserId, role: Option<MemberRole> },
+}
+
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, bincode::Encode, bincode::Decode, IntoWire,
+)]
+#[wire(message = PaperNumber, except(place))]
+pub struct RunningNumber {
+    pub year: u16,
+    pub number: u32,
 }

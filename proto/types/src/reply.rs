@@ -16,6 +16,7 @@ use crate::terms::KeptPlaces;
 use crate::terms::{RefundPolicy, TaxLine};
 use crate::waiting_room::QueueReply;
 use crate::waitlist::WaiterView;
+use crate::wire::IntoWire;
 
 /// The outcome of one applied command. A refusal is replicated like any other outcome.
 pub type Answer = Result<Reply, Refusal>;
@@ -30,7 +31,8 @@ pub struct Applied {
     pub revision: u64,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[wire(oneof = reply::Kind)]
 pub enum Reply {
     Done,
     Booking(Box<BookingView>),
@@ -39,8 +41,9 @@ pub enum Reply {
         attempt: u32,
     },
     /// The payment succeeded and its seats are gone: the money must go back.
-    RefundDue(Box<BookingView>),
+    RefundDue(#[wire(name = booking)] Box<BookingView>),
     /// Money is refunded to the customer: the booking, and the number of the refund.
+    #[wire(message = RefundDecided)]
     Refund {
         booking: Box<BookingView>,
         refund: u32,
@@ -49,6 +52,7 @@ pub enum Reply {
         retired: u32,
         more: bool,
     },
+    #[wire(cases(QueuePlace, Done))]
     Queue(QueueReply),
     /// Result of one `Tend`, and whether more is to be done now.
     Tended {
@@ -56,11 +60,13 @@ pub enum Reply {
         more: bool,
     },
     /// Outcome of each scan of a batch, in its order.
-    Scans(Vec<ScanOutcome>),
+    #[wire(message = ScanOutcomes)]
+    Scans(#[wire(name = outcomes)] Vec<ScanOutcome>),
     Consumer(Box<ConsumerView>),
     /// An entry of a waitlist.
     Waiter(Box<WaiterView>),
     /// State of a session: alive, or ended.
+    #[wire(message = SessionAnswer)]
     Session {
         alive: bool,
     },
@@ -86,7 +92,8 @@ pub enum ScanOutcome {
 }
 
 /// Tickets that were let in.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, IntoWire)]
+#[wire(message = DoorCounts)]
 pub struct DoorCounts {
     pub total: u32,
     /// Tickets per door, for the first thousand doors by name.
@@ -95,8 +102,10 @@ pub struct DoorCounts {
 
 /// Reason why a command changed nothing. Due holds that it met are retired even so, and a refused hold is remembered
 /// for retries.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
+#[wire(message = Refusal)]
 pub struct Refusal {
+    #[wire(into = crate::wire::code_number)]
     pub code: ErrorCode,
     /// Seats that caused the refusal, if any.
     pub seats: Vec<u32>,
@@ -120,7 +129,8 @@ impl std::fmt::Display for Refusal {
 }
 
 /// A booking as readers see it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[wire(message = Booking)]
 pub struct BookingView {
     pub booking: BookingId,
     pub event: EventId,
@@ -178,7 +188,8 @@ pub struct BookingView {
 }
 
 /// A booking's money as readers see it, besides its one payment.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, IntoWire)]
+#[wire(message = BookingMoney)]
 pub struct MoneyView {
     /// Sold without a payment provider: the first receipt says how.
     pub direct: bool,
@@ -190,7 +201,8 @@ pub struct MoneyView {
     pub return_fees: u64,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, IntoWire)]
+#[wire(enumeration = EventState)]
 pub enum EventState {
     Draft,
     Published,
@@ -203,7 +215,8 @@ pub enum EventState {
 
 stored_as_number!(EventState { Draft = 1, Published = 2, Cancelled = 3, Paused = 4, Ended = 5 });
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, IntoWire)]
+#[wire(message = SeatCounts)]
 pub struct SeatCounts {
     pub total: u32,
     pub available: u32,
@@ -213,7 +226,8 @@ pub struct SeatCounts {
 }
 
 /// Places of one area without seats.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, IntoWire)]
+#[wire(message = AreaCounts, except(kept))]
 pub struct AreaCounts {
     pub capacity: u32,
     pub held: u32,
@@ -246,7 +260,8 @@ pub struct EventView {
 }
 
 /// Life cycle data of an event besides its state.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, IntoWire)]
+#[wire(message = EventLife)]
 pub struct LifeView {
     /// Why it is paused; empty if it is not.
     pub pause_reason: String,
@@ -263,7 +278,8 @@ pub struct LifeView {
     pub archived_ms: u64,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, IntoWire)]
+#[wire(message = ShardStatsReply)]
 pub struct Stats {
     /// Without archived events.
     pub events: u64,

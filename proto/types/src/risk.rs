@@ -5,17 +5,18 @@ use rowlock_proto::ids::{BookingId, EventId};
 
 use crate::command::{Subject, invalid, required};
 use crate::reply::Refusal;
+use crate::wire::{FromWire, IntoWire};
 
 /// Rules that speak against one order.
 pub const REASONS_MAX: usize = 16;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = RiskCommand)]
 pub enum RiskCommand {
-    SetLimits {
-        event: EventId,
-        limits: RiskLimits,
-    },
+    #[wire(message = SetRiskLimits)]
+    SetLimits { event: EventId, limits: RiskLimits },
     /// Notes the risk of a hold that is about to be paid for, or of a paid booking when the provider has assessed it.
+    #[wire(message = NoteRisk)]
     Note {
         booking: BookingId,
         reasons: Vec<Reason>,
@@ -23,31 +24,33 @@ pub enum RiskCommand {
         look: bool,
     },
     /// Somebody has looked.
-    Judge {
-        booking: BookingId,
-        fine: bool,
-    },
+    #[wire(message = JudgeOrder)]
+    Judge { booking: BookingId, fine: bool },
 }
 
 /// Points from which an order is reviewed, or refused; 0: never.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = RiskLimits, or_default)]
 pub struct RiskLimits {
     pub look_from: u32,
     pub refuse_from: u32,
 }
 
 /// A rule that speaks against an order.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = RiskReason)]
 pub struct Reason {
     pub rule: String,
     pub points: u32,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode, IntoWire)]
+#[wire(message = RiskNote)]
 pub struct RiskNote {
     pub reasons: Vec<Reason>,
     pub look: bool,
     /// Verdict of somebody who has looked, and its time.
+    #[wire(fields(fine, judged_ms), into = Option::unwrap_or_default)]
     pub judged: Option<(bool, u64)>,
 }
 
@@ -62,9 +65,11 @@ impl RiskNote {
 }
 
 /// A page of notes, with the limits.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, IntoWire)]
+#[wire(message = RiskReply)]
 pub struct RiskView {
     pub limits: RiskLimits,
+    #[wire(name = orders)]
     pub notes: Vec<(BookingId, RiskNote)>,
     /// 0: there are no more.
     pub next_seq: u32,

@@ -1,14 +1,16 @@
 //! Tills and shifts at the desk.
 
 use bincode::{Decode, Encode};
-use rowlock_proto::ids::UserId;
+use rowlock_proto::ids::{RequestKey, UserId};
 
 use crate::command::invalid;
 use crate::money::Tender;
 use crate::reply::Refusal;
+use crate::wire::{FromWire, IntoWire};
 
 /// Sums of what a clerk took at the desk, in minor units.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = Till, or_default)]
 pub struct Till {
     /// Sales and exchanges that were paid at the desk.
     pub sales: u64,
@@ -51,10 +53,12 @@ impl Till {
 }
 
 /// Data that a shift is opened with.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire)]
+#[wire(message = OpenShift)]
 pub struct Opening {
     pub clerk: UserId,
     pub currency: [u8; 3],
+    #[wire(name = float_amount)]
     pub float: u64,
     pub before: Till,
 }
@@ -64,4 +68,30 @@ pub fn check_currency(currency: &[u8; 3]) -> Result<(), Refusal> {
         return Ok(());
     }
     Err(invalid("a currency has three capitals"))
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoWire)]
+#[wire(message = Shift, except(shift))]
+pub struct Shift {
+    pub clerk: UserId,
+    pub currency: [u8; 3],
+    pub opened_ms: u64,
+    /// Cash in the drawer at the beginning.
+    #[wire(name = float_amount)]
+    pub float: u64,
+    /// Sums of the clerk's tills in all shards at the beginning.
+    pub before: Till,
+    /// `None` while it is open.
+    pub end: Option<ShiftEnd>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode, IntoWire)]
+#[wire(message = ShiftEnd)]
+pub struct ShiftEnd {
+    /// The request that closed it.
+    pub key: RequestKey,
+    pub at_ms: u64,
+    pub after: Till,
+    /// Cash in the drawer at the end.
+    pub counted: u64,
 }

@@ -5,22 +5,29 @@ use rowlock_proto::ids::{BookingId, EventId, UserId};
 
 use crate::command::invalid;
 use crate::reply::Refusal;
+use crate::wire::{FromWire, IntoWire};
 
 /// Listings of one command: limits how long it blocks the shard.
 pub const LISTINGS_MAX: usize = 256;
 /// Tickets of one listing: more than a booking can have.
 pub const LISTED_TICKETS_MAX: usize = 1_000;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = UserListCommand)]
 pub enum UserListCommand {
     /// Brings bookings of the shard `source` to the lists of users of this shard.
+    #[wire(message = ApplyListings)]
     Apply { source: u32, listings: Vec<Listing> },
     /// Deletes the user's list for good.
-    Forget { user: UserId },
+    Forget {
+        #[wire(flatten)]
+        user: UserId,
+    },
 }
 
 /// A booking in the list of one of its users: the buyer, or somebody who has or had tickets of it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = Listing)]
 pub struct Listing {
     pub user: UserId,
     pub booking: BookingId,
@@ -68,7 +75,8 @@ impl UserListCommand {
 }
 
 /// A page of a user's list.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, IntoWire)]
+#[wire(message = UserList)]
 pub struct UserListView {
     /// The newest first.
     pub listings: Vec<Listing>,

@@ -6,6 +6,7 @@ use rowlock_proto::ids::{EventId, UserId};
 use rowlock_proto::stored_as_number;
 
 use crate::reply::Refusal;
+use crate::wire::{FromWire, IntoWire};
 
 /// Entries of one event's queue.
 pub const ENTRIES_MAX: u32 = 10_000_000;
@@ -26,7 +27,8 @@ pub const PASS_MS_MIN: u64 = 10_000;
 pub const PASS_MS_MAX: u64 = 24 * 60 * 60 * 1_000;
 
 /// Rules of a queue, fixed when it is opened, since entries count on them. Only `admission` may change.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = QueueRules)]
 pub struct QueueRules {
     /// Time from which users may enter.
     pub draw_opens_ms: u64,
@@ -46,7 +48,8 @@ pub struct QueueRules {
 }
 
 /// Rules for letting users in. May change at any time, for those who are not let in yet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = Admission)]
 pub struct Admission {
     /// 0: as many as there is room for.
     pub rate_per_minute: u32,
@@ -62,43 +65,41 @@ impl Default for Admission {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = QueueCommand, shared(event))]
 pub enum QueueCommand {
     /// Opens the waiting room of an event: from now on holds need a pass.
     Open {
         event: EventId,
+        #[wire(flatten)]
         rules: Box<QueueRules>,
     },
     SetAdmission {
         event: EventId,
+        #[wire(flatten)]
         admission: Admission,
     },
     /// The caller enters. One place a user; again: the same place.
-    Join {
-        event: EventId,
-    },
+    Join { event: EventId },
     /// The caller gives up the place, or the pass.
-    Leave {
-        event: EventId,
-    },
+    Leave { event: EventId },
     /// Fixes the public value, after entries for the draw have closed.
     FixPublicValue {
         event: EventId,
+        #[wire(flatten)]
         value: Vec<u8>,
     },
     /// Reveals the secret, after the public value was fixed.
     Reveal {
         event: EventId,
+        #[wire(flatten)]
         secret: [u8; 32],
     },
     /// Does what is due: closes the draw, ends passes, admits. Proposed by a leader.
-    Step {
-        event: EventId,
-    },
+    #[wire(skip)]
+    Step { event: EventId },
     /// Closes the waiting room: holds need no pass any more, and entries are dropped.
-    Close {
-        event: EventId,
-    },
+    Close { event: EventId },
 }
 
 fn invalid(detail: impl Into<String>) -> Refusal {
@@ -176,53 +177,67 @@ impl QueueCommand {
 }
 
 // The order of the variants and of their fields is the stored format.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
+#[wire(message = QueueChanged, except(event))]
 pub enum QueueChange {
     Opened {
+        #[wire(flatten)]
         rules: Box<QueueRules>,
     },
     AdmissionSet {
+        #[wire(flatten)]
         admission: Admission,
     },
     /// A new entry, or one that left before the draw and is back.
+    #[wire(message = QueueEntry)]
     Joined {
         user: UserId,
         entry: u32,
     },
     /// Gave up while waiting.
+    #[wire(message = QueueEntry)]
     Left {
         user: UserId,
         entry: u32,
     },
     /// Entries 0 to `entries` are drawn; later ones come behind them.
     EntriesClosed {
+        #[wire(flatten)]
         entries: u32,
     },
     PublicValueFixed {
+        #[wire(flatten)]
         value: Vec<u8>,
     },
     /// The order is final. If there is no secret, it was not revealed in time.
+    #[wire(message = QueueDrawn)]
     Drawn {
         secret: Option<[u8; 32]>,
         public_value: Vec<u8>,
         seed: [u8; 32],
     },
     /// Users who were admitted, in this order, with their entries.
+    #[wire(message = QueueAdmitted)]
     Admitted {
+        #[wire(name = entries)]
         users: Vec<(UserId, u32)>,
         until_ms: u64,
     },
     PassesEnded {
+        #[wire(name = entries)]
         users: Vec<(UserId, u32)>,
         why: PassEnd,
     },
     Closed,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoWire)]
+#[wire(enumeration = passes_ended::Why)]
 pub enum PassEnd {
     /// The pass expired.
+    #[wire(name = TimeOver)]
     Over,
+    #[wire(name = GivenBack)]
     Left,
     /// A booking was paid.
     Bought,
@@ -231,22 +246,26 @@ pub enum PassEnd {
 stored_as_number!(PassEnd { Over = 1, Left = 2, Bought = 3 });
 
 /// Phase of a queue.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, IntoWire)]
+#[wire(enumeration = QueuePhase)]
 pub enum Phase {
     /// Users who enter are in the draw.
     Entering,
     /// The draw is not made yet.
     Drawing,
     Admitting,
+    #[wire(name = QueueClosed)]
     Closed,
 }
 
 stored_as_number!(Phase { Entering = 1, Drawing = 2, Admitting = 3, Closed = 4 });
 
 /// Data of a draw, as far as it is known.
-#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode, IntoWire)]
+#[wire(message = Queue, except(event, rules, phase, entries, waiting, shopping, admitted))]
 pub struct Drawn {
     /// Number of entries in the draw.
+    #[wire(name = drawn)]
     pub entries: u32,
     /// Empty: not fixed yet.
     pub public_value: Vec<u8>,
@@ -255,7 +274,8 @@ pub struct Drawn {
 }
 
 /// Status of a user's entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoWire)]
+#[wire(enumeration = QueueStanding)]
 pub enum Standing {
     /// In the draw, which is not made yet, or behind it.
     InDraw,
@@ -269,7 +289,8 @@ pub enum Standing {
 }
 
 /// A user's place in a queue.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[wire(message = QueuePlace)]
 pub struct PlaceView {
     pub event: EventId,
     pub user: UserId,
@@ -286,11 +307,13 @@ pub struct PlaceView {
 }
 
 /// A queue as a whole.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[wire(message = Queue)]
 pub struct QueueView {
     pub event: EventId,
     pub rules: QueueRules,
     pub phase: Phase,
+    #[wire(flatten)]
     pub drawn: Drawn,
     /// Entries that were ever made, those that left too.
     pub entries: u32,
@@ -300,13 +323,19 @@ pub struct QueueView {
 }
 
 /// Replies to commands for a queue.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[wire(oneof = reply::Kind)]
 pub enum QueueReply {
+    #[wire(name = QueuePlace)]
     Place(Box<PlaceView>),
     /// Result of a step, and whether more is due.
+    #[wire(name = Done)]
     Stepped {
+        #[wire(skip)]
         admitted: u32,
+        #[wire(skip)]
         ended: u32,
+        #[wire(skip)]
         more: bool,
     },
 }

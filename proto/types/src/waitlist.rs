@@ -5,6 +5,7 @@ use rowlock_proto::ids::{BookingId, EventId, UserId};
 
 use crate::command::invalid;
 use crate::reply::Refusal;
+use crate::wire::{FromWire, IntoWire};
 
 /// Places of one entry: as many as are searched for side by side.
 pub const QUANTITY_MAX: u32 = 32;
@@ -22,7 +23,8 @@ pub const OFFER_MS_MAX: u64 = 7 * 24 * 60 * 60 * 1_000;
 const OFFER_MS: u64 = 30 * 60 * 1_000;
 
 /// The organiser's settings of a waitlist. Every event has one, with the defaults unless others were set.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = WaitlistRules)]
 pub struct WaitlistRules {
     /// Duration of an offer.
     pub offer_ms: u64,
@@ -36,16 +38,33 @@ impl Default for WaitlistRules {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = WaitlistCommand, shared(event))]
 pub enum WaitlistCommand {
     /// Sets the rules for offers that are made from now on.
-    Set { event: EventId, rules: WaitlistRules },
+    Set {
+        event: EventId,
+        #[wire(flatten)]
+        rules: WaitlistRules,
+    },
     /// Puts the caller on the waitlist for places of which there are not enough.
-    Join { event: EventId, wish: Wish },
+    Join {
+        event: EventId,
+        #[wire(flatten)]
+        wish: Wish,
+    },
     /// Gives up an entry, or declines its offer.
-    Leave { event: EventId, entry: u32 },
+    Leave {
+        event: EventId,
+        #[wire(flatten)]
+        entry: u32,
+    },
     /// Extends an offer, once, by giving it the duration of a hold from now on.
-    Accept { event: EventId, entry: u32 },
+    Accept {
+        event: EventId,
+        #[wire(flatten)]
+        entry: u32,
+    },
 }
 
 impl WaitlistCommand {
@@ -75,38 +94,28 @@ impl WaitlistCommand {
 }
 
 // The order of the variants and of their fields is the stored format.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
+#[wire(message = WaitlistChanged, shared(event, user, entry))]
 pub enum WaitlistChange {
     RulesSet {
         event: EventId,
+        #[wire(flatten)]
         rules: WaitlistRules,
     },
     Joined {
         event: EventId,
         user: UserId,
         entry: u32,
+        #[wire(flatten)]
         wish: Wish,
     },
     /// Gave up while waiting.
-    Left {
-        event: EventId,
-        user: UserId,
-        entry: u32,
-    },
+    Left { event: EventId, user: UserId, entry: u32 },
     /// The booking is held for the user until `until_ms`.
-    Offered {
-        event: EventId,
-        user: UserId,
-        entry: u32,
-        booking: BookingId,
-        until_ms: u64,
-    },
+    #[wire(message = WaitlistOffer)]
+    Offered { event: EventId, user: UserId, entry: u32, booking: BookingId, until_ms: u64 },
     /// The entry's turn came, but its user may have no more places.
-    PassedOver {
-        event: EventId,
-        user: UserId,
-        entry: u32,
-    },
+    PassedOver { event: EventId, user: UserId, entry: u32 },
 }
 
 impl WaitlistChange {
@@ -122,24 +131,32 @@ impl WaitlistChange {
 }
 
 /// Status of an entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoWire)]
+#[wire(enumeration = WaitStanding)]
 pub enum WaitStanding {
+    #[wire(name = StillWaiting)]
     Waiting,
     /// Its places are held, and can be paid for.
     Offered,
+    #[wire(name = OfferBought)]
     Bought,
     /// The offer was given back.
+    #[wire(name = OfferDeclined)]
     Declined,
     /// The offer was not taken in time.
+    #[wire(name = OfferRanOut)]
     RanOut,
     /// The entry's turn came, but its user may have no more places.
     PassedOver,
+    #[wire(name = LeftWaitlist)]
     Left,
     /// The event was over before its turn came.
+    #[wire(name = EventOver)]
     Closed,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[wire(message = Waiter)]
 pub struct WaiterView {
     pub event: EventId,
     pub user: UserId,
@@ -156,7 +173,8 @@ pub struct WaiterView {
 }
 
 /// A waitlist as a whole.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[wire(message = Waitlist)]
 pub struct WaitlistView {
     pub event: EventId,
     pub rules: WaitlistRules,
@@ -168,7 +186,8 @@ pub struct WaitlistView {
 }
 
 /// A number of places together, of any or of some categories. Entries with equal wishes form one line.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = Wish)]
 pub struct Wish {
     pub quantity: u32,
     /// Indexes into the map's categories, in order; none: any.

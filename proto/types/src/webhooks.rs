@@ -6,6 +6,7 @@ use bincode::{Decode, Encode};
 
 use crate::command::invalid;
 use crate::reply::Refusal;
+use crate::wire::{FromWire, IntoWire};
 
 /// Limit of deliveries that are remembered of each endpoint, and that one report may have.
 pub const DELIVERIES_MAX: usize = 32;
@@ -18,7 +19,8 @@ const KINDS_MAX: usize = 32;
 const KIND_BYTES_MAX: usize = 64;
 
 /// Settings of an endpoint, made by owners.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = WebhookEndpoint)]
 pub struct Endpoint {
     /// Incremented by each change.
     pub edition: u32,
@@ -39,7 +41,8 @@ impl std::fmt::Debug for Endpoint {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[wire(message = Webhook, except(webhook))]
 pub struct Webhook {
     pub endpoint: Endpoint,
     /// Changes that it has not taken yet, by the shard of their feed.
@@ -51,7 +54,8 @@ pub struct Webhook {
 }
 
 /// Changes of one feed that an endpoint has not taken: those after `after`, up to `until`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
+#[wire(message = WebhookLate, except(shard))]
 pub struct Late {
     pub after: u64,
     pub until: u64,
@@ -63,7 +67,8 @@ pub struct Late {
 }
 
 /// One message to an endpoint, and its result. Shard and revision name the message.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = WebhookDelivery)]
 pub struct Delivery {
     pub shard: u32,
     pub revision: u64,
@@ -80,7 +85,8 @@ impl Delivery {
 }
 
 /// Report of a server on an endpoint and the feed of one shard.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire)]
+#[wire(message = ReportWebhook, except(webhook))]
 pub struct Report {
     pub shard: u32,
     pub progress: Progress,

@@ -2,7 +2,7 @@ use std::path::Path;
 
 use prost::Message as _;
 use rowlock_core::codec::encode_batch;
-use rowlock_proto::{RequestKey, UserId};
+use rowlock_proto::RequestKey;
 
 use super::super::reply::tests::goldens_file::{self, LINES, hex, unhex};
 use super::*;

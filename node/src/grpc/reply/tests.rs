@@ -1,7 +1,7 @@
 use std::path::Path;
 
-use rowlock_proto::{BookingId, EventId, RequestKey, UserId};
-use rowlock_types::CommandCode;
+use rowlock_proto::{BookingId, BookingState, EventId, RequestKey, UserId};
+use rowlock_types::{ChangeKind, CommandCode, Returned};
 
 use self::goldens_file::{LINES, hex, unhex};
 use super::*;

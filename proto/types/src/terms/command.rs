@@ -12,6 +12,7 @@ use crate::command::{
     invalid, prices, required, text,
 };
 use crate::reply::Refusal;
+use crate::wire::FromWire;
 
 /// Quotas of a channel, categories of a fee or a promotion.
 const ITEMS_MAX: usize = 256;
@@ -30,7 +31,8 @@ pub const CODE_BYTES_MAX: usize = 64;
 /// 100 %, in hundredths of a percent.
 pub const WHOLE: u32 = 10_000;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = TermsCommand)]
 pub enum TermsCommand {
     SetLimits {
         event: EventId,
@@ -114,6 +116,7 @@ pub enum TermsCommand {
         code: String,
     },
     /// A hold by somebody who has an access code.
+    #[wire(from = crate::wire::hold_with_code)]
     Hold {
         event: EventId,
         cart: Box<Cart>,
@@ -121,6 +124,7 @@ pub enum TermsCommand {
     },
     /// Holds places for a customer at the desk. The hold belongs to the seller, without counting towards a user's
     /// limits. Only for the cluster itself, which has checked that the seller may sell.
+    #[wire(from = crate::wire::hold_at_desk)]
     HoldAtDesk {
         event: EventId,
         seller: UserId,

@@ -5,6 +5,7 @@ mod view;
 
 pub use self::command::*;
 pub use self::view::*;
+use crate::wire::{FromWire, IntoWire};
 
 use std::sync::Arc;
 
@@ -14,19 +15,22 @@ use rowlock_proto::currency::{Steps, steps};
 /// 100 %, in thousandths of a percent.
 pub const WHOLE_RATE: u32 = 100_000;
 
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = Capacity, instance = Capacity<String>)]
 pub struct Capacity<Type> {
     pub name: String,
     /// Tickets that may be held or sold at one time.
     pub places: u32,
     /// Ticket types that count towards it: by name in requests and views, by number in the state.
+    #[wire(name = ticket_types)]
     pub types: Vec<Type>,
     /// Period in which these tickets are valid; `None`: not limited by this capacity.
     pub day: Option<Day>,
 }
 
 /// Start and end of the time in which a ticket admits once.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = Day)]
 pub struct Day {
     pub from_ms: u64,
     pub until_ms: u64,
@@ -40,7 +44,8 @@ impl Channel {
 }
 
 /// 0 means no limit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = Limits, or_default)]
 pub struct Limits {
     /// Places of one hold.
     pub places_per_order_max: u32,
@@ -53,7 +58,8 @@ pub struct Limits {
 }
 
 /// A charge on top of the prices of places.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = Fee)]
 pub struct Fee {
     pub name: String,
     pub kind: FeeKind,
@@ -62,7 +68,9 @@ pub struct Fee {
 }
 
 // The order of the variants and of their fields is the stored format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(oneof = fee::Kind)]
+#[wire(oneof = refund_policy::Fee)]
 pub enum FeeKind {
     /// Minor units for each place.
     PerPlace(u64),
@@ -75,7 +83,8 @@ pub enum FeeKind {
 }
 
 /// A discount code. Never changes: bookings refer to it.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = Promotion)]
 pub struct Promotion {
     pub code: String,
     pub discount: Discount,
@@ -90,6 +99,7 @@ pub struct Promotion {
     /// Start and end of the time in which it may be applied; 0: no limit.
     pub from_ms: u64,
     pub until_ms: u64,
+    #[wire(output_only)]
     pub closed: bool,
 }
 
@@ -101,7 +111,8 @@ impl Promotion {
 }
 
 // The order of the variants and of their fields is the stored format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(oneof = promotion::Discount)]
 pub enum Discount {
     /// Hundredths of a percent of the places that it is for, rounded down.
     Share(u32),
@@ -114,7 +125,8 @@ pub enum Discount {
 }
 
 /// A way to buy: a presale, a sponsor, the box office.
-#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = Channel, or_default)]
 pub struct Channel {
     pub name: String,
     /// Start of sale through this channel; 0: that of the event.
@@ -126,14 +138,17 @@ pub struct Channel {
     /// Places that are kept for it: category and count.
     pub quotas: Vec<(u8, u32)>,
     /// It is closed, and the places kept for it were opened to all buyers.
+    #[wire(output_only)]
     pub released: bool,
 }
 
 /// Code that lets a buyer into a channel.
-#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode, IntoWire)]
+#[wire(message = CodeUse, except(channel, uses))]
 pub struct AccessCode {
     pub code: String,
     /// Counted from 1.
+    #[wire(skip)]
     pub channel: u8,
     /// Live bookings that may have it; 0: any number.
     pub uses_max: u32,
@@ -152,7 +167,8 @@ pub fn part(amount: u64, hundredths: u32, step: u64) -> u64 {
     to_step(u128::from(amount) * u128::from(hundredths), WHOLE.into(), step)
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = RefundPolicy)]
 pub struct RefundPolicy {
     /// Time before the event's date at which refunds end.
     pub notice_ms: u64,
@@ -174,7 +190,8 @@ impl RefundPolicy {
 }
 
 /// A tax rate, and what it applies to. If several fit, the first one counts.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = Tax)]
 pub struct Tax {
     pub name: Arc<str>,
     /// Thousandths of a percent.
@@ -187,7 +204,8 @@ pub struct Tax {
 }
 
 /// Amount that is paid or refunded at one rate.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
+#[wire(message = TaxLine)]
 pub struct TaxLine {
     pub name: Arc<str>,
     /// Thousandths of a percent.
@@ -234,7 +252,8 @@ impl Tax {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = TicketType)]
 pub struct TicketType {
     pub name: String,
     /// Condition for buyers to read.
@@ -247,10 +266,12 @@ pub struct TicketType {
 }
 
 // The order of the variants and of their fields is the stored format.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(oneof = ticket_type::Price)]
 pub enum TypePrice {
     /// Minor units, for each category of the map.
-    Fixed(Vec<u64>),
+    #[wire(message = PriceList)]
+    Fixed(#[wire(name = prices)] Vec<u64>),
     /// Hundredths of a percent of the category's price, rounded half up to what can be charged.
     Share(u32),
 }

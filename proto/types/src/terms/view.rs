@@ -1,6 +1,7 @@
 //! The terms of an event as an organiser sees them.
 
 use super::{AccessCode, Capacity, Channel, Fee, Limits, Promotion, RefundPolicy, Tax, TicketType};
+use crate::wire::IntoWire;
 
 /// Free places that a buyer without an access code can't have.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
@@ -11,13 +12,15 @@ pub struct KeptPlaces {
     pub areas: Vec<u32>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, IntoWire)]
+#[wire(message = EventTerms)]
 pub struct TermsView {
     pub limits: Limits,
     /// Fees in force.
     pub fees: Vec<Fee>,
     pub taxes: Vec<Tax>,
     /// Ticket types on sale, in order, each with its price for a place of each category.
+    #[wire(name = ticket_types)]
     pub types: Vec<(TicketType, Vec<u64>)>,
     /// Each capacity, with the tickets held or sold.
     pub capacities: Vec<(Capacity<String>, u32)>,
@@ -29,14 +32,16 @@ pub struct TermsView {
     pub more_codes: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[wire(message = PromotionUse)]
 pub struct PromotionView {
     pub promotion: Promotion,
     /// Live bookings that have it.
     pub uses: u32,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[wire(message = ChannelUse)]
 pub struct ChannelView {
     pub channel: Channel,
     /// Places that are held or sold through it.
@@ -45,8 +50,10 @@ pub struct ChannelView {
     pub kept: Vec<u32>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[wire(message = CodeUse)]
 pub struct CodeView {
+    #[wire(flatten)]
     pub code: AccessCode,
     pub channel: String,
     pub uses: u32,

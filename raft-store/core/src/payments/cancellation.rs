@@ -2,8 +2,9 @@
 //! cancellation left, because they were too many, end on the way.
 
 use rowlock_proto::BookingState;
-use rowlock_proto::ids::{BookingId, RequestKey, UserId};
+use rowlock_proto::ids::RequestKey;
 use rowlock_types::ChangeKind;
+pub use rowlock_types::money::RefundLine;
 
 use super::Back;
 use super::refunds::LATE_REASON;
@@ -16,22 +17,6 @@ use crate::seats::booking::Booking;
 /// Request key of the refunds of a cancellation: there is one refund for each booking.
 const CANCELLED_KEY: RequestKey = RequestKey(0);
 const CANCELLED_REASON: &str = "event cancelled";
-
-/// A refund, owed or paid.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RefundLine {
-    pub booking: BookingId,
-    pub user: UserId,
-    /// Its number in the booking; `None`: the payment came too late, and all of it goes back.
-    pub refund: Option<u32>,
-    pub amount: u64,
-    pub decided_ms: u64,
-    pub reason: String,
-    /// The provider's ID for it; empty: still owed.
-    pub reference: String,
-    /// The payment that it is taken from; empty: it is paid at the desk.
-    pub intent: String,
-}
 
 impl Context<'_> {
     /// Looks at bookings of a cancelled event, at most `max`, and records refunds for those that were paid. Returns

@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, OrganisationId, UserId};
+pub use rowlock_types::organisations::RunningNumber;
 use rowlock_types::{Answer, Reply, SYSTEM};
 
 use crate::directory::Directory;
@@ -23,12 +24,6 @@ use crate::request::refuse;
 
 /// A receipt that has a number, by its booking and its place there.
 pub type Numbered = (BookingId, u32);
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, bincode::Encode, bincode::Decode)]
-pub struct RunningNumber {
-    pub year: u16,
-    pub number: u32,
-}
 
 /// The numbers of one seller.
 #[derive(Clone, Debug, Default)]

@@ -22,6 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{OrganisationId, RequestKey, UserId};
 use rowlock_types::shifts::{Opening, Till};
+pub use rowlock_types::shifts::{Shift, ShiftEnd};
 use rowlock_types::{Answer, Reply, invalid};
 
 use crate::directory::Directory;
@@ -35,29 +36,6 @@ pub const SHIFTS_MAX: usize = 1_000;
 /// Seller (0: no organisation), clerk, currency.
 pub type TillKey = (OrganisationId, UserId, [u8; 3]);
 pub(crate) type Tills = BTreeMap<TillKey, Till>;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Shift {
-    pub clerk: UserId,
-    pub currency: [u8; 3],
-    pub opened_ms: u64,
-    /// Cash in the drawer at the beginning.
-    pub float: u64,
-    /// Sums of the clerk's tills in all shards at the beginning.
-    pub before: Till,
-    /// `None` while it is open.
-    pub end: Option<ShiftEnd>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
-pub struct ShiftEnd {
-    /// The request that closed it.
-    pub key: RequestKey,
-    pub at_ms: u64,
-    pub after: Till,
-    /// Cash in the drawer at the end.
-    pub counted: u64,
-}
 
 /// Shifts of one seller, by the keys of the requests that opened them.
 pub type Shifts = BTreeMap<RequestKey, Shift>;

@@ -1,0 +1,189 @@
+//! The protobuf conversions that can't be derived, each because its type and its message differ in shape or because
+//! it checks a value. All others are derived where the types are defined.
+
+use bytes::Bytes;
+use rowlock_proto::wire::Error;
+pub(crate) use rowlock_proto::wire::{FromWire, IntoWire};
+use rowlock_proto::{ErrorCode, EventId, v1};
+
+use crate::consumers::Lease;
+use crate::organisations::Membership;
+use crate::webhooks::Progress;
+use crate::{
+    AccountCommand, AreaCounts, Cart, CommandCode, ConsumerChange, EventView, OrganisationChange,
+    OrganisationCommand, Redeemed, ScanOutcome, TermsCommand, User, Venue,
+};
+
+pub(crate) fn code_number(code: ErrorCode) -> u32 {
+    code.number().into()
+}
+
+pub(crate) fn command_name(code: CommandCode) -> String {
+    code.name().to_owned()
+}
+
+pub(crate) fn redemption(redeemed: Option<Redeemed>) -> (u64, String) {
+    redeemed.map(|it| (it.at_ms, it.door)).unwrap_or_default()
+}
+
+pub(crate) fn lease(lease: Option<Lease>) -> (u64, String, u64) {
+    lease.map(|it| (it.number, it.holder, it.until_ms)).unwrap_or_default()
+}
+
+pub(crate) fn checked_position(
+    position: (Option<i64>, Option<i64>),
+) -> Result<Option<(i64, i64)>, Error> {
+    const LATITUDE_E6_MAX: u64 = 90_000_000;
+    const LONGITUDE_E6_MAX: u64 = 180_000_000;
+    match position {
+        (None, None) => Ok(None),
+        (Some(latitude), Some(longitude))
+            if latitude.unsigned_abs() <= LATITUDE_E6_MAX
+                && longitude.unsigned_abs() <= LONGITUDE_E6_MAX =>
+        {
+            Ok(Some((latitude, longitude)))
+        }
+        (Some(_), Some(_)) => Err(Error::new("position is out of range").into_invalid()),
+        (Some(_), None) | (None, Some(_)) => {
+            Err(Error::new("position needs both latitude and longitude").into_invalid())
+        }
+    }
+}
+
+/// Only a venue in a command is checked: a client reads whatever is stored.
+pub(crate) fn checked_venue(wire: Option<v1::Venue>) -> Result<Box<Venue>, Error> {
+    if let Some(venue) = &wire {
+        checked_position((venue.latitude_e6, venue.longitude_e6))?;
+    }
+    FromWire::from_wire(wire)
+}
+
+/// Drops the caller's time of creation, since `apply` sets it.
+pub(crate) fn new_user(wire: Option<v1::User>) -> Result<Box<User>, Error> {
+    Ok(Box::new(User { created_ms: 0, ..User::from_wire(wire)? }))
+}
+
+/// The oneof has one case for a single session and one for all.
+pub(crate) fn end_sessions(
+    user: Bytes,
+    kind: v1::account_command::Kind,
+) -> Result<AccountCommand, Error> {
+    let session = if let v1::account_command::Kind::EndSession(session) = kind {
+        Some(field("end_session", session)?)
+    } else {
+        None
+    };
+    Ok(AccountCommand::EndSessions { user: field("user", user)?, session })
+}
+
+/// The organisation is a field of the command's message, but of the variant's value.
+pub(crate) fn membership_note(
+    organisation: Bytes,
+    v1::MembershipNote { user, revision, member }: v1::MembershipNote,
+) -> Result<OrganisationCommand, Error> {
+    let (organisation, user) = (field("organisation", organisation)?, field("user", user)?);
+    Ok(OrganisationCommand::Note(Membership { user, organisation, revision, member }))
+}
+
+/// The message of a cart has the event in it.
+fn event_and_cart(wire: Option<v1::HoldCart>) -> Result<(EventId, Box<Cart>), Error> {
+    let mut cart = wire.ok_or(Error::new("missing").in_field("cart"))?;
+    Ok((field("event", std::mem::take(&mut cart.event))?, field("cart", cart)?))
+}
+
+pub(crate) fn hold_with_code(wire: v1::HoldWithCode) -> Result<TermsCommand, Error> {
+    let v1::HoldWithCode { cart, code } = wire;
+    let (event, cart) = event_and_cart(cart)?;
+    Ok(TermsCommand::Hold { event, cart, code })
+}
+
+pub(crate) fn hold_at_desk(wire: v1::HoldAtDesk) -> Result<TermsCommand, Error> {
+    let v1::HoldAtDesk { cart, code, seller } = wire;
+    let (seller, (event, cart)) = (field("seller", seller)?, event_and_cart(cart)?);
+    Ok(TermsCommand::HoldAtDesk { event, seller, cart, code })
+}
+
+fn field<T: FromWire<W>, W>(name: &'static str, wire: W) -> Result<T, Error> {
+    T::from_wire(wire).map_err(|error| error.in_field(name))
+}
+
+/// The message has each area's allocated places with its other counts.
+impl IntoWire<v1::Event> for EventView {
+    fn into_wire(self) -> v1::Event {
+        let Self { event, spec, state, counts, areas, kept, event_no, created_ms, revision, life } =
+            self;
+        let (kept, by_area) = kept.map(|it| (it.total, it.areas)).unzip();
+        let by_area = by_area.into_iter().flatten().chain(std::iter::repeat(0));
+        let area =
+            |(counts, kept): (AreaCounts, u32)| v1::AreaCounts { kept, ..counts.into_wire() };
+        v1::Event {
+            event: event.into_wire(),
+            spec: spec.into_wire(),
+            state: state.into_wire(),
+            counts: counts.into_wire(),
+            areas: areas.into_iter().zip(by_area).map(area).collect(),
+            kept,
+            event_no,
+            created_ms,
+            revision,
+            life: life.into_wire(),
+        }
+    }
+}
+
+/// The message has an optional field where the type has two variants.
+impl IntoWire<v1::ConsumerChanged> for ConsumerChange {
+    fn into_wire(self) -> v1::ConsumerChanged {
+        match self {
+            Self::Registered { name, position } => {
+                v1::ConsumerChanged { name, position: Some(position) }
+            }
+            Self::Unregistered { name } => v1::ConsumerChanged { name, position: None },
+        }
+    }
+}
+
+/// The variant depends on whether the message names a user.
+#[doc(hidden)]
+impl IntoWire<v1::OrganisationChanged> for OrganisationChange {
+    fn into_wire(self) -> v1::OrganisationChanged {
+        let (organisation, user, role) = match self {
+            Self::Changed { organisation } => (organisation, None, None),
+            Self::MemberSet { organisation, user, role } => (organisation, Some(user), role),
+        };
+        let organisation = organisation.into_wire();
+        v1::OrganisationChanged { organisation, user: user.into_wire(), role: role.into_wire() }
+    }
+}
+
+/// The message has an enum where the type has variants.
+#[doc(hidden)]
+impl IntoWire<v1::ScanOutcome> for ScanOutcome {
+    fn into_wire(self) -> v1::ScanOutcome {
+        use v1::scan_outcome::Kind;
+        let plain = |kind: Kind| v1::ScanOutcome { kind: kind.into(), ..Default::default() };
+        match self {
+            Self::Taken => plain(Kind::Taken),
+            Self::Repeat => plain(Kind::Repeat),
+            Self::Conflict { door, at_ms } => {
+                v1::ScanOutcome { door, at_ms, ..plain(Kind::Conflict) }
+            }
+            Self::Replaced => plain(Kind::Replaced),
+            Self::Void => plain(Kind::Void),
+            Self::Unknown => plain(Kind::Unknown),
+        }
+    }
+}
+
+/// One variant is the absence of the oneof.
+#[doc(hidden)]
+impl FromWire<Option<v1::report_webhook::Progress>> for Progress {
+    fn from_wire(wire: Option<v1::report_webhook::Progress>) -> Result<Self, Error> {
+        use v1::report_webhook::Progress as Kind;
+        Ok(match wire {
+            None => Self::Taken,
+            Some(Kind::Missed(v1::WebhookMissed { after, until })) => Self::Missed { after, until },
+            Some(Kind::CaughtUp(to)) => Self::CaughtUp { to },
+        })
+    }
+}
