@@ -6,54 +6,15 @@ use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::v1::reply::Kind as Reply;
 use rowlock_proto::{UserId, v1};
+pub use rowlock_types::accounts::{
+    Account, ApiKey, Proof as PasswordProof, Purpose as LinkPurpose, SecretHash, Session,
+};
 
 use crate::calls::done;
 use crate::client::Client;
 use crate::error::Error;
 use crate::types::Answered;
-use crate::wire::{FromWire, IntoWire, Unreadable, case};
-
-/// SHA-256 of a secret. The secret itself is never sent to the cluster.
-pub type SecretHash = [u8; 32];
-
-/// Account data of a user, besides their identity.
-#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire)]
-#[wire(message = Account)]
-pub struct Account {
-    /// Number of password changes.
-    pub passwords: u32,
-    /// Time since which the address is verified; 0: it is not.
-    pub verified_ms: u64,
-    /// The user is gone, and no other gets the id.
-    pub deleted: bool,
-    pub sessions: Vec<Session>,
-    /// Some of them may have expired.
-    pub api_keys: Vec<(u128, ApiKey)>,
-    /// The user wants to hear of their tickets by text messages too.
-    pub texts: bool,
-}
-
-/// Permission for a program to act for a user. The meaning of roles and scopes is up to the caller.
-#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
-#[wire(message = ApiKey)]
-pub struct ApiKey {
-    pub secret: SecretHash,
-    pub name: String,
-    pub role: String,
-    pub scopes: Vec<String>,
-    /// 0: the key does not expire.
-    pub until_ms: u64,
-}
-
-/// A session of a user who is signed in.
-#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
-#[wire(message = Session)]
-pub struct Session {
-    pub session: u128,
-    pub started_ms: u64,
-    pub used_ms: u64,
-    pub until_ms: u64,
-}
+use crate::wire::{IntoWire, Unreadable, case};
 
 /// Exchange of a session's secret for the next. Repeating the exchange gives the same answer: for ten seconds, or, if
 /// it is `keyed`, as long as the next secret is unused. Any other use of a secret that was exchanged ends the session.
@@ -65,24 +26,6 @@ pub struct Rotation {
     pub ttl_ms: u64,
     /// The exchange was requested under a key that only its sender knows.
     pub keyed: bool,
-}
-
-/// Purpose of a letter to a user's address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoWire)]
-#[wire(enumeration = LinkPurpose)]
-pub enum LinkPurpose {
-    Verify,
-    Reset,
-}
-
-/// Proof that the user may change the password.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoWire)]
-#[wire(oneof = set_password::Proof)]
-pub enum PasswordProof {
-    /// The user has shown the current password, when [`Account::passwords`] was this number.
-    Passwords(u32),
-    /// The user has opened the link of a letter.
-    Link(SecretHash),
 }
 
 /// All of these are safe to repeat.

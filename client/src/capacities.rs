@@ -3,6 +3,7 @@
 
 use rowlock_proto::v1::terms_command::Kind as Ask;
 use rowlock_proto::{EventId, RequestKey, UserId, v1};
+pub use rowlock_types::terms::Day;
 
 use crate::client::Client;
 use crate::error::Error;
@@ -20,14 +21,6 @@ pub struct Capacity {
     pub ticket_types: Vec<String>,
     /// Day on which each of these tickets is valid once; `None`: this capacity sets no day.
     pub day: Option<Day>,
-}
-
-/// Time span in which a ticket is valid.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire, IntoWire)]
-#[wire(message = Day)]
-pub struct Day {
-    pub from_ms: u64,
-    pub until_ms: u64,
 }
 
 impl EventTerms {

@@ -94,7 +94,6 @@ pub mod life;
 pub mod messages;
 pub mod money;
 pub mod organisations;
-mod patches;
 mod places;
 mod principal;
 mod queries;

@@ -3,7 +3,9 @@
 use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
-use rowlock_proto::{BookingId, EventId, RequestKey, UserId, v1};
+use rowlock_proto::{EventId, RequestKey, UserId, v1};
+pub use rowlock_types::EventLife;
+pub use rowlock_types::money::RefundLine;
 
 use crate::calls::done;
 use crate::client::Client;
@@ -13,42 +15,6 @@ use crate::wire::{FromWire, IntoWire, Malformed, case};
 
 /// Number of the refund for a payment that came when its seats were gone: its booking has no other refund.
 pub const LATE_REFUND: u32 = 0;
-
-/// Details of an event's life cycle, besides its state.
-#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire)]
-#[wire(message = EventLife, or_default)]
-pub struct EventLife {
-    /// Why it is paused; empty if it is not.
-    pub pause_reason: String,
-    /// 0: the sale ends at no set time.
-    pub sale_ends_ms: u64,
-    /// The event is on sale, but only places that are kept for channels are free.
-    pub sold_out: bool,
-    /// The event was cancelled, and not all refunds are decided yet.
-    pub refunding: bool,
-    /// When the event was archived, out of all lists; 0: it was not.
-    pub archived_ms: u64,
-    /// Time from the opening of doors to the beginning, and duration of the event; 0: nobody has said.
-    pub doors_before_ms: u64,
-    pub lasts_ms: u64,
-}
-
-/// A refund, paid or still owed.
-#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
-#[wire(message = RefundLine)]
-pub struct RefundLine {
-    pub booking: BookingId,
-    pub user: UserId,
-    /// Number of the refund in its booking; `None`: the payment came too late, and all of it goes back.
-    pub refund: Option<u32>,
-    pub amount: u64,
-    pub decided_ms: u64,
-    pub reason: String,
-    /// The provider's id of the refund; empty: still owed.
-    pub reference: String,
-    /// Payment that the refund is taken from; empty: it is paid at the desk.
-    pub intent: String,
-}
 
 impl Booking {
     /// Returns true if its payment came when its seats were gone, and was not refunded yet: once it was, that is its

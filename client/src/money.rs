@@ -7,6 +7,7 @@ use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::v1::terms_command::Kind as Ask;
 use rowlock_proto::{BookingId, EventId, RequestKey, UserId, v1};
+pub use rowlock_types::money::{ChargebackOrder, DirectSale, Paper, Tender};
 
 use crate::calls::{booking, done};
 use crate::client::Client;
@@ -15,32 +16,6 @@ use crate::key;
 use crate::principal::{CLUSTER, Principal};
 use crate::types::{Answered, Booking, Cart};
 use crate::wire::{FromWire, IntoWire, case};
-
-/// Means of payment for a booking, without a payment provider.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire, IntoWire)]
-#[wire(enumeration = Tender)]
-pub enum Tender {
-    /// It costs nothing.
-    Free,
-    /// Given away, whatever the price.
-    Complimentary,
-    Cash,
-    Card,
-    Invoice,
-}
-
-/// Sale of a hold without a payment provider.
-#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
-#[wire(message = DirectSale)]
-pub struct DirectSale {
-    pub tender: Tender,
-    /// The price; 0 for what is given away.
-    pub amount: u64,
-    /// Reference in the seller's own books: needed for money.
-    pub reference: String,
-    /// Needed for what is given away.
-    pub reason: String,
-}
 
 /// Record of money that was taken without a payment provider, or of a sale without money.
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
@@ -51,35 +26,6 @@ pub struct Receipt {
     pub reference: String,
     pub reason: String,
     pub at_ms: u64,
-}
-
-/// Money that a bank took back.
-#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
-#[wire(message = Chargeback, except(at_ms, reversed_ms))]
-pub struct ChargebackOrder {
-    /// The provider's id of the chargeback; the same id again is the same chargeback.
-    pub reference: String,
-    pub amount: u64,
-    pub reason: String,
-    /// While the chargeback stands, no ticket of the booking is valid.
-    pub void: bool,
-}
-
-/// A receipt or a credit note as it was first issued. Its content is up to the caller.
-#[derive(Clone, PartialEq, Eq, FromWire, IntoWire)]
-#[wire(message = Paper)]
-pub struct Paper {
-    /// Index among the papers of its booking.
-    pub place: u32,
-    /// At most 64 KiB.
-    pub content: Vec<u8>,
-}
-
-// The content has names and addresses, which must not be logged.
-impl std::fmt::Debug for Paper {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Paper").field("place", &self.place).finish_non_exhaustive()
-    }
 }
 
 /// A chargeback, and whether it was reversed.

@@ -5,6 +5,7 @@ use rowlock_proto::v1::organisation_command::Kind as Ask;
 use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::{BookingId, OrganisationId, RequestKey, ShardId, UserId, v1};
+pub use rowlock_types::organisations::{Legal, MemberRole, OrganisationChange};
 
 use crate::accounts::{ApiKey, SecretHash};
 use crate::calls::done;
@@ -14,18 +15,7 @@ use crate::key;
 use crate::principal::{CLUSTER, Principal};
 use crate::types::{Answered, Page};
 use crate::webhooks::{Endpoint, Report, Webhook};
-use crate::wire::{FromWire, IntoWire, Malformed, case};
-
-/// Role of a member, from most to least rights. Its meaning for events is up to the caller.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, FromWire, IntoWire)]
-#[wire(enumeration = MemberRole)]
-pub enum MemberRole {
-    /// May do everything, and manages the members.
-    Owner,
-    Manager,
-    Seller,
-    Door,
-}
+use crate::wire::{FromWire, IntoWire, case};
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(message = Organisation)]
@@ -45,18 +35,6 @@ pub struct Organisation {
     /// Tag of the language that letters and papers to customers are in, such as `de`. Empty: the language of the
     /// event's place.
     pub language: String,
-}
-
-/// Legal details of a seller. Each part may be empty.
-#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire, IntoWire)]
-#[wire(message = LegalDetails, or_default)]
-pub struct Legal {
-    pub name: String,
-    /// As it stands on an envelope, in lines.
-    pub address: String,
-    pub tax_id: String,
-    pub email: String,
-    pub terms_url: String,
 }
 
 /// The running number of a receipt or a credit note.
@@ -146,28 +124,6 @@ fn normal_email(email: String) -> String {
 impl std::fmt::Debug for OrganisationOrder {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("OrganisationOrder").finish_non_exhaustive()
-    }
-}
-
-/// Change of an organisation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OrganisationChange {
-    /// Its name, its legal details, its language, its invitations, its keys or its webhooks.
-    Changed { organisation: OrganisationId },
-    /// Without a role: the user is no member any more.
-    MemberSet { organisation: OrganisationId, user: UserId, role: Option<MemberRole> },
-}
-
-/// Written by hand, because the variant depends on whether the message names a user.
-#[doc(hidden)]
-impl FromWire<v1::OrganisationChanged> for OrganisationChange {
-    fn from_wire(wire: v1::OrganisationChanged) -> Result<Self, Malformed> {
-        let v1::OrganisationChanged { organisation, user, role } = wire;
-        let organisation = FromWire::from_wire(organisation)?;
-        Ok(match FromWire::from_wire(user)? {
-            Some(user) => Self::MemberSet { organisation, user, role: FromWire::from_wire(role)? },
-            None => Self::Changed { organisation },
-        })
     }
 }
 

@@ -5,61 +5,15 @@ use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::queue_command::Kind as Ask;
 use rowlock_proto::v1::reply::Kind as Reply;
 use rowlock_proto::{EventId, RequestKey, UserId, v1};
+pub use rowlock_types::waiting_room::{
+    Admission, Phase as QueuePhase, QueuePlace, QueueRules, Standing as QueueStanding,
+};
 
 use crate::calls::done;
 use crate::client::Client;
 use crate::error::Error;
 use crate::types::Answered;
 use crate::wire::{FromWire, IntoWire, Unreadable, case};
-
-/// Rules with which a queue is opened.
-#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
-#[wire(message = QueueRules)]
-pub struct QueueRules {
-    /// Time from which users may enter.
-    pub draw_opens_ms: u64,
-    /// Users who entered before then are in the draw, later ones are served first in, first out.
-    pub opens_ms: u64,
-    /// Deadline for revealing the secret; after it, the draw is made without the secret.
-    pub reveal_by_ms: u64,
-    /// SHA-256 of the secret, which has 32 bytes.
-    pub commitment: [u8; 32],
-    /// Source from which the public value will come.
-    pub public_source: String,
-    /// Lifetime of the token that a server gives to a waiting user.
-    pub token_ms: u64,
-    pub admission: Admission,
-}
-
-/// Rules for letting users in.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire, IntoWire)]
-#[wire(message = Admission)]
-pub struct Admission {
-    /// 0: as many as there is room for.
-    pub rate_per_minute: u32,
-    /// Largest number of users who shop at once; 0: any number.
-    pub shopping_max: u32,
-    pub pass_ms: u64,
-    pub paused: bool,
-}
-
-impl Default for Admission {
-    fn default() -> Self {
-        Self { rate_per_minute: 1_000, shopping_max: 0, pass_ms: 15 * 60 * 1_000, paused: false }
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire)]
-#[wire(enumeration = QueuePhase)]
-pub enum QueuePhase {
-    /// Users who enter are in the draw.
-    Entering,
-    /// The draw is not made yet.
-    Drawing,
-    Admitting,
-    #[wire(name = QueueClosed)]
-    Closed,
-}
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(message = Queue)]
@@ -78,37 +32,6 @@ pub struct Queue {
     pub waiting: u32,
     pub shopping: u32,
     pub admitted: u64,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire)]
-#[wire(enumeration = QueueStanding)]
-pub enum QueueStanding {
-    /// The draw is not made yet.
-    InDraw,
-    Waiting,
-    /// May hold.
-    Admitted,
-    /// Had a pass.
-    Over,
-    /// Gave up while waiting.
-    Left,
-}
-
-/// A user's place in a queue.
-#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
-#[wire(message = QueuePlace)]
-pub struct QueuePlace {
-    pub event: EventId,
-    pub user: UserId,
-    pub entry: u32,
-    pub standing: QueueStanding,
-    /// From 1; 0: not known, or not waiting.
-    pub position: u32,
-    pub ahead: u32,
-    /// `None`: unknown.
-    pub wait_ms: Option<u64>,
-    /// 0: not admitted.
-    pub admitted_until_ms: u64,
 }
 
 /// A user with the number of its entry.

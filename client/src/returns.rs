@@ -5,24 +5,15 @@ use rowlock_proto::v1::money_command::Kind as Deed;
 use rowlock_proto::v1::reply::Kind as Reply;
 use rowlock_proto::v1::terms_command::Kind as Ask;
 use rowlock_proto::{BookingId, EventId, RequestKey, UserId, v1};
+pub use rowlock_types::terms::RefundPolicy;
 
 use crate::calls::done;
 use crate::client::Client;
 use crate::error::Error;
 use crate::money::money;
 use crate::places::Named;
-use crate::terms::Sum;
 use crate::types::{Answered, RefundDecided};
-use crate::wire::{FromWire, IntoWire, case};
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire, IntoWire)]
-#[wire(message = RefundPolicy)]
-pub struct RefundPolicy {
-    /// Time before the event's date at which refunds end.
-    pub notice_ms: u64,
-    /// Fee that is kept each time that places are given back; never more than they cost.
-    pub fee: Sum,
-}
+use crate::wire::{IntoWire, case};
 
 impl Client {
     /// Sets the policy for holds from now on; `None`: places can't be given back.

@@ -5,57 +5,14 @@ use rowlock_proto::v1::query::Kind as Ask;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::v1::risk_command::Kind as Risk;
 use rowlock_proto::{BookingId, EventId, RequestKey, v1};
+pub use rowlock_types::risk::{Reason, RiskLimits, RiskNote};
 
 use crate::calls::{booking, done};
 use crate::client::Client;
 use crate::error::Error;
 use crate::principal::Principal;
 use crate::types::{Answered, Booking};
-use crate::wire::{FromWire, IntoWire, Malformed, case};
-
-/// Scores from which an order is reviewed, and from which it is refused; 0: never.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire, IntoWire)]
-#[wire(message = RiskLimits, or_default)]
-pub struct RiskLimits {
-    pub look_from: u32,
-    pub refuse_from: u32,
-}
-
-/// A rule that speaks against an order.
-#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
-#[wire(message = RiskReason)]
-pub struct Reason {
-    pub rule: String,
-    pub points: u32,
-}
-
-/// Risk assessment of an order.
-#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire)]
-#[wire(message = RiskNote, or_default)]
-pub struct RiskNote {
-    pub reasons: Vec<Reason>,
-    /// True if the tickets are valid only after a review.
-    pub look: bool,
-    /// Verdict of somebody who has looked, and when.
-    #[wire(fields(fine, judged_ms), from = verdict)]
-    pub judged: Option<(bool, u64)>,
-}
-
-fn verdict((fine, at_ms): (bool, u64)) -> Result<Option<(bool, u64)>, Malformed> {
-    Ok((at_ms != 0).then_some((fine, at_ms)))
-}
-
-impl RiskNote {
-    /// The points of all rules together.
-    pub fn score(&self) -> u32 {
-        self.reasons.iter().fold(0, |sum, reason| sum.saturating_add(reason.points))
-    }
-
-    /// True if the tickets are not valid, because a review is still due or the order failed it.
-    pub fn bars_tickets(&self) -> bool {
-        self.judged.map_or(self.look, |(fine, _)| !fine)
-    }
-}
+use crate::wire::{FromWire, IntoWire, case};
 
 /// A page of suspicious orders.
 #[derive(Clone, Debug, Default, PartialEq, Eq, FromWire)]

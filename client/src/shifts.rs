@@ -12,6 +12,7 @@ use rowlock_proto::v1::organisation_command::Kind as Ask;
 use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::{OrganisationId, RequestKey, ShardId, UserId, v1};
+pub use rowlock_types::shifts::{ShiftEnd, Till};
 
 use crate::calls::done;
 use crate::client::Client;
@@ -20,39 +21,6 @@ use crate::key;
 use crate::principal::CLUSTER;
 use crate::types::Answered;
 use crate::wire::{FromWire, IntoWire, case};
-
-/// Money that a clerk took at the desk, in minor units.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire, IntoWire)]
-#[wire(message = Till, or_default)]
-pub struct Till {
-    /// Sales and exchanges that were paid at the desk.
-    pub sales: u64,
-    pub cash: u64,
-    pub card: u64,
-    pub invoice: u64,
-    pub cash_refunds: u64,
-    /// Refunds that were paid at the desk in another way.
-    pub other_refunds: u64,
-}
-
-impl Till {
-    fn each(self, other: Self, with: fn(u64, u64) -> u64) -> Self {
-        Self {
-            sales: with(self.sales, other.sales),
-            cash: with(self.cash, other.cash),
-            card: with(self.card, other.card),
-            invoice: with(self.invoice, other.invoice),
-            cash_refunds: with(self.cash_refunds, other.cash_refunds),
-            other_refunds: with(self.other_refunds, other.other_refunds),
-        }
-    }
-
-    /// Returns the sums taken after `before`.
-    #[must_use]
-    pub fn since(self, before: Self) -> Self {
-        self.each(before, u64::saturating_sub)
-    }
-}
 
 /// Sums of a seller's clerks, by clerk and currency.
 pub type Tills = BTreeMap<(UserId, String), Till>;
@@ -74,17 +42,6 @@ pub struct Shift {
     pub end: Option<ShiftEnd>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire)]
-#[wire(message = ShiftEnd)]
-pub struct ShiftEnd {
-    /// Key of the request that closed the shift.
-    pub key: RequestKey,
-    pub at_ms: u64,
-    pub after: Till,
-    /// Cash in the drawer at the end.
-    pub counted: u64,
-}
-
 impl Client {
     /// Returns what the clerks of a seller took since their first shift. The seller is `OrganisationId(0)` for events
     /// that belong to no organisation.
@@ -100,7 +57,7 @@ impl Client {
         let all = try_join_all((0..self.shard_count()).map(ShardId).map(ask)).await?;
         for (clerk, currency, sums) in all.into_iter().flatten() {
             let till = tills.entry((clerk, currency)).or_default();
-            *till = till.each(sums, u64::saturating_add);
+            *till = till.combine(sums, u64::saturating_add);
         }
         Ok(tills)
     }

@@ -5,6 +5,7 @@ use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::v1::terms_command::Kind as Ask;
 use rowlock_proto::{BookingId, EventId, RequestKey, UserId, v1};
+pub use rowlock_types::terms::{FeeKind as Sum, Limits};
 
 use crate::calls::{booking, done};
 pub use crate::capacities::{Capacity, Day};
@@ -15,34 +16,6 @@ pub use crate::taxes::Tax;
 pub use crate::ticket_types::{TicketType, TypePrice};
 use crate::types::{Answered, Booking, Cart};
 use crate::wire::{FromWire, IntoWire, case};
-
-/// 0 means no limit.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire, IntoWire)]
-#[wire(message = Limits, or_default)]
-pub struct Limits {
-    /// Largest number of places in one hold.
-    pub places_per_order_max: u32,
-    /// Largest number of places that one user may have on hold at one time, including those in payment.
-    pub held_places_max: u32,
-    /// Number of a user's holds that may end unpaid before further holds are refused.
-    pub lapsed_holds_max: u32,
-    /// True if a hold of chosen seats may not leave a single free seat where that can be avoided.
-    pub no_single_seats: bool,
-}
-
-/// An amount of money, in minor units or as a share of another amount.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire, IntoWire)]
-#[wire(oneof = fee::Kind)]
-#[wire(oneof = promotion::Discount)]
-#[wire(oneof = refund_policy::Fee)]
-pub enum Sum {
-    PerPlace(u64),
-    PerBooking(u64),
-    /// Hundredths of a percent.
-    Share(u32),
-    /// The same, rounded so that the total can be charged in the currency.
-    RoundedShare(u32),
-}
 
 /// A fee on top of the prices of the places.
 #[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]

@@ -4,22 +4,25 @@
 //! event's currency, and seats are dense indexes into the event's seat map.
 
 use bytes::Bytes;
+pub use rowlock_proto::{
+    BookingId, BookingLocator, BookingReference, BookingState, ErrorCode, EventId, NodeId,
+    OrganisationId, ReplicaId, RequestKey, SeatId, SeatMapHash, ShardId, Slot, TicketId, UserId,
+    VenueId,
+};
+pub use rowlock_types::{
+    Buyer, EventPatch, EventPlace, EventState, SeatCounts, SeatsReturned, ShardStats, Together,
+    User, UserPatch, Venue,
+};
 
 pub use crate::exchange::{ExchangeOrder, Exchanged};
 pub use crate::life::{EventLife, RefundLine, RefundPage};
 pub use crate::money::{
     BookingMoney, Chargeback, ChargebackOrder, DirectSale, EventMoney, MoneyChange, Receipt, Tender,
 };
-pub use crate::patches::{EventPatch, EventPlace, UserPatch};
 pub use crate::places::{AreaCounts, Named};
 pub use crate::returns::RefundPolicy;
 pub use crate::taxes::TaxLine;
 use crate::wire::{FromWire, IntoWire, Malformed};
-pub use rowlock_proto::{
-    BookingId, BookingLocator, BookingReference, BookingState, ErrorCode, EventId, NodeId,
-    OrganisationId, ReplicaId, RequestKey, SeatId, SeatMapHash, ShardId, Slot, TicketId, UserId,
-    VenueId,
-};
 
 /// Position in a shard's history at which an answer was made.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire)]
@@ -51,25 +54,6 @@ impl<T> Answered<T> {
     pub fn map<U>(self, f: impl FnOnce(T) -> U) -> Answered<U> {
         Answered { value: f(self.value), at: self.at }
     }
-}
-
-/// Name, location and seat map of a venue.
-#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
-#[wire(message = Venue)]
-pub struct Venue {
-    pub name: String,
-    pub city: String,
-    pub country: String,
-    pub address: String,
-    /// Latitude and longitude in millionths of a degree.
-    #[wire(fields(latitude_e6, longitude_e6))]
-    pub position_e6: Option<(i64, i64)>,
-    pub map: SeatMapHash,
-    pub capacity: u32,
-    /// Local time zone: a name of the IANA time zone database. Empty: UTC.
-    pub time_zone: String,
-    /// Its owner; that never changes.
-    pub organisation: Option<OrganisationId>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
@@ -110,28 +94,6 @@ pub struct EventSpec {
     pub time_zone: String,
     /// Its seller; that never changes.
     pub organisation: Option<OrganisationId>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire)]
-#[wire(enumeration = EventState)]
-pub enum EventState {
-    Draft,
-    Published,
-    Cancelled,
-    /// No more holds, for now.
-    Paused,
-    /// No more holds, for good.
-    Ended,
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire)]
-#[wire(message = SeatCounts, or_default)]
-pub struct SeatCounts {
-    pub total: u32,
-    pub available: u32,
-    pub held: u32,
-    pub sold: u32,
-    pub blocked: u32,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
@@ -264,17 +226,6 @@ pub struct BookingExtras {
     pub risk: Option<Box<crate::risk::RiskNote>>,
 }
 
-/// A buyer's details, as they gave them. Each part may be empty.
-#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire, IntoWire)]
-#[wire(message = Buyer)]
-pub struct Buyer {
-    pub name: String,
-    pub email: String,
-    pub phone: String,
-    /// Postal address, in lines as on an envelope.
-    pub address: String,
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire)]
 #[wire(message = AreaLine)]
 pub struct AreaLine {
@@ -352,16 +303,6 @@ pub struct Best {
     pub accessible: bool,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, IntoWire)]
-#[wire(enumeration = Together)]
-pub enum Together {
-    /// Side by side if possible, otherwise in one row, otherwise in groups as large as possible.
-    #[default]
-    Preferred,
-    SameRow,
-    Adjacent,
-}
-
 /// The outcome of [`crate::Client::refund_places`].
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(message = RefundDecided)]
@@ -390,26 +331,6 @@ pub struct PaymentBegun {
     pub attempt: u32,
 }
 
-/// An account.
-#[derive(Clone, PartialEq, Eq, FromWire, IntoWire)]
-#[wire(message = User)]
-pub struct User {
-    pub email: String,
-    pub password_hash: String,
-    pub first_name: String,
-    pub last_name: String,
-    pub phone: String,
-    /// Set by the cluster.
-    pub created_ms: u64,
-}
-
-// Accounts hold personal data, which belongs in no log.
-impl std::fmt::Debug for User {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("User").field("created_ms", &self.created_ms).finish_non_exhaustive()
-    }
-}
-
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(message = UserEntry)]
 pub struct UserEntry {
@@ -425,22 +346,6 @@ pub struct Page<T> {
     pub items: Vec<T>,
     /// True if there are more after these.
     pub more: bool,
-}
-
-/// Statistics of one shard.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire)]
-#[wire(message = ShardStatsReply)]
-pub struct ShardStats {
-    pub events: u64,
-    pub bookings: u64,
-    pub holds_live: u64,
-    pub holds_due: u64,
-    /// 0: nothing falls due.
-    pub next_deadline_ms: u64,
-    pub users: u64,
-    pub venues: u64,
-    /// Events in the archive, which are not among `events`.
-    pub archived: u64,
 }
 
 /// One applied command that changed something. A shard's revisions are dense.
@@ -618,16 +523,6 @@ pub enum ChangeKind {
     /// A kind that this client is too old to know.
     #[wire(skip)]
     Other,
-}
-
-/// Seats that came back: released, expired, or of a payment that failed too late.
-#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
-#[wire(message = SeatsReturned)]
-pub struct SeatsReturned {
-    pub event: EventId,
-    pub booking: BookingId,
-    pub seats: Vec<u32>,
-    pub state: BookingState,
 }
 
 /// Changes that arrived together; an empty batch is a heartbeat.

@@ -4,21 +4,13 @@ use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::reply::Kind as Reply;
 use rowlock_proto::v1::waitlist_command::Kind as Ask;
 use rowlock_proto::{BookingId, EventId, RequestKey, UserId, v1};
+pub use rowlock_types::waitlist::{Waitlist, WaitlistRules};
 
 use crate::calls::{booking, done};
 use crate::client::Client;
 use crate::error::Error;
 use crate::types::{Answered, Booking};
 use crate::wire::{FromWire, IntoWire, Unreadable, case};
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire, IntoWire)]
-#[wire(message = WaitlistRules)]
-pub struct WaitlistRules {
-    /// Duration of an offer.
-    pub offer_ms: u64,
-    /// True if no new entries are taken; existing ones stay.
-    pub closed: bool,
-}
 
 /// A user's wish: so many places together.
 #[derive(Clone, Debug, Default, PartialEq, Eq, FromWire, IntoWire)]
@@ -82,19 +74,6 @@ pub struct WaiterPage {
     #[wire(name = waiters)]
     pub items: Vec<Waiter>,
     pub next: Option<u32>,
-}
-
-/// A waitlist as a whole.
-#[derive(Clone, Debug, PartialEq, Eq, FromWire)]
-#[wire(message = Waitlist)]
-pub struct Waitlist {
-    pub event: EventId,
-    pub rules: WaitlistRules,
-    /// Entries that were ever made.
-    pub entries: u32,
-    pub waiting: u32,
-    /// Offers that are neither paid nor over.
-    pub offered: u32,
 }
 
 /// A change of a waitlist. The outcome of an offer is told by its booking.

@@ -22,7 +22,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         &["rowlock-proto", "rowlock-tls", "rowlock-types", "rowlock-core", "rowlock-raft-store"],
     ),
     ("rowlock-plan", &["rowlock-proto"]),
-    ("rowlock-client", &["rowlock-proto", "rowlock-tls", "rowlock-plan"]),
+    ("rowlock-client", &["rowlock-proto", "rowlock-tls", "rowlock-plan", "rowlock-types"]),
     ("rowlock-api-server-base", &["rowlock-proto", "rowlock-client"]),
     ("rowlock-api-server-payments", &["rowlock-api-server-base"]),
     ("rowlock-api-server-search", &["rowlock-client", "rowlock-api-server-base"]),

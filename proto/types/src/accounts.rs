@@ -71,6 +71,7 @@ pub struct ApiKey {
 }
 
 impl ApiKey {
+    #[doc(hidden)]
     pub fn check(&self) -> Result<(), Refusal> {
         let word = |text: &String| !text.is_empty() && text.len() <= WORD_BYTES_MAX;
         if !word(&self.name) || !word(&self.role) || !self.scopes.iter().all(word) {
@@ -159,6 +160,7 @@ impl AccountCommand {
 
 impl ApiKey {
     /// Returns the tombstone of a key that was taken back. No key that was given is without a role.
+    #[doc(hidden)]
     pub const fn taken_back(now_ms: u64) -> Self {
         Self {
             secret: [0; 32],
@@ -169,6 +171,7 @@ impl ApiKey {
         }
     }
 
+    #[doc(hidden)]
     pub const fn is_taken_back(&self) -> bool {
         self.role.is_empty()
     }
@@ -178,24 +181,35 @@ impl ApiKey {
 pub type SecretHash = [u8; 32];
 
 /// An account as readers see it: without hashes of secrets, except those of API keys, which servers compare.
-#[derive(Clone, Debug, Default, PartialEq, Eq, IntoWire)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire, IntoWire)]
 #[wire(message = Account)]
-pub struct AccountView {
+pub struct Account {
+    /// Number of password changes.
     pub passwords: u32,
+    /// Time since which the address is verified; 0: it is not.
     pub verified_ms: u64,
+    /// The user is gone, and no other gets the id.
     pub deleted: bool,
     /// Live sessions, by number.
-    pub sessions: Vec<SessionView>,
+    pub sessions: Vec<Session>,
     /// API keys by number, including expired ones.
     pub api_keys: Vec<(u128, ApiKey)>,
+    /// The user wants to hear of their tickets by text messages too.
     pub texts: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+/// The name of [`Account`] in the core, whose own `Account` is the stored state.
+pub type AccountView = Account;
+
+/// A session of a user who is signed in.
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
 #[wire(message = Session)]
-pub struct SessionView {
+pub struct Session {
     pub session: u128,
     pub started_ms: u64,
     pub used_ms: u64,
     pub until_ms: u64,
 }
+
+/// The name of [`Session`] in the core, whose own `Session` is the stored state.
+pub type SessionView = Session;

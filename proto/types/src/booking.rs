@@ -80,6 +80,7 @@ pub struct Buyer {
 }
 
 impl Buyer {
+    #[doc(hidden)]
     pub fn check(&self) -> Result<(), Refusal> {
         text("name", &self.name, NAME_BYTES_MAX)?;
         text("email", &self.email, NAME_BYTES_MAX)?;

@@ -11,7 +11,7 @@ use crate::reply::EventState;
 use crate::terms::{Limits, RefundPolicy};
 use crate::waiting_room::QueueChange;
 use crate::waitlist::WaitlistChange;
-use crate::wire::IntoWire;
+use crate::wire::{FromWire, IntoWire};
 
 /// One change. Revisions of a shard are dense: every change has the next one.
 #[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
@@ -45,10 +45,10 @@ pub enum ChangeKind {
         seats: Vec<u32>,
         expires_ms: u64,
     },
-    SeatsReturned(Returned),
+    SeatsReturned(SeatsReturned),
     /// Several holds that fell due together.
     HoldsExpired {
-        holds: Vec<Returned>,
+        holds: Vec<SeatsReturned>,
     },
     PaymentStarted {
         booking: BookingId,
@@ -261,15 +261,18 @@ pub enum DoorChange {
 }
 
 /// Seats that came back.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = SeatsReturned)]
-pub struct Returned {
+pub struct SeatsReturned {
     pub event: EventId,
     pub booking: BookingId,
     pub seats: Vec<u32>,
     /// New state of the booking.
     pub state: BookingState,
 }
+
+/// The name of [`SeatsReturned`] in the core.
+pub type Returned = SeatsReturned;
 
 /// Events that a change is about.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -280,7 +283,7 @@ pub enum About<'a> {
     /// The event of the booking.
     Booking(BookingId),
     /// Events of the holds.
-    Holds(&'a [Returned]),
+    Holds(&'a [SeatsReturned]),
 }
 
 impl ChangeKind {
@@ -294,7 +297,7 @@ impl ChangeKind {
             | Self::Terms { event, .. } => About::Event(*event),
             Self::Waitlist(change) => About::Event(change.event()),
             Self::SeatsHeld { booking, .. }
-            | Self::SeatsReturned(Returned { booking, .. })
+            | Self::SeatsReturned(SeatsReturned { booking, .. })
             | Self::PaymentStarted { booking, .. }
             | Self::IntentAttached { booking, .. }
             | Self::PaymentFailed { booking, .. }

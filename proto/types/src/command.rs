@@ -24,7 +24,7 @@ use crate::terms::{TYPE_BYTES_MAX, TermsCommand};
 use crate::user_lists::UserListCommand;
 use crate::waiting_room::QueueCommand;
 use crate::waitlist::WaitlistCommand;
-use crate::wire::FromWire;
+use crate::wire::{FromWire, IntoWire};
 
 /// Seats of one hold.
 pub const SEATS_PER_HOLD_MAX: usize = 100;
@@ -619,7 +619,7 @@ pub fn check_cart(cart: &Cart) -> Result<(), Refusal> {
 
 /// Required closeness of a party's seats.
 // The order of the variants is the stored format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire, IntoWire)]
 #[wire(enumeration = Together)]
 pub enum Together {
     /// As near to one another as possible.

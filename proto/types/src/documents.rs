@@ -5,6 +5,7 @@ use rowlock_proto::ids::{OrganisationId, SeatMapHash, VenueId};
 
 use crate::wire::{FromWire, IntoWire};
 
+/// Name, location and seat map of a venue.
 #[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
 #[wire(message = Venue)]
 pub struct Venue {
@@ -54,7 +55,7 @@ pub struct EventSpec {
 }
 
 /// Fields that are `None` stay as they are, and so do empty `prices`.
-#[derive(Clone, Debug, PartialEq, Eq, Default, FromWire)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, FromWire, IntoWire)]
 #[wire(message = UpdateEvent, except(event))]
 pub struct EventPatch {
     pub name: Option<String>,
@@ -62,6 +63,7 @@ pub struct EventPatch {
     pub category: Option<String>,
     pub date_ms: Option<u64>,
     pub sale_start_ms: Option<u64>,
+    /// Empty: unchanged.
     pub prices: Vec<u64>,
     pub image_url: Option<String>,
     pub hold_ttl_ms: Option<u64>,
@@ -70,17 +72,19 @@ pub struct EventPatch {
 }
 
 /// Corrected venue details of an event.
-#[derive(Clone, Debug, PartialEq, Eq, Default, FromWire)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, FromWire, IntoWire)]
 #[wire(message = EventPlace)]
 pub struct EventPlace {
     pub venue_name: String,
     pub city: String,
     pub country: String,
+    /// Millionths of a degree, latitude and longitude.
     #[wire(fields(latitude_e6, longitude_e6))]
     pub position_e6: Option<(i64, i64)>,
     pub time_zone: String,
 }
 
+/// An account.
 #[derive(Clone, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = User)]
 pub struct User {
@@ -93,14 +97,15 @@ pub struct User {
     pub created_ms: u64,
 }
 
+// Accounts hold personal data, which belongs in no log.
 impl std::fmt::Debug for User {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        // Personal data and password hashes stay out of logs.
-        f.write_str("User { .. }")
+        f.debug_struct("User").field("created_ms", &self.created_ms).finish_non_exhaustive()
     }
 }
 
-#[derive(Clone, PartialEq, Eq, Default, Encode, Decode, FromWire)]
+/// Fields that an update of an account sets.
+#[derive(Clone, PartialEq, Eq, Default, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = UpdateUser, except(user))]
 pub struct UserPatch {
     pub first_name: Option<String>,

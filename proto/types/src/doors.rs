@@ -24,7 +24,7 @@ pub enum DoorCommand {
 }
 
 /// One scan, as the door saw it.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Scan)]
 pub struct Scan {
     /// Names the scan, however often it is sent.

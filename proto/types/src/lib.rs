@@ -7,6 +7,9 @@
 //! A type that derives `Encode` and `Decode` is stored in logs, feeds and backups by the positions of its fields and
 //! variants. Renaming them is safe, and so is a new last variant. Any other change needs a frozen copy of the old
 //! layout in the core's `codec/legacy` first.
+//!
+//! The client re-exports many of these types, so their names, fields, traits and `Debug` output are its public API;
+//! `client/tests/it/public_api` lists them. Their methods for the core are `#[doc(hidden)]`.
 
 #![deny(clippy::float_arithmetic, clippy::indexing_slicing, clippy::wildcard_enum_match_arm)]
 

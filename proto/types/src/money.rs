@@ -59,7 +59,7 @@ pub enum MoneyCommand {
 }
 
 /// Money that a bank took back.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Chargeback, except(at_ms, reversed_ms))]
 pub struct ChargebackOrder {
     /// The provider's ID for it.
@@ -95,7 +95,7 @@ pub struct ReturnOrder {
 }
 
 /// Sale of a hold without a payment provider.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = DirectSale)]
 pub struct DirectSale {
     pub tender: Tender,
@@ -103,6 +103,7 @@ pub struct DirectSale {
     pub amount: u64,
     /// Reference in the seller's own books.
     pub reference: String,
+    /// Needed for what is given away.
     pub reason: String,
 }
 
@@ -268,11 +269,13 @@ pub enum MoneyChange {
     },
 }
 
+/// A receipt or a credit note as it was first issued. Its content is up to the caller.
 #[derive(Clone, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Paper)]
 pub struct Paper {
     /// Its place among the papers of its booking, chosen by the servers.
     pub place: u32,
+    /// At most 64 KiB.
     pub content: Vec<u8>,
 }
 
@@ -284,6 +287,7 @@ impl std::fmt::Debug for Paper {
 }
 
 impl Paper {
+    #[doc(hidden)]
     pub fn check(&self) -> Result<(), Refusal> {
         if (1..=PAPER_BYTES_MAX).contains(&self.content.len()) {
             return Ok(());
@@ -293,7 +297,7 @@ impl Paper {
 }
 
 /// A refund, owed or paid.
-#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
 #[wire(message = RefundLine)]
 pub struct RefundLine {
     pub booking: BookingId,

@@ -109,7 +109,7 @@ pub enum OrganisationCommand {
 
 /// Legal details of a seller. Each part may be empty.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire, IntoWire)]
-#[wire(message = LegalDetails)]
+#[wire(message = LegalDetails, or_default)]
 pub struct Legal {
     pub name: String,
     /// As it stands on an envelope, in lines.

@@ -16,7 +16,7 @@ use crate::terms::KeptPlaces;
 use crate::terms::{RefundPolicy, TaxLine};
 use crate::waiting_room::QueueReply;
 use crate::waitlist::WaiterView;
-use crate::wire::IntoWire;
+use crate::wire::{FromWire, IntoWire};
 
 /// The outcome of one applied command. A refusal is replicated like any other outcome.
 pub type Answer = Result<Reply, Refusal>;
@@ -92,7 +92,7 @@ pub enum ScanOutcome {
 }
 
 /// Tickets that were let in.
-#[derive(Clone, Debug, PartialEq, Eq, Default, IntoWire)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, FromWire, IntoWire)]
 #[wire(message = DoorCounts)]
 pub struct DoorCounts {
     pub total: u32,
@@ -201,7 +201,7 @@ pub struct MoneyView {
     pub return_fees: u64,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, IntoWire)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, FromWire, IntoWire)]
 #[wire(enumeration = EventState)]
 pub enum EventState {
     Draft,
@@ -215,8 +215,8 @@ pub enum EventState {
 
 stored_as_number!(EventState { Draft = 1, Published = 2, Cancelled = 3, Paused = 4, Ended = 5 });
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, IntoWire)]
-#[wire(message = SeatCounts)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, FromWire, IntoWire)]
+#[wire(message = SeatCounts, or_default)]
 pub struct SeatCounts {
     pub total: u32,
     pub available: u32,
@@ -256,39 +256,46 @@ pub struct EventView {
     pub created_ms: u64,
     /// Revision at the last change of the event itself.
     pub revision: u64,
-    pub life: LifeView,
+    pub life: EventLife,
 }
 
 /// Life cycle data of an event besides its state.
-#[derive(Clone, Debug, PartialEq, Eq, Default, IntoWire)]
-#[wire(message = EventLife)]
-pub struct LifeView {
+#[derive(Clone, Debug, PartialEq, Eq, Default, FromWire, IntoWire)]
+#[wire(message = EventLife, or_default)]
+pub struct EventLife {
     /// Why it is paused; empty if it is not.
     pub pause_reason: String,
     /// 0: the sale ends at no set time.
     pub sale_ends_ms: u64,
-    /// Time from the opening of the doors to the beginning, and duration; 0: not set.
+    /// The event is on sale, but only places that are kept for channels are free.
+    pub sold_out: bool,
+    /// The event was cancelled, and not all refunds are decided yet.
+    pub refunding: bool,
+    /// When the event was archived, out of all lists; 0: it was not.
+    pub archived_ms: u64,
+    /// Time from the opening of doors to the beginning, and duration of the event; 0: nobody has said.
     pub doors_before_ms: u64,
     pub lasts_ms: u64,
-    /// On sale, but the only free places are kept for channels.
-    pub sold_out: bool,
-    /// Cancelled, and some refunds are not decided yet.
-    pub refunding: bool,
-    /// Time of archiving; 0 if not archived.
-    pub archived_ms: u64,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, IntoWire)]
+/// The name of [`EventLife`] in the core.
+pub type LifeView = EventLife;
+
+/// Statistics of one shard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, FromWire, IntoWire)]
 #[wire(message = ShardStatsReply)]
-pub struct Stats {
-    /// Without archived events.
+pub struct ShardStats {
     pub events: u64,
-    pub archived: u64,
     pub bookings: u64,
     pub holds_live: u64,
     pub holds_due: u64,
-    /// 0: no hold is waiting.
+    /// 0: nothing falls due.
     pub next_deadline_ms: u64,
     pub users: u64,
     pub venues: u64,
+    /// Events in the archive, which are not among `events`.
+    pub archived: u64,
 }
+
+/// The name of [`ShardStats`] in the core.
+pub type Stats = ShardStats;

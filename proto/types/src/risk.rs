@@ -44,13 +44,15 @@ pub struct Reason {
     pub points: u32,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode, IntoWire)]
-#[wire(message = RiskNote)]
+/// Risk assessment of an order.
+#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = RiskNote, or_default)]
 pub struct RiskNote {
     pub reasons: Vec<Reason>,
+    /// True if the tickets are valid only after a review.
     pub look: bool,
     /// Verdict of somebody who has looked, and its time.
-    #[wire(fields(fine, judged_ms), into = Option::unwrap_or_default)]
+    #[wire(fields(fine, judged_ms), from = crate::wire::verdict, into = Option::unwrap_or_default)]
     pub judged: Option<(bool, u64)>,
 }
 
@@ -61,6 +63,11 @@ impl RiskNote {
             Some((fine, _)) => !fine,
             None => self.look,
         }
+    }
+
+    /// The points of all rules together.
+    pub fn score(&self) -> u32 {
+        self.reasons.iter().fold(0, |sum, reason| sum.saturating_add(reason.points))
     }
 }
 

@@ -23,17 +23,20 @@ pub struct Till {
 }
 
 impl Till {
+    #[doc(hidden)]
     pub const fn sums(&self) -> [u64; 6] {
         let Self { sales, cash, card, invoice, cash_refunds, other_refunds } = *self;
         [sales, cash, card, invoice, cash_refunds, other_refunds]
     }
 
+    #[doc(hidden)]
     pub const fn of_sums(
         [sales, cash, card, invoice, cash_refunds, other_refunds]: [u64; 6],
     ) -> Self {
         Self { sales, cash, card, invoice, cash_refunds, other_refunds }
     }
 
+    #[doc(hidden)]
     pub fn take(&mut self, tender: Tender, amount: u64) {
         let sum = match tender {
             Tender::Cash => &mut self.cash,
@@ -45,10 +48,31 @@ impl Till {
         self.sales = self.sales.saturating_add(1);
     }
 
+    #[doc(hidden)]
     pub fn pay_back(&mut self, tender: Tender, amount: u64) {
         let sum =
             if tender == Tender::Cash { &mut self.cash_refunds } else { &mut self.other_refunds };
         *sum = sum.saturating_add(amount);
+    }
+
+    /// Returns the sums taken after `before`.
+    #[must_use]
+    pub fn since(self, before: Self) -> Self {
+        self.combine(before, u64::saturating_sub)
+    }
+
+    /// Combines each sum with the same sum of `other`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn combine(self, other: Self, with: fn(u64, u64) -> u64) -> Self {
+        Self {
+            sales: with(self.sales, other.sales),
+            cash: with(self.cash, other.cash),
+            card: with(self.card, other.card),
+            invoice: with(self.invoice, other.invoice),
+            cash_refunds: with(self.cash_refunds, other.cash_refunds),
+            other_refunds: with(self.other_refunds, other.other_refunds),
+        }
     }
 }
 
@@ -85,7 +109,9 @@ pub struct Shift {
     pub end: Option<ShiftEnd>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode, IntoWire)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode, FromWire, IntoWire,
+)]
 #[wire(message = ShiftEnd)]
 pub struct ShiftEnd {
     /// The request that closed it.

@@ -246,7 +246,7 @@ pub enum PassEnd {
 stored_as_number!(PassEnd { Over = 1, Left = 2, Bought = 3 });
 
 /// Phase of a queue.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, IntoWire)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, FromWire, IntoWire)]
 #[wire(enumeration = QueuePhase)]
 pub enum Phase {
     /// Users who enter are in the draw.
@@ -274,7 +274,7 @@ pub struct Drawn {
 }
 
 /// Status of a user's entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoWire)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire, IntoWire)]
 #[wire(enumeration = QueueStanding)]
 pub enum Standing {
     /// In the draw, which is not made yet, or behind it.
@@ -289,9 +289,9 @@ pub enum Standing {
 }
 
 /// A user's place in a queue.
-#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
 #[wire(message = QueuePlace)]
-pub struct PlaceView {
+pub struct QueuePlace {
     pub event: EventId,
     pub user: UserId,
     pub entry: u32,
@@ -305,6 +305,9 @@ pub struct PlaceView {
     /// End of the pass as told to the user; 0: not admitted.
     pub admitted_until_ms: u64,
 }
+
+/// The name of [`QueuePlace`] in the core.
+pub type PlaceView = QueuePlace;
 
 /// A queue as a whole.
 #[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
@@ -327,7 +330,7 @@ pub struct QueueView {
 #[wire(oneof = reply::Kind)]
 pub enum QueueReply {
     #[wire(name = QueuePlace)]
-    Place(Box<PlaceView>),
+    Place(Box<QueuePlace>),
     /// Result of a step, and whether more is due.
     #[wire(name = Done)]
     Stepped {

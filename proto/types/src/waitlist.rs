@@ -173,9 +173,9 @@ pub struct WaiterView {
 }
 
 /// A waitlist as a whole.
-#[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
+#[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
 #[wire(message = Waitlist)]
-pub struct WaitlistView {
+pub struct Waitlist {
     pub event: EventId,
     pub rules: WaitlistRules,
     /// Entries that were ever made.
@@ -184,6 +184,9 @@ pub struct WaitlistView {
     /// Offers that are neither paid nor over.
     pub offered: u32,
 }
+
+/// The name of [`Waitlist`] in the core, whose own `Waitlist` is the stored state.
+pub type WaitlistView = Waitlist;
 
 /// A number of places together, of any or of some categories. Entries with equal wishes form one line.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, FromWire, IntoWire)]

@@ -33,11 +33,10 @@ pub struct Endpoint {
     pub secrets: Vec<(u128, u64)>,
 }
 
+// The URL may contain a secret, so it is not shown.
 impl std::fmt::Debug for Endpoint {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        // A URL may contain a secret.
-        let mut out = f.debug_struct("Endpoint");
-        out.field("edition", &self.edition).field("enabled", &self.enabled).finish_non_exhaustive()
+        f.debug_struct("Endpoint").field("edition", &self.edition).finish_non_exhaustive()
     }
 }
 
@@ -54,7 +53,7 @@ pub struct Webhook {
 }
 
 /// Changes of one feed that an endpoint has not taken: those after `after`, up to `until`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = WebhookLate, except(shard))]
 pub struct Late {
     pub after: u64,
@@ -79,13 +78,14 @@ pub struct Delivery {
 }
 
 impl Delivery {
-    const fn was_taken(&self) -> bool {
+    /// True if the answer had a status from 200 to 299.
+    pub const fn was_taken(&self) -> bool {
         self.status >= 200 && self.status < 300
     }
 }
 
 /// Report of a server on an endpoint and the feed of one shard.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = ReportWebhook, except(webhook))]
 pub struct Report {
     pub shard: u32,
@@ -105,6 +105,7 @@ pub enum Progress {
 }
 
 impl Endpoint {
+    #[doc(hidden)]
     pub fn check(&self) -> Result<(), Refusal> {
         let word = |kind: &String| !kind.is_empty() && kind.len() <= KIND_BYTES_MAX;
         if self.url.is_empty() || self.url.len() > URL_BYTES_MAX {
@@ -123,6 +124,7 @@ impl Endpoint {
 }
 
 impl Report {
+    #[doc(hidden)]
     pub fn check(&self) -> Result<(), Refusal> {
         let word = |it: &Delivery| !it.kind.is_empty() && it.kind.len() <= KIND_BYTES_MAX;
         if self.deliveries.len() > DELIVERIES_MAX || !self.deliveries.iter().all(word) {

@@ -30,6 +30,10 @@ pub(crate) fn lease(lease: Option<Lease>) -> (u64, String, u64) {
     lease.map(|it| (it.number, it.holder, it.until_ms)).unwrap_or_default()
 }
 
+pub(crate) fn verdict((fine, at_ms): (bool, u64)) -> Result<Option<(bool, u64)>, Error> {
+    Ok((at_ms != 0).then_some((fine, at_ms)))
+}
+
 pub(crate) fn checked_position(
     position: (Option<i64>, Option<i64>),
 ) -> Result<Option<(i64, i64)>, Error> {
@@ -156,6 +160,18 @@ impl IntoWire<v1::OrganisationChanged> for OrganisationChange {
     }
 }
 
+#[doc(hidden)]
+impl FromWire<v1::OrganisationChanged> for OrganisationChange {
+    fn from_wire(wire: v1::OrganisationChanged) -> Result<Self, Error> {
+        let v1::OrganisationChanged { organisation, user, role } = wire;
+        let organisation = FromWire::from_wire(organisation)?;
+        Ok(match FromWire::from_wire(user)? {
+            Some(user) => Self::MemberSet { organisation, user, role: FromWire::from_wire(role)? },
+            None => Self::Changed { organisation },
+        })
+    }
+}
+
 /// The message has an enum where the type has variants.
 #[doc(hidden)]
 impl IntoWire<v1::ScanOutcome> for ScanOutcome {
@@ -175,6 +191,22 @@ impl IntoWire<v1::ScanOutcome> for ScanOutcome {
     }
 }
 
+#[doc(hidden)]
+impl FromWire<v1::ScanOutcome> for ScanOutcome {
+    fn from_wire(wire: v1::ScanOutcome) -> Result<Self, Error> {
+        use v1::scan_outcome::Kind;
+        match wire.kind() {
+            Kind::Taken => Ok(Self::Taken),
+            Kind::Repeat => Ok(Self::Repeat),
+            Kind::Conflict => Ok(Self::Conflict { door: wire.door, at_ms: wire.at_ms }),
+            Kind::Replaced => Ok(Self::Replaced),
+            Kind::Void => Ok(Self::Void),
+            Kind::Unknown => Ok(Self::Unknown),
+            Kind::Unspecified => Err(Error::new("unknown outcome of a scan")),
+        }
+    }
+}
+
 /// One variant is the absence of the oneof.
 #[doc(hidden)]
 impl FromWire<Option<v1::report_webhook::Progress>> for Progress {
@@ -185,5 +217,17 @@ impl FromWire<Option<v1::report_webhook::Progress>> for Progress {
             Some(Kind::Missed(v1::WebhookMissed { after, until })) => Self::Missed { after, until },
             Some(Kind::CaughtUp(to)) => Self::CaughtUp { to },
         })
+    }
+}
+
+#[doc(hidden)]
+impl IntoWire<Option<v1::report_webhook::Progress>> for Progress {
+    fn into_wire(self) -> Option<v1::report_webhook::Progress> {
+        use v1::report_webhook::Progress as Kind;
+        match self {
+            Self::Taken => None,
+            Self::Missed { after, until } => Some(Kind::Missed(v1::WebhookMissed { after, until })),
+            Self::CaughtUp { to } => Some(Kind::CaughtUp(to)),
+        }
     }
 }

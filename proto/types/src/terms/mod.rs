@@ -67,9 +67,11 @@ pub struct Fee {
     pub categories: Vec<u8>,
 }
 
+/// An amount of money, in minor units or as a share of another amount.
 // The order of the variants and of their fields is the stored format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(oneof = fee::Kind)]
+#[wire(oneof = promotion::Discount)]
 #[wire(oneof = refund_policy::Fee)]
 pub enum FeeKind {
     /// Minor units for each place.
@@ -178,6 +180,7 @@ pub struct RefundPolicy {
 
 impl RefundPolicy {
     /// Returns the fee for giving back so many places that cost `price` together, in this currency.
+    #[doc(hidden)]
     pub fn fee_of(&self, price: u64, places: usize, currency: [u8; 3]) -> u64 {
         let fee = match self.fee {
             FeeKind::PerPlace(minor) => minor.saturating_mul(places as u64),
