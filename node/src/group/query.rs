@@ -14,10 +14,10 @@ use rowlock_raft_store::audit;
 use rowlock_types::money::Paper;
 use rowlock_types::risk::RiskView;
 use rowlock_types::shifts::Till;
-use rowlock_types::waiting_room::{PlaceView, QueueView};
+use rowlock_types::waiting_room::{QueuePlace, QueueView};
 use rowlock_types::waitlist::{WaiterView, WaitlistView};
 use rowlock_types::{
-    AccountView, BookingView, ConsumerView, DoorCounts, EventView, OrganisationView, Stats,
+    AccountView, BookingView, ConsumerView, DoorCounts, EventView, OrganisationView, ShardStats,
     Subject, TermsView, User, UserListView, Venue,
 };
 
@@ -181,10 +181,10 @@ pub(crate) enum Found {
     Consumers(Vec<ConsumerView>),
     /// Head of the audit chain, and the number of the event in its slot.
     AuditHead(audit::Head, u32),
-    Stats(Stats),
+    Stats(ShardStats),
     Flag(bool),
     Queue(Box<QueueView>),
-    QueuePlace(Box<PlaceView>),
+    QueuePlace(Box<QueuePlace>),
     Refunds {
         lines: Vec<RefundLine>,
         next_seq: u32,

@@ -271,9 +271,6 @@ pub struct SeatsReturned {
     pub state: BookingState,
 }
 
-/// The name of [`SeatsReturned`] in the core.
-pub type Returned = SeatsReturned;
-
 /// Events that a change is about.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum About<'a> {

@@ -278,9 +278,6 @@ pub struct EventLife {
     pub lasts_ms: u64,
 }
 
-/// The name of [`EventLife`] in the core.
-pub type LifeView = EventLife;
-
 /// Statistics of one shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, FromWire, IntoWire)]
 #[wire(message = ShardStatsReply)]
@@ -296,6 +293,3 @@ pub struct ShardStats {
     /// Events in the archive, which are not among `events`.
     pub archived: u64,
 }
-
-/// The name of [`ShardStats`] in the core.
-pub type Stats = ShardStats;

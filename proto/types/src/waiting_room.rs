@@ -306,9 +306,6 @@ pub struct QueuePlace {
     pub admitted_until_ms: u64,
 }
 
-/// The name of [`QueuePlace`] in the core.
-pub type PlaceView = QueuePlace;
-
 /// A queue as a whole.
 #[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
 #[wire(message = Queue)]

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, BookingLocator, RequestKey, UserId};
 use rowlock_proto::shard::Slot;
-use rowlock_types::{ChangeKind, CommandCode, EventState, Returned};
+use rowlock_types::{ChangeKind, CommandCode, EventState, SeatsReturned};
 
 use super::*;
 use crate::engine::memory::MemEngine;
@@ -18,7 +18,7 @@ fn booking(event_no: u32, seq: u32) -> BookingId {
 fn changes(count: u64) -> Vec<Change> {
     let kind = |revision: u64| {
         let event = u32::try_from(revision % 3).unwrap();
-        let returned = |event_no: u32| Returned {
+        let returned = |event_no: u32| SeatsReturned {
             event: EventId(event_no.into()),
             booking: booking(event_no, 1),
             seats: vec![1],

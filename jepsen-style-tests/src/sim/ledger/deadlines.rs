@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use rowlock_proto::BookingId;
 use rowlock_proto::BookingState;
-use rowlock_types::Returned;
+use rowlock_types::SeatsReturned;
 
 /// Twice the clock bound of a simulated node.
 const BEYOND_MS: u64 = 500;
@@ -35,7 +35,7 @@ impl Deadlines {
         }
     }
 
-    pub(super) fn ended(&self, of: &Returned, now_ms: u64, tell: &mut impl FnMut(String)) {
+    pub(super) fn ended(&self, of: &SeatsReturned, now_ms: u64, tell: &mut impl FnMut(String)) {
         match of.state {
             BookingState::Released => self.used(of.booking, now_ms, tell),
             BookingState::Expired => {

@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_proto::BookingState;
 use rowlock_proto::{BookingId, EventId, UserId};
-use rowlock_types::{Change, ChangeKind, Returned, TermsChange};
+use rowlock_types::{Change, ChangeKind, SeatsReturned, TermsChange};
 
 use deadlines::Deadlines;
 pub use replica_feeds::ReplicaFeeds;
@@ -190,7 +190,7 @@ impl Ledger {
         intent
     }
 
-    fn give_back(&mut self, returned: &Returned, now_ms: u64, tell: &mut impl FnMut(String)) {
+    fn give_back(&mut self, returned: &SeatsReturned, now_ms: u64, tell: &mut impl FnMut(String)) {
         self.deadlines.ended(returned, now_ms, tell);
         let event = self.events.entry(returned.event).or_default();
         event.bookings.remove(&returned.booking);

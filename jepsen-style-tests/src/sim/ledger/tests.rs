@@ -18,7 +18,7 @@ fn held(booking: u128, user: u128, seats: &[u32]) -> ChangeKind {
 
 fn back(booking: u128, seats: &[u32]) -> ChangeKind {
     let (event, booking, state) = (EVENT, BookingId(booking), BookingState::Released);
-    ChangeKind::SeatsReturned(Returned { event, booking, seats: seats.to_vec(), state })
+    ChangeKind::SeatsReturned(SeatsReturned { event, booking, seats: seats.to_vec(), state })
 }
 
 fn joined(entry: u32, user: u128, quantity: u32) -> ChangeKind {
@@ -91,7 +91,9 @@ fn p5_a_hold_has_its_time_and_no_more() {
     };
     let lapsed = || {
         let (event, booking, state) = (EVENT, BookingId(1), BookingState::Expired);
-        ChangeKind::HoldsExpired { holds: vec![Returned { event, booking, seats: vec![0], state }] }
+        ChangeKind::HoldsExpired {
+            holds: vec![SeatsReturned { event, booking, seats: vec![0], state }],
+        }
     };
     let paid = || ChangeKind::PaymentStarted { booking: BookingId(1), attempt: 1, amount: 9 };
     // The second change comes at 2,000 ms.

@@ -1,7 +1,7 @@
 use std::path::Path;
 
 use rowlock_proto::{BookingId, BookingState, EventId, RequestKey, UserId};
-use rowlock_types::{ChangeKind, CommandCode, Returned};
+use rowlock_types::{ChangeKind, CommandCode, SeatsReturned};
 
 use self::goldens_file::{LINES, hex, unhex};
 use super::*;
@@ -44,7 +44,7 @@ fn the_bytes_of_a_change_on_the_wire_are_what_they_were() {
     });
     let user = "1a1000000000000000000000000000000003";
     assert_eq!(held, format!("{HEAD}5a3d{ids}{user}220301ac022805"));
-    let hold = Returned { event, booking, seats: vec![7], state: BookingState::Expired };
+    let hold = SeatsReturned { event, booking, seats: vec![7], state: BookingState::Expired };
     let expired = bytes_of(ChangeKind::HoldsExpired { holds: vec![hold] });
     assert_eq!(expired, format!("{HEAD}aa012b0a29{ids}1a01072005"));
 }

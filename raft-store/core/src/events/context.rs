@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, EventId, RequestKey};
-use rowlock_types::{Answer, BookingView, ChangeKind, Refusal, Reply, Returned};
+use rowlock_types::{Answer, BookingView, ChangeKind, Refusal, Reply, SeatsReturned};
 
 use super::deadlines::{Deadline, Deadlines};
 use super::event::Event;
@@ -89,7 +89,7 @@ impl Context<'_> {
             });
         }
         if !seats.is_empty() {
-            let returned = Returned { event: self.event.id, booking, seats, state };
+            let returned = SeatsReturned { event: self.event.id, booking, seats, state };
             self.outbox.note(ChangeKind::SeatsReturned(returned));
         }
     }

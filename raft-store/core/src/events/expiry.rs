@@ -12,7 +12,7 @@
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::UserId;
-use rowlock_types::{ChangeKind, EXPIRE_MAX, Refusal, Returned};
+use rowlock_types::{ChangeKind, EXPIRE_MAX, Refusal, SeatsReturned};
 
 use super::context::Context;
 use super::deadlines::Deadline;
@@ -127,14 +127,14 @@ impl Context<'_> {
     }
 
     /// Ends due holds of the event. The caller passes the result to [`Outbox::note_expired`].
-    pub(crate) fn expire(&mut self, due: &[Deadline]) -> Vec<Returned> {
+    pub(crate) fn expire(&mut self, due: &[Deadline]) -> Vec<SeatsReturned> {
         self.by_itself(|context| {
             due.iter().filter_map(|it| context.end_hold(it.seq, BookingState::Expired)).collect()
         })
     }
 
     /// Ends a `Held` booking and gives its seats back.
-    pub(crate) fn end_hold(&mut self, seq: u32, into: BookingState) -> Option<Returned> {
+    pub(crate) fn end_hold(&mut self, seq: u32, into: BookingState) -> Option<SeatsReturned> {
         let booking = self.event.booking(seq).filter(|it| it.state() == BookingState::Held)?;
         let (event, booking) = (self.event.id, booking.id);
         let (Places { seats, areas, .. }, _) = self.transition(seq, into);
@@ -144,7 +144,7 @@ impl Context<'_> {
         self.offer_closed(seq);
         self.schedule_cleanup(seq);
         self.mark_waitlist_dirty();
-        Some(Returned { event, booking, seats, state: into })
+        Some(SeatsReturned { event, booking, seats, state: into })
     }
 
     /// Ends a hold, and adds a change for it alone. If the hold expired, the change names no request.
@@ -184,7 +184,7 @@ impl Outbox {
     }
 
     /// Records retired holds in one change that names no request, and returns their number.
-    pub(crate) fn note_expired(&mut self, holds: Vec<Returned>) -> u32 {
+    pub(crate) fn note_expired(&mut self, holds: Vec<SeatsReturned>) -> u32 {
         let retired = u32::try_from(holds.len()).unwrap_or(u32::MAX);
         self.spent.retired = self.spent.retired.saturating_add(retired);
         if retired > 0 {

@@ -9,8 +9,8 @@ use rowlock_proto::shard::mix64;
 use rowlock_types::terms::Limits;
 use rowlock_types::waitlist::{OFFERS_MAX, WaitStanding, Wish};
 use rowlock_types::{
-    Answer, ChangeKind, Command, CommandKind, EXPIRE_MAX, RefundOrder, Reply, Returned, SYSTEM,
-    TermsCommand,
+    Answer, ChangeKind, Command, CommandKind, EXPIRE_MAX, RefundOrder, Reply, SYSTEM,
+    SeatsReturned, TermsCommand,
 };
 use rowlock_types::{WaitlistChange, WaitlistCommand};
 
@@ -55,7 +55,7 @@ impl Scenario {
     /// Checks, using only the feed, that each offer goes to the first entry that the free seats satisfy.
     fn check_feed(&mut self) {
         for change in self.world.state.take_changes() {
-            let mut count_returned = |returned: &Returned| {
+            let mut count_returned = |returned: &SeatsReturned| {
                 returned.seats.iter().for_each(|seat| self.free[(seat % 2) as usize] += 1);
             };
             match &change.kind {

@@ -1,7 +1,7 @@
 //! Waiting rooms as readers see them. A pass that is over reads as ended, whether or not a step has ended it.
 
 use rowlock_proto::ids::{EventId, UserId};
-use rowlock_types::waiting_room::{Phase, PlaceView, Standing};
+use rowlock_types::waiting_room::{Phase, QueuePlace, Standing};
 
 use crate::events::waiting_room;
 use crate::events::waiting_room::{MINUTE_MS, WaitingRoom};
@@ -69,9 +69,9 @@ impl WaitingRoom {
         user: UserId,
         now_ms: u64,
         grace_ms: u64,
-    ) -> Option<PlaceView> {
+    ) -> Option<QueuePlace> {
         let entry = self.by_user.get(&user)?.entry;
-        let mut view = PlaceView {
+        let mut view = QueuePlace {
             event,
             user,
             entry,

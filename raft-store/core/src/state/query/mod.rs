@@ -8,7 +8,7 @@ pub(crate) mod waitlist;
 
 use rowlock_proto::BookingState;
 use rowlock_proto::ids::{EventId, SeatMapHash, VenueId};
-use rowlock_types::{EventState, EventView, LifeView, Stats, Venue};
+use rowlock_types::{EventLife, EventState, EventView, ShardStats, Venue};
 
 use super::State;
 use crate::events::event::Event;
@@ -36,7 +36,7 @@ impl State {
         let free = u64::from(counts.available) + in_areas;
         // Places that are allocated to channels don't count as free: few can buy them.
         let full = free <= kept.as_ref().map_or(0, |kept| kept.total.into());
-        let lifecycle = LifeView {
+        let lifecycle = EventLife {
             pause_reason: event.lifecycle.pause_reason.clone(),
             sale_ends_ms: event.lifecycle.sale_ends_ms,
             doors_before_ms: event.lifecycle.doors_before_ms,
@@ -162,8 +162,8 @@ impl State {
         self.indexes.collecting.first().copied()
     }
 
-    pub fn stats(&self) -> Stats {
-        Stats {
+    pub fn stats(&self) -> ShardStats {
+        ShardStats {
             events: (self.events.len() - self.indexes.archived_here.len()) as u64,
             archived: (self.archived.len() + self.indexes.archived_here.len()) as u64,
             bookings: self

@@ -1,13 +1,13 @@
 //! Queries of waiting rooms.
 
 use rowlock_proto::ids::{EventId, UserId};
-use rowlock_types::waiting_room::{Phase, PlaceView, QueueView};
+use rowlock_types::waiting_room::{Phase, QueuePlace, QueueView};
 
 use crate::state::State;
 
 impl State {
     /// A user's place in the waiting room of an event.
-    pub fn queue_place(&self, id: EventId, user: UserId) -> Option<PlaceView> {
+    pub fn queue_place(&self, id: EventId, user: UserId) -> Option<QueuePlace> {
         let queue = self.events.get(&id)?.waiting_room.as_deref()?;
         queue.place_view(id, user, self.outbox.clock.now_ms, self.outbox.clock.grace_ms())
     }

@@ -4,7 +4,7 @@ use rowlock_proto::BookingState;
 use rowlock_types::waiting_room::PassEnd;
 use rowlock_types::{
     Change, ChangeKind, CommandCode, ConsumerChange, DoorChange, EventState, MoneyChange,
-    OrganisationChange, QueueChange, Returned, TermsChange, WaitlistChange,
+    OrganisationChange, QueueChange, SeatsReturned, TermsChange, WaitlistChange,
 };
 
 use super::samples::{
@@ -29,7 +29,7 @@ pub(crate) fn changes() -> Named<Change> {
 }
 
 fn kinds(f: Fill) -> Named<ChangeKind> {
-    let returned = |first, state| Returned {
+    let returned = |first, state| SeatsReturned {
         event: f.at(first),
         booking: f.at(first + 1),
         seats: f.at(first + 2),

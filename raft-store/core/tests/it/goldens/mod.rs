@@ -48,7 +48,7 @@ use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, EventId, RequestKey, SeatMapHash, UserId, VenueId};
 use rowlock_types::{
     Batch, Cart, Change, ChangeKind, Command, CommandCode, CommandKind, EventPatch, EventState,
-    RefundOrder, Returned, Together, User, UserPatch, Venue, Wanted,
+    RefundOrder, SeatsReturned, Together, User, UserPatch, Venue, Wanted,
 };
 
 use self::file::{LINES, hex, unhex};
@@ -147,7 +147,7 @@ fn changes() -> Vec<Change> {
     let booking = BookingId(0xb0 << 100);
     let user = UserId(3);
     let text = |text: &str| text.to_owned();
-    let returned = |state| Returned { event, booking, seats: vec![1, 300], state };
+    let returned = |state| SeatsReturned { event, booking, seats: vec![1, 300], state };
     let kinds = [
         ChangeKind::EventChanged { event, state: EventState::Published },
         ChangeKind::SeatsHeld { event, booking, user, seats: vec![1, 300], expires_ms: 600_000 },

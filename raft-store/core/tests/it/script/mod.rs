@@ -22,7 +22,7 @@ use rowlock_proto::shard::hash64;
 use rowlock_types::doors::DoorCommand;
 use rowlock_types::{
     Answer, BookingView, ChangeKind, CommandKind, EventPatch, EventSpec, Listing, RefundOrder,
-    Refusal, Reply, Returned, SYSTEM,
+    Refusal, Reply, SYSTEM, SeatsReturned,
 };
 
 use super::fixture::{World, arena_bytes, spec};
@@ -90,8 +90,8 @@ fn state(state: BookingState) -> &'static str {
     }
 }
 
-fn returned(returned: &Returned) -> String {
-    let Returned { booking, seats, state: into, .. } = returned;
+fn returned(returned: &SeatsReturned) -> String {
+    let SeatsReturned { booking, seats, state: into, .. } = returned;
     format!("seats {} back from {}, {}", list(seats), name(*booking), state(*into))
 }
 

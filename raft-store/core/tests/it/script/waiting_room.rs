@@ -8,7 +8,9 @@
 //! ```
 
 use rowlock_proto::ids::{EventId, UserId};
-use rowlock_types::waiting_room::{Admission, PassEnd, PlaceView, QueueRules, QueueView, Standing};
+use rowlock_types::waiting_room::{
+    Admission, PassEnd, QueuePlace, QueueRules, QueueView, Standing,
+};
 use rowlock_types::{QueueChange, QueueCommand, QueueReply};
 use sha2::{Digest as _, Sha256};
 
@@ -78,7 +80,7 @@ pub(super) fn command(event: EventId, words: &[&str]) -> QueueCommand {
     }
 }
 
-pub(super) fn place(view: &PlaceView) -> String {
+pub(super) fn place(view: &QueuePlace) -> String {
     let entry = view.entry;
     match view.standing {
         Standing::InDraw => format!("entry {entry}: in the draw"),

@@ -1,7 +1,7 @@
 //! Requests about waiting rooms, and the comparison of their views.
 
 use rowlock_types::waiting_room::{
-    Admission as RealAdmission, Phase as QueuePhase, PlaceView, QueueRules,
+    Admission as RealAdmission, Phase as QueuePhase, QueuePlace, QueueRules,
     Standing as QueueStanding,
 };
 use rowlock_types::{QueueCommand, QueueReply};
@@ -225,7 +225,7 @@ pub(super) fn command(event_no: usize, request: WaitingRoomRequest) -> (UserId, 
     (UserId(by.into()), 0, CommandKind::Queue(command))
 }
 
-fn from_view(view: PlaceView) -> PositionView {
+fn from_view(view: QueuePlace) -> PositionView {
     let status = match view.standing {
         QueueStanding::InDraw => "in draw",
         QueueStanding::Waiting => "waiting",
@@ -235,7 +235,7 @@ fn from_view(view: PlaceView) -> PositionView {
     };
     let event_no = usize::try_from(view.event.0 - event_id(0).0).unwrap();
     let user = u64::try_from(view.user.0).unwrap();
-    let PlaceView { entry, position, ahead, wait_ms, admitted_until_ms: until_ms, .. } = view;
+    let QueuePlace { entry, position, ahead, wait_ms, admitted_until_ms: until_ms, .. } = view;
     (event_no, user, entry, status, position, ahead, wait_ms, until_ms)
 }
 
