@@ -14,7 +14,7 @@ use crate::faults::Kind;
 use crate::run::{NO_TIME, Outcome};
 use crate::workload::choice::Workload;
 
-/// Faults that this suite is meant to cause and can't yet, named in every verdict. There is only one version of nodes.
+/// Faults that this suite is meant to cause and can't yet, named in every verdict.
 pub const NOT_BUILT: &[&str] = &["rolling-upgrade"];
 
 /// Origin of a finding. The name of the variant is the key in the verdict.
