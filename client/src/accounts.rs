@@ -1,4 +1,4 @@
-//! The typed calls of accounts: sessions, letters, passwords, and the end of a user.
+//! The typed calls of accounts: sessions, emailed links, passwords, and the deletion of a user.
 
 use rowlock_proto::v1::account_command::Kind as Ask;
 use rowlock_proto::v1::command::Kind;
@@ -87,7 +87,7 @@ impl Client {
         self.of_account(user, Ask::SetPassword(set), done).await
     }
 
-    /// Registers the secret of a letter's link. The letter before it for the same purpose becomes invalid.
+    /// Registers the secret of an emailed link. The previous link for the same purpose becomes invalid.
     pub async fn issue_link(
         &self,
         user: UserId,
@@ -127,7 +127,7 @@ impl Client {
         self.of_account(user, Ask::SetApiKey(set), done).await
     }
 
-    /// Sets whether the user wants text messages.
+    /// Sets whether the user wants SMS.
     pub async fn set_texts(&self, user: UserId, wanted: bool) -> Result<Answered<()>, Error> {
         self.of_account(user, Ask::SetTexts(wanted), done).await
     }

@@ -1,4 +1,4 @@
-//! The life of an event after it is published: paused, resumed, ended; and what a cancelled one owes.
+//! The lifecycle of an event after it is published: paused, resumed, ended; and what a cancelled one owes.
 
 use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::query::Kind as Query;
@@ -88,7 +88,7 @@ impl Client {
         self.write(event.slot(), principal, key, Kind::SetSaleEnd(end), done).await
     }
 
-    /// Sets how long before the beginning doors open, and how long the event lasts; 0: nobody has said. Both move with
+    /// Sets how long before the beginning doors open, and how long the event lasts; 0: not set. Both move with
     /// its date.
     pub async fn set_event_times(
         &self,

@@ -181,13 +181,14 @@ impl Client {
         self.write(id.slot(), principal, key, kind, booking).await
     }
 
-    /// Stores a paper of a sold booking, unless there is one at its place. It never appears in the feed.
+    /// Stores a receipt or credit note of a sold booking, unless there is one at its place. It never appears in the
+    /// feed.
     pub async fn keep_paper(&self, id: BookingId, paper: Paper) -> Result<Answered<()>, Error> {
         let kind = money(id, Deed::KeepPaper(paper.into_wire()));
         self.write(id.slot(), CLUSTER, key::request_key(), kind, done).await
     }
 
-    /// Returns the papers of a booking, in the order in which they were issued.
+    /// Returns the receipts and credit notes of a booking, in the order in which they were issued.
     pub async fn papers(&self, id: BookingId) -> Result<Answered<Vec<Paper>>, Error> {
         let query = v1::GetPapers { booking: id.into_wire() };
         self.read(id.slot(), Query::GetPapers(query), case!(Found::Papers(all) => all.papers)).await

@@ -32,7 +32,7 @@ pub struct Organisation {
     pub api_keys: Vec<(u128, ApiKey)>,
     pub webhooks: Vec<(u128, Webhook)>,
     pub legal: Legal,
-    /// Tag of the language that letters and papers to customers are in, such as `de`. Empty: the language of the
+    /// Tag of the language that emails and receipts to customers are in, such as `de`. Empty: the language of the
     /// event's place.
     pub language: String,
 }
@@ -41,7 +41,7 @@ pub struct Organisation {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire)]
 #[wire(message = PaperNumber)]
 pub struct PaperNumber {
-    /// Index of the paper among those of its booking.
+    /// Index of the receipt among those of its booking.
     pub place: u32,
     pub year: u32,
     /// From 1, without gaps in its year.
@@ -87,7 +87,7 @@ pub enum OrganisationOrder {
     SetLegal(Box<Legal>),
     /// See [`Organisation::language`].
     SetLanguage(String),
-    /// Invites somebody, by a letter that has the secret.
+    /// Invites somebody, by an email that has the secret.
     #[wire(message = InviteMember)]
     Invite {
         invitation: u128,
@@ -98,7 +98,7 @@ pub enum OrganisationOrder {
         ttl_ms: u64,
     },
     Withdraw(u128),
-    /// Accepts an invitation, with the secret of the letter. Refused with `invitation-unknown`.
+    /// Accepts an invitation, with the secret of the email. Refused with `invitation-unknown`.
     #[wire(message = AcceptInvitation)]
     Accept {
         invitation: u128,
@@ -193,8 +193,8 @@ impl Client {
         .await
     }
 
-    /// Gives a stored paper the next running number of a year. A paper that has a number keeps it. `seller` is
-    /// `OrganisationId(0)` for papers that belong to no organisation.
+    /// Gives a stored receipt the next running number of a year. A receipt that has a number keeps it. `seller` is
+    /// `OrganisationId(0)` for receipts that belong to no organisation.
     pub async fn number_paper(
         &self,
         seller: OrganisationId,
@@ -206,7 +206,7 @@ impl Client {
         self.of_organisation(seller, ask, CLUSTER, key::request_key()).await
     }
 
-    /// Returns the running numbers of a booking's papers.
+    /// Returns the running numbers of a booking's receipts.
     pub async fn paper_numbers(
         &self,
         seller: OrganisationId,

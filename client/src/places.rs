@@ -20,7 +20,7 @@ pub struct AreaCounts {
     pub held: u32,
     pub sold: u32,
     pub blocked: u32,
-    /// Free places that are kept for channels.
+    /// Free places that are allocated to channels.
     pub kept: u32,
 }
 

@@ -223,7 +223,7 @@ impl Client {
         self.read(self.slot_of(shard)?, kind, case!(Found::Stats)).await
     }
 
-    /// Returns the number of tickets that were let in, in all and at each door.
+    /// Returns the number of tickets that were admitted, in all and at each door.
     pub async fn doors(&self, event: EventId) -> Result<Answered<DoorCounts>, Error> {
         let kind = Kind::GetDoors(v1::GetDoors { event: event.into_wire() });
         self.read(event.slot(), kind, case!(Found::Doors)).await

@@ -99,7 +99,7 @@ impl Client {
         self.ask_queue(event, principal, key, Ask::Open(rules.into_wire()), done).await
     }
 
-    /// Changes how users are let in, from now on; pauses and resumes it.
+    /// Changes how users are admitted, from now on; pauses and resumes it.
     pub async fn set_queue_admission(
         &self,
         event: EventId,

@@ -1,4 +1,4 @@
-//! Terms of sale of an event: limits, fees, promotions, and channels with the places that are kept for them.
+//! Terms of sale of an event: limits, fees, promotions, and channels with the places allocated to them.
 
 use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::query::Kind as Query;
@@ -56,9 +56,9 @@ pub struct Channel {
     pub closes_ms: u64,
     /// Largest number of places that may be held or sold through it at one time; 0: any number.
     pub places_max: u32,
-    /// Places that are kept for it: category and count.
+    /// Places that are allocated to it: category and count.
     pub quotas: Vec<(u32, u32)>,
-    /// It is closed, and the places kept for it went back to all.
+    /// It is closed, and the places allocated to it went back to all.
     pub released: bool,
 }
 
@@ -88,8 +88,8 @@ pub struct EventTerms {
     pub refund_policy: Option<RefundPolicy>,
     /// Promotions, each with the number of live bookings that use it.
     pub promotions: Vec<(Promotion, u32)>,
-    /// Channels, each with the number of places that are held or sold through it, and the seats that are kept for it
-    /// by name.
+    /// Channels, each with the number of places that are held or sold through it, and the seats that are allocated to
+    /// it by name.
     pub channels: Vec<(Channel, u32, Vec<u32>)>,
     /// A page of the access codes, and whether there are more.
     pub codes: Vec<AccessCode>,
@@ -222,7 +222,7 @@ impl Client {
         self.set_terms(event, Ask::FreeSeats(ask), principal, key).await
     }
 
-    /// Closes a channel for good, and returns everything that is kept for it to general sale.
+    /// Closes a channel for good, and returns everything allocated to it to general sale.
     pub async fn release_channel(
         &self,
         event: EventId,

@@ -111,8 +111,8 @@ pub struct Event {
     pub revision: u64,
     /// In the order of the map's areas.
     pub areas: Vec<AreaCounts>,
-    /// Number of free places, seats and in areas together, that are kept for channels; `None`: no place is kept, free
-    /// or not.
+    /// Number of free places, seats and in areas together, that are allocated to channels; `None`: no place is
+    /// allocated, free or not.
     pub kept: Option<u32>,
     pub life: EventLife,
 }
@@ -496,8 +496,8 @@ pub enum ChangeKind {
         place: u32,
         reason: String,
     },
-    /// An offline door let in a ticket that had already been let in at the first door. If there is no first door, the
-    /// ticket was void by then, or had another code.
+    /// An offline door admitted a ticket that had already been admitted at the first door. If there is no first door,
+    /// the ticket was void by then, or had another code.
     ScanConflict {
         booking: BookingId,
         place: u32,

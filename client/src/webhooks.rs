@@ -1,14 +1,11 @@
 //! Webhooks of organisations: URLs that are called when something happens, and the progress of their deliveries. Set
 //! and reported by [`OrganisationOrder`](crate::organisations::OrganisationOrder).
 
-pub use rowlock_types::webhooks::{Delivery, Endpoint, Late, Progress, Report};
+pub use rowlock_types::webhooks::{
+    DELIVERIES_MAX, Delivery, Endpoint, Late, Progress, Report, SECRETS_MAX,
+};
 
 use crate::wire::FromWire;
-
-/// Deliveries that one report may have; as many are remembered.
-pub const DELIVERIES_MAX: usize = 32;
-/// Secrets that an endpoint may have at a time.
-pub const SECRETS_MAX: usize = 4;
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(message = Webhook, except(webhook))]

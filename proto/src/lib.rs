@@ -1,10 +1,9 @@
 //! The wire contract of Rowlock: what every other crate, and every other program, agrees on.
 //!
 //! Owns: the protobuf messages and services (`v1`) and conversions from and to them (`wire`), both with the feature
-//! `grpc`; the ids and how they are written ([`ids`]),
-//! slots ([`shard`]), the error codes ([`error_code`]), the states of a booking ([`BookingState`]), in which
-//! steps money is charged ([`currency`]), the bytes of a seat map ([`seat_map`]) and of a backup's files
-//! ([`backup`]), and the names by which programs are told what to log ([`log`]).
+//! `grpc`; the ids and how they are written ([`ids`]), slots ([`shard`]), the error codes ([`error_code`]), the states
+//! of a booking ([`BookingState`]), in which steps money is charged ([`currency`]), the bytes of a seat map
+//! ([`seat_map`]) and of a backup's files ([`backup`]), and the names by which programs are told what to log ([`log`]).
 //! Must not: depend on anything of ours but the derive macros, or open files and connections.
 //!
 //! Invariants:

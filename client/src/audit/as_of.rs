@@ -89,7 +89,7 @@ pub struct EventAsOf {
     pub blocked: BTreeSet<u32>,
     /// Number of places of areas that were not for sale, by area and reason.
     pub blocked_places: BTreeMap<(u32, String), u32>,
-    /// Seats that are kept for a channel, and for which.
+    /// Seats that are allocated to a channel, and for which.
     pub kept: BTreeMap<u32, String>,
 }
 

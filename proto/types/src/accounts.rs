@@ -36,7 +36,7 @@ pub enum AccountCommand {
     /// Ends one session, or all of them.
     #[wire(cases(EndSession, EndSessions), from = crate::wire::end_sessions)]
     EndSessions { user: UserId, session: Option<u128> },
-    /// Sets a password, and ends all sessions of the old one. If the proof is a letter, it also removes all that
+    /// Sets a password, and ends all sessions of the old one. If the proof is an emailed link, it also removes all that
     /// others may have left in the account.
     SetPassword { user: UserId, password_hash: String, proof: Proof },
     /// Issues a link, which replaces the earlier one for the same purpose.
@@ -50,7 +50,7 @@ pub enum AccountCommand {
     DeleteUser { user: UserId },
     /// Grants or revokes an API key of the user.
     SetApiKey { user: UserId, key: u128, grant: Option<Box<ApiKey>> },
-    /// Turns text messages to the user on or off.
+    /// Turns SMS to the user on or off.
     SetTexts {
         user: UserId,
         #[wire(flatten)]
@@ -104,7 +104,7 @@ pub enum Purpose {
 pub enum Proof {
     /// The old password was shown: the one with this number.
     Passwords(u32),
-    /// The secret of a letter was shown.
+    /// The secret of an emailed link was shown.
     Link(SecretHash),
 }
 
@@ -194,7 +194,7 @@ pub struct Account {
     pub sessions: Vec<Session>,
     /// API keys by number, including expired ones.
     pub api_keys: Vec<(u128, ApiKey)>,
-    /// The user wants to hear of their tickets by text messages too.
+    /// The user also wants SMS about their tickets.
     pub texts: bool,
 }
 

@@ -247,7 +247,7 @@ pub enum DoorChange {
         place: u32,
         reason: String,
     },
-    /// A door without a network let in a ticket that had been let in at the first door. Without a first door, the
+    /// A door without a network admitted a ticket that had been admitted at the first door. Without a first door, the
     /// ticket was void by then, or had another code.
     ScanConflict {
         booking: BookingId,

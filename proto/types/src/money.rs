@@ -101,7 +101,7 @@ pub struct DirectSale {
     pub tender: Tender,
     /// Amount taken: the price, or nothing.
     pub amount: u64,
-    /// Reference in the seller's own books.
+    /// Reference in the seller's own ledger.
     pub reference: String,
     /// Needed for what is given away.
     pub reason: String,
@@ -177,7 +177,7 @@ impl DirectSale {
             Tender::Free => Ok(()),
             // Tickets are not given away without a reason.
             Tender::Complimentary => required("reason", &self.reason),
-            // Payments at the desk need a reference, by which the desk's books can be searched.
+            // Payments at the desk need a reference, by which the desk's ledger can be searched.
             Tender::Cash | Tender::Card | Tender::Invoice => required("reference", &self.reference),
         }
     }
@@ -208,7 +208,7 @@ pub struct Receipt {
     pub key: RequestKey,
     pub tender: Tender,
     pub amount: u64,
-    /// Reference in the seller's own books.
+    /// Reference in the seller's own ledger.
     pub reference: String,
     pub reason: String,
     pub at_ms: u64,
@@ -273,7 +273,7 @@ pub enum MoneyChange {
 #[derive(Clone, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Paper)]
 pub struct Paper {
-    /// Its place among the papers of its booking, chosen by the servers.
+    /// Its place among the receipts of its booking, chosen by the servers.
     pub place: u32,
     /// At most 64 KiB.
     pub content: Vec<u8>,

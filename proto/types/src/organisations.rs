@@ -31,7 +31,7 @@ pub enum OrganisationCommand {
         #[wire(flatten)]
         name: String,
     },
-    /// Invites somebody, by a letter.
+    /// Invites somebody, by an email.
     Invite {
         organisation: OrganisationId,
         invitation: u128,
@@ -43,7 +43,7 @@ pub enum OrganisationCommand {
         #[wire(flatten)]
         invitation: u128,
     },
-    /// Accepts an invitation: the user has read the letter, and becomes a member.
+    /// Accepts an invitation: the user has read the email, and becomes a member.
     #[wire(message = AcceptInvitation)]
     Accept { organisation: OrganisationId, invitation: u128, secret: SecretHash, user: UserId },
     /// Changes the role of a member.
@@ -74,18 +74,18 @@ pub enum OrganisationCommand {
         #[wire(flatten)]
         legal: Box<Legal>,
     },
-    /// The language of letters and papers to customers. Empty: that of the place.
+    /// The language of emails and receipts to customers. Empty: that of the place.
     SetLanguage {
         organisation: OrganisationId,
         #[wire(flatten)]
         language: String,
     },
-    /// Gives a paper the next running number of a year. Only the cluster itself may do so.
+    /// Gives a receipt the next running number of a year. Only the cluster itself may do so.
     NumberPaper {
         /// The seller; 0: no organisation.
         organisation: OrganisationId,
         booking: BookingId,
-        /// Its place among the papers of the booking.
+        /// Its place among the receipts of the booking.
         #[wire(name = place)]
         paper: u32,
         year: u16,
@@ -135,7 +135,7 @@ impl Legal {
 pub struct Invite {
     pub email: String,
     pub role: MemberRole,
-    /// Hash of the secret in the letter.
+    /// Hash of the secret in the email.
     pub secret: SecretHash,
     pub ttl_ms: u64,
 }

@@ -91,7 +91,7 @@ pub enum ScanOutcome {
     Unknown,
 }
 
-/// Tickets that were let in.
+/// Tickets that were admitted.
 #[derive(Clone, Debug, PartialEq, Eq, Default, FromWire, IntoWire)]
 #[wire(message = DoorCounts)]
 pub struct DoorCounts {
@@ -250,7 +250,7 @@ pub struct EventView {
     pub counts: SeatCounts,
     /// In the order of the map's areas.
     pub areas: Vec<AreaCounts>,
-    /// Free places that are kept for channels; `None`: none of its places is, free or not.
+    /// Free places that are allocated to channels; `None`: none of its places is, free or not.
     pub kept: Option<KeptPlaces>,
     pub event_no: u32,
     pub created_ms: u64,
@@ -267,13 +267,13 @@ pub struct EventLife {
     pub pause_reason: String,
     /// 0: the sale ends at no set time.
     pub sale_ends_ms: u64,
-    /// The event is on sale, but only places that are kept for channels are free.
+    /// The event is on sale, but only places that are allocated to channels are free.
     pub sold_out: bool,
     /// The event was cancelled, and not all refunds are decided yet.
     pub refunding: bool,
     /// When the event was archived, out of all lists; 0: it was not.
     pub archived_ms: u64,
-    /// Time from the opening of doors to the beginning, and duration of the event; 0: nobody has said.
+    /// Time from the opening of doors to the beginning, and duration of the event; 0: not set.
     pub doors_before_ms: u64,
     pub lasts_ms: u64,
 }

@@ -47,7 +47,7 @@ pub struct QueueRules {
     pub admission: Admission,
 }
 
-/// Rules for letting users in. May change at any time, for those who are not let in yet.
+/// Rules for admitting users. May change at any time, for those who are not admitted yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Admission)]
 pub struct Admission {

@@ -84,7 +84,7 @@ pub enum TermsCommand {
         event: EventId,
         seats: Vec<u32>,
     },
-    /// Opens all that is kept for a channel to all buyers, and closes the channel for good.
+    /// Opens all that is allocated to a channel to all buyers, and closes the channel for good.
     ReleaseChannel {
         event: EventId,
         channel: String,

@@ -133,13 +133,13 @@ pub struct Channel {
     pub name: String,
     /// Start of sale through this channel; 0: that of the event.
     pub opens_ms: u64,
-    /// Places that are kept for it open to all buyers then.
+    /// Places that are allocated to it open to all buyers then.
     pub closes_ms: u64,
     /// Places that may be held or sold through it at one time; 0: any number.
     pub places_max: u32,
-    /// Places that are kept for it: category and count.
+    /// Places that are allocated to it: category and count.
     pub quotas: Vec<(u8, u32)>,
-    /// It is closed, and the places kept for it were opened to all buyers.
+    /// It is closed, and the places allocated to it were opened to all buyers.
     #[wire(output_only)]
     pub released: bool,
 }

@@ -46,7 +46,7 @@ pub struct ChannelView {
     pub channel: Channel,
     /// Places that are held or sold through it.
     pub places: u32,
-    /// Seats that are kept for it by name.
+    /// Seats that are allocated to it by name.
     pub kept: Vec<u32>,
 }
 
