@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use api_routes::search_answer;
+use api_routes::search_response_body;
 use api_search::{Identity, Index};
 use rowlock_client::types::{
     Event, EventId, EventLife, EventSpec, EventState, SeatCounts, SeatMapHash, VenueId,
@@ -307,7 +307,7 @@ fn round(number: f64) -> f64 {
 }
 
 fn ask(index: &Index, query: &str) -> anyhow::Result<String> {
-    let answer = search_answer(index, query, START_MS);
+    let answer = search_response_body(index, query, START_MS);
     let answer = answer.map_err(|problem| anyhow::anyhow!("{query}: {problem:?}"))?;
     Ok(String::from_utf8(answer)?)
 }

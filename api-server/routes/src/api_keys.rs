@@ -16,10 +16,10 @@ use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::fields::{moment, text};
+use crate::fields::{check_text, parse_time};
 use crate::values;
 
-/// Bytes of a name; the core has the same bound.
+/// Maximum bytes of a key's name; the core has the same limit.
 const NAME_BYTES_MAX: usize = 64;
 
 /// An API key to create.
@@ -43,17 +43,17 @@ pub(crate) struct NewApiKey {
 }
 
 impl NewApiKey {
-    /// Checks the request, and returns the key with this role, but without its secret.
-    pub(crate) fn read(self, role: &str) -> Result<ApiKey, Problem> {
+    /// Validates the request and returns a key with `role`. The caller fills in the secret.
+    pub(crate) fn validate(self, role: &str) -> Result<ApiKey, Problem> {
         let Self { name, mut scopes, role: _, expires_at, password: _ } = self;
-        text("name", &name, NAME_BYTES_MAX)?;
+        check_text("name", &name, NAME_BYTES_MAX)?;
         scopes.sort_unstable();
         scopes.dedup();
         if scopes.is_empty() || scopes.iter().any(|scope| Scope::parse(scope).is_none()) {
             let known = Scope::ALL.map(Scope::as_str).join(", ");
             return Err(Problem::field("scopes", format!("must have at least one of {known}")));
         }
-        let until_ms = expires_at.as_deref().map_or(Ok(0), |text| moment("expiresAt", text))?;
+        let until_ms = expires_at.as_deref().map_or(Ok(0), |text| parse_time("expiresAt", text))?;
         Ok(ApiKey { secret: [0; 32], name, role: role.to_owned(), scopes, until_ms })
     }
 }
@@ -118,7 +118,7 @@ pub(crate) async fn create(
             .ok_or_else(|| Problem::field("role", "must be customer, door, organiser or admin"))?,
     };
     let password = body.value.password.take();
-    let grant = body.value.read(role.as_str())?;
+    let grant = body.value.validate(role.as_str())?;
     accounts::reauthenticate(&app, &caller, password).await?;
     let (grant, key) = api_keys::create(&app, &caller, &request, role, grant).await?;
     let view = ApiKeyView::of(request.id(), grant, Some(key));
@@ -162,7 +162,7 @@ pub(crate) async fn list_of_user(
     caller: Caller,
     Path(user): Path<String>,
 ) -> Result<Response, Problem> {
-    must_administer(&caller)?;
+    require_admin(&caller)?;
     let all = api_keys::list(&app, subject::user_id(&user)).await?.into_iter();
     let api_keys = all.map(|(id, key)| ApiKeyView::of(id, key, None)).collect();
     Ok(reply::json(StatusCode::OK, &ApiKeysView { api_keys }))
@@ -183,12 +183,12 @@ pub(crate) async fn revoke_of_user(
     caller: Caller,
     Path((user, id)): Path<(String, String)>,
 ) -> Result<Response, Problem> {
-    must_administer(&caller)?;
+    require_admin(&caller)?;
     api_keys::revoke(&app, subject::user_id(&user), &id).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-fn must_administer(caller: &Caller) -> Result<(), Problem> {
+fn require_admin(caller: &Caller) -> Result<(), Problem> {
     match caller.role {
         Role::Admin => Ok(()),
         Role::Customer | Role::Founder | Role::Organiser | Role::Door => {

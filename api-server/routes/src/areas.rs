@@ -1,4 +1,4 @@
-//! Standing areas: requests for places in them, and their numbers of places.
+//! Standing areas: parses requests for places in them, and builds their views.
 
 use api_app::layout::Layout;
 use api_base::money::Amount;
@@ -12,8 +12,8 @@ use utoipa::ToSchema;
 
 use crate::seat_ids::SEATS_MAX;
 
-/// Characters of a bad id that a problem repeats.
-const NAMED_CHARS_MAX: usize = 64;
+/// Maximum characters of an invalid id that an error echoes.
+const ECHOED_ID_CHARS_MAX: usize = 64;
 
 /// Places in a standing area.
 #[derive(Deserialize, ToSchema)]
@@ -27,45 +27,54 @@ pub(crate) struct AreaRequest {
     ticket_types: Option<Vec<String>>,
 }
 
-/// Index of an area, number of places, and their ticket types.
-pub(crate) type AreaWish = (u32, u32, Vec<String>);
+/// Area index, number of places, and the ticket type of each place.
+pub(crate) type RequestedArea = (u32, u32, Vec<String>);
 
-/// Returns the index of the event's area that a field of a request names.
-pub(crate) fn index(event: EventId, field: &str, id: &str) -> Result<u32, Problem> {
+/// Parses an area id and returns the area's index in `event`. Errors name `field`.
+pub(crate) fn parse_area_id(event: EventId, field: &str, id: &str) -> Result<u32, Problem> {
     id.parse::<AreaId>().ok().and_then(|area| area.index_in(event)).ok_or_else(|| {
-        let named: String = id.chars().take(NAMED_CHARS_MAX).collect();
-        let what = format!("{field}: the event has no area with this id");
-        Problem::new(ErrorCode::AreaUnknown, what).with("areaId", json!(named))
+        let echoed: String = id.chars().take(ECHOED_ID_CHARS_MAX).collect();
+        let detail = format!("{field}: the event has no area with this id");
+        Problem::new(ErrorCode::AreaUnknown, detail).with("areaId", json!(echoed))
     })
 }
 
-/// Returns the requested areas by index, in the order of the map.
-pub(crate) fn read(event: EventId, wishes: &[AreaRequest]) -> Result<Vec<AreaWish>, Problem> {
-    if wishes.len() > SEATS_MAX {
-        let what =
-            format!("areas has {} areas; one booking may have {SEATS_MAX} places", wishes.len());
-        return Err(Problem::new(ErrorCode::TooManySeats, what).with("maxSeats", json!(SEATS_MAX)));
+/// Validates the requested areas and returns them sorted by index.
+pub(crate) fn parse_requests(
+    event: EventId,
+    requests: &[AreaRequest],
+) -> Result<Vec<RequestedArea>, Problem> {
+    if requests.len() > SEATS_MAX {
+        let detail =
+            format!("areas has {} areas; one booking may have {SEATS_MAX} places", requests.len());
+        return Err(
+            Problem::new(ErrorCode::TooManySeats, detail).with("maxSeats", json!(SEATS_MAX))
+        );
     }
-    let mut areas: Vec<AreaWish> = Vec::with_capacity(wishes.len());
-    for wish in wishes {
-        let area = index(event, "areas", &wish.area_id)?;
+    let mut areas: Vec<RequestedArea> = Vec::with_capacity(requests.len());
+    for request in requests {
+        let area = parse_area_id(event, "areas", &request.area_id)?;
         if areas.iter().any(|(other, ..)| *other == area) {
             return Err(Problem::field("areas", "has the same area twice"));
         }
-        if wish.quantity == 0 || wish.quantity as usize > SEATS_MAX {
+        if request.quantity == 0 || request.quantity as usize > SEATS_MAX {
             return Err(Problem::field("areas.quantity", format!("must be 1 to {SEATS_MAX}")));
         }
-        let types = named_types("areas.ticketTypes", wish.ticket_types.as_deref(), wish.quantity)?;
-        areas.push((area, wish.quantity, types));
+        let types = ticket_types_per_place(
+            "areas.ticketTypes",
+            request.ticket_types.as_deref(),
+            request.quantity,
+        )?;
+        areas.push((area, request.quantity, types));
     }
-    // The cluster numbers places in areas in the order of the request, and lists them in that of the
-    // map: sorted, both are the same.
+    // The cluster numbers places in request order but lists them in seat map order. Sorting makes
+    // the two agree.
     areas.sort_unstable();
     Ok(areas)
 }
 
-/// Returns the ticket type of each place; an empty name for each if the request names none.
-pub(crate) fn named_types(
+/// Returns one ticket type name per place. The names are empty if the request has none.
+pub(crate) fn ticket_types_per_place(
     field: &str,
     names: Option<&[String]>,
     places: u32,
@@ -144,9 +153,9 @@ pub(crate) fn of_booking(booking: &Booking, layout: &Layout) -> Vec<BookedAreaVi
     let mut views: Vec<((u32, u64, &str), BookedAreaView)> = Vec::new();
     for place in places(booking) {
         let PlaceKind::Area(area) = place.kind else { continue };
-        let as_others = (area, place.price, place.ticket_type);
+        let group_key = (area, place.price, place.ticket_type);
         match views.last_mut() {
-            Some((last, view)) if *last == as_others => {
+            Some((last, view)) if *last == group_key => {
                 view.quantity += 1;
                 view.places.push(place.number);
             }
@@ -159,7 +168,7 @@ pub(crate) fn of_booking(booking: &Booking, layout: &Layout) -> Vec<BookedAreaVi
                     ticket_type: ticket_type_name(place.ticket_type),
                     places: vec![place.number],
                 };
-                views.push((as_others, view));
+                views.push((group_key, view));
             }
         }
     }

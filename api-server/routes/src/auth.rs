@@ -190,7 +190,7 @@ pub(crate) struct PasswordResetRequest {
     responses((status = 202, description = "If the account exists, an email is on its way"),
         (status = 422, description = "idempotency-key-reused"),
         (status = 429, description = "rate-limited")))]
-pub(crate) async fn forgotten(
+pub(crate) async fn request_password_reset(
     State(app): State<App>,
     key: IdempotencyKey,
     body: Json<PasswordResetRequest>,
@@ -215,7 +215,7 @@ pub(crate) struct PasswordReset {
     params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
     responses((status = 204, description = "The password is changed"),
         (status = 422, description = "link-unknown, invalid, idempotency-key-reused")))]
-pub(crate) async fn reset(
+pub(crate) async fn confirm_password_reset(
     State(app): State<App>,
     key: IdempotencyKey,
     body: Json<PasswordReset>,

@@ -1,4 +1,4 @@
-//! Stands in for the customer's bank, and its 3-D Secure, where the money is play money.
+//! Simulates the 3-D Secure step of the customer's bank in test mode.
 
 use api_app::app::App;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
@@ -56,7 +56,7 @@ pub(crate) async fn authenticate(
     let request = key.request(&caller.subject, &format!("POST /payments/{id}/authenticate"));
     app.recent_requests.check(&request, body.fingerprint)?;
     let PaymentAuthentication { client_secret, success } = body.value;
-    let (state, _) = answered(&app, &id, &client_secret, success).await?;
+    let (state, _) = complete_challenge(&app, &id, &client_secret, success).await?;
     let status = match state {
         IntentState::Succeeded => "SUCCEEDED",
         IntentState::Declined(_) | IntentState::Refused(_) => "DECLINED",
@@ -70,16 +70,16 @@ pub(crate) async fn authenticate(
     Ok(reply::json(StatusCode::OK, &AuthenticationView { payment_id: id, status }))
 }
 
-/// Sends the customer's answer to the provider, and continues the payment. Returns the payment's state and the
-/// booking's id.
-pub async fn answered(
+/// Sends the result of the challenge to the provider and resumes the payment. Returns the payment's
+/// state and the booking's id.
+pub async fn complete_challenge(
     app: &App,
     intent: &str,
     secret: &str,
-    done: bool,
+    approved: bool,
 ) -> Result<(IntentState, String), Problem> {
     let intent =
-        app.provider.authenticate(intent, secret, done).await.map_err(|error| match error {
+        app.provider.authenticate(intent, secret, approved).await.map_err(|error| match error {
             Error::NoResponse(_) | Error::Down(_) => Problem::new(
                 ErrorCode::PaymentProviderDown,
                 "the payment provider does not answer; send it again",
@@ -87,7 +87,7 @@ pub async fn answered(
             Error::NoIntent(_) | Error::Refused(_) | Error::Pending(_) => not_found(),
         })?;
     if let Ok(booking) = intent.booking.parse() {
-        // The reconciler does it otherwise.
+        // If this fails, the reconciler finishes the payment later.
         reconcile::settle(app, booking, |_| ResumeReason::Poll).await;
     }
     Ok((intent.state, intent.booking))

@@ -1,4 +1,4 @@
-//! Requests for the best free seats. Names are converted to the cluster's numbers here.
+//! Best-available requests: converts category and section names to the cluster's indexes.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use serde::Deserialize;
 use serde_json::json;
 use utoipa::ToSchema;
 
-use crate::areas::named_types;
+use crate::areas::ticket_types_per_place;
 use crate::seat_ids::SEATS_MAX;
 
 /// The best free seats: close to the stage, and without leaving a single seat between others.
@@ -52,30 +52,34 @@ enum SeatProximity {
 }
 
 impl BestAvailable {
-    /// Returns the ticket type of each seat; an empty name for each if the request names none.
+    /// Returns one ticket type name per seat. The names are empty if the request has none.
     pub(crate) fn types(&self) -> Result<Vec<String>, Problem> {
-        named_types("bestAvailable.ticketTypes", self.ticket_types.as_deref(), self.quantity)
+        ticket_types_per_place(
+            "bestAvailable.ticketTypes",
+            self.ticket_types.as_deref(),
+            self.quantity,
+        )
     }
 
-    /// Converts the request for the cluster, or returns what is wrong with it.
-    pub(crate) async fn read(self, app: &App, event: EventId) -> Result<Best, Problem> {
+    /// Validates the request and converts it for the cluster.
+    pub(crate) async fn validate(self, app: &App, event: EventId) -> Result<Best, Problem> {
         let quantity = usize::try_from(self.quantity).unwrap_or(usize::MAX);
         if quantity == 0 || quantity > SEATS_MAX {
-            let what =
+            let detail =
                 format!("bestAvailable.quantity is {quantity}; 1 to {SEATS_MAX} are allowed");
             let field = json!("bestAvailable.quantity");
-            return Err(Problem::new(ErrorCode::Invalid, what).with("field", field));
+            return Err(Problem::new(ErrorCode::Invalid, detail).with("field", field));
         }
         let layout = find::layout_of(app, event).await?;
         let map = &layout.map;
         let price_max = match &self.max_price {
             None => None,
             Some(price) => {
-                let known = app.events.get(&app.inventory, event).await?;
-                Some(price.minor(&known.spec.currency).map_err(|error| {
-                    let what = format!("bestAvailable.maxPrice {error}");
+                let cached = app.events.get(&app.inventory, event).await?;
+                Some(price.minor(&cached.spec.currency).map_err(|error| {
+                    let detail = format!("bestAvailable.maxPrice {error}");
                     let field = json!("bestAvailable.maxPrice");
-                    Problem::new(ErrorCode::Invalid, what).with("field", field)
+                    Problem::new(ErrorCode::Invalid, detail).with("field", field)
                 })?)
             }
         };
@@ -83,8 +87,8 @@ impl BestAvailable {
         let sections = map.sections.iter().map(|section| section.name.as_str());
         Ok(Best {
             quantity: self.quantity,
-            categories: numbers("bestAvailable.categories", &self.categories, categories)?,
-            sections: numbers("bestAvailable.sections", &self.sections, sections)?,
+            categories: indexes_of_names("bestAvailable.categories", &self.categories, categories)?,
+            sections: indexes_of_names("bestAvailable.sections", &self.sections, sections)?,
             price_max,
             together: match self.together {
                 SeatProximity::Preferred => Together::Preferred,
@@ -96,25 +100,26 @@ impl BestAvailable {
     }
 }
 
-/// Returns the numbers of the `wanted` names among the `known` ones, each once. `field` is their name in the request.
+/// Returns the index in `available` of each `requested` name, without duplicates. Errors name
+/// `field`.
 ///
-/// A body has room for a hundred thousand names: with duplicates, they would fill the log, and the whole shard would
-/// wait while the section of each seat is searched among them.
-pub(crate) fn numbers<'a>(
+/// A body can hold 100,000 names. Duplicates would bloat the log and stall the shard, which
+/// searches the list for every seat.
+pub(crate) fn indexes_of_names<'a>(
     field: &str,
-    wanted: &[String],
-    known: impl Iterator<Item = &'a str> + Clone,
+    requested: &[String],
+    available: impl Iterator<Item = &'a str> + Clone,
 ) -> Result<Vec<u32>, Problem> {
     let number = |name: &String| {
-        let found = (0_u32..).zip(known.clone()).find(|(_, other)| other == name);
+        let found = (0_u32..).zip(available.clone()).find(|(_, other)| other == name);
         found.map(|(number, _)| number).ok_or_else(|| {
-            let names: Vec<&str> = known.clone().collect();
+            let names: Vec<&str> = available.clone().collect();
             Problem::field(field, "has a name that the seating plan does not have")
                 .with("allowed", json!(names))
         })
     };
     let mut seen = BTreeSet::new();
-    wanted.iter().filter(|name| seen.insert(*name)).map(number).collect()
+    requested.iter().filter(|name| seen.insert(*name)).map(number).collect()
 }
 
 #[cfg(test)]
@@ -122,12 +127,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_counts_once_however_often_it_comes() {
-        let known = ["Stalls", "Balcony", "Box"];
+    fn duplicate_names_yield_one_index_each() {
+        let available = ["Stalls", "Balcony", "Box"];
         let many: Vec<String> =
             ["Box", "Stalls"].repeat(50_000).into_iter().map(str::to_owned).collect();
-        let found = numbers("sections", &many, known.into_iter()).unwrap();
+        let found = indexes_of_names("sections", &many, available.into_iter()).unwrap();
         assert_eq!(found, [2, 0]);
-        assert!(numbers("sections", &["Pit".to_owned()], known.into_iter()).is_err());
+        assert!(indexes_of_names("sections", &["Pit".to_owned()], available.into_iter()).is_err());
     }
 }

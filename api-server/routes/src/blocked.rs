@@ -1,4 +1,4 @@
-//! Places that organisers take out of sale: seats by name, and places of areas by number, each with a reason.
+//! Blocking: organisers take seats, or a number of standing places, out of sale with a reason.
 
 use api_app::access::{self, Permission};
 use api_app::app::App;
@@ -17,11 +17,14 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::areas;
-use crate::fields::{REASON_BYTES_MAX, text};
+use crate::fields::{REASON_BYTES_MAX, check_text};
 use crate::named_seats::{self, SeatSelection};
-use crate::subject::Subject;
+use crate::subject::ManagedEvent;
 
-fn done(event: EventId, changed: Result<Answered<()>, Error>) -> Result<Response, Problem> {
+fn no_content_or_error(
+    event: EventId,
+    changed: Result<Answered<()>, Error>,
+) -> Result<Response, Problem> {
     Ok(reply::no_content(changed.map_err(|error| Problem::of_event(error, event))?.at))
 }
 
@@ -60,9 +63,12 @@ pub(crate) async fn block(
     let request = key.request(&caller.subject, &format!("POST /events/{event}/block-seats"));
     app.recent_requests.check(&request, body.fingerprint)?;
     let SeatsToBlock { seat_ids, reason } = body.value;
-    text("reason", &reason, REASON_BYTES_MAX)?;
-    let (seats, key) = (named_seats::read(event, &seat_ids)?, request.key());
-    done(event, app.inventory.block_seats(event, &seats, &reason, caller.user, key).await)
+    check_text("reason", &reason, REASON_BYTES_MAX)?;
+    let (seats, key) = (named_seats::parse_selection(event, &seat_ids)?, request.key());
+    no_content_or_error(
+        event,
+        app.inventory.block_seats(event, &seats, &reason, caller.user, key).await,
+    )
 }
 
 /// Put blocked seats back on sale.
@@ -88,8 +94,8 @@ pub(crate) async fn unblock(
     let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let request = key.request(&caller.subject, &format!("POST /events/{event}/unblock-seats"));
     app.recent_requests.check(&request, body.fingerprint)?;
-    let (seats, key) = (body.value.read(event)?, request.key());
-    done(event, app.inventory.unblock_seats(event, &seats, caller.user, key).await)
+    let (seats, key) = (body.value.validate(event)?, request.key());
+    no_content_or_error(event, app.inventory.unblock_seats(event, &seats, caller.user, key).await)
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -123,9 +129,12 @@ pub(crate) async fn block_places(
 ) -> Result<Response, Problem> {
     let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let PlacesToBlock { area_id, quantity: count, reason } = body.value;
-    text("reason", &reason, REASON_BYTES_MAX)?;
-    let (area, key) = (areas::index(event, "areaId", &area_id)?, key::request_key());
-    done(event, app.inventory.block_places(event, area, count, &reason, caller.user, key).await)
+    check_text("reason", &reason, REASON_BYTES_MAX)?;
+    let (area, key) = (areas::parse_area_id(event, "areaId", &area_id)?, key::request_key());
+    no_content_or_error(
+        event,
+        app.inventory.block_places(event, area, count, &reason, caller.user, key).await,
+    )
 }
 
 #[derive(Serialize, ToSchema)]
@@ -165,7 +174,7 @@ pub(crate) async fn list(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let Subject { event, layout } = Subject::find(&app, &id, &caller).await?;
+    let ManagedEvent { event, layout } = ManagedEvent::find(&app, &id, &caller).await?;
     let event = event.id;
     let found = app.inventory.blocked(event).await;
     let found = found.map_err(|error| Problem::of_event(error, event))?;

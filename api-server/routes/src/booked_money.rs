@@ -9,8 +9,9 @@ use utoipa::ToSchema;
 use crate::taxes::TaxLineView;
 use crate::values;
 
-/// Returns the sum that was paid for a booking, in any way, and the rest of it after refunds. In minor units.
-pub(crate) fn paid_and_left(booking: &Booking) -> (u64, u64) {
+/// Returns the total paid for a booking by any method, and what remains after refunds, in minor
+/// units.
+pub(crate) fn paid_and_remaining(booking: &Booking) -> (u64, u64) {
     let receipts = booking.extras.money.as_deref().map_or(&[][..], |money| &money.receipts);
     let is_money = |it: &&Receipt| !matches!(it.tender, Tender::Free | Tender::Complimentary);
     let at_desk: u64 = receipts.iter().filter(is_money).map(|it| it.amount).sum();
@@ -23,7 +24,7 @@ pub(crate) fn paid_and_left(booking: &Booking) -> (u64, u64) {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schema(as = Tender)]
-pub(crate) enum Paid {
+pub(crate) enum TenderKind {
     Free,
     Complimentary,
     Cash,
@@ -31,7 +32,7 @@ pub(crate) enum Paid {
     Invoice,
 }
 
-impl Paid {
+impl TenderKind {
     pub(crate) const fn of(tender: Tender) -> Self {
         match tender {
             Tender::Free => Self::Free,
@@ -57,7 +58,7 @@ impl Paid {
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ReceiptView {
-    tender: Paid,
+    tender: TenderKind,
     #[schema(value_type = f64)]
     amount: Amount,
     at: String,
@@ -69,14 +70,14 @@ pub(crate) struct ReceiptView {
 }
 
 impl ReceiptView {
-    pub(crate) fn all(booking: &Booking, organises: bool) -> Vec<Self> {
-        let word = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
+    pub(crate) fn all(booking: &Booking, is_manager: bool) -> Vec<Self> {
+        let non_empty = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
         let view = |it: &Receipt| Self {
-            tender: Paid::of(it.tender),
+            tender: TenderKind::of(it.tender),
             amount: Amount::new(it.amount, &booking.currency),
             at: time::rfc3339(it.at_ms),
-            reference: word(&it.reference),
-            reason: word(&it.reason).filter(|_| organises),
+            reference: non_empty(&it.reference),
+            reason: non_empty(&it.reason).filter(|_| is_manager),
         };
         let money = booking.extras.money.as_deref();
         money.map_or_else(Vec::new, |money| money.receipts.iter().map(view).collect())

@@ -1,4 +1,5 @@
-//! A booking as the API shows it, to its buyer and to those who sell for its event.
+//! The API's view of a booking for its buyer and the event's sellers, with its desk payments,
+//! chargebacks and refunds.
 
 use api_app::access::{self, Permission};
 use api_app::app::App;
@@ -19,7 +20,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::areas::{self, BookedAreaView};
-use crate::booked_money::{ChargebackView, ReceiptView, RefundView, paid_and_left};
+use crate::booked_money::{ChargebackView, ReceiptView, RefundView, paid_and_remaining};
 use crate::returns::RefundPolicyView;
 use crate::risk_view::RiskView;
 use crate::taxes::TaxLineView;
@@ -152,11 +153,11 @@ pub(crate) const fn status(state: BookingState) -> &'static str {
     }
 }
 
-/// Returns the seconds for which the seats are still held, as seen at `now_ms`.
+/// Returns the seconds until the hold expires, as of `now_ms`.
 pub fn remaining_s(booking: &Booking, now_ms: u64) -> u64 {
     match booking.state {
         BookingState::Held => booking.expires_ms.saturating_sub(now_ms).div_ceil(1_000),
-        // The seats stay for as long as the payment may take.
+        // The seats stay held until the payment's deadline.
         BookingState::Paying => {
             let until_ms = booking.payment_deadline_ms.max(booking.expires_ms);
             until_ms.saturating_sub(now_ms).div_ceil(1_000)
@@ -171,29 +172,30 @@ pub fn remaining_s(booking: &Booking, now_ms: u64) -> u64 {
 }
 
 impl BookingView {
-    /// Returns the view as of `now_ms`: for the answer to a new hold, the time when it was made. Only callers who
-    /// organise the event (`organises`) see chargebacks and other details that are not for the buyer.
+    /// Builds the view as of `now_ms`. Only a manager of the event (`is_manager`) sees chargebacks
+    /// and other details that are hidden from the buyer.
     pub(crate) fn of(
         app: &App,
         caller: &Caller,
         booking: &Booking,
         layout: &Layout,
         now_ms: u64,
-        organises: bool,
+        is_manager: bool,
     ) -> Self {
         let confirmed = booking.state == BookingState::Confirmed;
         let paid = booking.state.was_paid();
-        // The owner's name in the token: the booking only has the id that is made from it.
+        // The booking stores only an id derived from the owner's subject, so take the subject from
+        // the token.
         let owner = || caller.subject.clone();
         let user_id = if caller.user == booking.user { owner() } else { booking.user.to_string() };
         let declined = booking.decline_reason.clone();
         let extras = &booking.extras;
         let amount = |minor| (minor != 0).then(|| Amount::new(minor, &booking.currency));
-        let word = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
+        let non_empty = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
         let refunds = extras.refunds.iter();
         let refunds = refunds.map(|refund| RefundView::of(refund, &booking.currency));
         let policy = extras.refund_policy;
-        let (paid_minor, left_minor) = paid_and_left(booking);
+        let (paid_minor, remaining_minor) = paid_and_remaining(booking);
         Self {
             booking_id: booking.id.to_string(),
             booking_reference: booking.id.reference().to_string(),
@@ -208,32 +210,33 @@ impl BookingView {
             total_amount: Amount::new(booking.total, &booking.currency),
             paid_amount: amount(paid_minor),
             remaining_amount: amount(paid_minor)
-                .map(|_| Amount::new(left_minor, &booking.currency)),
+                .map(|_| Amount::new(remaining_minor, &booking.currency)),
             taxes: TaxLineView::all(&extras.taxes, &booking.currency),
             currency: booking.currency.clone(),
-            promotion: word(&extras.promotion),
-            channel: word(&extras.channel),
+            promotion: non_empty(&extras.promotion),
+            channel: non_empty(&extras.channel),
             created_at: time::rfc3339(booking.created_ms),
             expires_at: time::rfc3339(booking.expires_ms),
             time_remaining: remaining_s(booking, now_ms),
-            payment_id: word(&strip_test_prefix(&booking.intent).to_owned()).filter(|_| paid),
+            payment_id: non_empty(&strip_test_prefix(&booking.intent).to_owned()).filter(|_| paid),
             confirmed_at: (paid && booking.confirmed_ms != 0)
                 .then(|| time::rfc3339(booking.confirmed_ms)),
             decline_reason: (!paid && !declined.is_empty()).then_some(declined),
             tickets: confirmed.then(|| ticket_views(app, booking, layout)),
-            receipts: ReceiptView::all(booking, organises),
-            chargebacks: if organises { ChargebackView::all(booking) } else { Vec::new() },
+            receipts: ReceiptView::all(booking, is_manager),
+            chargebacks: if is_manager { ChargebackView::all(booking) } else { Vec::new() },
             refunds: refunds.collect(),
             refund_policy: policy.map(|it| RefundPolicyView::of(it, &booking.currency)),
-            risk: extras.risk.as_deref().filter(|_| organises).map(RiskView::of),
+            risk: extras.risk.as_deref().filter(|_| is_manager).map(RiskView::of),
             return_fees: extras.money.as_ref().and_then(|money| amount(money.return_fees)),
             order_token: None,
         }
     }
 }
 
-/// Returns the answer to a new hold, as of the time when it was made, so that a repeat gets the same answer.
-pub(crate) fn granted(
+/// Builds the response to a new hold as of its creation time, so that a retry gets the same
+/// response.
+pub(crate) fn hold_response(
     app: &App,
     caller: &Caller,
     held: &Answered<Booking>,
@@ -246,40 +249,42 @@ pub(crate) fn granted(
     reply::created(held.at, &view, &format!("/bookings/{}", held.value.id))
 }
 
-/// Returns the booking as the answer to a request that changed it.
-pub(crate) async fn shown(
+/// Builds the response to a request that changed the booking.
+pub(crate) async fn booking_response(
     app: &App,
     caller: &Caller,
     booking: Answered<Booking>,
 ) -> Result<Response, Problem> {
-    let view = view_of(app, caller, &booking).await.map_err(Problem::after_side_effect)?;
+    let view = build_view(app, caller, &booking).await.map_err(Problem::after_side_effect)?;
     Ok(reply::json_at(StatusCode::OK, booking.at, &view))
 }
 
-pub(crate) async fn view_of(
+pub(crate) async fn build_view(
     app: &App,
     caller: &Caller,
     booking: &Answered<Booking>,
 ) -> Result<BookingView, Problem> {
     let layout = find::layout_of(app, booking.value.event).await?;
     let now_ms = booking.at.log_time_ms.max(time::now_ms());
-    let organises = organises(app, caller, &booking.value).await;
-    let mut view = BookingView::of(app, caller, &booking.value, &layout, now_ms, organises);
-    // Callers who see bookings of others are sellers, and see the buyer. The request was carried out, so a name that
-    // can't be read now is no error.
+    let is_manager = shows_manager_details(app, caller, &booking.value).await;
+    let mut view = BookingView::of(app, caller, &booking.value, &layout, now_ms, is_manager);
+    // Only sellers can see another user's booking, and they also see the buyer. The request has
+    // already succeeded, so a failure to read the name is ignored.
     view.buyer = PersonView::of_buyer(&booking.value);
     if booking.value.user != caller.user {
         if view.buyer.is_none() {
             view.buyer = PersonView::of(app, booking.value.user).await.ok();
         }
-        // Sellers must not get in with the buyer's tickets.
-        view.tickets = view.tickets.map(|all| all.into_iter().map(TicketView::uncoded).collect());
+        // Hide the codes, or a seller could enter with the buyer's tickets.
+        view.tickets =
+            view.tickets.map(|all| all.into_iter().map(TicketView::without_code).collect());
     }
     Ok(view)
 }
 
-/// Returns true if the booking has details for managers of the event, and the caller is one. Most have none.
-pub(crate) async fn organises(app: &App, caller: &Caller, booking: &Booking) -> bool {
+/// Returns true if the booking has manager-only details and the caller manages the event. Most
+/// bookings have none, which saves the access check.
+pub(crate) async fn shows_manager_details(app: &App, caller: &Caller, booking: &Booking) -> bool {
     (booking.extras.money.is_some() || booking.extras.risk.is_some())
         && access::is_allowed_best_effort(app, caller, Permission::Manage, booking.event).await
 }

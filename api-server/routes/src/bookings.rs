@@ -24,11 +24,11 @@ use utoipa::ToSchema;
 
 use crate::areas::AreaRequest;
 use crate::best_available::BestAvailable;
-use crate::booking_view::{BookingView, granted, view_of};
+use crate::booking_view::{BookingView, build_view, hold_response};
 use crate::buyers::{self, NewBuyer};
-use crate::cart::cart_of;
+use crate::cart::parse_cart;
 use crate::codes;
-use crate::fields::{CODE_BYTES_MAX, text};
+use crate::fields::{CODE_BYTES_MAX, check_text};
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -70,7 +70,7 @@ pub async fn hold(
 ) -> Result<Answered<Booking>, Problem> {
     access::require_verified_buyer(app, caller).await?;
     risk_checks::before_hold(app, caller.user, event).await?;
-    let asked = async {
+    let attempt = async {
         let (inventory, user, key) = (&app.inventory, caller.user, request.key());
         let held = if let Some(code) = code {
             inventory.hold_with_code(event, cart.clone(), code, user, key).await
@@ -81,28 +81,28 @@ pub async fn hold(
         };
         let Err(refused) = held else { return held };
         let typed = code.unwrap_or_default();
-        match codes::instead(app, event, typed, request, &refused).await? {
+        match codes::code_for_retry(app, event, typed, request, &refused).await? {
             Some((code, key)) => inventory.hold_with_code(event, cart, &code, user, key).await,
             None => Err(refused),
         }
     };
-    let held = counted(app, caller, event, asked);
+    let held = with_metrics(app, caller, event, attempt);
     match code {
         Some(_) => rate_limit::limit_code_guesses(&app.limiter, caller.user, held).await,
         None => held.await,
     }
 }
 
-/// Runs a request for a hold, and counts its result in the metrics.
-pub(crate) async fn counted(
+/// Awaits a hold request and records its latency and result in the metrics.
+pub(crate) async fn with_metrics(
     app: &App,
     caller: &Caller,
     event: EventId,
-    asked: impl Future<Output = Result<Answered<Booking>, Error>>,
+    attempt: impl Future<Output = Result<Answered<Booking>, Error>>,
 ) -> Result<Answered<Booking>, Problem> {
     let started = Instant::now();
     app.metrics.booking(BookingStatus::attempt);
-    let held = asked.await;
+    let held = attempt.await;
     app.metrics.booking_duration(started.elapsed());
     if held.is_ok() {
         app.metrics.hold_duration(started.elapsed());
@@ -152,7 +152,7 @@ pub(crate) async fn create(
 ) -> Result<Response, Problem> {
     const ROUTE: &str = "POST /bookings";
     let new = body.value;
-    let buyer = new.buyer.map(NewBuyer::read).transpose()?;
+    let buyer = new.buyer.map(NewBuyer::validate).transpose()?;
     let is_guest = caller.is_none();
     let (caller, request) = match (caller, &buyer) {
         (Some(caller), _) => {
@@ -163,54 +163,60 @@ pub(crate) async fn create(
             orders::guest_caller(&app, &buyer.email, &key, ROUTE)?
         }
         (None, _) => {
-            let what = "send a token as Authorization: Bearer, or a buyer with an email address";
-            return Err(Problem::new(ErrorCode::NotSignedIn, what));
+            let detail = "send a token as Authorization: Bearer, or a buyer with an email address";
+            return Err(Problem::new(ErrorCode::NotSignedIn, detail));
         }
     };
     caller.require_user_id(new.user_id.as_deref())?;
     app.recent_requests.check(&request, body.fingerprint)?;
-    // First of all: refusals name sections and categories, and those of a draft must stay private.
-    let sold = access::cached_visible_event(&app, &new.event_id, Some(&caller)).await?;
-    let event = sold.id;
+    // Check visibility first: later errors name sections and categories, which are private for a
+    // draft.
+    let cached_event = access::cached_visible_event(&app, &new.event_id, Some(&caller)).await?;
+    let event = cached_event.id;
     let pass = new.session_token.as_deref();
     if pass.is_some_and(|pass| !app.tokens.is_pass_of(caller.user, event, pass)) {
-        let what = "sessionToken is not a pass of the caller for this event";
-        let problem = Problem::new(ErrorCode::QueuePassNeeded, what);
+        let detail = "sessionToken is not a pass of the caller for this event";
+        let problem = Problem::new(ErrorCode::QueuePassNeeded, detail);
         return Err(problem.with("field", json!("sessionToken")));
     }
     let (seats, areas) = (new.seat_ids.as_deref(), new.areas.as_deref());
     let types = new.ticket_types.as_deref();
-    let cart = cart_of(&app, event, seats, types, new.best_available, areas).await?;
+    let cart = parse_cart(&app, event, seats, types, new.best_available, areas).await?;
     let code = new.access_code.as_deref();
-    code.map_or(Ok(()), |code| text("accessCode", code, CODE_BYTES_MAX))?;
-    // Before the hold: if this failed afterwards, the answer would say that nothing was done.
+    code.map_or(Ok(()), |code| check_text("accessCode", code, CODE_BYTES_MAX))?;
+    // Load the layout before the hold: a failure afterwards would wrongly report that nothing was
+    // done.
     let layout = find::layout_of(&app, event).await?;
     let email = buyer.as_ref().map(|buyer| buyer.email.clone()).filter(|_| is_guest);
-    // Also before the hold: if it were refused and released afterwards, a repeat would still be told that it is held.
+    // Apply the rate limit before the hold too. If a hold were made and then released, a retry
+    // would still get the original success.
     if let Some(email) = &email {
         rate_limit::check_account(&app.limiter, Policy::GuestAccount, email)?;
     }
     let held = hold(&app, &caller, event, cart, code, &request).await;
     if let (Some(email), Err(_)) = (&email, &held) {
-        // Only holds count: on the day of a sale, others often take the seats first.
+        // Only successful holds count against the limit: in a busy sale, many attempts lose the
+        // race for seats.
         rate_limit::refund(&app.limiter, Policy::GuestAccount, email);
     }
     let held = held?;
     if let Some(email) = &email
-        && let Err(problem) = orders::check_purchase_limit(&app, email, &sold, &held.value).await
+        && let Err(problem) =
+            orders::check_purchase_limit(&app, email, &cached_event, &held.value).await
     {
-        // Keeps the places only for a guest who can repeat the request. If the release fails, they expire.
+        // Keep the hold only if the guest can retry the request. If the release fails, the hold
+        // expires.
         if problem.code() == ErrorCode::LimitExceeded || !request.repeatable {
-            drop(give_back(&app, held.value.id, caller.user).await);
+            drop(release_hold(&app, held.value.id, caller.user).await);
             return Err(problem);
         }
         return Err(problem.after_side_effect());
     }
     if let Some(buyer) = buyer {
-        buyers::name(&app, &held, buyer).await?;
+        buyers::set_on_new_hold(&app, &held, buyer).await?;
     }
     let token = email.map(|email| orders::token(&app, held.value.id, &email));
-    Ok(granted(&app, &caller, &held, &layout, token))
+    Ok(hold_response(&app, &caller, &held, &layout, token))
 }
 
 /// Get a booking.
@@ -227,7 +233,7 @@ pub(crate) async fn get(
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     let found = access::visible_booking(&app, &id, &caller, Permission::Sell).await?;
-    let view = view_of(&app, &caller, &found).await?;
+    let view = build_view(&app, &caller, &found).await?;
     Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }
 
@@ -245,11 +251,11 @@ pub(crate) async fn release(
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     let id = access::own_booking(&app, &id, &caller).await?.value.id;
-    Ok(reply::no_content(give_back(&app, id, caller.user).await?))
+    Ok(reply::no_content(release_hold(&app, id, caller.user).await?))
 }
 
-/// Releases a hold. If the answer is lost, the booking itself says whether it was released.
-pub async fn give_back(app: &App, id: BookingId, user: UserId) -> Result<Position, Error> {
+/// Releases a hold. If the outcome is unknown, reads the booking to find out.
+pub async fn release_hold(app: &App, id: BookingId, user: UserId) -> Result<Position, Error> {
     match app.inventory.release(id, user, key::request_key()).await {
         Ok(released) => Ok(released.at),
         Err(Error::Unknown) => {

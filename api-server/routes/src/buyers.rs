@@ -1,5 +1,5 @@
-//! Buyers of bookings that belong to somebody else: to the clerk who sells at the desk or by telephone, or to a guest
-//! without an account.
+//! Buyer details for bookings whose buyer has no account: desk and telephone sales, and guest
+//! checkout.
 
 use api_app::access::{self, Permission};
 use api_app::app::App;
@@ -17,13 +17,13 @@ use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::booking_view::{BookingView, shown, view_of};
-use crate::user_bookings::ListedView;
+use crate::booking_view::{BookingView, booking_response, build_view};
+use crate::user_bookings::BookingSummaryView;
 
 const ADDRESS_CHARS_MAX: usize = 500;
 const ADDRESS_LINES_MAX: usize = 8;
-/// Bookings that are listed, the newest first.
-const LISTED: u32 = 50;
+/// Maximum number of guest bookings listed, newest first.
+const GUEST_BOOKINGS_MAX: u32 = 50;
 
 /// The buyer, for tickets, receipts and emails.
 #[derive(Clone, Deserialize, ToSchema)]
@@ -43,7 +43,7 @@ pub(crate) struct NewBuyer {
 }
 
 impl NewBuyer {
-    pub(crate) fn read(self) -> Result<Buyer, Problem> {
+    pub(crate) fn validate(self) -> Result<Buyer, Problem> {
         let trimmed = |text: Option<String>| text.unwrap_or_default().trim().to_owned();
         let buyer = Buyer {
             email: key::normal_email(&self.email.unwrap_or_default()),
@@ -63,13 +63,14 @@ fn check(buyer: &Buyer) -> Result<(), Problem> {
     check_name("buyer.name", &buyer.name)?;
     check_phone(&buyer.phone).map_err(|problem| problem.with("field", "buyer.phone".into()))?;
     let lines = buyer.address.lines().count();
-    let is_odd = |letter: char| letter.is_control() && letter != '\n';
+    let is_forbidden = |character: char| character.is_control() && character != '\n';
     if buyer.address.chars().count() > ADDRESS_CHARS_MAX
         || lines > ADDRESS_LINES_MAX
-        || buyer.address.chars().any(is_odd)
+        || buyer.address.chars().any(is_forbidden)
     {
-        let what = format!("may have {ADDRESS_LINES_MAX} lines and {ADDRESS_CHARS_MAX} characters");
-        return Err(Problem::field("buyer.address", what));
+        let detail =
+            format!("may have {ADDRESS_LINES_MAX} lines and {ADDRESS_CHARS_MAX} characters");
+        return Err(Problem::field("buyer.address", detail));
     }
     if *buyer == Buyer::default() {
         return Err(Problem::field("buyer", "must say something of the buyer"));
@@ -78,23 +79,27 @@ fn check(buyer: &Buyer) -> Result<(), Problem> {
 }
 
 /// Reads a guest's name and email address from a form.
-pub fn guest(email: &str, name: &str) -> Result<Buyer, Problem> {
+pub fn parse_guest(email: &str, name: &str) -> Result<Buyer, Problem> {
     let (email, name) = (Some(email.to_owned()), Some(name.to_owned()));
-    let buyer = NewBuyer { email, name, phone: None, address: None }.read()?;
-    must_have_address(&buyer)?;
+    let buyer = NewBuyer { email, name, phone: None, address: None }.validate()?;
+    require_email(&buyer)?;
     Ok(buyer)
 }
 
-fn must_have_address(buyer: &Buyer) -> Result<(), Problem> {
+fn require_email(buyer: &Buyer) -> Result<(), Problem> {
     if buyer.email.is_empty() {
         return Err(Problem::field("buyer.email", "is needed: the tickets are sent there"));
     }
     Ok(())
 }
 
-/// Sets the buyer of a new hold. A repeated request must not undo later corrections.
-pub(crate) async fn name(app: &App, held: &Answered<Booking>, buyer: Buyer) -> Result<(), Problem> {
-    let naming = async {
+/// Sets the buyer of a new hold. A retry must not overwrite later corrections.
+pub(crate) async fn set_on_new_hold(
+    app: &App,
+    held: &Answered<Booking>,
+    buyer: Buyer,
+) -> Result<(), Problem> {
+    let update = async {
         let Booking { id, user, .. } = held.value;
         let is_repeat = held.at.first_index != 0;
         if !is_repeat || app.inventory.booking(id).await?.value.extras.buyer.is_none() {
@@ -102,18 +107,18 @@ pub(crate) async fn name(app: &App, held: &Answered<Booking>, buyer: Buyer) -> R
         }
         Ok::<_, Error>(())
     };
-    naming.await.map_err(|error| Problem::from(error).after_side_effect())
+    update.await.map_err(|error| Problem::from(error).after_side_effect())
 }
 
 /// Sets the buyer of a guest's hold.
-pub async fn introduce(
+pub async fn set_guest_buyer(
     app: &App,
     booking: &Booking,
     buyer: Buyer,
 ) -> Result<Answered<Booking>, Problem> {
     if booking.state != BookingState::Held {
-        let what = "this can only be changed before the payment: ask whoever sells the tickets";
-        return Err(Problem::new(ErrorCode::NotAllowed, what));
+        let detail = "this can only be changed before the payment: ask whoever sells the tickets";
+        return Err(Problem::new(ErrorCode::NotAllowed, detail));
     }
     let event = app.events.get(&app.inventory, booking.event).await?;
     rate_limit::check_account(&app.limiter, Policy::GuestAccount, &buyer.email)?;
@@ -142,35 +147,39 @@ pub(crate) async fn set(
     Path(id): Path<String>,
     body: Json<NewBuyer>,
 ) -> Result<Response, Problem> {
-    let (found, sells) =
+    let (found, is_staff) =
         access::own_or_managed_booking(&app, &id, &caller, Permission::Sell, false).await?;
-    let (buyer, before) = (body.value.read()?, found.value);
+    let (buyer, before) = (body.value.validate()?, found.value);
     if caller.order.is_some() {
-        must_have_address(&buyer)?;
-        let known = introduce(&app, &before, buyer).await?;
-        let token = orders::token(&app, before.id, orders::buyer_email(&known.value).unwrap_or(""));
-        let mut view = view_of(&app, &caller, &known).await.map_err(Problem::after_side_effect)?;
+        require_email(&buyer)?;
+        let updated = set_guest_buyer(&app, &before, buyer).await?;
+        let token =
+            orders::token(&app, before.id, orders::buyer_email(&updated.value).unwrap_or(""));
+        let mut view =
+            build_view(&app, &caller, &updated).await.map_err(Problem::after_side_effect)?;
         view.order_token = Some(token);
-        return Ok(reply::json_at(StatusCode::OK, known.at, &view));
+        return Ok(reply::json_at(StatusCode::OK, updated.at, &view));
     }
     let is_new =
         !buyer.email.is_empty() && orders::buyer_email(&before) != Some(buyer.email.as_str());
-    if !sells && is_new && before.state == BookingState::Confirmed {
-        // Each new address gets a letter, so the limit is not by address.
+    if !is_staff && is_new && before.state == BookingState::Confirmed {
+        // Every new address gets an email, so the rate limit is per booking rather than per
+        // address.
         rate_limit::check_account(&app.limiter, Policy::MailAccount, &before.id.to_string())?;
     }
-    let sells = sells && before.user != caller.user;
-    let set = app.inventory.set_buyer(before.id, Some(buyer), caller.principal(sells)).await?;
+    let is_staff = is_staff && before.user != caller.user;
+    let set = app.inventory.set_buyer(before.id, Some(buyer), caller.principal(is_staff)).await?;
     let (old, new) = (orders::buyer_email(&before), orders::buyer_email(&set.value));
     if set.value.state == BookingState::Confirmed && new.is_some() {
         if old != new {
             emails::send_booking_link(&app, &set.value, old);
         }
-        // Also if the address is the same: this may be a repeat of a request that failed here.
+        // Update the list even if the address is unchanged: this may be a retry of a request that
+        // failed at this step.
         let listed = Box::pin(app.inventory.list_again(before.id)).await;
         listed.map_err(|error| Problem::from(error).after_side_effect())?;
     }
-    shown(&app, &caller, set).await
+    booking_response(&app, &caller, set).await
 }
 
 /// Send the tickets of a booking again.
@@ -189,10 +198,10 @@ pub(crate) async fn resend(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<StatusCode, Problem> {
-    let (found, sells) =
+    let (found, is_staff) =
         access::own_or_managed_booking(&app, &id, &caller, Permission::Sell, false).await?;
     emails::require_mailer(&app)?;
-    if !sells {
+    if !is_staff {
         let user = found.value.user.to_string();
         let to = orders::buyer_email(&found.value).unwrap_or(&user);
         rate_limit::check_account(&app.limiter, Policy::MailAccount, to)?;
@@ -209,19 +218,19 @@ pub(crate) async fn resend(
     responses((status = 204, description = "Nothing is known of the buyer any more"),
         (status = 403, description = "not-allowed"),
         (status = 404, description = "booking-not-found")))]
-pub(crate) async fn forget(
+pub(crate) async fn remove(
     State(app): State<App>,
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let (found, sells) =
+    let (found, is_staff) =
         access::own_or_managed_booking(&app, &id, &caller, Permission::Sell, false).await?;
     if found.value.extras.buyer.is_none() {
         return Ok(reply::no_content(found.at));
     }
-    let sells = sells && found.value.user != caller.user;
-    let forgotten = app.inventory.set_buyer(found.value.id, None, caller.principal(sells)).await?;
-    Ok(reply::no_content(forgotten.at))
+    let is_staff = is_staff && found.value.user != caller.user;
+    let removed = app.inventory.set_buyer(found.value.id, None, caller.principal(is_staff)).await?;
+    Ok(reply::no_content(removed.at))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -265,7 +274,7 @@ struct GuestBookingsView {
 #[schema(as = GuestBooking)]
 struct GuestBookingView {
     #[serde(flatten)]
-    booking: ListedView,
+    booking: BookingSummaryView,
     /// Send it as `Authorization: Bearer` for requests about this booking and its tickets.
     order_token: String,
 }
@@ -275,10 +284,14 @@ struct GuestBookingView {
 /// Bookings with the email address of the caller's account. The list is empty until the address is verified.
 #[utoipa::path(get, path = "/users/me/guest-bookings", tag = "accounts", security(("bearer" = [])),
     responses((status = 200, description = "The bookings", body = GuestBookingsView)))]
-pub(crate) async fn of_guest(State(app): State<App>, caller: Caller) -> Result<Response, Problem> {
-    let Answered { value, at } = orders::guest_bookings_of_account(&app, &caller, LISTED).await?;
+pub(crate) async fn list_guest_bookings(
+    State(app): State<App>,
+    caller: Caller,
+) -> Result<Response, Problem> {
+    let Answered { value, at } =
+        orders::guest_bookings_of_account(&app, &caller, GUEST_BOOKINGS_MAX).await?;
     let bookings = value.iter().map(|(listing, token)| GuestBookingView {
-        booking: ListedView::of(listing),
+        booking: BookingSummaryView::of(listing),
         order_token: token.clone(),
     });
     Ok(reply::json_at(StatusCode::OK, at, &GuestBookingsView { bookings: bookings.collect() }))

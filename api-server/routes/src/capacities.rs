@@ -1,5 +1,4 @@
-//! Capacities: how many tickets of some types can be sold together, such as those for Friday and the passes that count
-//! on it.
+//! Capacities: limits shared by several ticket types, such as Friday tickets and weekend passes.
 
 use std::collections::BTreeSet;
 
@@ -15,10 +14,10 @@ use rowlock_client::terms::{Capacity, Day, EventTerms};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::fields::{NAME_BYTES_MAX, each, text};
-use crate::subject::Subject;
+use crate::fields::{NAME_BYTES_MAX, check_text, parse_list};
+use crate::subject::ManagedEvent;
 
-/// Capacities of an event; the core has the same bound.
+/// Maximum capacities per event; the core has the same limit.
 const CAPACITIES_MAX: usize = 32;
 
 #[derive(Deserialize, ToSchema)]
@@ -38,21 +37,21 @@ struct NewCapacity {
 }
 
 impl NewCapacity {
-    fn read(&self, field: &str, zone: &str) -> Result<Capacity, Problem> {
-        text(&format!("{field}.name"), &self.name, NAME_BYTES_MAX)?;
+    fn validate(&self, field: &str, zone: &str) -> Result<Capacity, Problem> {
+        check_text(&format!("{field}.name"), &self.name, NAME_BYTES_MAX)?;
         let types = format!("{field}.ticketTypes");
         if self.ticket_types.is_empty() {
             return Err(Problem::field(&types, "must name a ticket type"));
         }
         let mut names = BTreeSet::new();
-        if let Some(twin) = self.ticket_types.iter().position(|it| !names.insert(it)) {
-            return Err(Problem::field(&format!("{types}[{twin}]"), "is there twice"));
+        if let Some(duplicate) = self.ticket_types.iter().position(|it| !names.insert(it)) {
+            return Err(Problem::field(&format!("{types}[{duplicate}]"), "is there twice"));
         }
         let day = |date: &String| {
             let day = time::admission_window(date, zone);
             let day = day.map(|(from_ms, until_ms)| Day { from_ms, until_ms });
-            let what = "must be a day such as 2030-05-17";
-            day.ok_or_else(|| Problem::field(&format!("{field}.date"), what))
+            let detail = "must be a day such as 2030-05-17";
+            day.ok_or_else(|| Problem::field(&format!("{field}.date"), detail))
         };
         let day = self.date.as_ref().map(day).transpose()?;
         let (name, ticket_types) = (self.name.clone(), self.ticket_types.clone());
@@ -118,17 +117,17 @@ pub(crate) async fn set(
     Path(id): Path<String>,
     body: Json<NewCapacities>,
 ) -> Result<Response, Problem> {
-    let subject = Subject::find(&app, &id, &caller).await?;
-    let zone = subject.event.spec.time_zone.as_str();
-    let read = |field: &str, new: &NewCapacity| new.read(field, zone);
-    let new = each("capacities", &body.value.capacities, CAPACITIES_MAX, read)?;
+    let managed = ManagedEvent::find(&app, &id, &caller).await?;
+    let zone = managed.event.spec.time_zone.as_str();
+    let read = |field: &str, new: &NewCapacity| new.validate(field, zone);
+    let new = parse_list("capacities", &body.value.capacities, CAPACITIES_MAX, read)?;
     let mut names = BTreeSet::new();
-    if let Some(twin) = new.iter().position(|it| !names.insert(&it.name)) {
-        return Err(Problem::field(&format!("capacities[{twin}].name"), "is there twice"));
+    if let Some(duplicate) = new.iter().position(|it| !names.insert(&it.name)) {
+        return Err(Problem::field(&format!("capacities[{duplicate}].name"), "is there twice"));
     }
-    let event = subject.event.id;
+    let event = managed.event.id;
     let changed = app.inventory.set_capacities(event, new, caller.user, key::request_key()).await;
-    subject.changed(changed)?;
+    managed.position_of(changed)?;
     let found = app.inventory.terms(event, 0, 0).await;
     let found = found.map_err(|error| Problem::from(error).after_side_effect())?;
     let view = CapacitiesView { capacities: CapacityView::all(&found.value, zone) };

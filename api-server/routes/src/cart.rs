@@ -1,4 +1,4 @@
-//! Places that a booking asks for: seats by their ids, the best available, places in areas.
+//! The cart of a booking request: seats by id, best-available seats, and standing places.
 
 use api_app::app::App;
 use api_base::problem::Problem;
@@ -6,12 +6,12 @@ use rowlock_client::types::{Cart, EventId};
 use rowlock_proto::ErrorCode;
 use serde_json::json;
 
-use crate::areas::{self, AreaRequest, named_types};
+use crate::areas::{self, AreaRequest, ticket_types_per_place};
 use crate::best_available::BestAvailable;
-use crate::seat_ids::{SEATS_MAX, seats_of};
+use crate::seat_ids::{SEATS_MAX, parse_seat_ids};
 
-/// Returns the places that a request asks for, or the problem with it.
-pub(crate) async fn cart_of(
+/// Validates the requested places and returns them as a cart.
+pub(crate) async fn parse_cart(
     app: &App,
     event: EventId,
     seat_ids: Option<&[String]>,
@@ -21,21 +21,21 @@ pub(crate) async fn cart_of(
 ) -> Result<Cart, Problem> {
     let mut cart = Cart::default();
     if let Some(ids) = seat_ids {
-        cart.seats = seats_of(event, ids)?;
+        cart.seats = parse_seat_ids(event, ids)?;
     } else if best.is_none() && areas.is_none() {
-        let what = "at least one of seatIds, bestAvailable and areas is required";
-        return Err(Problem::new(ErrorCode::Malformed, what));
+        let detail = "at least one of seatIds, bestAvailable and areas is required";
+        return Err(Problem::new(ErrorCode::Malformed, detail));
     }
     let seats = u32::try_from(cart.seats.len()).unwrap_or(u32::MAX);
-    let mut types = named_types("ticketTypes", ticket_types, seats)?;
+    let mut types = ticket_types_per_place("ticketTypes", ticket_types, seats)?;
     if let Some(best) = best {
-        let its_types = best.types();
-        cart.best = Some(best.read(app, event).await?);
-        types.extend(its_types?);
+        let part_types = best.types();
+        cart.best = Some(best.validate(app, event).await?);
+        types.extend(part_types?);
     }
-    for (area, count, its_types) in areas::read(event, areas.unwrap_or_default())? {
+    for (area, count, part_types) in areas::parse_requests(event, areas.unwrap_or_default())? {
         cart.areas.push((area, count));
-        types.extend(its_types);
+        types.extend(part_types);
     }
     if types.iter().any(|name| !name.is_empty()) {
         cart.types = types;
@@ -45,8 +45,8 @@ pub(crate) async fn cart_of(
     match cart.seats.len() + best + areas {
         0 => Err(Problem::new(ErrorCode::NoSeats, "areas is empty")),
         count if count > SEATS_MAX => {
-            let what = format!("{count} places are requested; one booking can have {SEATS_MAX}");
-            let problem = Problem::new(ErrorCode::TooManySeats, what);
+            let detail = format!("{count} places are requested; one booking can have {SEATS_MAX}");
+            let problem = Problem::new(ErrorCode::TooManySeats, detail);
             Err(problem.with("maxSeats", json!(SEATS_MAX)))
         }
         _ => Ok(cart),

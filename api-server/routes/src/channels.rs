@@ -1,4 +1,4 @@
-//! Sales channels, with their reserved places and access codes.
+//! Sales channels, with their allocated seats and access codes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,13 +16,13 @@ use rowlock_proto::SeatId;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::codes::{self, Taken};
-use crate::fields::{CODE_BYTES_MAX, NAME_BYTES_MAX, moment, text};
+use crate::codes::{self, ExistingCodes};
+use crate::fields::{CODE_BYTES_MAX, NAME_BYTES_MAX, check_text, parse_time};
 use crate::named_seats::SeatSelection;
-use crate::subject::Subject;
-use crate::sums::{bound, shown_bound};
+use crate::subject::ManagedEvent;
+use crate::sums::{optional_limit, parse_limit};
 
-/// Access codes that are added or revoked at one time; the core has the same bound.
+/// Maximum access codes added or revoked per request; the core has the same limit.
 const CODES_MAX: usize = 1_000;
 
 #[derive(Deserialize, ToSchema)]
@@ -42,10 +42,10 @@ pub(crate) struct NewChannel {
 }
 
 impl NewChannel {
-    fn read(self, name: String, subject: &Subject) -> Result<Channel, Problem> {
-        text("channel", &name, NAME_BYTES_MAX)?;
+    fn validate(self, name: String, managed: &ManagedEvent) -> Result<Channel, Problem> {
+        check_text("channel", &name, NAME_BYTES_MAX)?;
         let time = |field: &str, given: &Option<String>| match given {
-            Some(given) => moment(field, given),
+            Some(given) => parse_time(field, given),
             None => Ok(0),
         };
         let (opens_ms, closes_ms) =
@@ -57,10 +57,10 @@ impl NewChannel {
         if counts.contains(&0) {
             return Err(Problem::field("quotas", "must each be 1 or more"));
         }
-        let categories = subject.categories("quotas", &names)?;
+        let categories = managed.categories("quotas", &names)?;
         let mut quotas: Vec<(u32, u32)> = categories.into_iter().zip(counts).collect();
         quotas.sort_unstable();
-        let places_max = bound("maxPlaces", self.max_places)?;
+        let places_max = parse_limit("maxPlaces", self.max_places)?;
         Ok(Channel { name, opens_ms, closes_ms, places_max, quotas, released: false })
     }
 }
@@ -84,16 +84,16 @@ pub(crate) struct ChannelView {
 }
 
 impl ChannelView {
-    pub(crate) fn of(channel: &Channel, subject: &Subject) -> Self {
+    pub(crate) fn of(channel: &Channel, managed: &ManagedEvent) -> Self {
         let time = |ms: u64| (ms != 0).then(|| time::rfc3339(ms));
         let quota = |&(category, count): &(u32, u32)| {
-            (subject.layout.category_name(category).to_owned(), count)
+            (managed.layout.category_name(category).to_owned(), count)
         };
         Self {
             name: channel.name.clone(),
             opens_at: time(channel.opens_ms),
             closes_at: time(channel.closes_ms),
-            max_places: shown_bound(channel.places_max),
+            max_places: optional_limit(channel.places_max),
             quotas: channel.quotas.iter().map(quota).collect(),
             released: channel.released,
             places: None,
@@ -101,10 +101,10 @@ impl ChannelView {
         }
     }
 
-    pub(crate) fn with_use(self, places: u32, kept: &[u32], subject: &Subject) -> Self {
-        let id = |&seat: &u32| SeatId::new(subject.event.id, seat).to_string();
-        let kept = kept.iter().map(id).collect();
-        Self { places: Some(places), kept_seat_ids: Some(kept), ..self }
+    pub(crate) fn with_usage(self, places: u32, allocated: &[u32], managed: &ManagedEvent) -> Self {
+        let id = |&seat: &u32| SeatId::new(managed.event.id, seat).to_string();
+        let allocated = allocated.iter().map(id).collect();
+        Self { places: Some(places), kept_seat_ids: Some(allocated), ..self }
     }
 }
 
@@ -127,12 +127,12 @@ pub(crate) async fn put(
     Path((id, name)): Path<(String, String)>,
     body: Json<NewChannel>,
 ) -> Result<Response, Problem> {
-    let subject = Subject::find(&app, &id, &caller).await?;
-    let channel = body.value.read(name, &subject)?;
-    let view = ChannelView::of(&channel, &subject);
-    let event = subject.event.id;
+    let managed = ManagedEvent::find(&app, &id, &caller).await?;
+    let channel = body.value.validate(name, &managed)?;
+    let view = ChannelView::of(&channel, &managed);
+    let event = managed.event.id;
     let changed = app.inventory.put_channel(event, channel, caller.user, key::request_key()).await;
-    let at = subject.changed(changed)?;
+    let at = managed.position_of(changed)?;
     Ok(reply::json_at(StatusCode::OK, at, &view))
 }
 
@@ -150,11 +150,11 @@ pub(crate) async fn release(
     caller: Caller,
     Path((id, name)): Path<(String, String)>,
 ) -> Result<Response, Problem> {
-    let subject = Subject::find(&app, &id, &caller).await?;
-    let event = subject.event.id;
+    let managed = ManagedEvent::find(&app, &id, &caller).await?;
+    let event = managed.event.id;
     let changed =
         app.inventory.release_channel(event, &name, caller.user, key::request_key()).await;
-    Ok(reply::no_content(subject.changed(changed)?))
+    Ok(reply::no_content(managed.position_of(changed)?))
 }
 
 /// Reserve free seats for a channel.
@@ -170,22 +170,22 @@ pub(crate) async fn release(
         (status = 409, description = "seat-taken, seat-kept, channel-closed, event-state-conflict"),
         (status = 422, description = "seat-unknown, seat-of-another-event, seat-repeated, no-seats, \
             too-many-seats, idempotency-key-reused")))]
-pub(crate) async fn keep(
+pub(crate) async fn allocate_seats(
     State(app): State<App>,
     caller: Caller,
     key: IdempotencyKey,
     Path((id, channel)): Path<(String, String)>,
     body: Json<SeatSelection, BOOKING_BYTES_MAX>,
 ) -> Result<Response, Problem> {
-    let subject = Subject::find(&app, &id, &caller).await?;
-    let event = subject.event.id;
+    let managed = ManagedEvent::find(&app, &id, &caller).await?;
+    let event = managed.event.id;
     let route = format!("POST /events/{event}/channels/{channel}/seats");
     let request = key.request(&caller.subject, &route);
     app.recent_requests.check(&request, body.fingerprint)?;
-    let seats = body.value.read(event)?;
+    let seats = body.value.validate(event)?;
     let changed =
         app.inventory.keep_seats(event, &channel, &seats, caller.user, request.key()).await;
-    Ok(reply::no_content(subject.changed(changed)?))
+    Ok(reply::no_content(managed.position_of(changed)?))
 }
 
 /// Put reserved seats on public sale.
@@ -201,20 +201,20 @@ pub(crate) async fn keep(
         (status = 409, description = "event-state-conflict"),
         (status = 422, description = "seat-unknown, seat-of-another-event, seat-repeated, no-seats, \
             too-many-seats, idempotency-key-reused")))]
-pub(crate) async fn free(
+pub(crate) async fn deallocate_seats(
     State(app): State<App>,
     caller: Caller,
     key: IdempotencyKey,
     Path(id): Path<String>,
     body: Json<SeatSelection, BOOKING_BYTES_MAX>,
 ) -> Result<Response, Problem> {
-    let subject = Subject::find(&app, &id, &caller).await?;
-    let event = subject.event.id;
+    let managed = ManagedEvent::find(&app, &id, &caller).await?;
+    let event = managed.event.id;
     let request = key.request(&caller.subject, &format!("POST /events/{event}/free-seats"));
     app.recent_requests.check(&request, body.fingerprint)?;
-    let seats = body.value.read(event)?;
+    let seats = body.value.validate(event)?;
     let changed = app.inventory.free_seats(event, &seats, caller.user, request.key()).await;
-    Ok(reply::no_content(subject.changed(changed)?))
+    Ok(reply::no_content(managed.position_of(changed)?))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -232,7 +232,7 @@ pub(crate) struct NewAccessCodes {
 
 #[derive(Serialize, ToSchema)]
 #[schema(as = AccessCodesMade)]
-struct MadeCodes {
+struct GeneratedCodes {
     codes: Vec<String>,
 }
 
@@ -240,7 +240,7 @@ fn check_codes(codes: &[String]) -> Result<(), Problem> {
     if codes.is_empty() || codes.len() > CODES_MAX {
         return Err(Problem::field("codes", format!("must have 1 to {CODES_MAX}")));
     }
-    codes.iter().try_for_each(|code| text("codes", code, CODE_BYTES_MAX))
+    codes.iter().try_for_each(|code| check_text("codes", code, CODE_BYTES_MAX))
 }
 
 /// Add access codes to a channel.
@@ -251,7 +251,7 @@ fn check_codes(codes: &[String]) -> Result<(), Problem> {
     security(("bearer" = [])), request_body = NewAccessCodes,
     params(("eventId" = String, Path), ("channel" = String, Path),
         ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
-    responses((status = 200, description = "The codes that the server made", body = MadeCodes),
+    responses((status = 200, description = "The codes that the server made", body = GeneratedCodes),
         (status = 204, description = "They can be used"),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "event-not-found, channel-not-found"),
@@ -264,35 +264,35 @@ pub(crate) async fn add_codes(
     Path((id, channel)): Path<(String, String)>,
     body: Json<NewAccessCodes, BOOKING_BYTES_MAX>,
 ) -> Result<Response, Problem> {
-    let subject = Subject::find(&app, &id, &caller).await?;
-    let route = format!("POST /events/{}/channels/{channel}/codes", subject.event.id);
+    let managed = ManagedEvent::find(&app, &id, &caller).await?;
+    let route = format!("POST /events/{}/channels/{channel}/codes", managed.event.id);
     let request = key.request(&caller.subject, &route);
     app.recent_requests.check(&request, body.fingerprint)?;
     let NewAccessCodes { codes, count, max_uses } = body.value;
     let codes = match count {
         None => codes,
         Some(count) if codes.is_empty() && (1..=CODES_MAX).contains(&count) => {
-            codes::make(&app, &request, count)
+            codes::generate(&app, &request, count)
         }
         Some(_) => {
-            let what = format!("must be 1 to {CODES_MAX}, and can't be combined with codes");
-            return Err(Problem::field("count", what));
+            let detail = format!("must be 1 to {CODES_MAX}, and can't be combined with codes");
+            return Err(Problem::field("count", detail));
         }
     };
     check_codes(&codes)?;
-    let uses_max = bound("maxUses", max_uses)?;
-    let event = subject.event.id;
-    let mut taken = Taken::access_codes(&app, event).await?;
-    let codes = codes.iter().map(|code| taken.add(code));
+    let uses_max = parse_limit("maxUses", max_uses)?;
+    let event = managed.event.id;
+    let mut existing = ExistingCodes::access_codes(&app, event).await?;
+    let codes = codes.iter().map(|code| existing.add(code));
     let mut codes = codes.collect::<Result<Vec<_>, _>>()?;
     let mut seen = BTreeSet::new();
     codes.retain(|code| seen.insert(code.clone()));
-    let made = count.map(|_| MadeCodes { codes: codes.clone() });
+    let generated = count.map(|_| GeneratedCodes { codes: codes.clone() });
     let changed =
         app.inventory.add_codes(event, &channel, uses_max, codes, caller.user, request.key()).await;
-    let at = subject.changed(changed)?;
-    Ok(match made {
-        Some(made) => reply::json_at(StatusCode::OK, at, &made),
+    let at = managed.position_of(changed)?;
+    Ok(match generated {
+        Some(generated) => reply::json_at(StatusCode::OK, at, &generated),
         None => reply::no_content(at),
     })
 }
@@ -323,13 +323,13 @@ pub(crate) async fn revoke_codes(
     Path(id): Path<String>,
     body: Json<AccessCodes, BOOKING_BYTES_MAX>,
 ) -> Result<Response, Problem> {
-    let subject = Subject::find(&app, &id, &caller).await?;
-    let route = format!("POST /events/{}/revoke-codes", subject.event.id);
+    let managed = ManagedEvent::find(&app, &id, &caller).await?;
+    let route = format!("POST /events/{}/revoke-codes", managed.event.id);
     let request = key.request(&caller.subject, &route);
     app.recent_requests.check(&request, body.fingerprint)?;
     check_codes(&body.value.codes)?;
-    let event = subject.event.id;
-    let codes = codes::as_made(&app, event, body.value.codes).await?;
+    let event = managed.event.id;
+    let codes = codes::canonicalise(&app, event, body.value.codes).await?;
     let changed = app.inventory.revoke_codes(event, codes, caller.user, request.key()).await;
-    Ok(reply::no_content(subject.changed(changed)?))
+    Ok(reply::no_content(managed.position_of(changed)?))
 }

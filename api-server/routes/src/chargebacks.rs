@@ -1,5 +1,5 @@
-//! Chargebacks that the organiser records, from a bank statement or if the payment provider reports none. Those that
-//! providers report are recorded without the organiser (`api_app::payment::provider_webhooks`).
+//! Chargebacks that the organiser records manually, for example from a bank statement. Those that a
+//! payment provider reports are recorded by `api_app::payment::provider_webhooks`.
 
 use api_app::access::{self, Permission};
 use api_app::app::App;
@@ -13,8 +13,8 @@ use rowlock_client::types::ChargebackOrder;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
-use crate::booking_view::{BookingView, shown};
-use crate::fields::{NAME_BYTES_MAX, text};
+use crate::booking_view::{BookingView, booking_response};
+use crate::fields::{NAME_BYTES_MAX, check_text};
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -45,7 +45,7 @@ pub(crate) struct NewChargeback {
         (status = 404, description = "booking-not-found"),
         (status = 409, description = "booking-state-conflict, chargeback-limit-reached"),
         (status = 422, description = "chargeback-too-much, idempotency-key-reused, invalid")))]
-pub(crate) async fn mark(
+pub(crate) async fn record(
     State(app): State<App>,
     caller: Caller,
     key: IdempotencyKey,
@@ -57,8 +57,8 @@ pub(crate) async fn mark(
     let request = key.request(&caller.subject, &route);
     app.recent_requests.check(&request, body.fingerprint)?;
     let NewChargeback { reference, amount, reason, void_tickets: void } = body.value;
-    text("reference", &reference, NAME_BYTES_MAX)?;
-    text("reason", &reason, NAME_BYTES_MAX)?;
+    check_text("reference", &reference, NAME_BYTES_MAX)?;
+    check_text("reason", &reason, NAME_BYTES_MAX)?;
     let amount = amount.minor(&booking.currency);
     let amount = amount.map_err(|error| Problem::field("amount", error))?;
     if amount == 0 {
@@ -67,7 +67,8 @@ pub(crate) async fn mark(
     let order = ChargebackOrder { reference, amount, reason, void };
     let seller = Principal::seller(caller.user);
     let marked = app.inventory.mark_chargeback(booking.id, order, seller, request.key()).await;
-    shown(&app, &caller, marked.map_err(|error| Problem::of_booking(error, &booking))?).await
+    booking_response(&app, &caller, marked.map_err(|error| Problem::of_booking(error, &booking))?)
+        .await
 }
 
 /// Record that a chargeback was reversed.
@@ -92,5 +93,6 @@ pub(crate) async fn reverse(
     let key = key.request(&caller.subject, &route).key();
     let seller = Principal::seller(caller.user);
     let reversed = app.inventory.reverse_chargeback(booking.id, &reference, seller, key).await;
-    shown(&app, &caller, reversed.map_err(|error| Problem::of_booking(error, &booking))?).await
+    booking_response(&app, &caller, reversed.map_err(|error| Problem::of_booking(error, &booking))?)
+        .await
 }

@@ -1,4 +1,5 @@
-//! Sales without a payment provider: free bookings, tickets that are given away, and payments at the desk.
+//! Sales without a payment provider: free bookings, complimentary tickets, and payments at the
+//! desk.
 
 use api_app::access::{self, Permission};
 use api_app::app::App;
@@ -17,19 +18,19 @@ use utoipa::ToSchema;
 
 use crate::areas::AreaRequest;
 use crate::best_available::BestAvailable;
-use crate::booked_money::Paid;
-use crate::booking_view::{BookingView, granted, shown};
-use crate::bookings::counted;
+use crate::booked_money::TenderKind;
+use crate::booking_view::{BookingView, booking_response, hold_response};
+use crate::bookings::with_metrics;
 use crate::buyers::{self, NewBuyer};
-use crate::cart::cart_of;
+use crate::cart::parse_cart;
 use crate::codes;
-use crate::fields::{CODE_BYTES_MAX, NAME_BYTES_MAX, text};
+use crate::fields::{CODE_BYTES_MAX, NAME_BYTES_MAX, check_text};
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = DirectSale)]
 pub(crate) struct NewSale {
-    tender: Paid,
+    tender: TenderKind,
     /// The booking's total. Required for cash, card and invoice.
     #[schema(value_type = Option<f64>, minimum = 0)]
     amount: Option<Decimal>,
@@ -40,40 +41,41 @@ pub(crate) struct NewSale {
 }
 
 impl NewSale {
-    /// Reads the payment of an exchange's difference, which always has a price.
-    pub(crate) fn of_difference(self, booking: &Booking) -> Result<DirectSale, Problem> {
+    /// Validates the payment of an exchange's price difference, which can't be free or
+    /// complimentary.
+    pub(crate) fn validate_difference(self, booking: &Booking) -> Result<DirectSale, Problem> {
         match self.tender {
-            Paid::Cash | Paid::Card | Paid::Invoice => self.read(booking),
-            Paid::Free | Paid::Complimentary => {
+            TenderKind::Cash | TenderKind::Card | TenderKind::Invoice => self.validate(booking),
+            TenderKind::Free | TenderKind::Complimentary => {
                 Err(Problem::field("paid.tender", "must be cash, card or invoice"))
             }
         }
     }
 
-    fn read(self, booking: &Booking) -> Result<DirectSale, Problem> {
+    fn validate(self, booking: &Booking) -> Result<DirectSale, Problem> {
         let amount = self.amount.map(|amount| amount.minor(&booking.currency)).transpose();
         let amount = amount.map_err(|error| Problem::field("amount", error))?;
         let (reference, reason) =
             (self.reference.unwrap_or_default(), self.reason.unwrap_or_default());
-        let none = |field: &str, given: bool| match given {
+        let must_be_absent = |field: &str, given: bool| match given {
             true => Err(Problem::field(field, "must be left out for this tender")),
             false => Ok(()),
         };
         let amount = match self.tender {
-            Paid::Free | Paid::Complimentary => {
-                none("amount", amount.is_some_and(|amount| amount != 0))?;
-                none("reference", !reference.is_empty())?;
+            TenderKind::Free | TenderKind::Complimentary => {
+                must_be_absent("amount", amount.is_some_and(|amount| amount != 0))?;
+                must_be_absent("reference", !reference.is_empty())?;
                 0
             }
-            Paid::Cash | Paid::Card | Paid::Invoice => {
-                text("reference", &reference, NAME_BYTES_MAX)?;
+            TenderKind::Cash | TenderKind::Card | TenderKind::Invoice => {
+                check_text("reference", &reference, NAME_BYTES_MAX)?;
                 amount.ok_or_else(|| Problem::field("amount", "is missing"))?
             }
         };
-        if self.tender == Paid::Complimentary {
-            text("reason", &reason, NAME_BYTES_MAX)?;
+        if self.tender == TenderKind::Complimentary {
+            check_text("reason", &reason, NAME_BYTES_MAX)?;
         } else {
-            none("reason", !reason.is_empty())?;
+            must_be_absent("reason", !reason.is_empty())?;
         }
         Ok(DirectSale { tender: self.tender.tender(), amount, reference, reason })
     }
@@ -135,29 +137,30 @@ pub(crate) async fn hold(
     let request = key.request(&caller.subject, &format!("POST /events/{event}/bookings"));
     app.recent_requests.check(&request, body.fingerprint)?;
     let new = body.value;
-    let buyer = new.buyer.map(NewBuyer::read).transpose()?;
+    let buyer = new.buyer.map(NewBuyer::validate).transpose()?;
     let (seats, areas) = (new.seat_ids.as_deref(), new.areas.as_deref());
     let types = new.ticket_types.as_deref();
-    let cart = cart_of(&app, event, seats, types, new.best_available, areas).await?;
+    let cart = parse_cart(&app, event, seats, types, new.best_available, areas).await?;
     let code = new.access_code.as_deref();
-    code.map_or(Ok(()), |code| text("accessCode", code, CODE_BYTES_MAX))?;
-    // Before the hold: if this failed afterwards, the answer would say that nothing was done.
+    code.map_or(Ok(()), |code| check_text("accessCode", code, CODE_BYTES_MAX))?;
+    // Load the layout before the hold: a failure afterwards would wrongly report that nothing was
+    // done.
     let layout = find::layout_of(&app, event).await?;
     let (code, seller) = (code.unwrap_or_default(), caller.user);
-    let asked = async {
+    let attempt = async {
         let (desk, key) = (&app.inventory, request.key());
         let held = desk.hold_at_desk(event, cart.clone(), code, seller, key).await;
         let Err(refused) = held else { return held };
-        match codes::instead(&app, event, code, &request, &refused).await? {
+        match codes::code_for_retry(&app, event, code, &request, &refused).await? {
             Some((code, key)) => desk.hold_at_desk(event, cart, &code, seller, key).await,
             None => Err(refused),
         }
     };
-    let held = counted(&app, &caller, event, asked).await?;
+    let held = with_metrics(&app, &caller, event, attempt).await?;
     if let Some(buyer) = buyer {
-        buyers::name(&app, &held, buyer).await?;
+        buyers::set_on_new_hold(&app, &held, buyer).await?;
     }
-    Ok(granted(&app, &caller, &held, &layout, None))
+    Ok(hold_response(&app, &caller, &held, &layout, None))
 }
 
 /// Sell a hold without a payment provider.
@@ -181,31 +184,31 @@ pub(crate) async fn confirm(
     Path(id): Path<String>,
     body: Json<NewSale>,
 ) -> Result<Response, Problem> {
-    let takes = body.value.tender != Paid::Free;
-    let (found, sells) =
-        access::own_or_managed_booking(&app, &id, &caller, Permission::Sell, takes).await?;
+    let needs_staff = body.value.tender != TenderKind::Free;
+    let (found, is_staff) =
+        access::own_or_managed_booking(&app, &id, &caller, Permission::Sell, needs_staff).await?;
     let booking = found.value;
     let route = format!("POST /bookings/{}/confirm-direct", booking.id);
     let request = key.request(&caller.subject, &route);
     app.recent_requests.check(&request, body.fingerprint)?;
-    if takes && !sells {
+    if needs_staff && !is_staff {
         return Err(Permission::Sell.not_allowed());
     }
-    let sale = body.value.read(&booking)?;
-    let principal = caller.principal(sells);
+    let sale = body.value.validate(&booking)?;
+    let principal = caller.principal(is_staff);
     let sold = app.inventory.confirm_direct(booking.id, sale, principal, request.key()).await;
     let sold = sold.map_err(|error| match error.code() {
         Some(ErrorCode::BookingNotFound) => Problem::booking_not_found(),
         Some(_) | None => Problem::of_booking(error, &booking),
     })?;
-    shown(&app, &caller, sold).await
+    booking_response(&app, &caller, sold).await
 }
 
 /// Money that an event took in and paid back.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = EventMoney)]
-pub(crate) struct MoneyView {
+pub(crate) struct RevenueView {
     event_id: String,
     currency: String,
     /// Charged by payment providers.
@@ -234,7 +237,7 @@ pub(crate) struct MoneyView {
     complimentary: u64,
 }
 
-impl MoneyView {
+impl RevenueView {
     fn of(event: &Event, sums: &EventMoney) -> Self {
         let amount = |minor| Amount::new(minor, &event.spec.currency);
         Self {
@@ -257,15 +260,15 @@ impl MoneyView {
 /// Get what an event took in and paid back.
 #[utoipa::path(get, path = "/events/{eventId}/money", tag = "events", security(("bearer" = [])),
     params(("eventId" = String, Path)),
-    responses((status = 200, description = "What came in and went back", body = MoneyView),
+    responses((status = 200, description = "What came in and went back", body = RevenueView),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "event-not-found")))]
-pub(crate) async fn money(
+pub(crate) async fn revenue(
     State(app): State<App>,
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     let event = access::event(&app, &id, &caller, Permission::Manage).await?.value;
     let found = app.inventory.event_money(event.id).await?;
-    Ok(reply::json_at(StatusCode::OK, found.at, &MoneyView::of(&event, &found.value)))
+    Ok(reply::json_at(StatusCode::OK, found.at, &RevenueView::of(&event, &found.value)))
 }

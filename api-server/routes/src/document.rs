@@ -1,4 +1,4 @@
-//! The OpenAPI document: made from the routes, and completed with everything that they have in common.
+//! The OpenAPI document: derived from the routes, then completed with the parts that they share.
 
 mod names;
 #[cfg(test)]
@@ -36,22 +36,22 @@ use crate::{
         auth::refresh,
         auth::logout,
         auth::verify_email,
-        auth::forgotten,
-        auth::reset,
+        auth::request_password_reset,
+        auth::confirm_password_reset,
         buyers::send_links,
         users::me,
         users::update,
         users::delete,
-        users::password,
-        users::verification,
-        users::phone_code,
+        users::change_password,
+        users::request_verification,
+        users::send_phone_code,
         api_keys::list,
         api_keys::create,
         api_keys::revoke,
         api_keys::list_of_user,
         api_keys::revoke_of_user,
         user_bookings::list,
-        buyers::of_guest,
+        buyers::list_guest_bookings,
         organisations::mine,
         organisations::list,
         organisations::create,
@@ -101,7 +101,7 @@ use crate::{
         live::stream,
         live::socket,
         desk::hold,
-        desk::money,
+        desk::revenue,
         terms::get,
         terms::set_limits,
         terms::set_fees,
@@ -116,9 +116,9 @@ use crate::{
         promotions::close,
         channels::put,
         channels::release,
-        channels::keep,
+        channels::allocate_seats,
         channels::add_codes,
-        channels::free,
+        channels::deallocate_seats,
         channels::revoke_codes,
         blocked::list,
         blocked::block,
@@ -149,17 +149,17 @@ use crate::{
         bookings::release,
         buyers::set,
         buyers::resend,
-        buyers::forget,
-        chargebacks::mark,
+        buyers::remove,
+        chargebacks::record,
         chargebacks::reverse,
         desk::confirm,
         exchanges::exchange,
         holds::extend,
         holds::release,
-        risk::judge,
+        risk::review,
         payments::pay,
         promotions::apply,
-        promotions::take_off,
+        promotions::remove,
         refunds::refund,
         authentications::authenticate,
         scans::admissions,
@@ -211,8 +211,8 @@ struct ProblemDocument {
     code: String,
 }
 
-/// Codes that are never sent over HTTP.
-const ELSEWHERE: [ErrorCode; 7] = [
+/// Error codes that are never sent over HTTP.
+const NON_HTTP_CODES: [ErrorCode; 7] = [
     ErrorCode::IdempotencyKeyInFlight,
     ErrorCode::NotAcceptable,
     ErrorCode::ConsumerNotFound,
@@ -222,12 +222,12 @@ const ELSEWHERE: [ErrorCode; 7] = [
     ErrorCode::ConsumerLimitReached,
 ];
 
-/// Lists every code that a problem may have, so that clients can handle each.
+/// Lists all error codes in the problem schema, so that clients can handle each.
 fn list_codes(document: &mut Value) {
     let code = document.pointer_mut("/components/schemas/ProblemDocument/properties/code");
     let Some(code) = code else { return };
-    let told = ErrorCode::ALL.iter().filter(|code| !ELSEWHERE.contains(code));
-    let all = told.map(|code| {
+    let http_codes = ErrorCode::ALL.iter().filter(|code| !NON_HTTP_CODES.contains(code));
+    let all = http_codes.map(|code| {
         let about = json!({"status": code.http_status(), "title": code.title()});
         (code.as_str().to_owned(), about)
     });
@@ -245,11 +245,11 @@ impl utoipa::Modify for Bearer {
     }
 }
 
-const KEY: &str = "Idempotency-Key";
+const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
 /// JSON pointer to the description of a JSON body.
-const JSON: &str = "/content/application~1json";
-/// Examples of path parameters by name, of request bodies by method and path, and of responses by schema. All are
-/// about the same few things.
+const JSON_CONTENT: &str = "/content/application~1json";
+/// Examples, keyed by path parameter name, by method and path (requests), or by schema (responses).
+/// They all use the same sample data.
 const EXAMPLES: &str = include_str!("examples.json");
 
 /// The OpenAPI document.
@@ -273,22 +273,22 @@ pub(crate) async fn openapi_json() -> Response {
     api_app::http::reply::json(axum::http::StatusCode::OK, openapi())
 }
 
-/// Adds the parts to each operation that the routes don't describe themselves, and its examples.
+/// Adds the shared responses and the examples to every operation.
 fn complete(document: &mut Value, examples: &Map<String, Value>) {
     let Some(paths) = document.get_mut("paths").and_then(Value::as_object_mut) else { return };
     for (path, item) in paths {
         for (method, operation) in item.as_object_mut().into_iter().flatten() {
             if let Some(operation) = operation.as_object_mut() {
                 complete_operation(method, path, operation);
-                exemplify(&format!("{} {path}", method.to_uppercase()), operation, examples);
+                add_examples(&format!("{} {path}", method.to_uppercase()), operation, examples);
             }
         }
     }
 }
 
-/// Adds examples of parameters, bodies and answers to an operation. An answer gets the example of its schema, or else
-/// that of the operation, unless that one is for the request.
-fn exemplify(name: &str, operation: &mut Map<String, Value>, examples: &Map<String, Value>) {
+/// Adds examples of parameters, request bodies and responses to an operation. A response uses its
+/// schema's example, or else the operation's if the operation has no request body.
+fn add_examples(name: &str, operation: &mut Map<String, Value>, examples: &Map<String, Value>) {
     for parameter in
         operation.get_mut("parameters").and_then(Value::as_array_mut).into_iter().flatten()
     {
@@ -297,26 +297,26 @@ fn exemplify(name: &str, operation: &mut Map<String, Value>, examples: &Map<Stri
             parameter["example"] = example.clone();
         }
     }
-    let its_own = examples.get(name);
-    let request = operation.get_mut("requestBody").and_then(|it| it.pointer_mut(JSON));
-    let is_answer = request.is_none();
-    if let Some((request, example)) = request.zip(its_own) {
+    let specific = examples.get(name);
+    let request = operation.get_mut("requestBody").and_then(|it| it.pointer_mut(JSON_CONTENT));
+    let is_response = request.is_none();
+    if let Some((request, example)) = request.zip(specific) {
         request["example"] = example.clone();
     }
     for (_, response) in
         operation.get_mut("responses").and_then(Value::as_object_mut).into_iter().flatten()
     {
-        let Some(answer) = response.pointer_mut(JSON) else { continue };
-        let schema = answer["schema"]["$ref"].as_str().and_then(|path| path.rsplit('/').next());
+        let Some(content) = response.pointer_mut(JSON_CONTENT) else { continue };
+        let schema = content["schema"]["$ref"].as_str().and_then(|path| path.rsplit('/').next());
         let of_schema = schema.and_then(|schema| examples.get(schema));
-        if let Some(example) = of_schema.or(its_own.filter(|_| is_answer)) {
-            answer["example"] = example.clone();
+        if let Some(example) = of_schema.or(specific.filter(|_| is_response)) {
+            content["example"] = example.clone();
         }
     }
 }
 
-/// Returns common statuses with their descriptions, for routes without their own.
-fn common(path: &str, operation: &Map<String, Value>) -> Vec<(&'static str, &'static str)> {
+/// Returns the default error statuses and their descriptions. A route's own take precedence.
+fn common_errors(path: &str, operation: &Map<String, Value>) -> Vec<(&'static str, &'static str)> {
     let has_body = operation.contains_key("requestBody");
     let secured = operation.contains_key("security");
     let mut common = vec![("400", "malformed: the request can't be read")];
@@ -336,14 +336,14 @@ fn common(path: &str, operation: &Map<String, Value>) -> Vec<(&'static str, &'st
     common
 }
 
-/// Returns the description of 503. It tells "not done" from "perhaps done" by code: clients that confuse them book
-/// twice.
-fn not_now(method: &str, operation: &Map<String, Value>) -> &'static str {
+/// Returns the description of status 503. It distinguishes "not done" from "outcome unknown",
+/// because a client that confuses them books twice.
+fn unavailable_description(method: &str, operation: &Map<String, Value>) -> &'static str {
     let mut parameters =
         operation.get("parameters").and_then(Value::as_array).into_iter().flatten();
     if method == "get" {
         "unavailable, overloaded: Retry-After says when to ask again"
-    } else if parameters.any(|parameter| parameter["name"] == KEY) {
+    } else if parameters.any(|parameter| parameter["name"] == IDEMPOTENCY_KEY) {
         "unavailable, overloaded: nothing was done; Retry-After says when to send it again. \
          unknown-outcome: it may have been done; send the same request with the same Idempotency-Key \
          again, which tells and does it once. Without a key, look whether it was done before you send \
@@ -356,8 +356,8 @@ fn not_now(method: &str, operation: &Map<String, Value>) -> &'static str {
 
 fn complete_operation(method: &str, path: &str, operation: &mut Map<String, Value>) {
     operation.insert("operationId".to_owned(), json!(names::operation_id(method, path)));
-    let common = common(path, operation);
-    let not_now = not_now(method, operation);
+    let common = common_errors(path, operation);
+    let unavailable = unavailable_description(method, operation);
     let problem = json!({"schema": {"$ref": "#/components/schemas/ProblemDocument"}});
     let responses = operation.entry("responses").or_insert_with(|| json!({}));
     for (status, description) in common {
@@ -365,9 +365,10 @@ fn complete_operation(method: &str, path: &str, operation: &mut Map<String, Valu
             responses[status] = json!({"description": description});
         }
     }
-    let its_own = responses.pointer("/503/description").and_then(Value::as_str);
-    let not_now = its_own.map_or_else(|| not_now.to_owned(), |own| format!("{own}. {not_now}"));
-    responses["503"] = json!({"description": not_now});
+    let specific = responses.pointer("/503/description").and_then(Value::as_str);
+    let unavailable =
+        specific.map_or_else(|| unavailable.to_owned(), |own| format!("{own}. {unavailable}"));
+    responses["503"] = json!({"description": unavailable});
     for (status, response) in responses.as_object_mut().into_iter().flatten() {
         if status.as_str() >= "400" {
             response["content"] = json!({"application/problem+json": problem});
@@ -380,9 +381,9 @@ fn complete_operation(method: &str, path: &str, operation: &mut Map<String, Valu
     let parameters = operation.get_mut("parameters").and_then(Value::as_array_mut);
     for parameter in parameters.into_iter().flatten() {
         if parameter["in"] == "query" {
-            schemas::of_parameter(parameter);
+            schemas::complete_parameter(parameter);
         }
-        if parameter["name"] == KEY {
+        if parameter["name"] == IDEMPOTENCY_KEY {
             parameter["schema"] = json!({"type": "string", "minLength": 1, "maxLength": 255,
                 "pattern": "^[!-~]([ -~]*[!-~])?$"});
         }
@@ -394,7 +395,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_error_is_a_problem_document_and_every_example_has_its_place() {
+    fn every_error_is_a_problem_document_and_every_example_is_used() {
         let document = openapi();
         let (text, mut operations) = (document.to_string(), Vec::new());
         for (path, item) in document["paths"].as_object().unwrap() {
@@ -410,27 +411,27 @@ mod tests {
         for name in examples.keys() {
             let part = name.trim_matches(['{', '}']);
             let is_part = part != name && text.contains(&format!("\"name\":\"{part}\""));
-            let is_answer = text.contains(&format!("#/components/schemas/{name}\""));
-            assert!(is_part || is_answer || operations.contains(name), "{name} is of nothing");
+            let is_response = text.contains(&format!("#/components/schemas/{name}\""));
+            assert!(is_part || is_response || operations.contains(name), "{name} is of nothing");
         }
     }
 
-    /// Looks for codes among all words of a response's description: they are always written in the same way.
+    /// Finds error codes among the hyphenated words of each response's description.
     #[test]
-    fn every_code_is_listed_and_stands_by_its_own_status() {
+    fn every_error_code_is_listed_and_documented_under_its_status() {
         let document = openapi();
         let codes = &document["components"]["schemas"]["ProblemDocument"]["properties"]["code"];
         let codes = codes["x-codes"].as_object().unwrap();
-        assert_eq!(codes.len(), ErrorCode::ALL.len() - ELSEWHERE.len());
+        assert_eq!(codes.len(), ErrorCode::ALL.len() - NON_HTTP_CODES.len());
         let is_part = |it: char| it.is_ascii_lowercase() || it == '-';
         for (path, item) in document["paths"].as_object().unwrap() {
             for (method, operation) in item.as_object().unwrap() {
                 for (status, response) in operation["responses"].as_object().unwrap() {
-                    let said = response["description"].as_str().unwrap();
-                    for word in said.split(|it| !is_part(it)).filter(|it| it.contains('-')) {
+                    let description = response["description"].as_str().unwrap();
+                    for word in description.split(|it| !is_part(it)).filter(|it| it.contains('-')) {
                         let Some(code) = codes.get(word) else { continue };
-                        let what = format!("{method} {path} has {word} at {status}");
-                        assert_eq!(code["status"].to_string(), *status, "{what}");
+                        let detail = format!("{method} {path} has {word} at {status}");
+                        assert_eq!(code["status"].to_string(), *status, "{detail}");
                     }
                 }
             }
@@ -438,16 +439,19 @@ mod tests {
     }
 
     #[test]
-    fn it_is_said_whether_something_was_done() {
-        let said = |method: &str, path: &str| {
+    fn status_503_documents_unknown_outcome_only_for_writes() {
+        let description = |method: &str, path: &str| {
             let response = &openapi()["paths"][path][method]["responses"]["503"];
             response["description"].as_str().unwrap().to_owned()
         };
-        let looked = said("get", "/bookings/{bookingId}");
-        assert!(!looked.contains("unknown-outcome"), "{looked}");
-        let booked = said("post", "/bookings");
-        assert!(booked.contains("unknown-outcome") && booked.contains("same Idempotency-Key"));
-        assert!(said("post", "/bookings/{bookingId}/payment").starts_with("payment-provider-down"));
+        let of_read = description("get", "/bookings/{bookingId}");
+        assert!(!of_read.contains("unknown-outcome"), "{of_read}");
+        let of_write = description("post", "/bookings");
+        assert!(of_write.contains("unknown-outcome") && of_write.contains("same Idempotency-Key"));
+        assert!(
+            description("post", "/bookings/{bookingId}/payment")
+                .starts_with("payment-provider-down")
+        );
         for item in openapi()["paths"].as_object().unwrap().values() {
             for operation in item.as_object().unwrap().values() {
                 assert!(operation["responses"].get("504").is_none());

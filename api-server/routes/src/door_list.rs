@@ -1,4 +1,4 @@
-//! Admission list for doors: to find visitors by name, and to know used tickets while there is no network.
+//! The door list: lets door staff find visitors by name and recognise used tickets while offline.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,23 +20,23 @@ use rowlock_client::types::{Booking, UserId};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::event_bookings::read;
+use crate::event_bookings::read_page;
 use crate::tickets::status;
 use crate::user_view::PersonView;
 use crate::values;
 
 /// Default and largest number of bookings on a page.
-const LISTED: usize = 200;
-const LISTED_MAX: usize = 500;
-/// Holders that are read at a time.
-const READS_MAX: usize = 16;
+const LIMIT: usize = 200;
+const LIMIT_MAX: usize = 500;
+/// Maximum concurrent reads of ticket holders.
+const CONCURRENT_READS_MAX: usize = 16;
 
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = DoorList)]
 struct ListView {
     /// In the order in which they were booked.
-    tickets: Vec<VisitorView>,
+    tickets: Vec<DoorListTicketView>,
     /// True if this shop takes play money, and its doors admit test tickets.
     accepts_test_tickets: bool,
     /// Send it as `cursor` for the next page. Missing on the last page.
@@ -47,7 +47,7 @@ struct ListView {
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = DoorListTicket)]
-struct VisitorView {
+struct DoorListTicketView {
     ticket_id: String,
     booking_reference: String,
     /// Name of the ticket's current holder. Without a name it is the beginning of the email address, or empty.
@@ -73,7 +73,7 @@ struct DayView {
     until: String,
 }
 
-impl VisitorView {
+impl DoorListTicketView {
     fn of(
         booking: &Booking,
         place: BookedPlace<'_>,
@@ -89,7 +89,7 @@ impl VisitorView {
         Self {
             ticket_id: booking.id.ticket(ticket_item(place.number)).to_string(),
             booking_reference: booking.id.reference().to_string(),
-            name: name_of(booking, holder, people),
+            name: holder_name(booking, holder, people),
             seat: SeatLabel::of_place(layout, place.kind),
             status: status(booking, place, holder),
             version: place.version(),
@@ -100,30 +100,34 @@ impl VisitorView {
     }
 }
 
-/// Returns the name of a ticket's holder. Guests and buyers at the desk have theirs in the booking.
-fn name_of(booking: &Booking, holder: UserId, people: &BTreeMap<UserId, PersonView>) -> String {
+/// Returns the name of a ticket's holder. For guests and desk buyers it is stored in the booking.
+fn holder_name(booking: &Booking, holder: UserId, people: &BTreeMap<UserId, PersonView>) -> String {
     let buyer = booking.extras.buyer.as_deref().filter(|_| holder == booking.user);
     if let Some(buyer) = buyer {
-        return name([Some(&buyer.name), None], Some(&buyer.email));
+        return display_name([Some(&buyer.name), None], Some(&buyer.email));
     }
     people.get(&holder).map_or_else(String::new, |it| {
-        name([it.first_name.as_deref(), it.last_name.as_deref()], it.email.as_deref())
+        display_name([it.first_name.as_deref(), it.last_name.as_deref()], it.email.as_deref())
     })
 }
 
-/// Returns a name by which a visitor is recognised. The list is on many phones, so it has no complete email addresses.
-fn name(names: [Option<&str>; 2], email: Option<&str>) -> String {
+/// Returns the full name, or else the local part of the email address. The list is copied to many
+/// phones, so it omits complete addresses.
+fn display_name(names: [Option<&str>; 2], email: Option<&str>) -> String {
     let names = names.into_iter().flatten().map(str::trim).filter(|name| !name.is_empty());
     let names: Vec<&str> = names.collect();
     if !names.is_empty() {
         return names.join(" ");
     }
-    let begin = email.and_then(|email| email.rsplit_once('@'));
-    begin.map(|(begin, _)| format!("{begin}@…")).unwrap_or_default()
+    let local_part = email.and_then(|email| email.rsplit_once('@'));
+    local_part.map(|(local_part, _)| format!("{local_part}@…")).unwrap_or_default()
 }
 
 /// Reads the ticket holders of these bookings.
-async fn holders(app: &App, bookings: &[Booking]) -> Result<BTreeMap<UserId, PersonView>, Problem> {
+async fn read_holders(
+    app: &App,
+    bookings: &[Booking],
+) -> Result<BTreeMap<UserId, PersonView>, Problem> {
     let holders =
         bookings.iter().flat_map(|booking| places(booking).map(move |place| place.holder(booking)));
     let holders: BTreeSet<UserId> = holders.collect();
@@ -131,7 +135,7 @@ async fn holders(app: &App, bookings: &[Booking]) -> Result<BTreeMap<UserId, Per
         let person = PersonView::of(app, user).await?;
         Ok::<_, Problem>((user, person))
     });
-    stream::iter(reads).buffered(READS_MAX).try_collect().await
+    stream::iter(reads).buffered(CONCURRENT_READS_MAX).try_collect().await
 }
 
 /// List the tickets of an event for a door.
@@ -154,24 +158,24 @@ pub(crate) async fn list(
     query: Query,
 ) -> Result<Response, Problem> {
     let event = access::event(&app, &id, &caller, Permission::Admit).await?.value.id;
-    let limit = query.limit(LISTED, LISTED_MAX)?;
+    let limit = query.limit(LIMIT, LIMIT_MAX)?;
     let unknown = |_| Problem::field("cursor", "must be the nextCursor of an earlier answer");
     let after: u32 = query.get("cursor").map_or(Ok(0), |cursor| cursor.parse().map_err(unknown))?;
-    let found = read(&app, event, Some("CONFIRMED"), after, limit).await?;
+    let found = read_page(&app, event, Some("CONFIRMED"), after, limit).await?;
     let (bookings, next_cursor) = (found.bookings, found.next.map(|next| next.to_string()));
-    let people = holders(&app, &bookings).await?;
+    let people = read_holders(&app, &bookings).await?;
     let layout = find::layout_of(&app, event).await?;
     let terms = app.inventory.terms(event, 0, 0).await?.value;
-    let (people, known) = (&people, (&*layout, &terms));
+    let (people, context) = (&people, (&*layout, &terms));
     let tickets = bookings.iter().flat_map(|booking| {
-        places(booking).map(move |place| VisitorView::of(booking, place, people, known))
+        places(booking).map(move |place| DoorListTicketView::of(booking, place, people, context))
     });
     let tickets = tickets.collect();
     let accepts_test_tickets = app.provider.is_test();
     let view = ListView { tickets, accepts_test_tickets, next_cursor };
     let mut response = reply::json(StatusCode::OK, &view);
-    let never = HeaderValue::from_static("private, no-store");
-    response.headers_mut().insert(header::CACHE_CONTROL, never);
+    let no_store = HeaderValue::from_static("private, no-store");
+    response.headers_mut().insert(header::CACHE_CONTROL, no_store);
     Ok(response)
 }
 
@@ -180,11 +184,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_visitor_without_a_name_is_known_by_the_beginning_of_the_address() {
+    fn display_name_falls_back_to_local_part_of_email() {
         let anna = Some("anna@example.org");
-        assert_eq!(name([Some("Anna"), Some(" Ek ")], anna), "Anna Ek");
-        assert_eq!(name([Some(""), Some("Ek")], anna), "Ek");
-        assert_eq!(name([Some(" "), None], anna), "anna@…");
-        assert_eq!(name([None, None], None), "");
+        assert_eq!(display_name([Some("Anna"), Some(" Ek ")], anna), "Anna Ek");
+        assert_eq!(display_name([Some(""), Some("Ek")], anna), "Ek");
+        assert_eq!(display_name([Some(" "), None], anna), "anna@…");
+        assert_eq!(display_name([None, None], None), "");
     }
 }

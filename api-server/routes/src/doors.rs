@@ -20,16 +20,16 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
-use crate::fields::text;
-use crate::tickets::{is_only_play, place_of, status, stub_of};
+use crate::fields::check_text;
+use crate::tickets::{code_payload, is_test_ticket_in_live_mode, place_of, status};
 use crate::values;
 
 pub(crate) const DOOR_BYTES_MAX: usize = 64;
 pub(crate) const CODE_BYTES_MAX: usize = 512;
-/// Time in which a door can undo an admission. Later its staff can't tell any more who went in.
-const DOOR_UNDOES_MS: u64 = 10 * 60 * 1_000;
-/// Request name of scans for their idempotency keys, online and later.
-pub(crate) const REDEEM: &str = "POST /tickets/redeem";
+/// Time within which door staff can undo an admission. After that they can't remember who went in.
+const UNDO_WINDOW_MS: u64 = 10 * 60 * 1_000;
+/// Route name in the idempotency key of a scan, shared by online and offline scans.
+pub(crate) const REDEEM_ROUTE: &str = "POST /tickets/redeem";
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -84,15 +84,15 @@ pub(crate) async fn redeem(
     key: IdempotencyKey,
     body: Json<Scan>,
 ) -> Result<Response, Problem> {
-    let request = key.request(&caller.subject, REDEEM);
+    let request = key.request(&caller.subject, REDEEM_ROUTE);
     app.recent_requests.check(&request, body.fingerprint)?;
-    let (stub, booking) = scanned(&app, &caller, &body.value).await?;
+    let (stub, booking) = resolve_scan(&app, &caller, &body.value).await?;
     let (door, place) = (&body.value.door, u32::from(stub.ticket.item()));
-    let let_in = app
+    let admitted = app
         .inventory
         .redeem_ticket(booking.id, place, stub.version, door, caller.user, request.key())
         .await?;
-    answer(&app, stub.ticket, let_in).await
+    admission_response(&app, stub.ticket, admitted).await
 }
 
 /// Let a visitor out who may come back.
@@ -115,43 +115,49 @@ pub(crate) async fn leave(
 ) -> Result<Response, Problem> {
     let request = key.request(&caller.subject, "POST /tickets/leave");
     app.recent_requests.check(&request, body.fingerprint)?;
-    let (stub, booking) = scanned(&app, &caller, &body.value).await?;
+    let (stub, booking) = resolve_scan(&app, &caller, &body.value).await?;
     if place_of(&booking, stub.ticket).is_some_and(|place| place.version() != stub.version) {
         return Err(Problem::new(ErrorCode::TicketReplaced, "the ticket was passed on"));
     }
     let place = u32::from(stub.ticket.item());
     let out = app.inventory.unredeem_ticket(booking.id, place, caller.user, request.key()).await?;
-    answer(&app, stub.ticket, out).await
+    admission_response(&app, stub.ticket, out).await
 }
 
-/// Returns the scanned ticket with its booking. Refuses tickets of events other than the door's.
-async fn scanned(app: &App, caller: &Caller, scan: &Scan) -> Result<(Payload, Booking), Problem> {
+/// Returns the scanned ticket and its booking. Refuses tickets for another event.
+async fn resolve_scan(
+    app: &App,
+    caller: &Caller,
+    scan: &Scan,
+) -> Result<(Payload, Booking), Problem> {
     let Scan { code, ticket_id, booking_reference, door, event_id } = scan;
-    text("door", door, DOOR_BYTES_MAX)?;
+    check_text("door", door, DOOR_BYTES_MAX)?;
     let event_id = event_id.as_deref();
     let stub = match (code, ticket_id, booking_reference) {
         (Some(code), None, None) => {
             let readable = code.len() <= CODE_BYTES_MAX;
             let stub = readable.then(|| app.tickets.read(code)).flatten();
-            stub.ok_or_else(|| unreadable(code))?
+            stub.ok_or_else(|| invalid_code(code))?
         }
-        (None, Some(id), None) => named_ticket(app, caller, id).await?,
-        (None, None, Some(reference)) => only_ticket(app, caller, reference, event_id).await?,
+        (None, Some(id), None) => ticket_by_id(app, caller, id).await?,
+        (None, None, Some(reference)) => {
+            ticket_by_reference(app, caller, reference, event_id).await?
+        }
         _ => {
-            let what = "exactly one of code, ticketId and bookingReference is required";
-            return Err(Problem::invalid(what));
+            let detail = "exactly one of code, ticketId and bookingReference is required";
+            return Err(Problem::invalid(detail));
         }
     };
     if let Some(id) = event_id {
-        must_be_of(app, caller, stub.event, id).await?;
+        require_event(app, caller, stub.event, id).await?;
     }
     let booking =
         access::booking_of_ticket(app, stub.ticket, caller, Permission::Admit).await?.value;
-    if is_only_play(app, &stub, &booking) {
-        let what = "the ticket was paid with play money";
-        return Err(Problem::new(ErrorCode::TicketVoid, what));
+    if is_test_ticket_in_live_mode(app, &stub, &booking) {
+        let detail = "the ticket was paid with play money";
+        return Err(Problem::new(ErrorCode::TicketVoid, detail));
     }
-    // After a change of seats, codes with the old seat are no longer valid.
+    // A seat exchange invalidates codes that name the old seat.
     let seat = place_of(&booking, stub.ticket).map(|place| place.kind.seat_in_code());
     if seat.is_some_and(|seat| seat != stub.seat) || booking.event != stub.event {
         return Err(Problem::new(ErrorCode::TicketReplaced, "the ticket is for another seat now"));
@@ -159,28 +165,28 @@ async fn scanned(app: &App, caller: &Caller, scan: &Scan) -> Result<(Payload, Bo
     Ok((stub, booking))
 }
 
-fn unreadable(code: &str) -> Problem {
-    let what = if tickets::looks_like_code(code) {
+fn invalid_code(code: &str) -> Problem {
+    let detail = if tickets::looks_like_code(code) {
         "this is no code of a ticket of ours, or it was changed on the way: capital and small letters \
          count, so check the scanner's keyboard settings"
     } else {
         "this is no code of a ticket of ours"
     };
-    Problem::new(ErrorCode::TicketNotFound, what)
+    Problem::new(ErrorCode::TicketNotFound, detail)
 }
 
 /// Finds a ticket by its id.
-async fn named_ticket(app: &App, caller: &Caller, id: &str) -> Result<Payload, Problem> {
+async fn ticket_by_id(app: &App, caller: &Caller, id: &str) -> Result<Payload, Problem> {
     let ticket: TicketId = id.trim().parse().map_err(|_| no_such_ticket())?;
     let booking = access::booking_of_ticket(app, ticket, caller, Permission::Admit).await?.value;
     let place = place_of(&booking, ticket);
     let place = place.ok_or_else(|| Problem::new(ErrorCode::TicketVoid, "the ticket is void"))?;
-    Ok(stub_of(&booking, place))
+    Ok(code_payload(&booking, place))
 }
 
-/// Finds the ticket of a booking that has only one. Of several the door has to name one: a repeated request would
-/// otherwise admit the next.
-async fn only_ticket(
+/// Returns the ticket of a single-ticket booking. If there are several, the door must name one:
+/// otherwise a retry would admit the next ticket.
+async fn ticket_by_reference(
     app: &App,
     caller: &Caller,
     reference: &str,
@@ -188,14 +194,14 @@ async fn only_ticket(
 ) -> Result<Payload, Problem> {
     let booking = access::booking(app, reference.trim(), caller, Permission::Admit).await?.value;
     if let Some(id) = event {
-        must_be_of(app, caller, booking.event, id).await?;
+        require_event(app, caller, booking.event, id).await?;
     }
     let valid = booking.state == BookingState::Confirmed;
     let tickets: Vec<_> = places(&booking).filter(|_| valid).collect();
     match tickets.as_slice() {
         [] => Err(Problem::new(ErrorCode::TicketVoid, "the booking has no valid ticket")),
-        // A buyer who passed the ticket on is not admitted with it.
-        [only] if only.holder(&booking) == booking.user => Ok(stub_of(&booking, *only)),
+        // A buyer who transferred the ticket is not admitted with it.
+        [only] if only.holder(&booking) == booking.user => Ok(code_payload(&booking, *only)),
         _ => {
             let layout = find::layout_of(app, booking.event).await?;
             let ticket = |place: &BookedPlace<'_>| {
@@ -207,8 +213,9 @@ async fn only_ticket(
                 })
             };
             let listed: Vec<_> = tickets.iter().map(ticket).collect();
-            let what = "is required: choose one of `tickets`, and send it instead of the reference";
-            Err(Problem::field("ticketId", what).with("tickets", json!(listed)))
+            let detail =
+                "is required: choose one of `tickets`, and send it instead of the reference";
+            Err(Problem::field("ticketId", detail).with("tickets", json!(listed)))
         }
     }
 }
@@ -217,22 +224,22 @@ fn no_such_ticket() -> Problem {
     Problem::new(ErrorCode::TicketNotFound, "there is no ticket with this id")
 }
 
-/// Refuses a ticket of `event` if the caller works with another event, `wanted`.
-async fn must_be_of(
+/// Refuses a ticket for `event` unless that is the `expected` event.
+async fn require_event(
     app: &App,
     caller: &Caller,
     event: EventId,
-    wanted: &str,
+    expected: &str,
 ) -> Result<(), Problem> {
-    if find::event_id(wanted)? == event {
+    if find::event_id(expected)? == event {
         return Ok(());
     }
-    // Only callers who may admit to the event that they name are told about another one.
-    access::event(app, wanted, caller, Permission::Admit).await?;
-    let what = "the ticket is for another event; nothing was changed";
-    let problem = Problem::new(ErrorCode::TicketOfAnotherEvent, what);
+    // Reveal the ticket's event only to callers who may admit to the expected one.
+    access::event(app, expected, caller, Permission::Admit).await?;
+    let detail = "the ticket is for another event; nothing was changed";
+    let problem = Problem::new(ErrorCode::TicketOfAnotherEvent, detail);
     let problem = problem.with("eventId", json!(event.to_string()));
-    // The name helps people at the door; without it the answer is right all the same.
+    // The event's name helps door staff, but the error is valid without it.
     let Ok(other) = app.events.get(&app.inventory, event).await else { return Err(problem) };
     let problem = problem.with("eventName", json!(other.spec.name));
     Err(problem.with("eventDate", json!(time::rfc3339(other.spec.date_ms))))
@@ -264,34 +271,34 @@ pub(crate) async fn unredeem(
     let found = access::booking_of_ticket(&app, ticket, &caller, Permission::Admit).await?;
     let place = place_of(&found.value, ticket).and_then(|place| place.ticket);
     if let Some((at_ms, _)) = place.and_then(|ticket| ticket.redeemed.as_ref())
-        && found.at.log_time_ms.max(time::now_ms()) > at_ms.saturating_add(DOOR_UNDOES_MS)
+        && found.at.log_time_ms.max(time::now_ms()) > at_ms.saturating_add(UNDO_WINDOW_MS)
         && !access::is_allowed_for_event(&app, &caller, Permission::Manage, found.value.event)
             .await?
     {
-        let what = "a door can undo this for ten minutes; now it needs the role organiser";
-        return Err(Problem::new(ErrorCode::NotAllowed, what));
+        let detail = "a door can undo this for ten minutes; now it needs the role organiser";
+        return Err(Problem::new(ErrorCode::NotAllowed, detail));
     }
     if let Some(id) = query.get("eventId") {
-        must_be_of(&app, &caller, found.value.event, id).await?;
+        require_event(&app, &caller, found.value.event, id).await?;
     }
-    // This request was carried out before: it must not undo a later admission.
+    // This is a retry of a request that succeeded: it must not undo a later admission.
     if request.repeatable && app.idempotency_cache.was_applied(request.key(), found.at).await? {
-        return answer(&app, ticket, found).await;
+        return admission_response(&app, ticket, found).await;
     }
     let (booking, place) = (found.value.id, u32::from(ticket.item()));
     let undone = app.inventory.unredeem_ticket(booking, place, caller.user, request.key()).await;
     let undone = match undone {
         Ok(undone) => undone,
-        // The same request may have come to two servers at once.
+        // The same request may have reached two servers at once.
         Err(refused) => {
             let now = access::booking_of_ticket(&app, ticket, &caller, Permission::Admit);
             Box::pin(app.idempotency_cache.replay_or_refuse(&request, refused, now)).await?
         }
     };
-    answer(&app, ticket, undone).await
+    admission_response(&app, ticket, undone).await
 }
 
-async fn answer(
+async fn admission_response(
     app: &App,
     ticket: TicketId,
     booking: Answered<Booking>,

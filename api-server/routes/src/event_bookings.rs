@@ -1,4 +1,4 @@
-//! Bookings of an event with their buyers: to find an order without its number, and as a table.
+//! Lists, searches and exports an event's bookings with their buyers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,16 +30,16 @@ use crate::user_view::PersonView;
 use crate::values;
 
 /// Default and largest number of bookings on a page.
-const LISTED: usize = 100;
-const LISTED_MAX: usize = 500;
-/// Bookings per read if many of them may be filtered out, or if all are wanted.
+const LIMIT: usize = 100;
+const LIMIT_MAX: usize = 500;
+/// Bookings per read when filtering or exporting.
 const PAGE_BOOKINGS: usize = 1_000;
-/// Pages of bookings that one search goes through.
-const SEARCHED_PAGES: usize = 5;
-/// Buyers that are read at a time.
-const READS_MAX: usize = 16;
-/// File name of a downloaded table.
-const FILE: &str = "bookings.csv";
+/// Maximum pages of bookings that one search request scans.
+const SEARCH_PAGES_MAX: usize = 5;
+/// Maximum concurrent reads of buyers.
+const CONCURRENT_READS_MAX: usize = 16;
+/// File name of the CSV export.
+const FILE_NAME: &str = "bookings.csv";
 
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -100,7 +100,7 @@ const COLUMNS: [&str; 13] = [
     "address",
 ];
 
-fn line(csv: Csv, (booking, buyer): &(Booking, PersonView), layout: &Layout) -> String {
+fn csv_line(csv: Csv, (booking, buyer): &(Booking, PersonView), layout: &Layout) -> String {
     let seats = places(booking).map(|place| {
         let label = SeatLabel::of_place(layout, place.kind);
         if label.row.is_empty() {
@@ -110,66 +110,66 @@ fn line(csv: Csv, (booking, buyer): &(Booking, PersonView), layout: &Layout) -> 
         }
     });
     let seats: Vec<String> = seats.collect();
-    let word = |text: &Option<String>| csv.text(text.as_deref().unwrap_or(""));
+    let cell = |text: &Option<String>| csv.text(text.as_deref().unwrap_or(""));
     let cells = [
         booking.id.reference().to_string(),
         status(booking.state).to_owned(),
         time::rfc3339(booking.created_ms),
-        word(&buyer.email),
-        word(&buyer.first_name),
-        word(&buyer.last_name),
+        cell(&buyer.email),
+        cell(&buyer.first_name),
+        cell(&buyer.last_name),
         seats.len().to_string(),
         csv.text(&seats.join("; ")),
         csv.amount(decimal(booking.total, &booking.currency)),
         booking.currency.clone(),
-        word(&buyer.name),
-        word(&buyer.phone),
-        word(&buyer.address),
+        cell(&buyer.name),
+        cell(&buyer.phone),
+        cell(&buyer.address),
     ];
     csv.line(&cells)
 }
 
-fn known_status(word: &str) -> Result<&'static str, Problem> {
+fn parse_status(text: &str) -> Result<&'static str, Problem> {
     const ALL: [&str; 5] = ["PENDING", "CONFIRMED", "CANCELLED", "EXPIRED", "REFUNDED"];
-    let known = ALL.into_iter().find(|status| status.eq_ignore_ascii_case(word));
+    let known = ALL.into_iter().find(|status| status.eq_ignore_ascii_case(text));
     known.ok_or_else(|| Problem::field("status", format!("must be one of {}", ALL.join(", "))))
 }
 
-/// Bookings, and the number after which there are more.
-pub(crate) struct Found {
+/// A page of bookings, and the sequence number to continue after.
+pub(crate) struct BookingPage {
     pub(crate) bookings: Vec<Booking>,
     pub(crate) next: Option<u32>,
 }
 
-/// Returns the event's first `most` bookings after number `after`, or only those with the status `wanted`.
-pub(crate) async fn read(
+/// Returns up to `max` bookings after sequence number `after`, optionally filtered by status.
+pub(crate) async fn read_page(
     app: &App,
     event: EventId,
-    wanted: Option<&str>,
+    status_filter: Option<&str>,
     mut after: u32,
-    most: usize,
-) -> Result<Found, Problem> {
-    let size = if wanted.is_some() { PAGE_BOOKINGS } else { most };
+    max: usize,
+) -> Result<BookingPage, Problem> {
+    let size = if status_filter.is_some() { PAGE_BOOKINGS } else { max };
     let size = u32::try_from(size).unwrap_or(u32::MAX);
     let mut bookings = Vec::new();
     let has_more = loop {
         let Page { items, more } = app.inventory.bookings(event, after, size).await?.value;
         let is_empty = items.is_empty();
         let mut items = items.into_iter();
-        while bookings.len() < most
+        while bookings.len() < max
             && let Some(booking) = items.next()
         {
             after = booking.id.locator().seq();
-            if wanted.is_none_or(|wanted| wanted == status(booking.state)) {
+            if status_filter.is_none_or(|status_filter| status_filter == status(booking.state)) {
                 bookings.push(booking);
             }
         }
         let rest = more || items.next().is_some();
-        if !rest || is_empty || bookings.len() >= most {
+        if !rest || is_empty || bookings.len() >= max {
             break rest && !is_empty;
         }
     };
-    Ok(Found { bookings, next: has_more.then_some(after) })
+    Ok(BookingPage { bookings, next: has_more.then_some(after) })
 }
 
 /// Reads the buyers of bookings.
@@ -184,7 +184,8 @@ async fn with_buyers(
         let buyer = PersonView::of(app, user).await;
         buyer.map(|buyer| (user, buyer))
     });
-    let read: Vec<Result<_, Error>> = stream::iter(reads).buffered(READS_MAX).collect().await;
+    let read: Vec<Result<_, Error>> =
+        stream::iter(reads).buffered(CONCURRENT_READS_MAX).collect().await;
     let buyers: BTreeMap<UserId, PersonView> = read.into_iter().collect::<Result<_, _>>()?;
     let with_buyer = |booking: Booking| {
         let buyer = PersonView::of_buyer(&booking);
@@ -194,24 +195,25 @@ async fn with_buyers(
     Ok(bookings.map(|(buyer, booking)| (booking, buyer)).collect())
 }
 
-/// Returns the first `most` bookings after number `after` whose buyer or reference has the words, and the number to
-/// continue after. So events with many bookings are searched in parts.
+/// Returns up to `max` bookings after sequence number `after` whose buyer or reference contains
+/// `needle`, and the number to continue after. Large events take several requests to search.
 async fn search(
     app: &App,
     event: EventId,
-    (wanted, words): (Option<&str>, &str),
+    (status_filter, needle): (Option<&str>, &str),
     mut after: u32,
-    most: usize,
+    max: usize,
 ) -> Result<(Vec<(Booking, PersonView)>, Option<u32>), Problem> {
     let mut found = Vec::new();
-    for _ in 0..SEARCHED_PAGES {
-        let part = read(app, event, wanted, after, PAGE_BOOKINGS).await?;
+    for _ in 0..SEARCH_PAGES_MAX {
+        let part = read_page(app, event, status_filter, after, PAGE_BOOKINGS).await?;
         for (booking, buyer) in with_buyers(app, part.bookings).await? {
             let seq = booking.id.locator().seq();
-            if buyer.has(words) || booking.id.reference().to_string().to_lowercase().contains(words)
+            if buyer.contains(needle)
+                || booking.id.reference().to_string().to_lowercase().contains(needle)
             {
                 found.push((booking, buyer));
-                if found.len() >= most {
+                if found.len() >= max {
                     return Ok((found, Some(seq)));
                 }
             }
@@ -222,36 +224,38 @@ async fn search(
     Ok((found, Some(after)))
 }
 
-/// All bookings of an event in one table. It is sent while it is read: even a long one begins at once, and only one
-/// page of it is in memory.
-struct Table {
+/// A CSV export of all bookings of an event. It is streamed, so it starts at once and keeps only
+/// one page in memory.
+struct CsvExport {
     app: App,
     csv: Csv,
     event: EventId,
-    wanted: Option<&'static str>,
+    status_filter: Option<&'static str>,
     layout: Arc<Layout>,
 }
 
-impl Table {
+impl CsvExport {
     /// Returns the lines of one page of bookings, and the number to continue after.
-    async fn part(&self, after: u32) -> Result<(String, Option<u32>), Problem> {
-        // Reads bookings of any status: the wanted ones may be far apart.
-        let found = read(&self.app, self.event, None, after, PAGE_BOOKINGS).await?;
+    async fn page(&self, after: u32) -> Result<(String, Option<u32>), Problem> {
+        // Filter after reading: matching bookings may be far apart, and a page must stay bounded.
+        let found = read_page(&self.app, self.event, None, after, PAGE_BOOKINGS).await?;
         let mut bookings = found.bookings;
-        bookings.retain(|it| self.wanted.is_none_or(|wanted| wanted == status(it.state)));
+        bookings.retain(|it| {
+            self.status_filter.is_none_or(|status_filter| status_filter == status(it.state))
+        });
         let bookings = with_buyers(&self.app, bookings).await?;
-        let lines = bookings.iter().map(|it| line(self.csv, it, &self.layout)).collect();
+        let lines = bookings.iter().map(|it| csv_line(self.csv, it, &self.layout)).collect();
         Ok((lines, found.next))
     }
 
     async fn send(self, after: u32) -> Result<Response, Problem> {
-        // An error at the start gets the usual error response. Later the transfer is aborted, or a part would pass for
-        // all.
-        let (first, next) = self.part(after).await?;
+        // An error on the first page gets a normal error response. A later error aborts the
+        // transfer, so that a partial file can't be mistaken for a complete one.
+        let (first, next) = self.page(after).await?;
         let head = self.csv.header(&COLUMNS);
         let rest = stream::try_unfold((self, next), |(table, next)| async move {
             let Some(after) = next else { return Ok(None) };
-            let part = table.part(after).await;
+            let part = table.page(after).await;
             match part {
                 Ok((lines, next)) => Ok(Some((lines, (table, next)))),
                 Err(problem) => {
@@ -262,7 +266,7 @@ impl Table {
             }
         });
         let parts = stream::iter([Ok(head + &first)]).chain(rest);
-        Ok(table::download(Body::from_stream(parts), FILE))
+        Ok(table::download(Body::from_stream(parts), FILE_NAME))
     }
 }
 
@@ -294,40 +298,41 @@ pub(crate) async fn list(
     query: Query,
 ) -> Result<Response, Problem> {
     let event = access::event(&app, &id, &caller, Permission::Sell).await?.value.id;
-    let wanted = query.get("status").map(known_status).transpose()?;
+    let status_filter = query.get("status").map(parse_status).transpose()?;
     let csv = Csv::from_query(&query)?;
-    let limit = query.limit(LISTED, LISTED_MAX)?;
+    let limit = query.limit(LIMIT, LIMIT_MAX)?;
     let unknown = |_| Problem::field("cursor", "must be the nextCursor of an earlier answer");
     let after: u32 = query.get("cursor").map_or(Ok(0), |cursor| cursor.parse().map_err(unknown))?;
     let layout = find::layout_of(&app, event).await?;
-    let words = query.get("q").map(str::trim).filter(|words| !words.is_empty());
-    if let Some(words) = words {
+    let needle = query.get("q").map(str::trim).filter(|needle| !needle.is_empty());
+    if let Some(needle) = needle {
         if csv.is_some() {
             return Err(Problem::field("q", "can't be combined with format=csv"));
         }
-        let found = search(&app, event, (wanted, &words.to_lowercase()), after, limit).await?;
-        return Ok(listed(found, &layout));
+        let found =
+            search(&app, event, (status_filter, &needle.to_lowercase()), after, limit).await?;
+        return Ok(list_response(found, &layout));
     }
     if let (Some(csv), None) = (csv, query.get("limit")) {
-        return Table { app, csv, event, wanted, layout }.send(after).await;
+        return CsvExport { app, csv, event, status_filter, layout }.send(after).await;
     }
-    let found = read(&app, event, wanted, after, limit).await?;
+    let found = read_page(&app, event, status_filter, after, limit).await?;
     let bookings = with_buyers(&app, found.bookings).await?;
     if let Some(csv) = csv {
-        let lines: String = bookings.iter().map(|it| line(csv, it, &layout)).collect();
-        return Ok(table::download(csv.header(&COLUMNS) + &lines, FILE));
+        let lines: String = bookings.iter().map(|it| csv_line(csv, it, &layout)).collect();
+        return Ok(table::download(csv.header(&COLUMNS) + &lines, FILE_NAME));
     }
-    Ok(listed((bookings, found.next), &layout))
+    Ok(list_response((bookings, found.next), &layout))
 }
 
-fn listed(
+fn list_response(
     (bookings, next): (Vec<(Booking, PersonView)>, Option<u32>),
     layout: &Layout,
 ) -> Response {
     let bookings = bookings.into_iter().map(|it| EventBookingView::of(it, layout)).collect();
     let next_cursor = next.map(|next| next.to_string());
     let mut response = reply::json(StatusCode::OK, &EventBookingsView { bookings, next_cursor });
-    let never = HeaderValue::from_static("private, no-store");
-    response.headers_mut().insert(header::CACHE_CONTROL, never);
+    let no_store = HeaderValue::from_static("private, no-store");
+    response.headers_mut().insert(header::CACHE_CONTROL, no_store);
     response
 }

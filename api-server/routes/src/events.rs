@@ -1,4 +1,4 @@
-//! Events: made and changed by organisers, seen by all once they are published.
+//! Events: organisers create and change them, and everybody can see them once published.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +32,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
-use crate::fields::{self, moment};
+use crate::fields::{self, parse_time};
 use crate::seat_maps::seat_map_url;
 use crate::values;
 
@@ -40,8 +40,8 @@ const DESCRIPTION_BYTES_MAX: usize = 16_384;
 const URL_BYTES_MAX: usize = 1_024;
 const HOLD_SECONDS: u64 = 600;
 const HOLD_SECONDS_MAX: u64 = 2 * 60 * 60;
-/// Events of one venue that are changed at once.
-const CHANGES_AT_ONCE: usize = 16;
+/// Maximum concurrent event updates after a venue changes.
+const CONCURRENT_UPDATES_MAX: usize = 16;
 /// Highest price of a seat, in minor units.
 const PRICE_MAX: u64 = 100_000_000_000;
 
@@ -210,7 +210,7 @@ impl EventView {
     }
 }
 
-fn hold_ms(seconds: u64) -> Result<u64, Problem> {
+fn parse_hold_seconds(seconds: u64) -> Result<u64, Problem> {
     if (1..=HOLD_SECONDS_MAX).contains(&seconds) {
         Ok(seconds * 1_000)
     } else {
@@ -229,15 +229,15 @@ fn check_url(url: &str) -> Result<(), Problem> {
 
 fn check_description(description: &str) -> Result<(), Problem> {
     if description.len() > DESCRIPTION_BYTES_MAX {
-        let what = format!("may have {DESCRIPTION_BYTES_MAX} bytes");
-        return Err(Problem::field("description", what));
+        let detail = format!("may have {DESCRIPTION_BYTES_MAX} bytes");
+        return Err(Problem::field("description", detail));
     }
     Ok(())
 }
 
 /// Returns one price for each category of the map, in its order. A category without places needs none, and gets the
 /// lowest of the others, so that it doesn't change the event's price range.
-pub(crate) fn prices(
+pub(crate) fn parse_prices(
     given: &BTreeMap<String, Decimal>,
     layout: &Layout,
     currency: &str,
@@ -245,8 +245,8 @@ pub(crate) fn prices(
     let categories = &layout.map.categories;
     if let Some(name) = given.keys().find(|name| categories.iter().all(|c| c.name != **name)) {
         let known: Vec<_> = categories.iter().map(|category| category.name.as_str()).collect();
-        let what = format!("prices: the seating plan has no category {name:?}");
-        return Err(Problem::invalid(what)
+        let detail = format!("prices: the seating plan has no category {name:?}");
+        return Err(Problem::invalid(detail)
             .with("field", json!("prices"))
             .with("categories", json!(known)));
     }
@@ -288,13 +288,13 @@ pub(crate) async fn create(
 ) -> Result<Response, Problem> {
     let request = key.request(&caller.subject, "POST /events");
     app.recent_requests.check(&request, body.fingerprint)?;
-    let id = make(&app, &caller, &request, &body.fingerprint, body.value).await?;
-    shown(&app, id, StatusCode::CREATED).await
+    let id = create_draft(&app, &caller, &request, &body.fingerprint, body.value).await?;
+    event_response(&app, id, StatusCode::CREATED).await
 }
 
-/// Makes the draft that `new` describes; its id comes from the request, so that a repeat makes the same. `body` is
-/// the fingerprint of what `new` was read from.
-pub(crate) async fn make(
+/// Creates a draft event. Its id is derived from the request, so a retry creates the same event.
+/// `body` is the fingerprint of the request body.
+pub(crate) async fn create_draft(
     app: &App,
     caller: &Caller,
     request: &Request,
@@ -302,26 +302,26 @@ pub(crate) async fn make(
     new: NewEvent,
 ) -> Result<EventId, Problem> {
     let organisation = access::authorise_owner(app, caller, new.organisation_id.as_deref()).await?;
-    fields::name("name", &new.name)?;
-    fields::name("category", &new.category)?;
+    fields::check_name("name", &new.name)?;
+    fields::check_name("category", &new.category)?;
     check_description(&new.description)?;
     check_url(new.image_url.as_deref().unwrap_or(""))?;
     if money::decimal_places(&new.currency).is_none() {
         return Err(Problem::field("currency", "must be an ISO 4217 currency code such as EUR"));
     }
-    let date_ms = moment("date", &new.date)?;
-    let sale_start_ms = moment("saleStartDate", &new.sale_start_date)?;
+    let date_ms = parse_time("date", &new.date)?;
+    let sale_start_ms = parse_time("saleStartDate", &new.sale_start_date)?;
     if sale_start_ms >= date_ms {
         return Err(Problem::field("saleStartDate", "must be before date"));
     }
-    let hold_ttl_ms = hold_ms(new.hold_seconds.unwrap_or(HOLD_SECONDS))?;
+    let hold_ttl_ms = parse_hold_seconds(new.hold_seconds.unwrap_or(HOLD_SECONDS))?;
     let venue = find::venue(app, &new.venue_id).await?.value;
     if venue.venue.organisation.is_some() && venue.venue.organisation != organisation {
-        let what = "only the venue's own organisation can hold events there";
-        return Err(Problem::new(ErrorCode::NotAllowed, what).with("field", json!("venueId")));
+        let detail = "only the venue's own organisation can hold events there";
+        return Err(Problem::new(ErrorCode::NotAllowed, detail).with("field", json!("venueId")));
     }
     let layout = app.layouts.get(&app.inventory, venue.id.slot(), venue.venue.map).await?;
-    let prices = prices(&new.prices, &layout, &new.currency)?;
+    let prices = parse_prices(&new.prices, &layout, &new.currency)?;
     let id = EventId(request.id());
     let spec = EventSpec {
         name: new.name,
@@ -351,10 +351,11 @@ pub(crate) async fn make(
     let key = request.with_body(body).key();
     match app.inventory.create_event(id, spec, caller.user, key).await {
         Ok(_) => Ok(id),
-        // The event was made by the same request and edited since, or by one with the same key and another body.
+        // Either this is a retry and the event was edited since, or the key was reused with another
+        // body.
         Err(error) if error.code() == Some(ErrorCode::EventExists) && request.repeatable => {
-            let made = app.inventory.event(id).await?;
-            let same = app.idempotency_cache.was_applied(key, made.at).await?;
+            let existing = app.inventory.event(id).await?;
+            let same = app.idempotency_cache.was_applied(key, existing.at).await?;
             if same { Ok(id) } else { Err(Problem::key_reused()) }
         }
         Err(error) => Err(error.into()),
@@ -378,16 +379,19 @@ pub(crate) async fn update(
     let event = access::event(&app, &id, &caller, Permission::Manage).await?.value;
     let change = body.value;
     if let Some(name) = &change.name {
-        fields::name("name", name)?;
+        fields::check_name("name", name)?;
     }
     if let Some(category) = &change.category {
-        fields::name("category", category)?;
+        fields::check_name("category", category)?;
     }
     check_description(change.description.as_deref().unwrap_or(""))?;
     check_url(change.image_url.as_deref().unwrap_or(""))?;
-    let date_ms = change.date.as_deref().map(|text| moment("date", text)).transpose()?;
-    let sale_start_ms =
-        change.sale_start_date.as_deref().map(|text| moment("saleStartDate", text)).transpose()?;
+    let date_ms = change.date.as_deref().map(|text| parse_time("date", text)).transpose()?;
+    let sale_start_ms = change
+        .sale_start_date
+        .as_deref()
+        .map(|text| parse_time("saleStartDate", text))
+        .transpose()?;
     if sale_start_ms.unwrap_or(event.spec.sale_start_ms) >= date_ms.unwrap_or(event.spec.date_ms) {
         return Err(Problem::field("saleStartDate", "must be before date"));
     }
@@ -395,10 +399,10 @@ pub(crate) async fn update(
         None => Vec::new(),
         Some(given) => {
             let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
-            prices(given, &layout, &event.spec.currency)?
+            parse_prices(given, &layout, &event.spec.currency)?
         }
     };
-    // The venue may have been corrected since.
+    // The venue's details may have changed since the event was created.
     let venue = app.inventory.venue(event.spec.venue).await?.value.venue;
     let patch = EventPatch {
         name: change.name,
@@ -408,38 +412,39 @@ pub(crate) async fn update(
         sale_start_ms,
         prices,
         image_url: change.image_url,
-        hold_ttl_ms: change.hold_seconds.map(hold_ms).transpose()?,
+        hold_ttl_ms: change.hold_seconds.map(parse_hold_seconds).transpose()?,
         max_seats_per_user: change.max_seats_per_user,
-        place: Some(place_of(venue)).filter(|place| *place != place_in(&event.spec)),
+        place: Some(venue_location(venue)).filter(|place| *place != event_location(&event.spec)),
     };
     let key = rowlock_client::key::request_key();
     app.inventory.update_event(event.id, patch, caller.user, key).await?;
-    shown(&app, event.id, StatusCode::OK).await
+    event_response(&app, event.id, StatusCode::OK).await
 }
 
-fn place_of(venue: Venue) -> EventPlace {
+fn venue_location(venue: Venue) -> EventPlace {
     let Venue { name, city, country, position_e6, time_zone, .. } = venue;
     EventPlace { venue_name: name, city, country, position_e6, time_zone }
 }
 
-fn place_in(spec: &EventSpec) -> EventPlace {
+fn event_location(spec: &EventSpec) -> EventPlace {
     let EventSpec { venue_name, city, country, position_e6, time_zone, .. } = spec.clone();
     EventPlace { venue_name, city, country, position_e6, time_zone }
 }
 
-/// Applies changes of a venue to its upcoming events, as far as the caller manages them. Any organisation can hold
-/// events at a venue that belongs to none, and strangers must not change the place on its tickets.
-pub(crate) async fn follow_venue(
+/// Copies a venue's details to those of its upcoming events that the caller manages. Any
+/// organisation can use a venue without an owner, and others must not change the location on its
+/// tickets.
+pub(crate) async fn apply_venue_change(
     app: &App,
     entry: &VenueEntry,
     caller: &Caller,
 ) -> Result<(), Problem> {
-    let there = app.index.events_at_venue(entry.id, time::now_ms()).map_err(|error| {
+    let at_venue = app.index.events_at_venue(entry.id, time::now_ms()).map_err(|error| {
         tracing::error!(%error, "look for the events of a venue");
         Problem::internal()
     })?;
-    let place = place_of(entry.venue.clone());
-    let moved = stream::iter(there).map(|id| {
+    let place = venue_location(entry.venue.clone());
+    let moved = stream::iter(at_venue).map(|id| {
         let patch = EventPatch { place: Some(place.clone()), ..EventPatch::default() };
         async move {
             match access::is_allowed_for_event(app, caller, Permission::Manage, id).await {
@@ -455,7 +460,7 @@ pub(crate) async fn follow_venue(
             }
         }
     });
-    moved.buffer_unordered(CHANGES_AT_ONCE).try_collect().await
+    moved.buffer_unordered(CONCURRENT_UPDATES_MAX).try_collect().await
 }
 
 /// Publish an event.
@@ -475,7 +480,7 @@ pub(crate) async fn publish(
     let id = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let request = key.request(&caller.subject, "POST /events/publish");
     app.inventory.publish_event(id, caller.user, request.key()).await?;
-    shown(&app, id, StatusCode::OK).await
+    event_response(&app, id, StatusCode::OK).await
 }
 
 /// Cancel an event.
@@ -494,7 +499,7 @@ pub(crate) async fn cancel(
     let id = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let request = key.request(&caller.subject, "POST /events/cancel");
     app.inventory.cancel_event(id, caller.user, request.key()).await?;
-    shown(&app, id, StatusCode::OK).await
+    event_response(&app, id, StatusCode::OK).await
 }
 
 /// Get an event.
@@ -519,7 +524,7 @@ pub(crate) async fn get(
     let found = age.reads(&app, find::event_id(&id)?).visible_event(caller.as_ref()).await?;
     let mut view = EventView::of(&app, &found.value, now(&found));
     // Only managers see drafts.
-    let organises = found.value.state == EventState::Draft
+    let is_manager = found.value.state == EventState::Draft
         || match &caller {
             Some(caller) => {
                 access::is_allowed_best_effort(&app, caller, Permission::Manage, found.value.id)
@@ -527,28 +532,36 @@ pub(crate) async fn get(
             }
             None => false,
         };
-    if organises {
-        view.prices = named_prices(&app, &found.value).await?;
+    if is_manager {
+        view.prices = prices_by_category(&app, &found.value).await?;
     }
-    let reply = reply::cacheable(&headers, &view, CachePolicy::Seconds.unless_private(organises));
+    let reply = reply::cacheable(&headers, &view, CachePolicy::Seconds.unless_private(is_manager));
     Ok(with_position(reply, found.at))
 }
 
-/// Returns the event as the answer to a request that made or changed it.
-pub(crate) async fn shown(app: &App, id: EventId, status: StatusCode) -> Result<Response, Problem> {
-    seen(app, id, status).await.map_err(Problem::after_side_effect)
+/// Builds the response to a request that created or changed the event.
+pub(crate) async fn event_response(
+    app: &App,
+    id: EventId,
+    status: StatusCode,
+) -> Result<Response, Problem> {
+    reload_and_respond(app, id, status).await.map_err(Problem::after_side_effect)
 }
 
-async fn seen(app: &App, id: EventId, status: StatusCode) -> Result<Response, Problem> {
+async fn reload_and_respond(
+    app: &App,
+    id: EventId,
+    status: StatusCode,
+) -> Result<Response, Problem> {
     let found = app.inventory.event(id).await?;
     app.events.refresh(&found.value);
     app.index.put(found.value.clone(), found.at.revision);
     let mut view = EventView::of(app, &found.value, now(&found));
-    view.prices = named_prices(app, &found.value).await?;
+    view.prices = prices_by_category(app, &found.value).await?;
     Ok(reply::json_at(status, found.at, &view))
 }
 
-async fn named_prices(
+async fn prices_by_category(
     app: &App,
     event: &Event,
 ) -> Result<Option<BTreeMap<String, Amount>>, Problem> {
@@ -559,7 +572,7 @@ async fn named_prices(
     Ok(Some(named.collect()))
 }
 
-/// Returns the current time: the later of this machine's clock and the shard's, which stands still without commands.
+/// Returns the later of this machine's clock and the shard's, which only advances with commands.
 fn now<T>(found: &Answered<T>) -> u64 {
     found.at.log_time_ms.max(time::now_ms())
 }

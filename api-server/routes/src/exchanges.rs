@@ -18,29 +18,30 @@ use utoipa::ToSchema;
 
 use crate::areas::AreaRequest;
 use crate::best_available::BestAvailable;
-use crate::booking_view::{BookingView, shown};
-use crate::cart::cart_of;
+use crate::booking_view::{BookingView, booking_response};
+use crate::cart::parse_cart;
 use crate::desk::NewSale;
-use crate::seat_ids::seats_of;
+use crate::seat_ids::parse_seat_ids;
 
-/// Returns true if a paid booking gives up more places than it gets: that is a refund.
-fn gives_up(booking: &Booking, order: &ExchangeOrder) -> bool {
+/// Returns true if a paid booking returns more places than it takes, which amounts to a refund.
+fn reduces_places(booking: &Booking, order: &ExchangeOrder) -> bool {
     let ExchangeOrder { give, give_seats, take, .. } = order;
-    let open = |areas: &[(u32, u32)]| areas.iter().map(|(_, count)| *count as usize).sum::<usize>();
-    let comes = take.seats.len()
+    let standing =
+        |areas: &[(u32, u32)]| areas.iter().map(|(_, count)| *count as usize).sum::<usize>();
+    let taken_count = take.seats.len()
         + take.best.as_ref().map_or(0, |best| best.quantity as usize)
-        + open(&take.areas);
-    let goes = match give.len() + give_seats.len() {
+        + standing(&take.areas);
+    let returned_count = match give.len() + give_seats.len() {
         0 => {
             let areas: Vec<_> = booking.extras.areas.iter().map(|it| (it.area, it.count)).collect();
-            booking.seats.len() + open(&areas)
+            booking.seats.len() + standing(&areas)
         }
         named => named,
     };
-    booking.state == BookingState::Confirmed && goes > comes
+    booking.state == BookingState::Confirmed && returned_count > taken_count
 }
 
-/// Returns true if the caller may make refunds: managers of the event, and programs with the scope for it.
+/// Returns true if the caller manages the event and, for an API key, has the refund scope.
 async fn may_refund(app: &App, caller: &Caller, event: EventId) -> Result<bool, Problem> {
     let is_in_scope = caller.scopes.as_ref().is_none_or(|may| may.contains(&Scope::RefundsWrite));
     Ok(is_in_scope && access::is_allowed_for_event(app, caller, Permission::Manage, event).await?)
@@ -109,51 +110,52 @@ pub(crate) async fn exchange(
     Path(id): Path<String>,
     body: Json<NewExchange, BOOKING_BYTES_MAX>,
 ) -> Result<Response, Problem> {
-    let takes = body.value.paid.is_some();
-    let (found, sells) =
-        access::own_or_managed_booking(&app, &id, &caller, Permission::Sell, takes).await?;
+    let needs_staff = body.value.paid.is_some();
+    let (found, is_staff) =
+        access::own_or_managed_booking(&app, &id, &caller, Permission::Sell, needs_staff).await?;
     let (id, event) = (found.value.id, found.value.event);
     let request = key.request(&caller.subject, &format!("POST /bookings/{id}/exchange"));
     app.recent_requests.check(&request, body.fingerprint)?;
     let new = body.value;
     let (seats, types, areas) =
         (new.seat_ids.as_deref(), new.ticket_types.as_deref(), new.areas.as_deref());
-    let take: Cart = cart_of(&app, event, seats, types, new.best_available, areas).await?;
-    // By seat id, as in the request: in a repeat, the seats have other numbers in the booking, or none.
-    let give_seats = new.give.map(|ids| seats_of(event, &ids)).transpose()?.unwrap_or_default();
+    let take: Cart = parse_cart(&app, event, seats, types, new.best_available, areas).await?;
+    // Pass seat ids rather than place numbers: on a retry the numbers have changed or are gone.
+    let give_seats =
+        new.give.map(|ids| parse_seat_ids(event, &ids)).transpose()?.unwrap_or_default();
     let named = new.give_places.is_some();
     let give = new.give_places.unwrap_or_default();
     if named && give.is_empty() && give_seats.is_empty() {
         // An empty list would mean all places.
         return Err(Problem::field("givePlaces", "must have at least one place, or be left out"));
     }
-    if takes && !sells {
+    if needs_staff && !is_staff {
         return Err(Permission::Sell.not_allowed());
     }
-    let paid = new.paid.map(|paid| paid.of_difference(&found.value)).transpose()?;
+    let paid = new.paid.map(|paid| paid.validate_difference(&found.value)).transpose()?;
     if paid.is_some() {
         receipts::store_due(&app, &found).await?;
     }
     let booking = found.value;
     let order = ExchangeOrder { give, give_seats, take, paid };
-    // A seller without the right to make refunds is treated like a customer, who gets money back by the event's
-    // policy.
-    let sells = sells && (!gives_up(&booking, &order) || may_refund(&app, &caller, event).await?);
-    if !sells && booking.user != caller.user {
+    // A seller who may not refund is treated as a customer, so the event's refund policy applies.
+    let is_staff =
+        is_staff && (!reduces_places(&booking, &order) || may_refund(&app, &caller, event).await?);
+    if !is_staff && booking.user != caller.user {
         return Err(Permission::Manage.not_allowed());
     }
-    let principal = caller.principal(sells);
+    let principal = caller.principal(is_staff);
     let done = app.inventory.exchange_places(id, event, order, principal, request.key()).await;
     let done = done.map_err(|error| match error.code() {
         Some(ErrorCode::BookingNotFound) => Problem::booking_not_found(),
         Some(_) | None => Problem::of_booking(error, &booking),
     })?;
     if done.value.refund.is_none() {
-        return shown(&app, &caller, done.map(|done| done.booking)).await;
+        return booking_response(&app, &caller, done.map(|done| done.booking)).await;
     }
     // A refund that can't be paid now stays owed. The reconciler pays it later.
     let _work = app.running_payments.enter(id);
     let paid = pay_owed(&app, &done.value.booking).await;
     let value = paid.unwrap_or(done.value.booking);
-    shown(&app, &caller, Answered { value, at: done.at }).await
+    booking_response(&app, &caller, Answered { value, at: done.at }).await
 }

@@ -12,8 +12,8 @@ use crate::{
     waitlist,
 };
 
-/// Request bodies of the routes.
-const KINDS: &[fn(&[u8]) -> bool] = &[
+/// One decoder for each type of request body.
+const DECODERS: &[fn(&[u8]) -> bool] = &[
     parses_as::<api_keys::NewApiKey>,
     parses_as::<auth::PasswordResetRequest>,
     parses_as::<auth::Login>,
@@ -61,7 +61,7 @@ const KINDS: &[fn(&[u8]) -> bool] = &[
     parses_as::<refunds::RefundSettlement>,
     parses_as::<returns::NewRefundPolicy>,
     parses_as::<risk::NewRiskLimits>,
-    parses_as::<risk::Judgement>,
+    parses_as::<risk::RiskReview>,
     parses_as::<scans::ScanBatch>,
     parses_as::<scans::TicketVoiding>,
     parses_as::<shifts::NewShift>,
@@ -78,10 +78,10 @@ const KINDS: &[fn(&[u8]) -> bool] = &[
     parses_as::<venues::NewVenue>,
     parses_as::<venues::VenueChange>,
     parses_as::<waitlist::NewRules>,
-    parses_as::<waitlist::NewWish>,
+    parses_as::<waitlist::NewWaitlistEntry>,
 ];
 
-/// Decodes `bytes` as each kind of body. Returns the number of kinds that fit.
+/// Decodes `bytes` as every type of body, and returns how many succeed.
 pub fn body_kinds(bytes: &[u8]) -> usize {
-    KINDS.iter().filter(|is_of| is_of(bytes)).count()
+    DECODERS.iter().filter(|is_of| is_of(bytes)).count()
 }

@@ -1,4 +1,4 @@
-//! Changes to a hold: more time, once, and the release of some of its places.
+//! Changes to a hold: extending it, and releasing some of its places.
 
 use api_app::access;
 use api_app::app::App;
@@ -12,7 +12,7 @@ use utoipa::ToSchema;
 use crate::booking_view::{self, BookingView};
 use crate::seat_ids::SEATS_MAX;
 
-/// Fingerprint of requests without a body: with the same key, they are the same request.
+/// Fingerprint of a request without a body.
 pub(crate) const NO_BODY: [u8; 32] = [0; 32];
 
 /// Extend a hold.
@@ -36,7 +36,8 @@ pub(crate) async fn extend(
     let request = key.request(&caller.subject, &format!("POST /bookings/{id}/extend"));
     let extended = match app.inventory.extend_hold(id, caller.user, request.key()).await {
         Ok(extended) => extended,
-        // A hold can only be extended once: perhaps by this request, and the hold may have ended since.
+        // A hold can be extended only once, so the refusal may mean that this is a retry of the
+        // request that extended it.
         Err(refused) => {
             let name = id.to_string();
             app.idempotency_cache
@@ -44,7 +45,7 @@ pub(crate) async fn extend(
                 .await?
         }
     };
-    booking_view::shown(&app, &caller, extended).await
+    booking_view::booking_response(&app, &caller, extended).await
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -77,18 +78,18 @@ pub(crate) async fn release(
     let id = access::own_booking(&app, &id, &caller).await?.value.id;
     let request = key.request(&caller.subject, &format!("POST /bookings/{id}/release"));
     app.recent_requests.check(&request, body.fingerprint)?;
-    let places = named_places(body.value.places)?;
+    let places = validate_places(body.value.places)?;
     let left = app.inventory.release_places(id, &places, caller.user, request.key()).await?;
-    booking_view::shown(&app, &caller, left).await
+    booking_view::booking_response(&app, &caller, left).await
 }
 
-/// Checks the numbers of places that a request names, and returns them in order.
-pub(crate) fn named_places(mut places: Vec<u32>) -> Result<Vec<u32>, Problem> {
+/// Validates the place numbers of a request and returns them sorted.
+pub(crate) fn validate_places(mut places: Vec<u32>) -> Result<Vec<u32>, Problem> {
     places.sort_unstable();
     let each_once = places.is_sorted_by(|one, next| one < next);
     if places.is_empty() || !each_once || places.len() > SEATS_MAX {
-        let what = format!("must name 1 to {SEATS_MAX} places, each once");
-        return Err(Problem::field("places", what));
+        let detail = format!("must name 1 to {SEATS_MAX} places, each once");
+        return Err(Problem::field("places", detail));
     }
     Ok(places)
 }

@@ -16,12 +16,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use crate::events::{NewEvent, make};
+use crate::events::{NewEvent, create_draft};
 use crate::season::{self, Row};
 
 const EVENTS_MAX: usize = 500;
-/// Events that are made at once.
-const AT_ONCE: usize = 8;
+/// Maximum events created concurrently.
+const CONCURRENT_CREATES_MAX: usize = 8;
 
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct EventImport {
@@ -80,9 +80,9 @@ pub(crate) async fn import(
     query: Query,
     request: Request,
 ) -> Result<Response, Problem> {
-    let (events, publish, fingerprint) = if season::is_table(request.headers()) {
+    let (events, publish, fingerprint) = if season::is_csv(request.headers()) {
         let bytes = read_body(request.into_body(), IMPORT_BYTES_MAX).await?;
-        let events = season::read(&app, &query, &bytes).await?;
+        let events = season::parse(&app, &query, &bytes).await?;
         (events, query.flag("publish")?, season::fingerprint(&query, &bytes))
     } else {
         let body = Json::<EventImport, IMPORT_BYTES_MAX>::from_request(request, &app).await?;
@@ -92,7 +92,7 @@ pub(crate) async fn import(
     if events.is_empty() || events.len() > EVENTS_MAX {
         return Err(Problem::field("events", format!("must be 1 to {EVENTS_MAX}")));
     }
-    // Callers who may not create one of the events create none.
+    // Check access to every organisation first, so that one forbidden event stops the whole import.
     let owners: BTreeSet<Option<&str>> =
         events.iter().flatten().map(|new| new.organisation_id.as_deref()).collect();
     for owner in owners {
@@ -104,8 +104,8 @@ pub(crate) async fn import(
         let request = key.request(&caller.subject, &format!("POST /events/import/{number}"));
         let (app, caller, body) = (&app, &caller, &fingerprint);
         async move {
-            let made = async { make(app, caller, &request, body, new?).await };
-            let id = match made.await {
+            let creation = async { create_draft(app, caller, &request, body, new?).await };
+            let id = match creation.await {
                 Ok(id) => id,
                 Err(problem) => {
                     return ImportedEvent { id: None, problem: Some(problem.document()) };
@@ -113,15 +113,16 @@ pub(crate) async fn import(
             };
             let problem = if publish {
                 let key = rowlock_client::key::request_key();
-                let told = app.inventory.publish_event(id, caller.user, key).await;
-                told.err().map(|error| Problem::of_event(error, id).document())
+                let published = app.inventory.publish_event(id, caller.user, key).await;
+                published.err().map(|error| Problem::of_event(error, id).document())
             } else {
                 None
             };
             ImportedEvent { id: Some(id.to_string()), problem }
         }
     });
-    let results: Vec<ImportedEvent> = stream::iter(work).buffered(AT_ONCE).collect().await;
+    let results: Vec<ImportedEvent> =
+        stream::iter(work).buffered(CONCURRENT_CREATES_MAX).collect().await;
     let created = results.iter().filter(|it| it.id.is_some()).count();
     let failed = results.len() - created;
     let view = EventImportResult { created, failed, results };

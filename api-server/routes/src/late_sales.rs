@@ -1,7 +1,7 @@
-//! Sells tickets after the event has begun, as festivals do.
+//! Ticket sales after an event has started, as at festivals.
 //!
-//! The cluster ends the public sale when an event begins, but a channel can stay open for longer. So a later end of
-//! sale opens a channel whose access code is used for everybody.
+//! The cluster ends the public sale when an event starts, but a channel can stay open longer. A
+//! later end of sale therefore opens a channel whose access code is applied for every buyer.
 
 use api_app::app::App;
 use rowlock_client::terms::Channel;
@@ -11,17 +11,17 @@ use rowlock_client::{Error, key};
 const CHANNEL: &str = "Late sale";
 pub(crate) const CODE: &str = "late-sale";
 
-/// Returns true if the event has such a channel. The cluster knows if it is still open.
-pub(crate) async fn is_sold(app: &App, event: EventId) -> Result<bool, Error> {
+/// Returns true if the event has a late-sale channel. The cluster checks whether it is still open.
+pub(crate) async fn has_channel(app: &App, event: EventId) -> Result<bool, Error> {
     let terms = app.inventory.terms(event, 0, 1).await?.value;
     Ok(terms.channels.iter().any(|(channel, ..)| channel.name == CHANNEL))
 }
 
-/// Opens the channel until `ends_ms`, or closes it if that is not after the event's beginning.
+/// Opens the channel until `ends_ms`, or closes it if that is not after the event's start.
 pub(crate) async fn set(app: &App, event: &Event, ends_ms: u64, user: UserId) -> Result<(), Error> {
     let begins_ms = event.spec.date_ms;
     let is_late = ends_ms > begins_ms;
-    if !is_late && !is_sold(app, event.id).await? {
+    if !is_late && !has_channel(app, event.id).await? {
         return Ok(());
     }
     let closes_ms = ends_ms.max(begins_ms);

@@ -1,7 +1,7 @@
 //! The HTTP API, with one file per resource.
 //!
-//! [`endpoints`] is the one list of what the API serves; the router is made from it, and a test holds
-//! the OpenAPI document against it.
+//! [`endpoints`] lists everything that the API serves. The router is built from that list, and a
+//! test compares it with the OpenAPI document.
 
 mod api_keys;
 mod areas;
@@ -79,7 +79,7 @@ use axum::routing::MethodRouter;
 
 pub use self::document::openapi;
 pub use self::fuzz::body_kinds;
-pub use self::search::answer as search_answer;
+pub use self::search::response_body as search_response_body;
 
 /// One method of one path of the API.
 struct Endpoint {
@@ -98,22 +98,22 @@ fn endpoints() -> Vec<Endpoint> {
         at(Method::POST, "/auth/refresh", post(auth::refresh)),
         at(Method::POST, "/auth/logout", post(auth::logout)),
         at(Method::POST, "/auth/verify-email", post(auth::verify_email)),
-        at(Method::POST, "/auth/password-reset", post(auth::forgotten)),
-        at(Method::POST, "/auth/password-reset/confirm", post(auth::reset)),
+        at(Method::POST, "/auth/password-reset", post(auth::request_password_reset)),
+        at(Method::POST, "/auth/password-reset/confirm", post(auth::confirm_password_reset)),
         at(Method::POST, "/auth/booking-links", post(buyers::send_links)),
         at(Method::GET, "/users/me", get(users::me)),
         at(Method::PATCH, "/users/me", patch(users::update)),
         at(Method::DELETE, "/users/me", delete(users::delete)),
-        at(Method::POST, "/users/me/password", post(users::password)),
-        at(Method::POST, "/users/me/verification", post(users::verification)),
-        at(Method::POST, "/users/me/phone-code", post(users::phone_code)),
+        at(Method::POST, "/users/me/password", post(users::change_password)),
+        at(Method::POST, "/users/me/verification", post(users::request_verification)),
+        at(Method::POST, "/users/me/phone-code", post(users::send_phone_code)),
         at(Method::GET, "/users/me/api-keys", get(api_keys::list)),
         at(Method::POST, "/users/me/api-keys", post(api_keys::create)),
         at(Method::DELETE, "/users/me/api-keys/{keyId}", delete(api_keys::revoke)),
         at(Method::GET, "/users/{userId}/api-keys", get(api_keys::list_of_user)),
         at(Method::DELETE, "/users/{userId}/api-keys/{keyId}", delete(api_keys::revoke_of_user)),
         at(Method::GET, "/users/me/bookings", get(user_bookings::list)),
-        at(Method::GET, "/users/me/guest-bookings", get(buyers::of_guest)),
+        at(Method::GET, "/users/me/guest-bookings", get(buyers::list_guest_bookings)),
         at(Method::GET, "/users/me/organisations", get(organisations::mine)),
         at(Method::GET, "/organisations", get(organisations::list)),
         at(Method::POST, "/organisations", post(organisations::create)),
@@ -218,7 +218,7 @@ fn endpoints() -> Vec<Endpoint> {
         at(Method::GET, "/events/{eventId}/seats/state", get(live::state)),
         at(Method::GET, "/events/{eventId}/seats/stream", get(live::stream)),
         at(Method::GET, "/events/{eventId}/seats/socket", get(live::socket)),
-        at(Method::GET, "/events/{eventId}/money", get(desk::money)),
+        at(Method::GET, "/events/{eventId}/money", get(desk::revenue)),
         at(Method::GET, "/events/{eventId}/admissions", get(scans::admissions)),
         at(Method::GET, "/events/{eventId}/door-list", get(door_list::list)),
         at(Method::POST, "/events/{eventId}/messages", post(messages::send)),
@@ -237,9 +237,13 @@ fn endpoints() -> Vec<Endpoint> {
         at(Method::DELETE, "/events/{eventId}/promotions/{code}", delete(promotions::close)),
         at(Method::PUT, "/events/{eventId}/channels/{channel}", put(channels::put)),
         at(Method::DELETE, "/events/{eventId}/channels/{channel}", delete(channels::release)),
-        at(Method::POST, "/events/{eventId}/channels/{channel}/seats", post(channels::keep)),
+        at(
+            Method::POST,
+            "/events/{eventId}/channels/{channel}/seats",
+            post(channels::allocate_seats),
+        ),
         at(Method::POST, "/events/{eventId}/channels/{channel}/codes", post(channels::add_codes)),
-        at(Method::POST, "/events/{eventId}/free-seats", post(channels::free)),
+        at(Method::POST, "/events/{eventId}/free-seats", post(channels::deallocate_seats)),
         at(Method::POST, "/events/{eventId}/revoke-codes", post(channels::revoke_codes)),
         at(Method::GET, "/events/{eventId}/blocked", get(blocked::list)),
         at(Method::POST, "/events/{eventId}/block-seats", post(blocked::block)),
@@ -274,11 +278,11 @@ fn endpoints() -> Vec<Endpoint> {
         at(Method::DELETE, "/bookings/{bookingId}", delete(bookings::release)),
         at(Method::POST, "/bookings/{bookingId}/resend", post(buyers::resend)),
         at(Method::PUT, "/bookings/{bookingId}/buyer", put(buyers::set)),
-        at(Method::DELETE, "/bookings/{bookingId}/buyer", delete(buyers::forget)),
+        at(Method::DELETE, "/bookings/{bookingId}/buyer", delete(buyers::remove)),
         at(Method::GET, "/bookings/{bookingId}/download", get(ticket_downloads::booking)),
         at(Method::GET, "/bookings/{bookingId}/receipt.pdf", get(receipts::download)),
         at(Method::GET, "/bookings/{bookingId}/receipts", get(receipts::list)),
-        at(Method::POST, "/bookings/{bookingId}/chargebacks", post(chargebacks::mark)),
+        at(Method::POST, "/bookings/{bookingId}/chargebacks", post(chargebacks::record)),
         at(
             Method::POST,
             "/bookings/{bookingId}/chargebacks/{reference}/reverse",
@@ -288,10 +292,10 @@ fn endpoints() -> Vec<Endpoint> {
         at(Method::POST, "/bookings/{bookingId}/exchange", post(exchanges::exchange)),
         at(Method::POST, "/bookings/{bookingId}/extend", post(holds::extend)),
         at(Method::POST, "/bookings/{bookingId}/release", post(holds::release)),
-        at(Method::POST, "/bookings/{bookingId}/judgement", post(risk::judge)),
+        at(Method::POST, "/bookings/{bookingId}/judgement", post(risk::review)),
         at(Method::POST, "/bookings/{bookingId}/payment", post(payments::pay)),
         at(Method::POST, "/bookings/{bookingId}/promotion", post(promotions::apply)),
-        at(Method::DELETE, "/bookings/{bookingId}/promotion", delete(promotions::take_off)),
+        at(Method::DELETE, "/bookings/{bookingId}/promotion", delete(promotions::remove)),
         at(Method::POST, "/bookings/{bookingId}/refund", post(refunds::refund)),
         at(Method::POST, "/bookings/{bookingId}/refunds/{number}/settle", post(refunds::settle)),
         at(Method::POST, "/payments/{paymentId}/authenticate", post(authentications::authenticate)),

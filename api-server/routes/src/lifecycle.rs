@@ -1,4 +1,4 @@
-//! The life of an event on sale: paused, resumed, ended.
+//! The lifecycle of a sale: pause, resume and end, and the times of the event.
 
 use api_app::access::{self, Permission};
 use api_app::app::App;
@@ -12,8 +12,8 @@ use rowlock_client::{Answered, Error, key};
 use serde::Deserialize;
 use utoipa::ToSchema;
 
-use crate::events::{EventView, shown};
-use crate::fields::{REASON_BYTES_MAX, moment, text};
+use crate::events::{EventView, event_response};
+use crate::fields::{REASON_BYTES_MAX, check_text, parse_time};
 use crate::holds::NO_BODY;
 use crate::late_sales;
 
@@ -41,28 +41,28 @@ pub(crate) struct EventTimes {
     end_date: Option<String>,
 }
 
-/// Returns the event of a request, if the caller may manage it, and the request's key.
-async fn asked(
+/// Checks that the caller manages the event, and returns the event's id and the request key.
+async fn authorise(
     app: &App,
     caller: &Caller,
     id: &str,
     (key, body): (&IdempotencyKey, [u8; 32]),
-    what: &str,
+    action: &str,
 ) -> Result<(EventId, RequestKey), Problem> {
     let event = access::event(app, id, caller, Permission::Manage).await?.value.id;
-    let request = key.request(&caller.subject, &format!("POST /events/{event}/{what}"));
+    let request = key.request(&caller.subject, &format!("POST /events/{event}/{action}"));
     app.recent_requests.check(&request, body)?;
     Ok((event, request.key()))
 }
 
-/// Returns the event after a change.
-async fn after(
+/// Responds with the changed event, or with the error.
+async fn respond(
     app: &App,
     event: EventId,
     done: Result<Answered<()>, Error>,
 ) -> Result<Response, Problem> {
     done.map_err(|error| Problem::of_event(error, event))?;
-    shown(app, event, StatusCode::OK).await
+    event_response(app, event, StatusCode::OK).await
 }
 
 /// Pause the sale.
@@ -83,10 +83,10 @@ pub(crate) async fn pause(
     Path(id): Path<String>,
     body: Json<SalePause>,
 ) -> Result<Response, Problem> {
-    text("reason", &body.value.reason, REASON_BYTES_MAX)?;
-    let (event, key) = asked(&app, &caller, &id, (&key, body.fingerprint), "pause").await?;
+    check_text("reason", &body.value.reason, REASON_BYTES_MAX)?;
+    let (event, key) = authorise(&app, &caller, &id, (&key, body.fingerprint), "pause").await?;
     let paused = app.inventory.pause_sales(event, &body.value.reason, caller.user, key).await;
-    after(&app, event, paused).await
+    respond(&app, event, paused).await
 }
 
 /// Resume a paused sale.
@@ -102,8 +102,8 @@ pub(crate) async fn resume(
     key: IdempotencyKey,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let (event, key) = asked(&app, &caller, &id, (&key, NO_BODY), "resume").await?;
-    after(&app, event, app.inventory.resume_sales(event, caller.user, key).await).await
+    let (event, key) = authorise(&app, &caller, &id, (&key, NO_BODY), "resume").await?;
+    respond(&app, event, app.inventory.resume_sales(event, caller.user, key).await).await
 }
 
 /// End the sale for good.
@@ -121,8 +121,8 @@ pub(crate) async fn end(
     key: IdempotencyKey,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let (event, key) = asked(&app, &caller, &id, (&key, NO_BODY), "end").await?;
-    after(&app, event, app.inventory.end_sales(event, caller.user, key).await).await
+    let (event, key) = authorise(&app, &caller, &id, (&key, NO_BODY), "end").await?;
+    respond(&app, event, app.inventory.end_sales(event, caller.user, key).await).await
 }
 
 /// Set when the sale ends.
@@ -142,7 +142,7 @@ pub(crate) async fn set_end(
 ) -> Result<Response, Problem> {
     let ends_ms = match body.value.sale_end_date.as_deref() {
         None => 0,
-        Some(text) => moment("saleEndDate", text)?,
+        Some(text) => parse_time("saleEndDate", text)?,
     };
     let event = access::event(&app, &id, &caller, Permission::Manage).await?.value;
     let set = app.inventory.set_sale_end(event.id, ends_ms, caller.user, key::request_key()).await;
@@ -150,7 +150,7 @@ pub(crate) async fn set_end(
         Ok(set) => late_sales::set(&app, &event, ends_ms, caller.user).await.map(|()| set),
         Err(error) => Err(error),
     };
-    after(&app, event.id, set).await
+    respond(&app, event.id, set).await
 }
 
 /// Set when doors open and when the event ends.
@@ -168,26 +168,26 @@ pub(crate) async fn set_times(
     body: Json<EventTimes>,
 ) -> Result<Response, Problem> {
     let EventTimes { doors_date, end_date } = body.value;
-    let doors_ms = doors_date.as_deref().map(|text| moment("doorsDate", text)).transpose()?;
-    let ends_ms = end_date.as_deref().map(|text| moment("endDate", text)).transpose()?;
+    let doors_ms = doors_date.as_deref().map(|text| parse_time("doorsDate", text)).transpose()?;
+    let ends_ms = end_date.as_deref().map(|text| parse_time("endDate", text)).transpose()?;
     let event = access::event(&app, &id, &caller, Permission::Manage).await?.value;
     let begins_ms = event.spec.date_ms;
     let before_ms = match doors_ms {
         None => 0,
-        Some(opens_ms) => apart(opens_ms, begins_ms)
+        Some(opens_ms) => positive_duration_ms(opens_ms, begins_ms)
             .ok_or_else(|| Problem::field("doorsDate", "must be before the event's date"))?,
     };
     let lasts_ms = match ends_ms {
         None => 0,
-        Some(ends_ms) => apart(begins_ms, ends_ms)
+        Some(ends_ms) => positive_duration_ms(begins_ms, ends_ms)
             .ok_or_else(|| Problem::field("endDate", "must be after the event's date"))?,
     };
     let times = (before_ms, lasts_ms);
     let set = app.inventory.set_event_times(event.id, times, caller.user, key::request_key()).await;
-    after(&app, event.id, set).await
+    respond(&app, event.id, set).await
 }
 
-/// Returns the time between the two; `None` if `later` is not later.
-fn apart(earlier: u64, later: u64) -> Option<u64> {
+/// Returns the milliseconds from `earlier` to `later`, if that is positive.
+fn positive_duration_ms(earlier: u64, later: u64) -> Option<u64> {
     later.checked_sub(earlier).filter(|&ms| ms != 0)
 }

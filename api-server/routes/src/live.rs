@@ -1,5 +1,5 @@
-//! Streams the seats of an event: one message with the state, then one for each change. As server-sent events, and the
-//! same over a WebSocket.
+//! Streams an event's seat states as server-sent events or over a WebSocket: a snapshot, then one
+//! message per change.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -28,11 +28,11 @@ use utoipa::ToSchema;
 use crate::seats;
 
 /// Interval of keep-alive messages, which tell proxies and browsers that the stream is still open.
-const SIGN_OF_LIFE: Duration = Duration::from_secs(15);
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(15);
 /// Time after which a browser reconnects.
-const COME_BACK: Duration = Duration::from_secs(1);
-/// Largest message from a client on a socket: none needs more.
-const SAID_BYTES_MAX: usize = 4 << 10;
+const RECONNECT_DELAY: Duration = Duration::from_secs(1);
+/// Maximum size of a WebSocket message from a client.
+const CLIENT_MESSAGE_BYTES_MAX: usize = 4 << 10;
 const LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
 
 #[derive(ToSchema)]
@@ -106,24 +106,24 @@ pub(crate) async fn stream(
 ) -> Result<Response, Problem> {
     let event = access::visible_event(&app, &id, caller.as_ref()).await?.value.id;
     let last = headers.get(LAST_EVENT_ID).and_then(|value| value.to_str().ok());
-    // The `Last-Event-ID` of a browser that reconnects is newer than `after` in its URL.
+    // On reconnect, the browser's `Last-Event-ID` is newer than the `after` in its URL.
     let seen = match last.and_then(|text| text.parse().ok()) {
         Some(seen) => Some(seen),
         None => query.number("after")?,
     };
     let max = query.number::<usize>("max")?.unwrap_or(usize::MAX);
-    let looker = subscribe_to_seats(&app, event, seen)?;
-    Ok(as_events(messages(&app, looker), max))
+    let viewer = subscribe_to_seats(&app, event, seen)?;
+    Ok(sse_response(messages(&app, viewer), max))
 }
 
 /// Sends messages as server-sent events, at most `max`.
-pub(crate) fn as_events(messages: BoxStream<'static, Message>, max: usize) -> Response {
+pub(crate) fn sse_response(messages: BoxStream<'static, Message>, max: usize) -> Response {
     let sent = messages.take(max).map(|message| {
         let sent = Sent::default().event(message.kind).id(message.revision.to_string());
-        Ok::<_, Infallible>(sent.retry(COME_BACK).data(&*message.text))
+        Ok::<_, Infallible>(sent.retry(RECONNECT_DELAY).data(&*message.text))
     });
     let mut response =
-        Sse::new(sent).keep_alive(KeepAlive::new().interval(SIGN_OF_LIFE)).into_response();
+        Sse::new(sent).keep_alive(KeepAlive::new().interval(KEEP_ALIVE_INTERVAL)).into_response();
     let headers = response.headers_mut();
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     // Tells proxies not to buffer the stream, which would make it useless.
@@ -149,26 +149,27 @@ pub(crate) async fn socket(
 ) -> Result<Response, Problem> {
     let event = access::visible_event(&app, &id, caller.as_ref()).await?.value.id;
     let seen = query.number("after")?;
-    let upgrade = upgrade.map_err(|_| no_handshake())?;
-    let looker = subscribe_to_seats(&app, event, seen)?;
-    Ok(over_socket(upgrade, messages(&app, looker)))
+    let upgrade = upgrade.map_err(|_| not_a_websocket())?;
+    let viewer = subscribe_to_seats(&app, event, seen)?;
+    Ok(websocket_response(upgrade, messages(&app, viewer)))
 }
 
-pub(crate) fn no_handshake() -> Problem {
+pub(crate) fn not_a_websocket() -> Problem {
     Problem::malformed("open this address as a WebSocket")
 }
 
 /// Sends messages over a WebSocket.
-pub(crate) fn over_socket(
+pub(crate) fn websocket_response(
     upgrade: WebSocketUpgrade,
     messages: BoxStream<'static, Message>,
 ) -> Response {
-    let upgrade = upgrade.max_message_size(SAID_BYTES_MAX).max_frame_size(SAID_BYTES_MAX);
-    upgrade.on_upgrade(move |socket| talk(messages, socket))
+    let upgrade =
+        upgrade.max_message_size(CLIENT_MESSAGE_BYTES_MAX).max_frame_size(CLIENT_MESSAGE_BYTES_MAX);
+    upgrade.on_upgrade(move |socket| run_socket(messages, socket))
 }
 
-async fn talk(mut messages: BoxStream<'static, Message>, mut socket: WebSocket) {
-    let mut life = tokio::time::interval(SIGN_OF_LIFE);
+async fn run_socket(mut messages: BoxStream<'static, Message>, mut socket: WebSocket) {
+    let mut keep_alive = tokio::time::interval(KEEP_ALIVE_INTERVAL);
     loop {
         let frame = tokio::select! {
             message = messages.next() => match message {
@@ -178,9 +179,9 @@ async fn talk(mut messages: BoxStream<'static, Message>, mut socket: WebSocket) 
                     reason: "there is no more to be said here; come back".into(),
                 })),
             },
-            _ = life.tick() => Frame::Ping(Vec::new().into()),
-            said = socket.recv() => match said {
-                // The WebSocket library answers pings; clients have nothing else to ask.
+            _ = keep_alive.tick() => Frame::Ping(Vec::new().into()),
+            received = socket.recv() => match received {
+                // The WebSocket library answers pings, and other client messages are ignored.
                 Some(Ok(Frame::Close(_)) | Err(_)) | None => return,
                 Some(Ok(_)) => continue,
             },
@@ -192,10 +193,10 @@ async fn talk(mut messages: BoxStream<'static, Message>, mut socket: WebSocket) 
     }
 }
 
-fn messages(app: &App, looker: Viewer) -> BoxStream<'static, Message> {
-    let messages = stream::unfold(looker, |mut looker| async move {
-        let message = looker.next().await?;
-        Some((message, looker))
+fn messages(app: &App, viewer: Viewer) -> BoxStream<'static, Message> {
+    let messages = stream::unfold(viewer, |mut viewer| async move {
+        let message = viewer.next().await?;
+        Some((message, viewer))
     });
     until_stopped(app, messages)
 }

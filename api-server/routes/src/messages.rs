@@ -1,8 +1,9 @@
-//! Emails from an organiser to all who hold tickets of an event, such as about another entrance.
+//! Emails from an organiser to all ticket holders of an event, for example about a changed
+//! entrance.
 //!
-//! Each request writes to some of them and returns a cursor for the next one, so that the sender sees the progress.
-//! Each booking stores the messages that it got, by a hash of their text: the same text reaches everybody once, even
-//! if the server dies in between or somebody sends it again next week.
+//! Each request handles one batch of bookings and returns a cursor, so the sender sees progress.
+//! Each booking stores a hash of every message it got. The same text therefore reaches everybody
+//! once, even after a server crash or a second submission.
 
 use std::collections::BTreeMap;
 
@@ -30,16 +31,17 @@ use serde_json::json;
 use sha2::{Digest, Sha256};
 use utoipa::ToSchema;
 
-use crate::event_bookings::read;
+use crate::event_bookings::read_page;
 
-/// Bookings that one request writes to: few, so that the answer comes soon.
-const WRITTEN: usize = 50;
-const COUNTED: usize = 500;
-const AT_ONCE: usize = 8;
+/// Bookings per request; small, so that the response is quick.
+const SEND_BATCH: usize = 50;
+const DRY_RUN_BATCH: usize = 500;
+const CONCURRENT_SENDS_MAX: usize = 8;
 const SUBJECT_CHARS_MAX: usize = 200;
 const TEXT_CHARS_MAX: usize = 10_000;
-/// Lowest place of messages among the papers of a booking. Receipts and credit notes have lower places.
-const PLACE: u32 = 1 << 31;
+/// Messages are recorded among a booking's stored documents, from this slot upwards. Receipts and
+/// credit notes use the lower slots.
+const FIRST_SLOT: u32 = 1 << 31;
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -77,9 +79,9 @@ impl NewMessage {
     fn check(&self) -> Result<u32, Problem> {
         let parts =
             [("subject", &self.subject, SUBJECT_CHARS_MAX), ("text", &self.text, TEXT_CHARS_MAX)];
-        for (name, text, most) in parts {
-            if text.trim().is_empty() || text.chars().count() > most {
-                return Err(Problem::field(name, format!("must have 1 to {most} characters")));
+        for (name, text, max) in parts {
+            if text.trim().is_empty() || text.chars().count() > max {
+                return Err(Problem::field(name, format!("must have 1 to {max} characters")));
             }
         }
         if self.subject.chars().any(char::is_control) {
@@ -95,7 +97,7 @@ impl NewMessage {
         Sha256::digest(format!("{}\n{}", self.subject.trim(), self.text.trim())).into()
     }
 
-    fn letter(&self, event: &Event, link: &str) -> String {
+    fn email_text(&self, event: &Event, link: &str) -> String {
         let spec = &event.spec;
         let date = time::display_long(spec.date_ms, &spec.time_zone);
         let tickets = t!("Your tickets, to print or to show:");
@@ -110,18 +112,18 @@ impl NewMessage {
 }
 
 /// Returns the email addresses of a booking's ticket holders, each with the link to their tickets.
-async fn readers(app: &App, booking: &Booking) -> Result<BTreeMap<String, String>, Problem> {
-    let mut readers = BTreeMap::new();
-    let by_desk = booking.extras.money.as_ref().is_some_and(|money| money.direct);
+async fn recipients(app: &App, booking: &Booking) -> Result<BTreeMap<String, String>, Problem> {
+    let mut recipients = BTreeMap::new();
+    let is_desk = booking.extras.money.as_ref().is_some_and(|money| money.direct);
     for place in places(booking) {
         let holder = place.holder(booking);
         let is_buyer = holder == booking.user;
         if is_buyer && let Some(link) = orders::link(app, booking) {
-            readers.insert(orders::buyer_email(booking).unwrap_or_default().to_owned(), link);
+            recipients.insert(orders::buyer_email(booking).unwrap_or_default().to_owned(), link);
             continue;
         }
         // Desk sales without a named buyer belong to the clerk.
-        if is_buyer && by_desk {
+        if is_buyer && is_desk {
             continue;
         }
         let page = if is_buyer {
@@ -132,52 +134,53 @@ async fn readers(app: &App, booking: &Booking) -> Result<BTreeMap<String, String
         match app.inventory.user(holder).await {
             Ok(found) => {
                 let link = format!("{}/{page}", app.public_url);
-                readers.entry(found.value.user.email).or_insert(link);
+                recipients.entry(found.value.user.email).or_insert(link);
             }
-            // Users of other issuers have no address here.
+            // Users of an external identity provider have no stored address.
             Err(Error::Refused(_)) => {}
             Err(error) => return Err(error.into()),
         }
     }
-    Ok(readers)
+    Ok(recipients)
 }
 
-/// Writes to the ticket holders of a booking. Returns false if they had the message already, or have no address.
-async fn write(
+/// Emails the ticket holders of a booking. Returns false if they already got the message or have no
+/// address.
+async fn send_to_booking(
     app: &App,
     message: &NewMessage,
     (event, language): (&Event, Language),
     booking: &Booking,
 ) -> Result<bool, Problem> {
     let hash = message.hash();
-    let place = PLACE | u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]]);
-    let papers = app.inventory.papers(booking.id).await?.value;
-    if papers.iter().any(|paper| paper.place == place) {
+    let place = FIRST_SLOT | u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]]);
+    let documents = app.inventory.papers(booking.id).await?.value;
+    if documents.iter().any(|document| document.place == place) {
         return Ok(false);
     }
-    let readers = readers(app, booking).await?;
-    if message.dry_run || readers.is_empty() {
-        return Ok(!readers.is_empty());
+    let recipients = recipients(app, booking).await?;
+    if message.dry_run || recipients.is_empty() {
+        return Ok(!recipients.is_empty());
     }
-    for (to, link) in readers {
-        // Mail programs recognise a second copy by this name. It depends on the booking, since each has its own link.
-        let reader = format!("{} {} {to}", hex::encode(hash), booking.id);
-        let reader = hex::encode(&Sha256::digest(reader)[..16]);
-        let text = language.sync_scope(|| message.letter(event, &link));
-        let (name, subject) =
-            (Some(format!("message-{reader}")), message.subject.trim().to_owned());
+    for (to, link) in recipients {
+        // Mail clients detect duplicates by this id. It includes the booking, because each booking
+        // has its own link.
+        let id = format!("{} {} {to}", hex::encode(hash), booking.id);
+        let id = hex::encode(&Sha256::digest(id)[..16]);
+        let text = language.sync_scope(|| message.email_text(event, &link));
+        let (name, subject) = (Some(format!("message-{id}")), message.subject.trim().to_owned());
         match app.mailer.send(Email { dedup_key: name, to, subject, text }).await {
             Err(error) if !email::is_permanent(&error) => {
                 tracing::warn!(booking = %booking.id, %error, "send a message");
-                let what = "email can't be sent now; send this again to go on where it stopped";
-                return Err(Problem::new(ErrorCode::Unavailable, what));
+                let detail = "email can't be sent now; send this again to go on where it stopped";
+                return Err(Problem::new(ErrorCode::Unavailable, detail));
             }
             Ok(()) | Err(_) => {}
         }
     }
     let content = json!({"message": message.subject.trim(), "issuedMs": time::now_ms()});
-    let paper = Paper { place, content: content.to_string().into_bytes() };
-    app.inventory.keep_paper(booking.id, paper).await?;
+    let document = Paper { place, content: content.to_string().into_bytes() };
+    app.inventory.keep_paper(booking.id, document).await?;
     Ok(true)
 }
 
@@ -206,17 +209,18 @@ pub(crate) async fn send(
     let (message, event) = (&body.value, &found.value);
     let after = message.check()?;
     require_mailer(&app)?;
-    let most = if message.dry_run { COUNTED } else { WRITTEN };
-    let page = read(&app, event.id, Some("CONFIRMED"), after, most).await?;
+    let max = if message.dry_run { DRY_RUN_BATCH } else { SEND_BATCH };
+    let page = read_page(&app, event.id, Some("CONFIRMED"), after, max).await?;
     let (app, all) = (&app, page.bookings.len());
     let language = email_language(app, event).await;
-    let written = stream::iter(page.bookings)
-        .map(|booking| async move { write(app, message, (event, language), &booking).await });
-    let written: Vec<bool> = written.buffered(AT_ONCE).try_collect().await?;
-    let sent = written.into_iter().filter(|sent| *sent).count();
+    let results = stream::iter(page.bookings).map(|booking| async move {
+        send_to_booking(app, message, (event, language), &booking).await
+    });
+    let results: Vec<bool> = results.buffered(CONCURRENT_SENDS_MAX).try_collect().await?;
+    let sent = results.into_iter().filter(|sent| *sent).count();
     let preview = (message.dry_run && after == 0).then(|| {
         let link = format!("{}/orders/…", app.public_url);
-        language.sync_scope(|| message.letter(event, &link))
+        language.sync_scope(|| message.email_text(event, &link))
     });
     let next_cursor = page.next.map(|next| next.to_string());
     let view = ProgressView { sent, skipped: all - sent, preview, next_cursor };

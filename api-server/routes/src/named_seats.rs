@@ -5,10 +5,10 @@ use rowlock_client::types::EventId;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
-use crate::seat_ids::seats_named;
+use crate::seat_ids::parse_seat_ids_up_to;
 
-/// Most seats in one request; the core has the same bound.
-const SEATS_MAX: usize = 10_000;
+/// Maximum seats that an organiser can allocate or block per request; the core has the same limit.
+const SELECTION_SEATS_MAX: usize = 10_000;
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -20,12 +20,12 @@ pub(crate) struct SeatSelection {
 
 impl SeatSelection {
     /// Returns the seats as indexes of `event`.
-    pub(crate) fn read(&self, event: EventId) -> Result<Vec<u32>, Problem> {
-        read(event, &self.seat_ids)
+    pub(crate) fn validate(&self, event: EventId) -> Result<Vec<u32>, Problem> {
+        parse_selection(event, &self.seat_ids)
     }
 }
 
-/// Returns seats as indexes of `event`, for bodies with more fields than the seats.
-pub(crate) fn read(event: EventId, ids: &[String]) -> Result<Vec<u32>, Problem> {
-    seats_named(event, ids, SEATS_MAX)
+/// Like [`parse_seat_ids`], with the higher limit for organisers.
+pub(crate) fn parse_selection(event: EventId, ids: &[String]) -> Result<Vec<u32>, Problem> {
+    parse_seat_ids_up_to(event, ids, SELECTION_SEATS_MAX)
 }

@@ -1,4 +1,4 @@
-//! API keys of an organisation, for programs: tills, scanners, its own web site.
+//! An organisation's API keys, for clients such as tills, scanners and its website.
 
 use api_app::api_keys;
 use api_app::app::App;
@@ -55,13 +55,13 @@ pub(crate) async fn create(
     let request = key.request(&caller.subject, &format!("POST /organisations/{id}/api-keys"));
     app.recent_requests.check(&request, body.fingerprint)?;
     let NewOrganisationApiKey { name, scopes, role, expires_at } = body.value;
-    // Only people manage members, so a key can't be an owner.
+    // API keys must not manage members, so a key can't have the owner role.
     let role = match organisations::parse_role(role.as_deref().unwrap_or(""))? {
         MemberRole::Owner => return Err(Problem::field("role", "can't be owner")),
         role @ (MemberRole::Manager | MemberRole::Seller | MemberRole::Door) => role,
     };
     let grant = NewApiKey { name, scopes, role: None, expires_at, password: None };
-    let grant = grant.read(role_name(role))?;
+    let grant = grant.validate(role_name(role))?;
     let (grant, key) =
         api_keys::create_for_organisation(&app, &caller, &id, &request, grant).await?;
     let view = ApiKeyView::of(request.id(), grant, Some(key));
@@ -103,8 +103,8 @@ pub(crate) async fn revoke(
     let number = u128::from_str_radix(&number, 16).ok();
     let known = found.value.api_keys.iter().find(|(id, _)| Some(*id) == number);
     let Some((known, _)) = known else {
-        let what = "the organisation has no API key with this id";
-        return Err(Problem::new(ErrorCode::ApiKeyNotFound, what));
+        let detail = "the organisation has no API key with this id";
+        return Err(Problem::new(ErrorCode::ApiKeyNotFound, detail));
     };
     let order = OrganisationOrder::SetApiKey(*known, None);
     let id = found.value.id;

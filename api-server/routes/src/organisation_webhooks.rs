@@ -1,4 +1,4 @@
-//! Webhooks of an organisation, which tell its programs about changes of its events.
+//! An organisation's webhook endpoints, which are notified of changes to its events.
 
 use api_app::app::App;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
@@ -20,10 +20,10 @@ use utoipa::ToSchema;
 
 use crate::values;
 
-/// Time for which the previous secret signs too.
-const BOTH_MS: u64 = 24 * 60 * 60 * 1_000;
-/// Most attempts at a change that conflicts with changes by others.
-const TRIES_MAX: usize = 4;
+/// Time after a rotation during which messages are also signed with the previous secret.
+const SECRET_OVERLAP_MS: u64 = 24 * 60 * 60 * 1_000;
+/// Maximum attempts at an update that conflicts with concurrent ones.
+const ATTEMPTS_MAX: usize = 4;
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -125,11 +125,11 @@ pub(crate) struct WebhookTestView {
 }
 
 fn sender(app: &App) -> Result<&Sender, Problem> {
-    let what = "this server sends no webhooks";
-    app.webhooks.as_deref().ok_or_else(|| Problem::new(ErrorCode::Unavailable, what))
+    let detail = "this server sends no webhooks";
+    app.webhooks.as_deref().ok_or_else(|| Problem::new(ErrorCode::Unavailable, detail))
 }
 
-fn kinds(mut types: Vec<String>) -> Result<Vec<String>, Problem> {
+fn validate_types(mut types: Vec<String>) -> Result<Vec<String>, Problem> {
     types.sort_unstable();
     types.dedup();
     if types.iter().any(|kind| !KINDS.contains(&kind.as_str())) {
@@ -138,14 +138,14 @@ fn kinds(mut types: Vec<String>) -> Result<Vec<String>, Problem> {
     Ok(types)
 }
 
-fn pick(organisation: &Organisation, id: &str) -> Result<(u128, Webhook), Problem> {
+fn find_webhook(organisation: &Organisation, id: &str) -> Result<(u128, Webhook), Problem> {
     let number = u128::from_str_radix(id, 16).ok();
-    let known = organisation.webhooks.iter().find(|(known, _)| Some(*known) == number);
-    let what = "the organisation has no webhook with this id";
-    known.cloned().ok_or_else(|| Problem::new(ErrorCode::NotFound, what))
+    let existing = organisation.webhooks.iter().find(|(existing, _)| Some(*existing) == number);
+    let detail = "the organisation has no webhook with this id";
+    existing.cloned().ok_or_else(|| Problem::new(ErrorCode::NotFound, detail))
 }
 
-fn is_as(endpoint: &Endpoint, url: &str, kinds: &[String]) -> bool {
+fn has_settings(endpoint: &Endpoint, url: &str, kinds: &[String]) -> bool {
     endpoint.url == url && endpoint.kinds == kinds
 }
 
@@ -175,16 +175,17 @@ pub(crate) async fn create(
     let sender = sender(&app)?;
     let NewWebhook { url, types } = body.value;
     sender.check(&url)?;
-    let (kinds, number) = (kinds(types.unwrap_or_default())?, request.id());
-    let known = found.webhooks.iter().find(|(known, _)| *known == number);
-    let (webhook, at) = match known {
-        Some((_, known))
-            if known.endpoint.edition == 1 && !is_as(&known.endpoint, &url, &kinds) =>
+    let (kinds, number) = (validate_types(types.unwrap_or_default())?, request.id());
+    let existing = found.webhooks.iter().find(|(existing, _)| *existing == number);
+    let (webhook, at) = match existing {
+        Some((_, existing))
+            if existing.endpoint.edition == 1
+                && !has_settings(&existing.endpoint, &url, &kinds) =>
         {
             return Err(Problem::key_reused());
         }
-        // The same request again.
-        Some((_, known)) => (known.clone(), at),
+        // This is a retry.
+        Some((_, existing)) => (existing.clone(), at),
         None => {
             let secrets = vec![(number, 0)];
             let endpoint = Endpoint { edition: 1, url, kinds, enabled: true, secrets };
@@ -232,7 +233,7 @@ pub(crate) async fn get(
     Path((id, webhook)): Path<(String, String)>,
 ) -> Result<Response, Problem> {
     let (found, _) = find_as_manager(&app, &caller, &id).await?;
-    let (number, webhook) = pick(&found.value, &webhook)?;
+    let (number, webhook) = find_webhook(&found.value, &webhook)?;
     Ok(reply::json_at(StatusCode::OK, found.at, &WebhookView::of(number, &webhook, None)))
 }
 
@@ -244,17 +245,17 @@ struct Changed {
     at: Position,
 }
 
-/// Changes the current version of an endpoint, and tries again if another request changes it at the same time.
+/// Applies `change` to the current version of an endpoint, and retries after a concurrent update.
 async fn edit(
     app: &App,
     caller: &Caller,
     (id, webhook): (&str, &str),
     change: impl Fn(&mut Endpoint) + Send + Sync,
 ) -> Result<Changed, Problem> {
-    for _ in 0..TRIES_MAX {
+    for _ in 0..ATTEMPTS_MAX {
         let (found, principal) = find_as_manager(app, caller, id).await?;
         let organisation = found.value.id;
-        let (number, mut webhook) = pick(&found.value, webhook)?;
+        let (number, mut webhook) = find_webhook(&found.value, webhook)?;
         let before = webhook.endpoint.clone();
         change(&mut webhook.endpoint);
         if webhook.endpoint == before {
@@ -269,8 +270,8 @@ async fn edit(
             Err(problem) => return Err(problem),
         }
     }
-    let what = "the webhook is being changed by others; nothing was changed";
-    Err(Problem::new(ErrorCode::Overloaded, what))
+    let detail = "the webhook is being changed by others; nothing was changed";
+    Err(Problem::new(ErrorCode::Overloaded, detail))
 }
 
 /// Change a webhook.
@@ -293,7 +294,7 @@ pub(crate) async fn update(
     if let Some(url) = &url {
         sender(&app)?.check(url)?;
     }
-    let kinds = types.map(kinds).transpose()?;
+    let kinds = types.map(validate_types).transpose()?;
     let change = |endpoint: &mut Endpoint| {
         if let Some(url) = &url {
             endpoint.url.clone_from(url);
@@ -322,7 +323,7 @@ pub(crate) async fn remove(
     Path((id, webhook)): Path<(String, String)>,
 ) -> Result<Response, Problem> {
     let (found, principal) = find_as_manager(&app, &caller, &id).await?;
-    let (number, _) = pick(&found.value, &webhook)?;
+    let (number, _) = find_webhook(&found.value, &webhook)?;
     let (id, order) = (found.value.id, OrganisationOrder::SetWebhook(number, None));
     let at = organisations::change(&app, id, order, principal, key::request_key()).await?;
     Ok(reply::no_content(at))
@@ -346,10 +347,10 @@ pub(crate) async fn rotate(
 ) -> Result<Response, Problem> {
     let route = format!("POST /organisations/{id}/webhooks/{webhook}/rotate-secret");
     let next = key.request(&caller.subject, &route).id();
-    let until_ms = time::now_ms().saturating_add(BOTH_MS);
+    let until_ms = time::now_ms().saturating_add(SECRET_OVERLAP_MS);
     let change = |endpoint: &mut Endpoint| {
-        // The same request again changes nothing.
-        if endpoint.secrets.iter().any(|(known, _)| *known == next) {
+        // A retry changes nothing.
+        if endpoint.secrets.iter().any(|(existing, _)| *existing == next) {
             return;
         }
         if let Some((_, end_ms)) = endpoint.secrets.last_mut() {
@@ -383,7 +384,7 @@ pub(crate) async fn test(
     Path((id, webhook)): Path<(String, String)>,
 ) -> Result<Response, Problem> {
     let (found, _) = find_as_manager(&app, &caller, &id).await?;
-    let (number, Webhook { endpoint, .. }) = pick(&found.value, &webhook)?;
+    let (number, Webhook { endpoint, .. }) = find_webhook(&found.value, &webhook)?;
     let target = Target { organisation: found.value.id, webhook: number, endpoint };
     let status = sender(&app)?.send(&target, &Message::test(time::now_ms())).await;
     let taken = (200..300).contains(&status);

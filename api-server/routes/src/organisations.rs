@@ -28,9 +28,9 @@ use crate::{fields, values};
 
 const LIMIT: u32 = 20;
 const LIMIT_MAX: u32 = 100;
-/// Members whose names are read at a time.
-const READS_MAX: usize = 16;
-/// Bytes of an address, on paper or in the web; the core has the same bound.
+/// Maximum concurrent reads of members' names.
+const CONCURRENT_READS_MAX: usize = 16;
+/// Maximum bytes of a postal address or URL; the core has the same limit.
 const ADDRESS_BYTES_MAX: usize = 1_024;
 
 #[derive(Deserialize, ToSchema)]
@@ -40,8 +40,8 @@ pub(crate) struct OrganisationName {
 }
 
 impl OrganisationName {
-    fn read(self) -> Result<String, Problem> {
-        fields::name("name", &self.name)?;
+    fn validate(self) -> Result<String, Problem> {
+        fields::check_name("name", &self.name)?;
         check_name("name", &self.name)?;
         Ok(self.name)
     }
@@ -76,7 +76,7 @@ pub(crate) struct OrganisationPatch {
 }
 
 impl OrganisationPatch {
-    /// Returns the legal details after the change. All of them are checked.
+    /// Applies the patch to the legal details, and validates the result.
     fn legal(&self, now: &Legal) -> Result<Legal, Problem> {
         let read = |field: &str, new: &Option<String>, now: &str, max: usize| {
             let text = new.as_deref().unwrap_or(now).trim();
@@ -180,13 +180,13 @@ pub(crate) async fn create(
 ) -> Result<Response, Problem> {
     let request = key.request(&caller.subject, "POST /organisations");
     app.recent_requests.check(&request, body.fingerprint)?;
-    let made = organisations::create(&app, &caller, body.value.read()?, &request).await?;
-    let view = OrganisationView::of(&made.value, &caller);
-    Ok(reply::created(made.at, &view, &format!("/organisations/{}", view.id)))
+    let created = organisations::create(&app, &caller, body.value.validate()?, &request).await?;
+    let view = OrganisationView::of(&created.value, &caller);
+    Ok(reply::created(created.at, &view, &format!("/organisations/{}", view.id)))
 }
 
-/// Returns the shard of a page, and the organisation after which the page begins.
-fn read_cursor(text: &str, shards: u32) -> Result<(ShardId, Option<OrganisationId>), Problem> {
+/// Parses a cursor into a shard and the organisation after which the page starts.
+fn parse_cursor(text: &str, shards: u32) -> Result<(ShardId, Option<OrganisationId>), Problem> {
     let unknown = || Problem::field("cursor", "must be the nextCursor of an earlier answer");
     let (shard, after) = text.split_once('.').map_or((text, None), |(it, after)| (it, Some(after)));
     let shard: u32 = shard.parse().map_err(|_| unknown())?;
@@ -213,7 +213,7 @@ pub(crate) async fn list(
     }
     let limit = query.limit(LIMIT, LIMIT_MAX)?;
     let shards = app.inventory.shard_count();
-    let (shard, after) = read_cursor(query.get("cursor").unwrap_or("0"), shards)?;
+    let (shard, after) = parse_cursor(query.get("cursor").unwrap_or("0"), shards)?;
     let page = app.inventory.organisations_of(shard, after, limit).await?;
     let last = page.value.items.last().filter(|_| page.value.more);
     let next_cursor = match last {
@@ -282,10 +282,10 @@ pub(crate) async fn update(
     let legal = patch.legal(&now.legal)?;
     let language = patch.language.unwrap_or_else(|| now.language.clone());
     if !language.is_empty() && !Language::ALL.iter().any(|it| it.tag() == language) {
-        let what = "must be en or de, or empty for the language of the hall's country";
-        return Err(Problem::field("language", what));
+        let detail = "must be en or de, or empty for the language of the hall's country";
+        return Err(Problem::field("language", detail));
     }
-    let name = patch.name.map(|name| OrganisationName { name }.read()).transpose()?;
+    let name = patch.name.map(|name| OrganisationName { name }.validate()).transpose()?;
     if let Some(name) = name {
         let order = OrganisationOrder::Rename(name.clone());
         at = organisations::change(&app, now.id, order, principal, key::request_key()).await?;
@@ -338,7 +338,7 @@ pub(crate) async fn members(
 ) -> Result<Response, Problem> {
     let (found, _) = organisations::find_as_owner(&app, &caller, &id).await?;
     let reads = found.value.members.into_iter().map(|member| MemberView::of(&app, member));
-    let read: Vec<_> = stream::iter(reads).buffered(READS_MAX).collect().await;
+    let read: Vec<_> = stream::iter(reads).buffered(CONCURRENT_READS_MAX).collect().await;
     let members = read.into_iter().collect::<Result<_, _>>()?;
     Ok(reply::json_at(StatusCode::OK, found.at, &MembersView { members }))
 }
@@ -456,9 +456,9 @@ pub(crate) async fn invite(
     let request = key.request(&caller.subject, &format!("POST /organisations/{id}/invitations"));
     app.recent_requests.check(&request, body.fingerprint)?;
     let NewInvitation { email, role } = body.value;
-    let wanted = (email.as_str(), organisations::parse_role(&role)?);
-    let (made, at) = organisations::invite(&app, &caller, &id, wanted, &request).await?;
-    Ok(reply::json_at(StatusCode::CREATED, at, &InvitationView::of(made)))
+    let invitee = (email.as_str(), organisations::parse_role(&role)?);
+    let (created, at) = organisations::invite(&app, &caller, &id, invitee, &request).await?;
+    Ok(reply::json_at(StatusCode::CREATED, at, &InvitationView::of(created)))
 }
 
 /// List open invitations.
@@ -492,7 +492,7 @@ pub(crate) async fn withdraw(
     Path((id, invitation)): Path<(String, String)>,
 ) -> Result<Response, Problem> {
     let (found, principal) = organisations::find_as_owner(&app, &caller, &id).await?;
-    // An id that is no number belongs to no invitation: there is nothing to withdraw.
+    // No invitation has a malformed id, so there is nothing to withdraw.
     let Ok(invitation) = u128::from_str_radix(&invitation, 16) else {
         return Ok(reply::no_content(found.at));
     };
@@ -536,12 +536,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cursor_names_a_shard_and_where_to_begin() {
+    fn cursor_parses_into_shard_and_last_organisation() {
         let id = OrganisationId(7);
-        assert_eq!(read_cursor("2", 3).unwrap(), (ShardId(2), None));
-        assert_eq!(read_cursor(&format!("1.{id}"), 3).unwrap(), (ShardId(1), Some(id)));
+        assert_eq!(parse_cursor("2", 3).unwrap(), (ShardId(2), None));
+        assert_eq!(parse_cursor(&format!("1.{id}"), 3).unwrap(), (ShardId(1), Some(id)));
         for wrong in ["", "3", "-1", "x", "1.", "1.x", ".org"] {
-            assert!(read_cursor(wrong, 3).is_err(), "{wrong}");
+            assert!(parse_cursor(wrong, 3).is_err(), "{wrong}");
         }
     }
 }

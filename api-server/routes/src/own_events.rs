@@ -1,4 +1,4 @@
-//! Events for the people who work with them, including drafts and cancelled ones.
+//! Event lists for staff, including drafts and cancelled events.
 
 use api_app::access;
 use api_app::app::App;
@@ -15,7 +15,7 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
-use crate::search::{HitNow, HitSchema, Pagination, found, with_card};
+use crate::search::{HitExtras, HitSchema, Pagination, run, with_card};
 use crate::values;
 
 #[derive(Serialize, ToSchema)]
@@ -30,7 +30,7 @@ struct OwnEventsView {
 struct OwnEventView<'a> {
     #[serde(flatten)]
     #[schema(value_type = HitSchema)]
-    hit: HitNow,
+    hit: HitExtras,
     #[schema(value_type = values::EventStatus)]
     status: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -53,7 +53,7 @@ impl<'a> OwnEventView<'a> {
         let inside = hit.staff_details.as_ref()?;
         let (places, available) = (inside.places, inside.available);
         Some(Self {
-            hit: HitNow::of(hit),
+            hit: HitExtras::of(hit),
             status: inside.status,
             organisation_id: Some(inside.organisation.as_str()).filter(|id| !id.is_empty()),
             places: PlacesView {
@@ -66,19 +66,19 @@ impl<'a> OwnEventView<'a> {
     }
 }
 
-/// Returns the page of these events that the query asks for. It is from the index, which is a moment behind.
-async fn page(
+/// Returns one page of matching events. It comes from the search index, which lags slightly.
+async fn list_page(
     app: &App,
     query: &Query,
     shares: Option<Vec<EventScope>>,
 ) -> Result<Response, Problem> {
     let status = query.get("status").map(parse_status).transpose()?;
     let backstage = StaffSearch { scopes: shares, status, now_ms: time::now_ms() };
-    let wanted = SearchQuery::parse(query, 0)?.for_staff(backstage);
-    let found = found(app, wanted.clone()).await?;
+    let search_query = SearchQuery::parse(query, 0)?.for_staff(backstage);
+    let found = run(app, search_query.clone()).await?;
     let view = |hit| Some(with_card(hit, &OwnEventView::of(hit)?));
     let events = found.hits.iter().filter_map(view).collect();
-    let view = OwnEventsView { events, pagination: Pagination::of(&found, &wanted) };
+    let view = OwnEventsView { events, pagination: Pagination::of(&found, &search_query) };
     Ok(reply::json(StatusCode::OK, &view))
 }
 
@@ -103,7 +103,7 @@ pub(crate) async fn mine(
     query: Query,
 ) -> Result<Response, Problem> {
     let shares = access::event_scopes(&app, &caller).await?;
-    page(&app, &query, shares).await
+    list_page(&app, &query, shares).await
 }
 
 /// List the events of an organisation.
@@ -129,5 +129,5 @@ pub(crate) async fn of_organisation(
     query: Query,
 ) -> Result<Response, Problem> {
     let share = access::organisation_scope(&app, &caller, &id).await?;
-    page(&app, &query, Some(vec![share])).await
+    list_page(&app, &query, Some(vec![share])).await
 }

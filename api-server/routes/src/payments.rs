@@ -107,7 +107,8 @@ pub(crate) async fn pay(
     let booking = found.id;
     let request = key.request(&caller.subject, &format!("POST /bookings/{booking}/payment"));
     app.recent_requests.check(&request, body.fingerprint)?;
-    // Before the payment: if this failed afterwards, the answer would say that nothing was done.
+    // Load the layout before the payment: a failure afterwards would wrongly report that nothing
+    // was done.
     let layout = find::layout_of(&app, found.event).await?;
     let payment = Payment {
         booking,
@@ -119,17 +120,17 @@ pub(crate) async fn pay(
     };
     match pay::pay(&app, payment).await? {
         Paid::Done(booking) => {
-            let view = view(&app, &booking.value, &layout);
+            let view = paid_view(&app, &booking.value, &layout);
             Ok(reply::json_at(StatusCode::OK, booking.at, &view))
         }
         Paid::Action { booking, action } => {
-            let view = pending(&app, &booking.value, action);
+            let view = pending_view(&app, &booking.value, action);
             Ok(reply::json_at(StatusCode::ACCEPTED, booking.at, &view))
         }
     }
 }
 
-fn pending(app: &App, booking: &Booking, action: Action) -> PendingPaymentView {
+fn pending_view(app: &App, booking: &Booking, action: Action) -> PendingPaymentView {
     let Action { redirect_url, client_secret } = action;
     PendingPaymentView {
         booking_id: booking.id.to_string(),
@@ -143,7 +144,7 @@ fn pending(app: &App, booking: &Booking, action: Action) -> PendingPaymentView {
             r#type: if redirect_url.is_empty() { "client" } else { "redirect" },
             redirect_url: match redirect_url.as_str() {
                 "" => None,
-                // The sandbox's bank is a page of this server.
+                // In the sandbox, this server hosts the bank's page.
                 path if path.starts_with('/') => Some(app.link(path)),
                 _ => Some(redirect_url),
             },
@@ -152,7 +153,7 @@ fn pending(app: &App, booking: &Booking, action: Action) -> PendingPaymentView {
     }
 }
 
-fn view(app: &App, booking: &Booking, layout: &Layout) -> PaymentView {
+fn paid_view(app: &App, booking: &Booking, layout: &Layout) -> PaymentView {
     PaymentView {
         booking_id: booking.id.to_string(),
         booking_reference: booking.id.reference().to_string(),

@@ -1,5 +1,5 @@
-//! Reads seating plans from requests, or refuses them with a list of every error. People can check how a plan was
-//! understood before they create the venue.
+//! Parses the seating plan of a request and reports its errors. Also builds a preview, so that
+//! users can check a plan before they create the venue.
 
 use std::collections::BTreeMap;
 
@@ -17,10 +17,11 @@ use utoipa::ToSchema;
 use crate::seat_maps::{self, MapView};
 
 const PROBLEMS_SHOWN_MAX: usize = 20;
-/// Rows that a preview names as the best.
+/// Number of best rows listed in a preview.
 const BEST_ROWS_SHOWN: usize = 3;
 
-/// A plan as it was sent: a seating plan with its companion, or a list of seats.
+/// A seating plan as submitted: a pretix plan with an optional companion file, or a CSV list of
+/// seats.
 #[derive(Debug)]
 pub(crate) struct Source {
     pub(crate) map: Option<Box<RawValue>>,
@@ -29,7 +30,7 @@ pub(crate) struct Source {
 }
 
 #[derive(Debug)]
-pub(crate) struct Read {
+pub(crate) struct ParsedPlan {
     pub(crate) map: SeatMap,
     /// `map`, encoded.
     pub(crate) bytes: Vec<u8>,
@@ -38,54 +39,56 @@ pub(crate) struct Read {
 }
 
 impl Source {
-    /// Reads the plan. 200,000 seats take a while, so this runs on a blocking thread.
-    pub(crate) async fn read(self) -> Result<Read, Problem> {
+    /// Parses the plan on a blocking thread, because 200,000 seats take a while.
+    pub(crate) async fn read(self) -> Result<ParsedPlan, Problem> {
         let read = tokio::task::spawn_blocking(move || self.parse());
         read.await.map_err(|_| Problem::internal())?
     }
 
-    fn parse(self) -> Result<Read, Problem> {
+    fn parse(self) -> Result<ParsedPlan, Problem> {
         let (plan, columns) = match (self.map, self.list) {
-            (Some(plan), None) => (of_plan(&plan, self.companion.as_deref())?, BTreeMap::new()),
-            (None, Some(list)) if self.companion.is_none() => of_list(&list)?,
+            (Some(plan), None) => {
+                (parse_pretix(&plan, self.companion.as_deref())?, BTreeMap::new())
+            }
+            (None, Some(list)) if self.companion.is_none() => parse_seat_list(&list)?,
             (None, None) => {
-                let what = "seatMap is missing; a list of seats can come as seatList instead";
-                return Err(Problem::malformed(what).with("field", json!("seatMap")));
+                let detail = "seatMap is missing; a list of seats can come as seatList instead";
+                return Err(Problem::malformed(detail).with("field", json!("seatMap")));
             }
             (_, Some(_)) => {
-                let what = "can't be combined with seatMap or seatMapCompanion";
-                return Err(Problem::field("seatList", what));
+                let detail = "can't be combined with seatMap or seatMapCompanion";
+                return Err(Problem::field("seatList", detail));
             }
         };
         let bytes = plan.map.encode();
         let bytes =
             bytes.map_err(|error| Problem::new(ErrorCode::SeatMapInvalid, error.to_string()))?;
-        Ok(Read { map: plan.map, bytes, notes: plan.notes, columns })
+        Ok(ParsedPlan { map: plan.map, bytes, notes: plan.notes, columns })
     }
 }
 
-fn of_plan(plan: &RawValue, companion: Option<&RawValue>) -> Result<plan::Plan, Problem> {
+fn parse_pretix(plan: &RawValue, companion: Option<&RawValue>) -> Result<plan::Plan, Problem> {
     if !plan.get().trim_start().starts_with('{') {
-        let what = "seatMap: a seating plan is a JSON object";
-        return Err(Problem::malformed(what).with("field", json!("seatMap")));
+        let detail = "seatMap: a seating plan is a JSON object";
+        return Err(Problem::malformed(detail).with("field", json!("seatMap")));
     }
     let companion = companion.map(|json| Companion::parse(json.get())).transpose();
-    let companion = companion.map_err(|errors| refused("seatMapCompanion", &errors))?;
+    let companion = companion.map_err(|errors| invalid_plan("seatMapCompanion", &errors))?;
     let plan = plan::pretix::parse_with(plan.get(), companion.as_ref());
-    plan.map_err(|errors| refused("seatMap", &errors))
+    plan.map_err(|errors| invalid_plan("seatMap", &errors))
 }
 
 /// Returns the plan, and the headers of the columns that it was read from.
-fn of_list(list: &str) -> Result<(plan::Plan, BTreeMap<String, String>), Problem> {
+fn parse_seat_list(list: &str) -> Result<(plan::Plan, BTreeMap<String, String>), Problem> {
     let (list, mapping) = (list.as_bytes(), csv::ColumnMapping::default());
-    let refused = |errors| refused("seatList", &errors);
+    let refused = |errors| invalid_plan("seatList", &errors);
     let plan = csv::parse_plan(list, &mapping).map_err(refused)?;
     let columns = csv::known_columns(list, &mapping).map_err(refused)?;
     let named = columns.into_iter().map(|column| (column.meaning.to_owned(), column.header));
     Ok((plan, named.collect()))
 }
 
-fn refused(field: &str, errors: &PlanErrors) -> Problem {
+fn invalid_plan(field: &str, errors: &PlanErrors) -> Problem {
     let shown = errors.problems().iter().take(PROBLEMS_SHOWN_MAX);
     let problems: Vec<_> =
         shown.map(|problem| json!({ "place": problem.place, "what": problem.what })).collect();
@@ -121,8 +124,8 @@ struct BestRowView {
     last_seat: String,
 }
 
-/// `read` as JSON.
-pub(crate) fn preview(read: Read) -> Result<Vec<u8>, serde_json::Error> {
+/// Returns the preview of a parsed plan as JSON.
+pub(crate) fn preview(read: ParsedPlan) -> Result<Vec<u8>, serde_json::Error> {
     let best = best_rows(&read.map, BEST_ROWS_SHOWN).into_iter();
     let best = best.map(|it| BestRowView {
         section: it.section,

@@ -17,10 +17,10 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::booking_view::{self, BookingView};
-use crate::codes::{self, Taken};
-use crate::fields::{CODE_BYTES_MAX, moment, text};
-use crate::subject::Subject;
-use crate::sums::{SumView, bound, shown_bound, sum};
+use crate::codes::{self, ExistingCodes};
+use crate::fields::{CODE_BYTES_MAX, check_text, parse_time};
+use crate::subject::ManagedEvent;
+use crate::sums::{SumView, optional_limit, parse_limit, parse_sum};
 
 /// A promotion code with a discount: exactly one of `perPlace`, `perBooking` and `percent`. It
 /// can't be changed later.
@@ -53,30 +53,30 @@ pub(crate) struct NewPromotion {
 }
 
 impl NewPromotion {
-    /// Checks the promotion. `made` is its code if the request has none.
-    fn read(self, subject: &Subject, made: String) -> Result<Promotion, Problem> {
-        let code = self.code.unwrap_or(made);
-        text("code", &code, CODE_BYTES_MAX)?;
+    /// Validates the promotion. `generated` is the code to use if the request has none.
+    fn validate(self, managed: &ManagedEvent, generated: String) -> Result<Promotion, Problem> {
+        let code = self.code.unwrap_or(generated);
+        check_text("code", &code, CODE_BYTES_MAX)?;
         let time = |field: &str, given: &Option<String>| match given {
-            Some(given) => moment(field, given),
+            Some(given) => parse_time(field, given),
             None => Ok(0),
         };
         let (from_ms, until_ms) = (time("from", &self.from)?, time("until", &self.until)?);
         if until_ms != 0 && until_ms <= from_ms {
             return Err(Problem::field("until", "must be after from"));
         }
-        let discount = sum(
+        let discount = parse_sum(
             "promotion",
             self.per_place.as_ref(),
             self.per_booking.as_ref(),
             self.percent.as_ref(),
-            &subject.event.spec.currency,
+            &managed.event.spec.currency,
         )?;
         Ok(Promotion {
             discount,
-            categories: subject.categories("categories", &self.categories)?,
-            uses_max: bound("maxUses", self.max_uses)?,
-            uses_per_user_max: bound("maxUsesPerUser", self.max_uses_per_user)?,
+            categories: managed.categories("categories", &self.categories)?,
+            uses_max: parse_limit("maxUses", self.max_uses)?,
+            uses_per_user_max: parse_limit("maxUsesPerUser", self.max_uses_per_user)?,
             places_min: self.min_places.unwrap_or(0),
             from_ms,
             until_ms,
@@ -105,14 +105,14 @@ pub(crate) struct PromotionView {
 }
 
 impl PromotionView {
-    pub(crate) fn of(it: &Promotion, uses: Option<u32>, subject: &Subject) -> Self {
+    pub(crate) fn of(it: &Promotion, uses: Option<u32>, managed: &ManagedEvent) -> Self {
         let time = |ms: u64| (ms != 0).then(|| time::rfc3339(ms));
         Self {
             code: it.code.clone(),
-            discount: SumView::of(it.discount, &subject.event.spec.currency),
-            categories: subject.category_names(&it.categories),
-            max_uses: shown_bound(it.uses_max),
-            max_uses_per_user: shown_bound(it.uses_per_user_max),
+            discount: SumView::of(it.discount, &managed.event.spec.currency),
+            categories: managed.category_names(&it.categories),
+            max_uses: optional_limit(it.uses_max),
+            max_uses_per_user: optional_limit(it.uses_per_user_max),
             min_places: it.places_min,
             from: time(it.from_ms),
             until: time(it.until_ms),
@@ -142,17 +142,17 @@ pub(crate) async fn add(
     Path(id): Path<String>,
     body: Json<NewPromotion>,
 ) -> Result<Response, Problem> {
-    let subject = Subject::find(&app, &id, &caller).await?;
-    let route = format!("POST /events/{}/promotions", subject.event.id);
+    let managed = ManagedEvent::find(&app, &id, &caller).await?;
+    let route = format!("POST /events/{}/promotions", managed.event.id);
     let request = key.request(&caller.subject, &route);
     app.recent_requests.check(&request, body.fingerprint)?;
-    let event = subject.event.id;
-    let made = codes::make(&app, &request, 1).concat();
-    let mut promotion = body.value.read(&subject, made)?;
-    promotion.code = Taken::promotions(&app, event).await?.add(&promotion.code)?;
-    let view = PromotionView::of(&promotion, None, &subject);
+    let event = managed.event.id;
+    let generated = codes::generate(&app, &request, 1).concat();
+    let mut promotion = body.value.validate(&managed, generated)?;
+    promotion.code = ExistingCodes::promotions(&app, event).await?.add(&promotion.code)?;
+    let view = PromotionView::of(&promotion, None, &managed);
     let changed = app.inventory.add_promotion(event, promotion, caller.user, request.key()).await;
-    let at = subject.changed(changed)?;
+    let at = managed.position_of(changed)?;
     Ok(reply::json_at(StatusCode::CREATED, at, &view))
 }
 
@@ -171,16 +171,16 @@ pub(crate) async fn close(
     caller: Caller,
     Path((id, code)): Path<(String, String)>,
 ) -> Result<Response, Problem> {
-    let subject = Subject::find(&app, &id, &caller).await?;
-    let event = subject.event.id;
+    let managed = ManagedEvent::find(&app, &id, &caller).await?;
+    let event = managed.event.id;
     let user = caller.user;
     let mut changed = app.inventory.close_promotion(event, &code, user, key::request_key()).await;
     if is_unknown(&changed)
-        && let Some(made) = codes::promotion(&app, event, &code).await?
+        && let Some(canonical) = codes::find_promotion(&app, event, &code).await?
     {
-        changed = app.inventory.close_promotion(event, &made, user, key::request_key()).await;
+        changed = app.inventory.close_promotion(event, &canonical, user, key::request_key()).await;
     }
-    Ok(reply::no_content(subject.changed(changed)?))
+    Ok(reply::no_content(managed.position_of(changed)?))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -212,8 +212,8 @@ pub(crate) async fn apply(
     let booking = access::own_booking(&app, &id, &caller).await?.value.id;
     let request = key.request(&caller.subject, &format!("POST /bookings/{booking}/promotion"));
     app.recent_requests.check(&request, body.fingerprint)?;
-    text("code", &body.value.code, CODE_BYTES_MAX)?;
-    put(&app, &caller, &id, &body.value.code, request.key()).await
+    check_text("code", &body.value.code, CODE_BYTES_MAX)?;
+    set_and_respond(&app, &caller, &id, &body.value.code, request.key()).await
 }
 
 /// Remove the promotion from a hold.
@@ -223,19 +223,19 @@ pub(crate) async fn apply(
     responses((status = 200, description = "The booking with its new total", body = BookingView),
         (status = 404, description = "booking-not-found"),
         (status = 409, description = "booking-expired, booking-state-conflict")))]
-pub(crate) async fn take_off(
+pub(crate) async fn remove(
     State(app): State<App>,
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    put(&app, &caller, &id, "", key::request_key()).await
+    set_and_respond(&app, &caller, &id, "", key::request_key()).await
 }
 
 fn is_unknown<T>(changed: &Result<T, Error>) -> bool {
     matches!(changed, Err(error) if error.code() == Some(ErrorCode::PromotionUnknown))
 }
 
-async fn put(
+async fn set_and_respond(
     app: &App,
     caller: &Caller,
     id: &str,
@@ -243,10 +243,10 @@ async fn put(
     key: RequestKey,
 ) -> Result<Response, Problem> {
     let changed = set(app, caller, id, code, key).await?;
-    booking_view::shown(app, caller, changed).await
+    booking_view::booking_response(app, caller, changed).await
 }
 
-/// Applies a promotion to the caller's hold, instead of the one that it had. An empty code removes it.
+/// Replaces the promotion of the caller's hold. An empty code removes it.
 pub async fn set(
     app: &App,
     caller: &Caller,
@@ -258,9 +258,9 @@ pub async fn set(
     let changed = async {
         let mut changed = app.inventory.apply_promotion(booking.id, code, caller.user, key).await;
         if is_unknown(&changed)
-            && let Some(made) = codes::promotion(app, booking.event, code).await?
+            && let Some(canonical) = codes::find_promotion(app, booking.event, code).await?
         {
-            changed = app.inventory.apply_promotion(booking.id, &made, caller.user, key).await;
+            changed = app.inventory.apply_promotion(booking.id, &canonical, caller.user, key).await;
         }
         changed.map_err(|error| Problem::of_booking(error, &booking))
     };

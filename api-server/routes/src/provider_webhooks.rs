@@ -14,7 +14,7 @@ use rowlock_proto::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-const NOTICE_BYTES_MAX: usize = 256 << 10;
+const WEBHOOK_BYTES_MAX: usize = 256 << 10;
 
 #[derive(Serialize, ToSchema)]
 struct WebhookReceipt {
@@ -41,7 +41,7 @@ pub(crate) async fn stripe(
 ) -> Result<Response, Problem> {
     let signature = headers.get("stripe-signature").and_then(|value| value.to_str().ok());
     let signature = signature.ok_or_else(|| Problem::malformed("Stripe-Signature is missing"))?;
-    taken(&app, "stripe", signature, body).await
+    receive(&app, "stripe", signature, body).await
 }
 
 /// Receive a webhook from PayPal.
@@ -62,41 +62,43 @@ pub(crate) async fn paypal(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Problem> {
-    let _turn = app.unsigned_webhook_permits.acquire().await.map_err(|_| Problem::internal())?;
-    let said = |name: &str| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or("");
+    let _permit = app.unsigned_webhook_permits.acquire().await.map_err(|_| Problem::internal())?;
+    let header_value =
+        |name: &str| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or("");
     let signature = [
         "paypal-transmission-id",
         "paypal-transmission-time",
         "paypal-transmission-sig",
         "paypal-cert-url",
     ];
-    taken(&app, "paypal", &signature.map(said).join("|"), body).await
+    receive(&app, "paypal", &signature.map(header_value).join("|"), body).await
 }
 
-async fn taken(
+async fn receive(
     app: &App,
-    of: &'static str,
+    provider: &'static str,
     signature: &str,
     body: Body,
 ) -> Result<Response, Problem> {
-    let body = read_body(body, NOTICE_BYTES_MAX).await?;
+    let body = read_body(body, WEBHOOK_BYTES_MAX).await?;
     let now_s = time::now_ms() / 1_000;
-    if let Err(error) = app.provider.fetch_webhook_key(of, signature).await {
+    if let Err(error) = app.provider.fetch_webhook_key(provider, signature).await {
         tracing::warn!(%error, "fetch the key of a webhook");
-        let what = "the webhook can't be checked now; send it again";
-        return Err(Problem::new(ErrorCode::PaymentProviderDown, what));
+        let detail = "the webhook can't be checked now; send it again";
+        return Err(Problem::new(ErrorCode::PaymentProviderDown, detail));
     }
-    let notice = app.provider.parse_webhook(of, signature, &body, now_s);
-    let notice = notice.map_err(|refused| match refused {
-        WebhookError::Unsupported => {
-            Problem::new(ErrorCode::NotFound, format!("this server accepts no webhooks from {of}"))
-        }
-        WebhookError::Unreadable(what) => Problem::malformed(what),
-        WebhookError::NotSigned(what) => {
-            tracing::warn!(what, "a webhook is refused");
-            Problem::new(ErrorCode::NotAllowed, what)
+    let webhook = app.provider.parse_webhook(provider, signature, &body, now_s);
+    let webhook = webhook.map_err(|refused| match refused {
+        WebhookError::Unsupported => Problem::new(
+            ErrorCode::NotFound,
+            format!("this server accepts no webhooks from {provider}"),
+        ),
+        WebhookError::Unreadable(detail) => Problem::malformed(detail),
+        WebhookError::NotSigned(detail) => {
+            tracing::warn!(what = detail, "a webhook is refused");
+            Problem::new(ErrorCode::NotAllowed, detail)
         }
     })?;
-    provider_webhooks::handle(app, notice).await?;
+    provider_webhooks::handle(app, webhook).await?;
     Ok(reply::json(StatusCode::OK, &WebhookReceipt { received: true }))
 }

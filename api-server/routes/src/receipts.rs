@@ -16,12 +16,13 @@ use rowlock_proto::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::ticket_downloads::document;
+use crate::ticket_downloads::attachment;
 use crate::values;
 
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct BookingPaperView {
+#[schema(as = BookingPaperView)]
+pub(crate) struct IssuedReceiptView {
     /// Year and running number. A seller's numbers have no gaps within a year.
     number: String,
     #[schema(value_type = values::PaperKind)]
@@ -38,11 +39,12 @@ pub(crate) struct BookingPaperView {
 }
 
 #[derive(Serialize, ToSchema)]
-pub(crate) struct BookingPapersView {
-    receipts: Vec<BookingPaperView>,
+#[schema(as = BookingPapersView)]
+pub(crate) struct IssuedReceiptsView {
+    receipts: Vec<IssuedReceiptView>,
 }
 
-impl BookingPaperView {
+impl IssuedReceiptView {
     fn of(app: &App, booking: &str, issued: &Issued) -> Self {
         let kind = match issued.subject {
             Subject::Sale | Subject::Payment(_) => values::RECEIPT,
@@ -67,7 +69,7 @@ impl BookingPaperView {
 #[utoipa::path(get, path = "/bookings/{bookingId}/receipts", tag = "bookings",
     security(("bearer" = [])),
     params(("bookingId" = String, Path, description = "An id or a booking reference")),
-    responses((status = 200, description = "All of them", body = BookingPapersView),
+    responses((status = 200, description = "All of them", body = IssuedReceiptsView),
         (status = 404, description = "booking-not-found"),
         (status = 409, description = "booking-state-conflict: nothing was paid, or this server has no name of a seller")))]
 pub(crate) async fn list(
@@ -77,8 +79,8 @@ pub(crate) async fn list(
 ) -> Result<Response, Problem> {
     let found = access::visible_booking(&app, &id, &caller, Permission::Sell).await?;
     let (all, id) = (receipts::of_booking(&app, &found).await?, found.value.id.to_string());
-    let receipts = all.iter().map(|issued| BookingPaperView::of(&app, &id, issued)).collect();
-    Ok(reply::json(StatusCode::OK, &BookingPapersView { receipts }))
+    let receipts = all.iter().map(|issued| IssuedReceiptView::of(&app, &id, issued)).collect();
+    Ok(reply::json(StatusCode::OK, &IssuedReceiptsView { receipts }))
 }
 
 /// Download a receipt.
@@ -115,5 +117,5 @@ pub async fn pdf(app: &App, caller: &Caller, id: &str, query: &Query) -> Result<
     let issued = all.iter().find(|issued| issued.subject == subject).ok_or_else(|| {
         Problem::new(ErrorCode::RefundNotFound, "the booking has no such refund or payment")
     })?;
-    Ok(document("application/pdf", &format!("{}.pdf", issued.number), issued.pdf()))
+    Ok(attachment("application/pdf", &format!("{}.pdf", issued.number), issued.pdf()))
 }

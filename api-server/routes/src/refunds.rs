@@ -1,4 +1,4 @@
-//! Refunds: takes back sold places, and returns their money.
+//! Refunds of sold places: creates, lists and settles them.
 
 use api_app::access::{self, Permission};
 use api_app::app::App;
@@ -19,15 +19,15 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
-use crate::booking_view::{BookingView, shown};
-use crate::fields::{REASON_BYTES_MAX, text};
-use crate::holds::named_places;
-use crate::seat_ids::seats_of;
+use crate::booking_view::{BookingView, booking_response};
+use crate::fields::{REASON_BYTES_MAX, check_text};
+use crate::holds::validate_places;
+use crate::seat_ids::parse_seat_ids;
 use crate::values;
 
 /// Default and largest number of refunds on a page.
-const LISTED: u32 = 100;
-const LISTED_MAX: u32 = 500;
+const LIMIT: u32 = 100;
+const LIMIT_MAX: u32 = 500;
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -66,27 +66,28 @@ pub(crate) async fn refund(
     Path(id): Path<String>,
     body: Json<NewRefund>,
 ) -> Result<Response, Problem> {
-    let takes = body.value.block;
-    let (found, sells) =
-        access::own_or_managed_booking(&app, &id, &caller, Permission::Manage, takes).await?;
+    let needs_staff = body.value.block;
+    let (found, is_staff) =
+        access::own_or_managed_booking(&app, &id, &caller, Permission::Manage, needs_staff).await?;
     let booking = found.value;
     let request = key.request(&caller.subject, &format!("POST /bookings/{}/refund", booking.id));
     app.recent_requests.check(&request, body.fingerprint)?;
     let new = body.value;
-    text("reason", &new.reason, REASON_BYTES_MAX)?;
-    // By seat id, as in the request: a repeat finds the seats gone, and the cluster recognises it by their ids.
+    check_text("reason", &new.reason, REASON_BYTES_MAX)?;
+    // Pass seat ids rather than place numbers: on a retry the seats are gone, and the cluster
+    // recognises the request by their ids.
     let mut seats = match &new.seat_ids {
-        Some(ids) => seats_of(booking.event, ids)?,
+        Some(ids) => parse_seat_ids(booking.event, ids)?,
         None => Vec::new(),
     };
     seats.sort_unstable();
     let places = match new.places {
-        Some(places) if !places.is_empty() || seats.is_empty() => named_places(places)?,
+        Some(places) if !places.is_empty() || seats.is_empty() => validate_places(places)?,
         Some(_) | None => Vec::new(),
     };
     let named = Named { places: &places, seats: &seats };
     let (user, reason) = (caller.user, new.reason.as_str());
-    let decided = if sells {
+    let decided = if is_staff {
         let seller = Principal::seller(user);
         let key = request.key();
         app.inventory.refund_places(booking.id, named, reason, new.block, seller, key).await
@@ -100,7 +101,7 @@ pub(crate) async fn refund(
     let _work = app.running_payments.enter(booking.id);
     let paid = pay_owed(&app, &decided.value.booking).await;
     let value = paid.unwrap_or(decided.value.booking);
-    shown(&app, &caller, Answered { value, at: decided.at }).await
+    booking_response(&app, &caller, Answered { value, at: decided.at }).await
 }
 
 /// A refund of an event.
@@ -157,9 +158,9 @@ pub(crate) async fn list(
     query: Query,
 ) -> Result<Response, Problem> {
     let event = access::event(&app, &id, &caller, Permission::Manage).await?.value;
-    let limit = query.number::<u32>("limit")?.unwrap_or(LISTED);
-    if !(1..=LISTED_MAX).contains(&limit) {
-        return Err(Problem::field("limit", format!("must be 1 to {LISTED_MAX}")));
+    let limit = query.number::<u32>("limit")?.unwrap_or(LIMIT);
+    if !(1..=LIMIT_MAX).contains(&limit) {
+        return Err(Problem::field("limit", format!("must be 1 to {LIMIT_MAX}")));
     }
     let after = query.number::<u32>("after")?.unwrap_or(0);
     let found = app.inventory.refunds(event.id, after, limit, query.flag("owed")?).await?;
@@ -181,7 +182,7 @@ pub(crate) async fn list(
     Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }
 
-/// Time that a payment provider has for a refund before it may be paid in another way.
+/// Time that the payment provider gets to pay a refund before it may be settled manually.
 const PROVIDER_TIME_MS: u64 = 24 * 60 * 60 * 1000;
 
 #[derive(Deserialize, ToSchema)]
@@ -222,31 +223,32 @@ pub(crate) async fn settle(
     let request = key.request(&caller.subject, &route);
     app.recent_requests.check(&request, body.fingerprint)?;
     let reference = body.value.reference;
-    text("reference", &reference, REASON_BYTES_MAX)?;
+    check_text("reference", &reference, REASON_BYTES_MAX)?;
     let index = usize::try_from(number).map_err(|_| missing())?;
     let refund = booking.extras.refunds.get(index).ok_or_else(missing)?;
     let money = booking.extras.money.as_deref();
-    let by_desk = money.is_some_and(|money| money.desk_refunds.contains(&number));
-    let by_hand_ms = refund.decided_ms.saturating_add(PROVIDER_TIME_MS);
-    // After a day of requests, a provider has said whether it paid: nobody gets the money twice.
-    if !by_desk && (now_ms < by_hand_ms || !refund.reference.is_empty()) {
-        let what = format!(
+    let is_desk = money.is_some_and(|money| money.desk_refunds.contains(&number));
+    let manual_from_ms = refund.decided_ms.saturating_add(PROVIDER_TIME_MS);
+    // After a day of retries the provider has reported whether it paid, so nobody is refunded
+    // twice.
+    if !is_desk && (now_ms < manual_from_ms || !refund.reference.is_empty()) {
+        let detail = format!(
             "the payment provider pays this refund; if it can't, it can be settled by hand from {} on",
-            time::rfc3339(by_hand_ms)
+            time::rfc3339(manual_from_ms)
         );
-        return Err(Problem::new(ErrorCode::BookingStateConflict, what));
+        return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
     }
     if !refund.reference.is_empty() && refund.reference != reference {
-        let what = "the refund was paid already";
-        let problem = Problem::new(ErrorCode::BookingStateConflict, what);
+        let detail = "the refund was paid already";
+        let problem = Problem::new(ErrorCode::BookingStateConflict, detail);
         return Err(problem.with("refundId", json!(refund.reference)));
     }
-    if !by_desk && refund.reference.is_empty() && !is_refused(&app, &booking, number).await {
-        let what = "the payment provider has not refused this refund: it may pay it yet";
-        return Err(Problem::new(ErrorCode::BookingStateConflict, what));
+    if !is_desk && refund.reference.is_empty() && !is_refused(&app, &booking, number).await {
+        let detail = "the payment provider has not refused this refund: it may pay it yet";
+        return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
     }
     let seller = Principal::seller(caller.user);
     let settled =
         app.inventory.settle_refund(booking.id, number, &reference, seller, request.key());
-    shown(&app, &caller, settled.await?).await
+    booking_response(&app, &caller, settled.await?).await
 }

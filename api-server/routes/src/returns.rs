@@ -1,4 +1,4 @@
-//! Refund policy: returns that customers may make on their own. Set by organisers, shown with every booking.
+//! The refund policy: when customers may return tickets themselves, and for what fee.
 
 use api_app::app::App;
 use api_app::http::{Caller, Json, Path, reply};
@@ -13,8 +13,8 @@ use rowlock_client::terms::Sum;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::subject::Subject;
-use crate::sums::{SumView, sum};
+use crate::subject::ManagedEvent;
+use crate::sums::{SumView, parse_sum};
 
 const HOUR_MS: u64 = 60 * 60 * 1_000;
 
@@ -34,12 +34,12 @@ pub(crate) struct NewRefundPolicy {
 }
 
 impl NewRefundPolicy {
-    fn read(&self, currency: &str) -> Result<RefundPolicy, Problem> {
+    fn validate(&self, currency: &str) -> Result<RefundPolicy, Problem> {
         let given = (self.per_place.as_ref(), self.per_booking.as_ref(), self.percent.as_ref());
         let fee = match given {
             (None, None, None) => Sum::PerPlace(0),
             (per_place, per_booking, percent) => {
-                sum("refundPolicy", per_place, per_booking, percent, currency)?
+                parse_sum("refundPolicy", per_place, per_booking, percent, currency)?
             }
         };
         Ok(RefundPolicy { notice_ms: u64::from(self.hours_before) * HOUR_MS, fee })
@@ -78,13 +78,13 @@ pub(crate) async fn set(
     Path(id): Path<String>,
     body: Json<NewRefundPolicy>,
 ) -> Result<Response, Problem> {
-    let subject = Subject::find(&app, &id, &caller).await?;
-    let currency = &subject.event.spec.currency;
-    let policy = body.value.read(currency)?;
-    let event = subject.event.id;
+    let managed = ManagedEvent::find(&app, &id, &caller).await?;
+    let currency = &managed.event.spec.currency;
+    let policy = body.value.validate(currency)?;
+    let event = managed.event.id;
     let changed =
         app.inventory.set_refund_policy(event, Some(policy), caller.user, key::request_key()).await;
-    let at = subject.changed(changed)?;
+    let at = managed.position_of(changed)?;
     Ok(reply::json_at(StatusCode::OK, at, &RefundPolicyView::of(policy, currency)))
 }
 
@@ -102,9 +102,9 @@ pub(crate) async fn remove(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let subject = Subject::find(&app, &id, &caller).await?;
-    let event = subject.event.id;
+    let managed = ManagedEvent::find(&app, &id, &caller).await?;
+    let event = managed.event.id;
     let changed =
         app.inventory.set_refund_policy(event, None, caller.user, key::request_key()).await;
-    Ok(reply::no_content(subject.changed(changed)?))
+    Ok(reply::no_content(managed.position_of(changed)?))
 }

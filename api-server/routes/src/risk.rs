@@ -1,4 +1,4 @@
-//! Orders that may be fraud: the limits for reviews and refusals, and the results of reviews.
+//! Fraud review: the score thresholds for reviewing and refusing orders, and the review itself.
 
 use std::collections::BTreeMap;
 
@@ -20,14 +20,14 @@ use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::booking_view::{BookingView, shown};
+use crate::booking_view::{BookingView, booking_response};
 use crate::risk_view::{RiskView, status};
 
-/// Notes that are read at a time.
-const PAGE: u32 = 500;
-const LISTED: u32 = 100;
+/// Risk records per read.
+const PAGE_RECORDS: u32 = 500;
+const LIMIT: u32 = 100;
 const POINTS_MAX: u32 = 10_000;
-const REASON: &str = "The order was not accepted";
+const FRAUD_REFUND_REASON: &str = "The order was not accepted";
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -65,7 +65,7 @@ struct RuleView {
     fraud: u32,
 }
 
-fn points(field: &str, given: Option<u32>) -> Result<u32, Problem> {
+fn parse_threshold(field: &str, given: Option<u32>) -> Result<u32, Problem> {
     match given {
         None => Ok(0),
         Some(points) if (1..=POINTS_MAX).contains(&points) => Ok(points),
@@ -73,11 +73,11 @@ fn points(field: &str, given: Option<u32>) -> Result<u32, Problem> {
     }
 }
 
-async fn view(app: &App, event: EventId) -> Result<Response, Problem> {
+async fn risk_response(app: &App, event: EventId) -> Result<Response, Problem> {
     let mut counts: BTreeMap<String, [u32; 3]> = BTreeMap::new();
     let (mut waiting, mut after) = (0, 0);
     let found = loop {
-        let found = app.inventory.risk(event, after, PAGE).await?;
+        let found = app.inventory.risk(event, after, PAGE_RECORDS).await?;
         for (_, note) in &found.value.orders {
             waiting += u32::from(status(note) == "WAITING");
             for reason in &note.reasons {
@@ -125,7 +125,7 @@ pub(crate) async fn get(
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
-    view(&app, event).await
+    risk_response(&app, event).await
 }
 
 /// Set which orders are reviewed or refused.
@@ -150,15 +150,15 @@ pub(crate) async fn set(
     let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let request = key.request(&caller.subject, &format!("PUT /events/{event}/risk"));
     app.recent_requests.check(&request, body.fingerprint)?;
-    let look_from = points("lookFrom", body.value.look_from)?;
-    let refuse_from = points("refuseFrom", body.value.refuse_from)?;
+    let look_from = parse_threshold("lookFrom", body.value.look_from)?;
+    let refuse_from = parse_threshold("refuseFrom", body.value.refuse_from)?;
     if refuse_from != 0 && look_from > refuse_from {
         return Err(Problem::field("lookFrom", "must not be more than refuseFrom"));
     }
     let (limits, seller) = (RiskLimits { look_from, refuse_from }, Principal::seller(caller.user));
     let set = app.inventory.set_risk_limits(event, limits, seller, request.key()).await;
     set.map_err(|error| Problem::of_event(error, event))?;
-    view(&app, event).await.map_err(Problem::after_side_effect)
+    risk_response(&app, event).await.map_err(Problem::after_side_effect)
 }
 
 #[derive(Serialize, ToSchema)]
@@ -197,12 +197,12 @@ pub(crate) async fn orders(
     query: Query,
 ) -> Result<Response, Problem> {
     let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
-    let (limit, waiting) = (query.limit(LISTED, PAGE)?, query.flag("waiting")?);
+    let (limit, waiting) = (query.limit(LIMIT, PAGE_RECORDS)?, query.flag("waiting")?);
     let after = query.number::<u32>("after")?.unwrap_or(0);
     let Answered { value, at } = app.inventory.risk(event, after, limit).await?;
     let RiskPage { orders, next_seq, .. } = value;
-    let wanted = |(_, note): &(_, RiskNote)| !waiting || status(note) == "WAITING";
-    let orders = orders.into_iter().filter(wanted).map(|(booking, note)| RiskyOrder {
+    let is_listed = |(_, note): &(_, RiskNote)| !waiting || status(note) == "WAITING";
+    let orders = orders.into_iter().filter(is_listed).map(|(booking, note)| RiskyOrder {
         booking_id: booking.to_string(),
         booking_reference: booking.reference().to_string(),
         risk: RiskView::of(&note),
@@ -214,7 +214,8 @@ pub(crate) async fn orders(
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Judgement {
+#[schema(as = Judgement)]
+pub(crate) struct RiskReview {
     /// true: the tickets are good, and are sent. false: it was fraud; the places go back on sale and the money is
     /// refunded.
     fine: bool,
@@ -224,7 +225,7 @@ pub(crate) struct Judgement {
 ///
 /// Repeating it changes nothing. A judgement can be taken back; a refund can't.
 #[utoipa::path(post, path = "/bookings/{bookingId}/judgement", tag = "bookings",
-    security(("bearer" = [])), request_body = Judgement,
+    security(("bearer" = [])), request_body = RiskReview,
     params(("bookingId" = String, Path, description = "An id or a booking reference"),
         ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
     responses((status = 200, description = "The booking as it is now", body = BookingView),
@@ -232,38 +233,44 @@ pub(crate) struct Judgement {
         (status = 404, description = "booking-not-found"),
         (status = 409, description = "booking-state-conflict: it is not paid, or nothing speaks against it; ticket-redeemed"),
         (status = 422, description = "idempotency-key-reused")))]
-pub(crate) async fn judge(
+pub(crate) async fn review(
     State(app): State<App>,
     caller: Caller,
     key: IdempotencyKey,
     Path(id): Path<String>,
-    body: Json<Judgement>,
+    body: Json<RiskReview>,
 ) -> Result<Response, Problem> {
     let booking = access::booking(&app, &id, &caller, Permission::Manage).await?.value;
     let route = format!("POST /bookings/{}/judgement", booking.id);
     let request = key.request(&caller.subject, &route);
     app.recent_requests.check(&request, body.fingerprint)?;
     if booking.extras.risk.is_none() || !booking.state.was_paid() {
-        let what = "nothing speaks against this order, or it is not paid";
-        return Err(Problem::new(ErrorCode::BookingStateConflict, what));
+        let detail = "nothing speaks against this order, or it is not paid";
+        return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
     }
     let (fine, seller) = (body.value.fine, Principal::seller(caller.user));
-    // P6: first the places, with the money that is owed for them. If the server dies in between, the order still
-    // waits, and is judged again.
+    // P6: refund first, then record the verdict. If the server crashes in between, the order still
+    // awaits review and is reviewed again.
     if !fine && booking.state == BookingState::Confirmed {
         let all = Named { places: &[], seats: &[] };
-        let refund =
-            app.inventory.refund_places(booking.id, all, REASON, false, seller, request.key());
+        let refund = app.inventory.refund_places(
+            booking.id,
+            all,
+            FRAUD_REFUND_REASON,
+            false,
+            seller,
+            request.key(),
+        );
         let decided = refund.await.map_err(|error| Problem::of_booking(error, &booking))?;
         let _work = app.running_payments.enter(booking.id);
         // A refund that can't be paid now stays owed. The reconciler pays it later.
         pay_owed(&app, &decided.value.booking).await;
     }
-    let judged = app.inventory.judge_order(booking.id, fine, seller, request.key()).await;
-    let judged = judged.map_err(|error| Problem::of_booking(error, &booking))?;
+    let reviewed = app.inventory.judge_order(booking.id, fine, seller, request.key()).await;
+    let reviewed = reviewed.map_err(|error| Problem::of_booking(error, &booking))?;
     if fine && booking.state == BookingState::Confirmed {
         let sent = notify::send_approved_tickets(&app, booking.id).await;
         sent.map_err(|error| Problem::from(error).after_side_effect())?;
     }
-    shown(&app, &caller, judged).await
+    booking_response(&app, &caller, reviewed).await
 }

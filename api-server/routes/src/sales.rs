@@ -17,7 +17,7 @@ use utoipa::ToSchema;
 use crate::taxes::TaxLineView;
 use crate::values;
 
-/// Events of one report.
+/// Maximum events per report.
 const EVENTS_MAX: usize = 100;
 const PAGE_BOOKINGS: u32 = 1_000;
 
@@ -86,16 +86,16 @@ struct SumsView {
 }
 
 impl SumsView {
-    fn of(sums: &Sums, currency: &str, whole: bool) -> Self {
-        let amount = |minor| whole.then(|| Amount::new(minor, currency));
+    fn of(sums: &Sums, currency: &str, with_booking_totals: bool) -> Self {
+        let amount = |minor| with_booking_totals.then(|| Amount::new(minor, currency));
         Self {
-            bookings: whole.then_some(sums.bookings),
-            complimentary: whole.then_some(sums.complimentary),
+            bookings: with_booking_totals.then_some(sums.bookings),
+            complimentary: with_booking_totals.then_some(sums.complimentary),
             tickets: sums.tickets,
             gross: Amount::new(sums.gross, currency),
             refunded: amount(sums.refunded),
             charged_back: amount(sums.charged_back),
-            net: whole.then(|| Amount::signed(sums.net(), currency)),
+            net: with_booking_totals.then(|| Amount::signed(sums.net(), currency)),
             return_fees: amount(sums.return_fees),
         }
     }
@@ -156,8 +156,8 @@ pub(crate) async fn report(
         Some("ticket-type") => GroupBy::TicketType,
         Some("tax") => GroupBy::Tax,
         Some(_) => {
-            let what = "must be event, day, category, ticket-type or tax";
-            return Err(Problem::field("by", what));
+            let detail = "must be event, day, category, ticket-type or tax";
+            return Err(Problem::field("by", detail));
         }
     };
     let csv = Csv::from_query(&query)?;
@@ -168,19 +168,24 @@ pub(crate) async fn report(
     }
     let mut reports = Vec::with_capacity(ids.len());
     for id in ids {
-        reports.push(of_event(&app, &caller, id, by).await?);
+        reports.push(event_report(&app, &caller, id, by).await?);
     }
     if let Some(csv) = csv {
         return Ok(table::download(to_csv(csv, &reports, by), "sales.csv"));
     }
     let events = reports.into_iter().map(|report| EventSalesView::of(report, by)).collect();
     let mut response = reply::json(StatusCode::OK, &SalesView { events });
-    let never = HeaderValue::from_static("private, no-store");
-    response.headers_mut().insert(header::CACHE_CONTROL, never);
+    let no_store = HeaderValue::from_static("private, no-store");
+    response.headers_mut().insert(header::CACHE_CONTROL, no_store);
     Ok(response)
 }
 
-async fn of_event(app: &App, caller: &Caller, id: &str, by: GroupBy) -> Result<Report, Problem> {
+async fn event_report(
+    app: &App,
+    caller: &Caller,
+    id: &str,
+    by: GroupBy,
+) -> Result<Report, Problem> {
     let event = access::event(app, id, caller, Permission::Manage).await?.value;
     let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
     let mut counter = ReportBuilder::new(&event, &layout, by);

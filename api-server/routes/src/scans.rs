@@ -1,5 +1,5 @@
-//! Scans that doors made without a network and upload later, with a report of every conflict. Also counts admitted
-//! tickets by door.
+//! Offline scans that doors upload later, with a report of every conflict. Also counts admissions
+//! by door.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,16 +21,16 @@ use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::doors::{CODE_BYTES_MAX, DOOR_BYTES_MAX, REDEEM};
-use crate::fields::{REASON_BYTES_MAX, text};
-use crate::tickets::{is_only_play, place_of};
+use crate::doors::{CODE_BYTES_MAX, DOOR_BYTES_MAX, REDEEM_ROUTE};
+use crate::fields::{REASON_BYTES_MAX, check_text};
+use crate::tickets::{is_test_ticket_in_live_mode, place_of};
 use crate::values;
 
-/// Scans of one batch; the core has the same bound.
+/// Maximum scans per batch; the core has the same limit.
 const SCANS_MAX: usize = 1_000;
 const SCAN_ID_BYTES_MAX: usize = 128;
-/// Bookings that are looked up at once.
-const LOOKUPS_AT_ONCE: usize = 16;
+/// Maximum concurrent booking lookups.
+const CONCURRENT_LOOKUPS_MAX: usize = 16;
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -98,10 +98,10 @@ enum ScanStatus {
     Unknown,
 }
 
-/// Result of checking a scan before the cluster is asked.
-enum Judged {
-    Ask(Scan, TicketId),
-    Told(ScanStatus, Option<TicketId>),
+/// Result of validating a scan locally, before it is sent to the cluster.
+enum CheckedScan {
+    Submit(Scan, TicketId),
+    Rejected(ScanStatus, Option<TicketId>),
     OfAnotherEvent(EventId),
 }
 
@@ -128,34 +128,36 @@ pub(crate) async fn merge(
     let request = key.request(&caller.subject, &format!("POST /events/{event}/scans"));
     app.recent_requests.check(&request, body.fingerprint)?;
     let scans = body.value.scans;
-    let read = read(&app, &scans)?;
-    let bookings = bookings(&app, event, &read).await?;
-    let judged: Vec<Judged> = scans
+    let parsed = parse_batch(&app, &scans)?;
+    let bookings = find_bookings(&app, event, &parsed).await?;
+    let checked: Vec<CheckedScan> = scans
         .iter()
-        .zip(read)
-        .map(|(scan, (seen_ms, stub))| judge(&app, &caller, event, scan, seen_ms, stub, &bookings))
+        .zip(parsed)
+        .map(|(scan, (seen_ms, stub))| {
+            check_scan(&app, &caller, event, scan, seen_ms, stub, &bookings)
+        })
         .collect();
-    let asked = judged.iter().filter_map(|it| match it {
-        Judged::Ask(scan, _) => Some(scan.clone()),
-        Judged::Told(..) | Judged::OfAnotherEvent(_) => None,
+    let submitted = checked.iter().filter_map(|it| match it {
+        CheckedScan::Submit(scan, _) => Some(scan.clone()),
+        CheckedScan::Rejected(..) | CheckedScan::OfAnotherEvent(_) => None,
     });
-    let asked: Vec<Scan> = asked.collect();
-    let (outcomes, at) = if asked.is_empty() {
+    let submitted: Vec<Scan> = submitted.collect();
+    let (outcomes, at) = if submitted.is_empty() {
         (Vec::new(), None)
     } else {
-        let merged = app.inventory.merge_scans(event, asked, caller.user, request.key()).await;
+        let merged = app.inventory.merge_scans(event, submitted, caller.user, request.key()).await;
         let merged = merged.map_err(|error| Problem::of_event(error, event))?;
         (merged.value, Some(merged.at))
     };
-    let view = told(&scans, judged, outcomes);
+    let view = batch_result(&scans, checked, outcomes);
     Ok(match at {
         Some(at) => reply::json_at(StatusCode::OK, at, &view),
         None => reply::json(StatusCode::OK, &view),
     })
 }
 
-/// Returns the time of each scan and the content of its code, or the problem with one of them.
-fn read(app: &App, scans: &[OfflineScan]) -> Result<Vec<(u64, Option<Payload>)>, Problem> {
+/// Validates the batch, and returns each scan's time and decoded ticket code.
+fn parse_batch(app: &App, scans: &[OfflineScan]) -> Result<Vec<(u64, Option<Payload>)>, Problem> {
     if scans.is_empty() || scans.len() > SCANS_MAX {
         return Err(Problem::field("scans", format!("must be 1 to {SCANS_MAX}")));
     }
@@ -163,8 +165,8 @@ fn read(app: &App, scans: &[OfflineScan]) -> Result<Vec<(u64, Option<Payload>)>,
     let mut out = Vec::with_capacity(scans.len());
     for (number, scan) in scans.iter().enumerate() {
         let numbered = |problem: Problem| problem.with("scan", number.into());
-        text("scanId", &scan.scan_id, SCAN_ID_BYTES_MAX).map_err(numbered)?;
-        text("door", &scan.door, DOOR_BYTES_MAX).map_err(numbered)?;
+        check_text("scanId", &scan.scan_id, SCAN_ID_BYTES_MAX).map_err(numbered)?;
+        check_text("door", &scan.door, DOOR_BYTES_MAX).map_err(numbered)?;
         if !ids.insert(scan.scan_id.trim()) {
             return Err(numbered(Problem::field("scanId", "is in the batch twice")));
         }
@@ -179,12 +181,12 @@ fn read(app: &App, scans: &[OfflineScan]) -> Result<Vec<(u64, Option<Payload>)>,
 }
 
 /// Returns the bookings of the scanned tickets, by ticket id.
-async fn bookings(
+async fn find_bookings(
     app: &App,
     event: EventId,
-    read: &[(u64, Option<Payload>)],
+    parsed: &[(u64, Option<Payload>)],
 ) -> Result<BTreeMap<TicketId, Booking>, Problem> {
-    let ours = read.iter().filter_map(|(_, stub)| stub.filter(|stub| stub.event == event));
+    let ours = parsed.iter().filter_map(|(_, stub)| stub.filter(|stub| stub.event == event));
     let tickets: BTreeSet<TicketId> = ours.map(|stub| stub.ticket).collect();
     let looked_up = stream::iter(tickets).map(|ticket| async move {
         match find::booking_of_ticket(app, ticket).await {
@@ -193,11 +195,11 @@ async fn bookings(
             Err(problem) => Err(problem),
         }
     });
-    let found: Vec<_> = looked_up.buffer_unordered(LOOKUPS_AT_ONCE).try_collect().await?;
+    let found: Vec<_> = looked_up.buffer_unordered(CONCURRENT_LOOKUPS_MAX).try_collect().await?;
     Ok(found.into_iter().flatten().collect())
 }
 
-fn judge(
+fn check_scan(
     app: &App,
     caller: &Caller,
     event: EventId,
@@ -205,49 +207,53 @@ fn judge(
     seen_ms: u64,
     stub: Option<Payload>,
     bookings: &BTreeMap<TicketId, Booking>,
-) -> Judged {
-    let Some(stub) = stub else { return Judged::Told(ScanStatus::Unknown, None) };
+) -> CheckedScan {
+    let Some(stub) = stub else { return CheckedScan::Rejected(ScanStatus::Unknown, None) };
     if stub.event != event {
-        return Judged::OfAnotherEvent(stub.event);
+        return CheckedScan::OfAnotherEvent(stub.event);
     }
     let Some(booking) = bookings.get(&stub.ticket) else {
-        return Judged::Told(ScanStatus::Unknown, None);
+        return CheckedScan::Rejected(ScanStatus::Unknown, None);
     };
-    if is_only_play(app, &stub, booking) {
-        return Judged::Told(ScanStatus::Void, Some(stub.ticket));
+    if is_test_ticket_in_live_mode(app, &stub, booking) {
+        return CheckedScan::Rejected(ScanStatus::Void, Some(stub.ticket));
     }
-    // After a change of seats, codes with the old seat are no longer valid.
+    // A seat exchange invalidates codes that name the old seat.
     let seat = place_of(booking, stub.ticket).map(|place| place.kind.seat_in_code());
     if seat.is_some_and(|seat| seat != stub.seat) {
-        return Judged::Told(ScanStatus::Replaced, Some(stub.ticket));
+        return CheckedScan::Rejected(ScanStatus::Replaced, Some(stub.ticket));
     }
-    // The same key as for the scan's online attempt.
+    // Use the key of the scan's online attempt, so that it counts as a retry.
     let key = IdempotencyKey(Some(scan.scan_id.trim().to_owned()));
     let scan = Scan {
-        key: key.request(&caller.subject, REDEEM).key(),
+        key: key.request(&caller.subject, REDEEM_ROUTE).key(),
         booking: booking.id,
         place: u32::from(stub.ticket.item()),
         version: stub.version,
         door: scan.door.clone(),
         seen_ms,
     };
-    Judged::Ask(scan, stub.ticket)
+    CheckedScan::Submit(scan, stub.ticket)
 }
 
-fn told(scans: &[OfflineScan], judged: Vec<Judged>, outcomes: Vec<ScanOutcome>) -> ScanBatchResult {
+fn batch_result(
+    scans: &[OfflineScan],
+    checked: Vec<CheckedScan>,
+    outcomes: Vec<ScanOutcome>,
+) -> ScanBatchResult {
     let mut outcomes = outcomes.into_iter();
     let results: Vec<ScanResult> = scans
         .iter()
-        .zip(judged)
-        .map(|(scan, judged)| {
+        .zip(checked)
+        .map(|(scan, checked)| {
             let mut other_event = None;
-            let (status, ticket, before) = match judged {
-                Judged::Told(status, ticket) => (status, ticket, None),
-                Judged::OfAnotherEvent(event) => {
+            let (status, ticket, before) = match checked {
+                CheckedScan::Rejected(status, ticket) => (status, ticket, None),
+                CheckedScan::OfAnotherEvent(event) => {
                     other_event = Some(event.to_string());
                     (ScanStatus::Unknown, None, None)
                 }
-                Judged::Ask(_, ticket) => {
+                CheckedScan::Submit(_, ticket) => {
                     let (status, before) = status_of(outcomes.next());
                     (status, Some(ticket), before)
                 }
@@ -263,7 +269,7 @@ fn told(scans: &[OfflineScan], judged: Vec<Judged>, outcomes: Vec<ScanOutcome>) 
             }
         })
         .collect();
-    let of = |wanted: ScanStatus| results.iter().filter(|it| it.status == wanted).count();
+    let of = |status: ScanStatus| results.iter().filter(|it| it.status == status).count();
     let admitted = of(ScanStatus::Admitted);
     let conflicts = results.len() - admitted - of(ScanStatus::Repeated);
     ScanBatchResult { admitted, conflicts, results }
@@ -368,7 +374,7 @@ pub(crate) async fn void(
     let request = key.request(&caller.subject, &format!("POST /tickets/{ticket}/void"));
     app.recent_requests.check(&request, body.fingerprint)?;
     let reason = body.value.reason;
-    text("reason", &reason, REASON_BYTES_MAX)?;
+    check_text("reason", &reason, REASON_BYTES_MAX)?;
     let booking =
         access::booking_of_ticket(&app, ticket, &caller, Permission::Manage).await?.value.id;
     let place = u32::from(ticket.item());

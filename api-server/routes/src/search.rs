@@ -1,4 +1,4 @@
-//! Finding events.
+//! Event search.
 
 use std::sync::Arc;
 
@@ -35,10 +35,10 @@ struct SearchView {
     typos_allowed: bool,
 }
 
-/// Fields of an event in a list that are not in its card.
+/// Fields of a search result that are not in the event's pre-rendered card.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct HitNow {
+pub(crate) struct HitExtras {
     id: String,
     availability: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -94,10 +94,10 @@ struct FacetView {
 }
 
 impl SearchView {
-    fn of(found: &Found, wanted: &SearchQuery) -> Self {
+    fn of(found: &Found, search_query: &SearchQuery) -> Self {
         Self {
-            events: found.hits.iter().map(|hit| with_card(hit, &HitNow::of(hit))).collect(),
-            pagination: Pagination::of(found, wanted),
+            events: found.hits.iter().map(|hit| with_card(hit, &HitExtras::of(hit))).collect(),
+            pagination: Pagination::of(found, search_query),
             facets: found.facets.as_ref().map(FacetsView::of),
             typos_allowed: found.typos,
         }
@@ -105,17 +105,17 @@ impl SearchView {
 }
 
 impl Pagination {
-    pub(crate) fn of(found: &Found, wanted: &SearchQuery) -> Self {
+    pub(crate) fn of(found: &Found, search_query: &SearchQuery) -> Self {
         Self {
             total: found.total,
-            page: (!wanted.is_by_cursor()).then_some(wanted.page),
-            pages: found.total.div_ceil(wanted.limit),
+            page: (!search_query.is_by_cursor()).then_some(search_query.page),
+            pages: found.total.div_ceil(search_query.limit),
             next_cursor: found.next.clone(),
         }
     }
 }
 
-impl HitNow {
+impl HitExtras {
     pub(crate) fn of(hit: &Hit) -> Self {
         #[expect(clippy::cast_precision_loss, reason = "at most 20 million metres")]
         let distance_km = hit.metres.map(|metres| (metres as f64 / 100.0).round() / 10.0);
@@ -123,13 +123,14 @@ impl HitNow {
     }
 }
 
-/// Returns a JSON object with the members of `now` and of the event's card. The card is copied as text from the index:
-/// parsing and writing it took longer than finding the events.
-pub(crate) fn with_card(hit: &Hit, now: &impl Serialize) -> Box<RawValue> {
-    let now = serde_json::to_string(now).expect("texts and numbers are JSON");
-    let parts = now.strip_suffix('}').zip(hit.card.0.strip_prefix('{'));
-    let (now, card) = parts.expect("both are objects");
-    RawValue::from_string([now, ",", card].concat()).expect("two objects that have members are one")
+/// Merges `extra` and the event's card into one JSON object. The card is copied from the index as
+/// text, because parsing and serialising it took longer than the search.
+pub(crate) fn with_card(hit: &Hit, extra: &impl Serialize) -> Box<RawValue> {
+    let extra = serde_json::to_string(extra).expect("texts and numbers are JSON");
+    let parts = extra.strip_suffix('}').zip(hit.card.0.strip_prefix('{'));
+    let (extra, card) = parts.expect("both are objects");
+    RawValue::from_string([extra, ",", card].concat())
+        .expect("two objects that have members are one")
 }
 
 impl FacetsView {
@@ -141,26 +142,28 @@ impl FacetsView {
     }
 }
 
-/// Searches on a blocking thread, with no more searches at once than there are cores.
-pub async fn found(app: &App, wanted: SearchQuery) -> Result<Found, Problem> {
+/// Runs a search on a blocking thread, with at most one search per core.
+pub async fn run(app: &App, search_query: SearchQuery) -> Result<Found, Problem> {
     let index = app.clone();
-    let searched = in_turn(&app.searches, move || index.index.search(&wanted)).await?;
+    let searched =
+        run_with_permit(&app.searches, move || index.index.search(&search_query)).await?;
     searched.map_err(|error| {
         tracing::error!(%error, "search");
         Problem::internal()
     })
 }
 
-/// Runs `job` on a blocking thread once one of the `turns` is free. The job keeps its turn until it is done, even if
-/// the client has gone: otherwise clients that hang up and ask again would fill all threads.
-async fn in_turn<T: Send + 'static>(
-    turns: &Arc<Semaphore>,
+/// Runs `job` on a blocking thread once a permit is free. The job holds the permit until it ends,
+/// even if the client disconnects: otherwise clients that hang up and retry would occupy all
+/// threads.
+async fn run_with_permit<T: Send + 'static>(
+    permits: &Arc<Semaphore>,
     job: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Problem> {
-    let turn = Arc::clone(turns).acquire_owned().await.map_err(|_| Problem::internal())?;
+    let permit = Arc::clone(permits).acquire_owned().await.map_err(|_| Problem::internal())?;
     let work = move || {
         let done = job();
-        drop(turn);
+        drop(permit);
         done
     };
     tokio::task::spawn_blocking(work).await.map_err(|_| Problem::internal())
@@ -198,17 +201,18 @@ pub(crate) async fn search(
     headers: HeaderMap,
     query: Query,
 ) -> Result<Response, Problem> {
-    let wanted = SearchQuery::parse(&query, time::now_ms())?;
-    let found = found(&app, wanted.clone()).await?;
-    let reply = reply::cacheable(&headers, &SearchView::of(&found, &wanted), CachePolicy::Seconds);
+    let search_query = SearchQuery::parse(&query, time::now_ms())?;
+    let found = run(&app, search_query.clone()).await?;
+    let reply =
+        reply::cacheable(&headers, &SearchView::of(&found, &search_query), CachePolicy::Seconds);
     Ok(with_age(reply, app.index.age()))
 }
 
-/// Returns the response body of a search at `now_ms`, without the HTTP around it: for benchmarks.
-pub fn answer(index: &Index, query: &str, now_ms: u64) -> Result<Vec<u8>, Problem> {
-    let wanted = SearchQuery::parse(&Query::parse(query)?, now_ms)?;
-    let found = index.search(&wanted).map_err(|error| Problem::invalid(error.to_string()))?;
-    serde_json::to_vec(&SearchView::of(&found, &wanted)).map_err(|_| Problem::internal())
+/// Returns the JSON body of a search at `now_ms`, without HTTP. Used by benchmarks.
+pub fn response_body(index: &Index, query: &str, now_ms: u64) -> Result<Vec<u8>, Problem> {
+    let search_query = SearchQuery::parse(&Query::parse(query)?, now_ms)?;
+    let found = index.search(&search_query).map_err(|error| Problem::invalid(error.to_string()))?;
+    serde_json::to_vec(&SearchView::of(&found, &search_query)).map_err(|_| Problem::internal())
 }
 
 #[cfg(test)]
@@ -220,8 +224,8 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_search_keeps_its_turn_after_its_asker_has_left() {
-        let turns = Arc::new(Semaphore::new(1));
+    async fn search_keeps_its_permit_after_client_disconnects() {
+        let permits = Arc::new(Semaphore::new(1));
         let (begin, begun) = oneshot::channel();
         let (end, ended) = mpsc::channel::<()>();
         let job = move || {
@@ -229,11 +233,11 @@ mod tests {
             assert!(ended.recv().is_err());
         };
         tokio::select! {
-            _ = in_turn(&turns, job) => panic!("it ended by itself"),
+            _ = run_with_permit(&permits, job) => panic!("it ended by itself"),
             begun = begun => begun.unwrap(),
         }
-        assert_eq!(turns.available_permits(), 0);
+        assert_eq!(permits.available_permits(), 0);
         drop(end);
-        in_turn(&turns, || ()).await.unwrap();
+        run_with_permit(&permits, || ()).await.unwrap();
     }
 }

@@ -1,5 +1,5 @@
-//! Reads a season of events from a table. The query has the values that the table lacks. `rowctl event import` reads
-//! the same tables.
+//! Parses a CSV import of events. Query parameters supply the values that the file lacks. `rowctl
+//! event import` reads the same format.
 
 use api_app::app::App;
 use api_app::find;
@@ -16,15 +16,15 @@ use sha2::{Digest as _, Sha256};
 
 use crate::events::NewEvent;
 
-/// True if the body is a table.
-pub(crate) fn is_table(headers: &HeaderMap) -> bool {
+/// Returns true if the body is CSV.
+pub(crate) fn is_csv(headers: &HeaderMap) -> bool {
     let kind = headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or("");
     let kind = kind.split(';').next().unwrap_or("").trim();
     kind.eq_ignore_ascii_case("text/csv")
 }
 
-/// Returns the fingerprint of a table and of what the query says of its events. `publish` is not part of it: a repeat
-/// can publish events that were imported as drafts.
+/// Returns the fingerprint of the file and its query parameters. It omits `publish`, so a retry can
+/// publish events that were imported as drafts.
 pub(crate) fn fingerprint(query: &Query, bytes: &[u8]) -> [u8; 32] {
     let mut hash = Sha256::new();
     for name in ["venueId", "currency", "category", "saleStartDate", "organisationId"] {
@@ -35,14 +35,14 @@ pub(crate) fn fingerprint(query: &Query, bytes: &[u8]) -> [u8; 32] {
     hash.finalize().into()
 }
 
-/// Reads a table. A bad line becomes a problem in its place.
-pub(crate) async fn read(app: &App, query: &Query, bytes: &[u8]) -> Result<Vec<Row>, Problem> {
-    let wanted = |name: &str| {
+/// Parses the file. Each invalid line yields an error at its position in the result.
+pub(crate) async fn parse(app: &App, query: &Query, bytes: &[u8]) -> Result<Vec<Row>, Problem> {
+    let required = |name: &str| {
         let given = query.get(name).filter(|given| !given.is_empty());
         given.ok_or_else(|| Problem::field(name, "is needed beside a table"))
     };
-    let (currency, category) = (wanted("currency")?, wanted("category")?);
-    let venue = find::venue(app, wanted("venueId")?).await?.value;
+    let (currency, category) = (required("currency")?, required("category")?);
+    let venue = find::venue(app, required("venueId")?).await?.value;
     let (id, venue) = (venue.id, venue.venue);
     let zone = TimeZone::get(&venue.time_zone).unwrap_or(TimeZone::UTC);
     let layout = app.layouts.get(&app.inventory, id.slot(), venue.map).await?;
@@ -54,10 +54,10 @@ pub(crate) async fn read(app: &App, query: &Query, bytes: &[u8]) -> Result<Vec<R
         text::decode(bytes, None).map_err(|errors| Problem::malformed(errors.to_string()))?;
     let season = season::read(&text).map_err(|errors| Problem::invalid(errors.to_string()))?;
     let event = |listed: Result<Listed, BadLine>| {
-        let listed = listed.map_err(|bad| at_line(bad.line, &bad.reason))?;
+        let listed = listed.map_err(|bad| line_error(bad.line, &bad.reason))?;
         let line = listed.line;
         let event = || {
-            must_be_there(&listed, &venue)?;
+            require_venue(&listed, &venue)?;
             let begins = zone.to_timestamp(listed.day.to_datetime(listed.time));
             let begins = begins.map_err(|error| error.to_string())?;
             let mut event = json!({
@@ -68,33 +68,33 @@ pub(crate) async fn read(app: &App, query: &Query, bytes: &[u8]) -> Result<Vec<R
                 "date": begins.to_string(),
                 "saleStartDate": opens,
                 "currency": currency,
-                "prices": prices(&listed.prices, &categories, currency)?,
+                "prices": parse_prices(&listed.prices, &categories, currency)?,
             });
             if let Some(organisation) = query.get("organisationId") {
                 event["organisationId"] = json!(organisation);
             }
             serde_json::from_value::<NewEvent>(event).map_err(|error| error.to_string())
         };
-        event().map_err(|reason: String| at_line(line, &reason))
+        event().map_err(|reason: String| line_error(line, &reason))
     };
     Ok(season.events.into_iter().map(event).collect())
 }
 
-fn at_line(line: u64, reason: &str) -> Problem {
+fn line_error(line: u64, reason: &str) -> Problem {
     Problem::invalid(format!("line {line}: {reason}")).with("line", json!(line))
 }
 
-/// Refuses an event that the table puts into another hall.
-fn must_be_there(listed: &Listed, venue: &Venue) -> Result<(), String> {
-    let plain = |name: &str| name.trim().to_lowercase();
-    if listed.hall.is_empty() || plain(&listed.hall) == plain(&venue.name) {
+/// Refuses a row that names another venue.
+fn require_venue(listed: &Listed, venue: &Venue) -> Result<(), String> {
+    let normalise = |name: &str| name.trim().to_lowercase();
+    if listed.hall.is_empty() || normalise(&listed.hall) == normalise(&venue.name) {
         return Ok(());
     }
     Err(format!("it is at '{}', and venueId is of '{}'", listed.hall, venue.name))
 }
 
-/// A price for each category: from its own column, or from the one for all others.
-fn prices(
+/// Returns a price for each category, from its own column or else from the default price column.
+fn parse_prices(
     cells: &[(String, String)],
     categories: &[&str],
     currency: &str,
@@ -107,11 +107,12 @@ fn prices(
                 "it has no price for {category}; call the column 'price {category}'"
             ));
         };
-        // `24,50 €`
-        let number = cell.trim_matches(|letter: char| !letter.is_ascii_digit()).replace(',', ".");
-        // `12,000` is twelve thousand to some and twelve to others.
-        let is_unsure = number.rsplit_once('.').is_some_and(|(_, rest)| rest.len() == 3);
-        if is_unsure && money::decimal_places(currency) != Some(3) {
+        // Accepts forms such as `24,50 €`.
+        let number =
+            cell.trim_matches(|character: char| !character.is_ascii_digit()).replace(',', ".");
+        // `12,000` is ambiguous: twelve thousand or twelve, depending on the locale.
+        let is_ambiguous = number.rsplit_once('.').is_some_and(|(_, rest)| rest.len() == 3);
+        if is_ambiguous && money::decimal_places(currency) != Some(3) {
             return Err(format!("'{cell}' may have thousands or decimals: write 12000 or 12.00"));
         }
         let amount: Number =
@@ -129,19 +130,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn prices_are_those_of_the_category_or_of_all_others() {
+    fn price_falls_back_to_default_column() {
         let cells = [("A".to_owned(), "24,50 €".to_owned()), (String::new(), "12".to_owned())];
-        let read = prices(&cells, &["A", "B"], "EUR").unwrap();
+        let read = parse_prices(&cells, &["A", "B"], "EUR").unwrap();
         assert_eq!(read, json!({"A": 24.5, "B": 12}));
-        assert!(prices(&cells[..1], &["A", "B"], "EUR").unwrap_err().contains("price B"));
+        assert!(parse_prices(&cells[..1], &["A", "B"], "EUR").unwrap_err().contains("price B"));
         let odd = [(String::new(), "much".to_owned())];
-        assert!(prices(&odd, &["A"], "EUR").unwrap_err().contains("'much' is not an amount"));
+        assert!(parse_prices(&odd, &["A"], "EUR").unwrap_err().contains("'much' is not an amount"));
     }
 
     #[test]
-    fn thousands_are_not_taken_for_decimals() {
+    fn ambiguous_thousands_separator_is_refused() {
         let read = |cell: &str, currency| {
-            prices(&[(String::new(), cell.to_owned())], &["A"], currency).map_err(drop)
+            parse_prices(&[(String::new(), cell.to_owned())], &["A"], currency).map_err(drop)
         };
         for (cell, currency) in [("12,000", "JPY"), ("¥12,000", "JPY"), ("1.200 €", "EUR")] {
             assert_eq!(read(cell, currency), Err(()), "{cell}");

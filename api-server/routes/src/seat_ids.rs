@@ -1,4 +1,4 @@
-//! Reads the seat ids in requests.
+//! Parses the seat ids in requests.
 
 use std::collections::BTreeSet;
 
@@ -7,33 +7,33 @@ use rowlock_client::types::EventId;
 use rowlock_proto::{ErrorCode, SeatId};
 use serde_json::json;
 
-/// Seats of one booking.
+/// Maximum seats per booking.
 pub const SEATS_MAX: usize = 100;
-/// Bad ids that a problem repeats, and characters of each.
-const NAMED_MAX: usize = 20;
-const NAMED_CHARS_MAX: usize = 64;
+/// Maximum number of invalid ids that an error echoes, and characters of each.
+const ECHOED_IDS_MAX: usize = 20;
+const ECHOED_ID_CHARS_MAX: usize = 64;
 
-/// Returns seat ids as indexes of `event`, or the problem with them. The core checks again.
-pub fn seats_of(event: EventId, ids: &[String]) -> Result<Vec<u32>, Problem> {
-    seats_named(event, ids, SEATS_MAX)
+/// Parses a booking's seat ids into indexes of `event`. The core validates them again.
+pub fn parse_seat_ids(event: EventId, ids: &[String]) -> Result<Vec<u32>, Problem> {
+    parse_seat_ids_up_to(event, ids, SEATS_MAX)
 }
 
-/// Returns the same as [`seats_of`], for at most `most` seats.
-pub(crate) fn seats_named(
+/// Like [`parse_seat_ids`], for at most `max` seats.
+pub(crate) fn parse_seat_ids_up_to(
     event: EventId,
     ids: &[String],
-    most: usize,
+    max: usize,
 ) -> Result<Vec<u32>, Problem> {
     if ids.is_empty() {
         return Err(Problem::new(ErrorCode::NoSeats, "seatIds is empty"));
     }
-    if ids.len() > most {
-        let what = format!("seatIds has {} seats; at most {most} are allowed", ids.len());
-        return Err(Problem::new(ErrorCode::TooManySeats, what).with("maxSeats", json!(most)));
+    if ids.len() > max {
+        let detail = format!("seatIds has {} seats; at most {max} are allowed", ids.len());
+        return Err(Problem::new(ErrorCode::TooManySeats, detail).with("maxSeats", json!(max)));
     }
-    let named = |bad: Vec<&String>| -> Vec<String> {
-        let short = bad.into_iter().take(NAMED_MAX);
-        short.map(|id| id.chars().take(NAMED_CHARS_MAX).collect()).collect()
+    let echoed = |bad: Vec<&String>| -> Vec<String> {
+        let short = bad.into_iter().take(ECHOED_IDS_MAX);
+        short.map(|id| id.chars().take(ECHOED_ID_CHARS_MAX).collect()).collect()
     };
     let (mut unknown, mut foreign, mut repeated) = (Vec::new(), Vec::new(), Vec::new());
     let (mut seats, mut seen) = (Vec::with_capacity(ids.len()), BTreeSet::new());
@@ -45,8 +45,9 @@ pub(crate) fn seats_named(
             Ok(Some(seat)) => seats.push(seat),
         }
     }
-    let refuse =
-        |code, what: &str, bad| Err(Problem::new(code, what).with("seatIds", json!(named(bad))));
+    let refuse = |code, detail: &str, bad| {
+        Err(Problem::new(code, detail).with("seatIds", json!(echoed(bad))))
+    };
     if !unknown.is_empty() {
         return refuse(
             ErrorCode::SeatUnknown,
@@ -55,8 +56,8 @@ pub(crate) fn seats_named(
         );
     }
     if !foreign.is_empty() {
-        let what = "the seats in seatIds belong to another event";
-        return refuse(ErrorCode::SeatOfAnotherEvent, what, foreign);
+        let detail = "the seats in seatIds belong to another event";
+        return refuse(ErrorCode::SeatOfAnotherEvent, detail, foreign);
     }
     if !repeated.is_empty() {
         return refuse(ErrorCode::SeatRepeated, "the seats in seatIds are there twice", repeated);

@@ -1,4 +1,4 @@
-//! A venue's seat map, to look at (SVG) or to work with (JSON).
+//! A venue's seat map, as SVG or JSON.
 
 use std::fmt::Write as _;
 
@@ -120,7 +120,7 @@ pub(crate) async fn get(
     };
     let found = find::venue(&app, &id).await?;
     let map = found.value.venue.map;
-    // The map's name is the hash of its content, so nothing need be drawn to know whether it changed.
+    // The map's id is its content hash, so the ETag is known without rendering it.
     let tag = format!("\"{map}-{}\"", if svg { "svg" } else { "json" });
     let keep = match query.get("map") {
         None => CachePolicy::Minutes,
@@ -133,7 +133,7 @@ pub(crate) async fn get(
     let slot = found.value.id.slot();
     let layout = app.layouts.get(&app.inventory, slot, map).await?;
     let draw = move || {
-        if svg { Ok(drawing(&layout).into_bytes()) } else { serde_json::to_vec(&view(&layout)) }
+        if svg { Ok(render_svg(&layout).into_bytes()) } else { serde_json::to_vec(&view(&layout)) }
     };
     let drawn = app.seat_map_cache.get(&tag, draw).await?;
     let kind = if svg { "image/svg+xml" } else { "application/json" };
@@ -203,7 +203,7 @@ pub(crate) fn view(layout: &Layout) -> MapView<'_> {
 }
 
 /// Draws the map as SVG: every seat is a dot in the colour of its category, every area a rectangle.
-fn drawing(layout: &Layout) -> String {
+fn render_svg(layout: &Layout) -> String {
     let map = &layout.map;
     let (width, height) = (map.width_mm.max(1), map.height_mm.max(1));
     let mut svg = format!(
@@ -223,7 +223,7 @@ fn drawing(layout: &Layout) -> String {
     let mut paths = vec![String::new(); map.categories.len()];
     for (_, place) in layout.seats() {
         if let Some(path) = paths.get_mut(usize::from(place.seat.category)) {
-            // A dot is a line of no length with a round end: short, and quick to draw.
+            // A zero-length line with round caps is a dot that is compact and fast to draw.
             let drawn = write!(path, "M{} {}h0", place.seat.x_mm, place.seat.y_mm);
             drawn.expect("a string takes all that is written to it");
         }

@@ -1,4 +1,4 @@
-//! The seats of an event, as they are now.
+//! The current state of an event's seats.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::areas::{self, AreaView};
-use crate::values::{self, word};
+use crate::values::{self, seat_status};
 
 #[derive(Serialize, ToSchema)]
 struct SeatsView<'a> {
@@ -71,22 +71,22 @@ pub(crate) async fn list(
     query: Query,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let status = query.get("status").map(wanted_state).transpose()?;
+    let status = query.get("status").map(parse_state).transpose()?;
     let section = query.get("section");
     let age = MaxAge::from_query(&query)?.unwrap_or(MaxAge::CURRENT);
     let found = find(&age.reads(&app, find::event_id(&id)?), caller.as_ref()).await?;
     let list = if status.is_none() && section.is_none() {
-        let list = || written(&app, &found.seats.value, None, None);
+        let list = || to_json(&app, &found.seats.value, None, None);
         found.list.get_or_try_init(list).await?.clone()
     } else {
-        written(&app, &found.seats.value, section, status).await?
+        to_json(&app, &found.seats.value, section, status).await?
     };
     // Never cached: a seat that somebody has taken since must not be shown as free.
     Ok(cache::apply(&headers, reply::raw_json_at(found.seats.at, list), "", CachePolicy::Never))
 }
 
-/// The seats as JSON: all of them, or those of a section or in a state.
-async fn written(
+/// Serialises the seats to JSON, optionally filtered by section and status.
+async fn to_json(
     app: &App,
     found: &Seats,
     section: Option<&str>,
@@ -97,7 +97,7 @@ async fn written(
     let prices = prices(event, &layout);
     let seats = layout.seats().zip(&found.states).filter_map(|((index, place), &state)| {
         if section.is_some_and(|section| section != place.section.name)
-            || status.is_some_and(|wanted| wanted != state)
+            || status.is_some_and(|filter| filter != state)
         {
             return None;
         }
@@ -107,7 +107,7 @@ async fn written(
             row: &place.row.label,
             seat_number: &place.seat.label,
             price: prices.get(usize::from(place.seat.category))?,
-            status: word(state),
+            status: seat_status(state),
             wheelchair: place.has_flag(flag::WHEELCHAIR),
             companion: place.has_flag(flag::COMPANION),
             restricted_view: place.has_flag(flag::RESTRICTED_VIEW),
@@ -115,30 +115,30 @@ async fn written(
     });
     let filtered = section.is_some() || status.is_some();
     let areas = if filtered { Vec::new() } else { areas::of_event(event, &layout) };
-    let written = serde_json::to_vec(&SeatsView { seats: seats.collect(), areas });
-    let written = written.map_err(|error| {
+    let json = serde_json::to_vec(&SeatsView { seats: seats.collect(), areas });
+    let json = json.map_err(|error| {
         tracing::error!(%error, "write the seats of an event");
         Problem::internal()
     })?;
-    app.seat_cache.reserve_memory(written).await
+    app.seat_cache.reserve_memory(json).await
 }
 
-/// The seats of an event, if `caller` may see it.
+/// Returns the seats of an event, if `caller` may see it.
 pub async fn find(
     reads: &Reads<'_>,
     caller: Option<&Caller>,
 ) -> Result<Arc<SeatSnapshot>, Problem> {
-    match visible(reads.app, caller, reads.seats().await).await {
-        // The event may have been published since that read.
+    match require_visible(reads.app, caller, reads.seats().await).await {
+        // The cached read may predate the event's publication, so read again.
         Err(problem) if problem.code() == ErrorCode::EventNotFound && !reads.are_current() => {
             let current = MaxAge::CURRENT.reads(reads.app, reads.event);
-            visible(reads.app, caller, current.seats().await).await
+            require_visible(reads.app, caller, current.seats().await).await
         }
         found => found,
     }
 }
 
-async fn visible(
+async fn require_visible(
     app: &App,
     caller: Option<&Caller>,
     found: Result<Arc<SeatSnapshot>, Error>,
@@ -158,7 +158,7 @@ fn prices(event: &Event, layout: &Layout) -> Vec<Amount> {
     categories.map(|index| Amount::new(of(index), &event.spec.currency)).collect()
 }
 
-fn wanted_state(word: &str) -> Result<SeatState, Problem> {
+fn parse_state(word: &str) -> Result<SeatState, Problem> {
     Ok(match word.to_ascii_uppercase().as_str() {
         "AVAILABLE" => SeatState::Available,
         "RESERVED" => SeatState::Held,

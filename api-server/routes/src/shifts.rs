@@ -1,4 +1,4 @@
-//! Shifts of clerks at the desk: opened with the cash in the drawer, closed with a count.
+//! Desk shifts: a clerk opens one with a cash float and closes it with a cash count.
 
 use std::collections::BTreeMap;
 
@@ -20,11 +20,11 @@ use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::fields::moment;
+use crate::fields::parse_time;
 use crate::user_view::PersonView;
 
-/// Stands for the seller of events that belong to no organisation.
-const HOUSE: OrganisationId = OrganisationId(0);
+/// Placeholder for the seller of events that belong to no organisation.
+const NO_ORGANISATION: OrganisationId = OrganisationId(0);
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -117,8 +117,8 @@ struct ShiftsView {
     clerks: Vec<ClerkView>,
 }
 
-/// Returns the takings of a shift. Of one that is open: until `now`.
-fn taken(shift: &Shift, now: &Tills) -> Till {
+/// Returns the revenue of a shift. An open shift is counted up to `now`.
+fn revenue(shift: &Shift, now: &Tills) -> Till {
     let until = match shift.end {
         Some(end) => end.after,
         None => now.get(&(shift.clerk, shift.currency.clone())).copied().unwrap_or_default(),
@@ -126,14 +126,14 @@ fn taken(shift: &Shift, now: &Tills) -> Till {
     until.since(shift.before)
 }
 
-fn expected(shift: &Shift, taken: &Till) -> i128 {
-    i128::from(shift.float) + i128::from(taken.cash) - i128::from(taken.cash_refunds)
+fn expected_cash(shift: &Shift, revenue: &Till) -> i128 {
+    i128::from(shift.float) + i128::from(revenue.cash) - i128::from(revenue.cash_refunds)
 }
 
 impl ShiftView {
     fn of(shift: &Shift, now: &Tills, clerk: PersonView, caller: UserId) -> Self {
-        let (taken, currency) = (taken(shift, now), &shift.currency);
-        let expected = expected(shift, &taken);
+        let (revenue, currency) = (revenue(shift, now), &shift.currency);
+        let expected = expected_cash(shift, &revenue);
         let amount = |minor| Amount::new(minor, currency);
         let difference = |counted: u64| Amount::signed(i128::from(counted) - expected, currency);
         Self {
@@ -142,12 +142,12 @@ impl ShiftView {
             opened_at: time::rfc3339(shift.opened_ms),
             closed_at: shift.end.map(|end| time::rfc3339(end.at_ms)),
             cash_float: amount(shift.float),
-            sales: taken.sales,
-            cash: amount(taken.cash),
-            card: amount(taken.card),
-            invoice: amount(taken.invoice),
-            cash_refunds: amount(taken.cash_refunds),
-            other_refunds: amount(taken.other_refunds),
+            sales: revenue.sales,
+            cash: amount(revenue.cash),
+            card: amount(revenue.card),
+            invoice: amount(revenue.invoice),
+            cash_refunds: amount(revenue.cash_refunds),
+            other_refunds: amount(revenue.other_refunds),
             expected: Amount::signed(expected, currency),
             counted: shift.end.map(|end| amount(end.counted)),
             difference: shift.end.map(|end| difference(end.counted)),
@@ -189,28 +189,28 @@ const COLUMNS: [&str; 15] = [
 ];
 
 /// Returns the seller that a request names, if the caller has the right to `act` for it.
-async fn seller(
+async fn authorised_seller(
     app: &App,
     caller: &Caller,
     act: Permission,
     named: Option<&str>,
 ) -> Result<OrganisationId, Problem> {
-    Ok(access::authorise_organisation(app, caller, act, named).await?.unwrap_or(HOUSE))
+    Ok(access::authorise_organisation(app, caller, act, named).await?.unwrap_or(NO_ORGANISATION))
 }
 
-fn known_currency(currency: &str) -> Result<(), Problem> {
+fn check_currency(currency: &str) -> Result<(), Problem> {
     if money::decimal_places(currency).is_some() {
         return Ok(());
     }
     Err(Problem::field("currency", "must be an ISO 4217 currency code such as EUR"))
 }
 
-fn minor(field: &str, amount: &Decimal, currency: &str) -> Result<u64, Problem> {
+fn parse_amount(field: &str, amount: &Decimal, currency: &str) -> Result<u64, Problem> {
     amount.minor(currency).map_err(|error| Problem::field(field, error))
 }
 
-/// Returns the shift as the answer to a request that changed it.
-async fn changed(
+/// Builds the response to a request that opened or closed a shift.
+async fn shift_response(
     app: &App,
     caller: &Caller,
     (seller, clerk): (OrganisationId, UserId),
@@ -243,14 +243,15 @@ pub(crate) async fn open(
     body: Json<NewShift>,
 ) -> Result<Response, Problem> {
     let NewShift { organisation_id, currency, cash_float } = body.value;
-    let seller = seller(&app, &caller, Permission::Sell, organisation_id.as_deref()).await?;
-    known_currency(&currency)?;
-    let float = minor("cashFloat", &cash_float, &currency)?;
+    let seller =
+        authorised_seller(&app, &caller, Permission::Sell, organisation_id.as_deref()).await?;
+    check_currency(&currency)?;
+    let float = parse_amount("cashFloat", &cash_float, &currency)?;
     let request = key.request(&caller.subject, "POST /shifts");
     app.recent_requests.check(&request, body.fingerprint)?;
     let (clerk, id) = (caller.user, request.key());
     app.inventory.open_shift(seller, clerk, &currency, float, id).await?;
-    changed(&app, &caller, (seller, clerk), (id, StatusCode::CREATED)).await
+    shift_response(&app, &caller, (seller, clerk), (id, StatusCode::CREATED)).await
 }
 
 /// Close a shift.
@@ -273,21 +274,21 @@ pub(crate) async fn close(
     let ShiftCount { organisation_id, currency, counted, user_id } = body.value;
     let clerk = user_id.as_deref().map_or(caller.user, subject::user_id);
     let act = if clerk == caller.user { Permission::Sell } else { Permission::Manage };
-    let seller = seller(&app, &caller, act, organisation_id.as_deref()).await?;
-    known_currency(&currency)?;
-    let counted = minor("counted", &counted, &currency)?;
+    let seller = authorised_seller(&app, &caller, act, organisation_id.as_deref()).await?;
+    check_currency(&currency)?;
+    let counted = parse_amount("counted", &counted, &currency)?;
     let request = key.request(&caller.subject, "POST /shifts/close");
     app.recent_requests.check(&request, body.fingerprint)?;
     let all = app.inventory.shifts(seller, Some(clerk), 0..u64::MAX).await?.value;
-    // A repeat finds the shift that it has closed, although another one may be open by now.
+    // A retry must find the shift that it closed, even if another has been opened since.
     let closed = all.iter().find(|it| it.end.is_some_and(|end| end.key == request.key()));
     let open = || all.iter().find(|it| it.end.is_none() && it.currency == currency);
     let shift = closed.or_else(open).ok_or_else(|| {
-        let what = format!("there is no open shift in {currency}; POST /shifts opens one");
-        Problem::new(ErrorCode::ShiftNotOpen, what)
+        let detail = format!("there is no open shift in {currency}; POST /shifts opens one");
+        Problem::new(ErrorCode::ShiftNotOpen, detail)
     })?;
     app.inventory.close_shift(seller, shift, counted, request.key()).await?;
-    changed(&app, &caller, (seller, clerk), (shift.id, StatusCode::OK)).await
+    shift_response(&app, &caller, (seller, clerk), (shift.id, StatusCode::OK)).await
 }
 
 /// List shifts at the desk.
@@ -311,11 +312,13 @@ pub(crate) async fn list(
     caller: Caller,
     query: Query,
 ) -> Result<Response, Problem> {
-    let seller = seller(&app, &caller, Permission::Sell, query.get("organisationId")).await?;
-    let owner = Some(seller).filter(|seller| *seller != HOUSE);
+    let seller =
+        authorised_seller(&app, &caller, Permission::Sell, query.get("organisationId")).await?;
+    let owner = Some(seller).filter(|seller| *seller != NO_ORGANISATION);
     let manages = access::is_allowed(&app, &caller, Permission::Manage, owner).await?;
     let csv = Csv::from_query(&query)?;
-    let time = |name: &str, usual| query.get(name).map_or(Ok(usual), |text| moment(name, text));
+    let time =
+        |name: &str, default| query.get(name).map_or(Ok(default), |text| parse_time(name, text));
     let opened_ms = time("from", 0)?..time("to", u64::MAX)?;
     let clerk = (!manages).then_some(caller.user);
     let all = app.inventory.shifts(seller, clerk, opened_ms).await?.value;
@@ -334,7 +337,7 @@ pub(crate) async fn list(
         shifts.push(ShiftView::of(shift, &now, person, caller.user));
         if let Some(end) = shift.end {
             let sum = sums.entry((shift.clerk, &shift.currency)).or_default();
-            let expected = expected(shift, &taken(shift, &now));
+            let expected = expected_cash(shift, &revenue(shift, &now));
             *sum = (sum.0 + 1, sum.1 + expected, sum.2 + i128::from(end.counted));
         }
     }
@@ -356,7 +359,7 @@ pub(crate) async fn list(
     });
     let view = ShiftsView { clerks: clerks.collect(), shifts };
     let mut response = reply::json(StatusCode::OK, &view);
-    let never = HeaderValue::from_static("private, no-store");
-    response.headers_mut().insert(header::CACHE_CONTROL, never);
+    let no_store = HeaderValue::from_static("private, no-store");
+    response.headers_mut().insert(header::CACHE_CONTROL, no_store);
     Ok(response)
 }

@@ -1,4 +1,4 @@
-//! An event whose terms are looked at or changed.
+//! An event loaded for a manager who reads or changes its terms of sale.
 
 use std::sync::Arc;
 
@@ -10,33 +10,33 @@ use api_base::problem::Problem;
 use rowlock_client::types::{Event, Position};
 use rowlock_client::{Answered, Error};
 
-use crate::best_available::numbers;
+use crate::best_available::indexes_of_names;
 
 /// An event and its layout, for callers who may manage it.
-pub(crate) struct Subject {
+pub(crate) struct ManagedEvent {
     pub(crate) event: Event,
     pub(crate) layout: Arc<Layout>,
 }
 
-impl Subject {
+impl ManagedEvent {
     pub(crate) async fn find(app: &App, id: &str, caller: &Caller) -> Result<Self, Problem> {
         let event = access::event(app, id, caller, Permission::Manage).await?.value;
         let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
         Ok(Self { event, layout })
     }
 
-    /// Numbers of categories by their names.
+    /// Converts category names to indexes.
     pub(crate) fn categories(&self, field: &str, names: &[String]) -> Result<Vec<u32>, Problem> {
         let known = self.layout.map.categories.iter().map(|category| category.name.as_str());
-        numbers(field, names, known)
+        indexes_of_names(field, names, known)
     }
 
     pub(crate) fn category_names(&self, numbers: &[u32]) -> Vec<String> {
         numbers.iter().map(|&number| self.layout.category_name(number).to_owned()).collect()
     }
 
-    /// Returns the position of the change in the event's history, or why it failed.
-    pub(crate) fn changed(
+    /// Returns the log position of a successful change, or converts its error.
+    pub(crate) fn position_of(
         &self,
         changed: Result<Answered<()>, Error>,
     ) -> Result<Position, Problem> {

@@ -1,4 +1,4 @@
-//! Sums and limits in the terms of an event.
+//! Amounts, percentages and limits in an event's terms of sale.
 
 use api_base::money::{Amount, Decimal};
 use api_base::problem::Problem;
@@ -7,23 +7,23 @@ use rowlock_proto::currency::steps;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::subject::Subject;
+use crate::subject::ManagedEvent;
 
-/// Returns a limit, which must be at least 1. If it is left out there is none, which is 0 for the cluster.
-pub(crate) fn bound(field: &str, given: Option<u32>) -> Result<u32, Problem> {
+/// Validates an optional limit, which must be at least 1. The cluster stores "no limit" as 0.
+pub(crate) fn parse_limit(field: &str, given: Option<u32>) -> Result<u32, Problem> {
     match given {
         Some(0) => Err(Problem::field(field, "must be 1 or more; leave it out for no limit")),
-        Some(most) => Ok(most),
+        Some(max) => Ok(max),
         None => Ok(0),
     }
 }
 
-pub(crate) const fn shown_bound(bound: u32) -> Option<u32> {
-    if bound == 0 { None } else { Some(bound) }
+pub(crate) const fn optional_limit(limit: u32) -> Option<u32> {
+    if limit == 0 { None } else { Some(limit) }
 }
 
-/// Reads a sum, which must be given in exactly one of the three ways.
-pub(crate) fn sum(
+/// Parses an amount given as exactly one of `per_place`, `per_booking` and `percent`.
+pub(crate) fn parse_sum(
     field: &str,
     per_place: Option<&Decimal>,
     per_booking: Option<&Decimal>,
@@ -39,7 +39,8 @@ pub(crate) fn sum(
         (None, Some(amount), None) => Ok(Sum::PerBooking(minor("perBooking", amount)?)),
         (None, None, Some(part)) => {
             let part = part.percent().map_err(|error| Problem::field(&named("percent"), error))?;
-            // In currencies where not every minor unit can be charged, a percentage is rounded to an amount that can.
+            // Some currencies can only be charged in steps above one minor unit, so a percentage is
+            // rounded to such a step.
             let exact = steps(currency.as_bytes()).charged == 1;
             Ok(if exact { Sum::Share(part) } else { Sum::RoundedShare(part) })
         }
@@ -86,11 +87,11 @@ pub(crate) struct FeeView {
 }
 
 impl FeeView {
-    pub(crate) fn of(fee: &Fee, subject: &Subject) -> Self {
+    pub(crate) fn of(fee: &Fee, managed: &ManagedEvent) -> Self {
         Self {
             name: fee.name.clone(),
-            sum: SumView::of(fee.sum, &subject.event.spec.currency),
-            categories: subject.category_names(&fee.categories),
+            sum: SumView::of(fee.sum, &managed.event.spec.currency),
+            categories: managed.category_names(&fee.categories),
         }
     }
 }

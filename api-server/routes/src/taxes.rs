@@ -14,10 +14,10 @@ use rowlock_client::types::TaxLine;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::fields::{NAME_BYTES_MAX, each, text};
-use crate::subject::Subject;
+use crate::fields::{NAME_BYTES_MAX, check_text, parse_list};
+use crate::subject::ManagedEvent;
 
-/// Rates of an event; the core has the same bound.
+/// Maximum tax rates per event; the core has the same limit.
 const TAXES_MAX: usize = 16;
 
 const fn included() -> bool {
@@ -68,12 +68,12 @@ pub(crate) struct TaxView {
 }
 
 impl TaxView {
-    pub(crate) fn of(tax: &Tax, subject: &Subject) -> Self {
+    pub(crate) fn of(tax: &Tax, managed: &ManagedEvent) -> Self {
         Self {
             name: tax.name.clone(),
             percent: Amount::rate(tax.rate),
             included: tax.included,
-            categories: subject.category_names(&tax.categories),
+            categories: managed.category_names(&tax.categories),
             fees: tax.fees.clone(),
         }
     }
@@ -144,26 +144,26 @@ pub(crate) async fn set(
     Path(id): Path<String>,
     body: Json<NewTaxes>,
 ) -> Result<Response, Problem> {
-    let subject = Subject::find(&app, &id, &caller).await?;
-    let known = app.inventory.terms(subject.event.id, 0, 0).await?.value.fees;
+    let managed = ManagedEvent::find(&app, &id, &caller).await?;
+    let known = app.inventory.terms(managed.event.id, 0, 0).await?.value.fees;
     let tax = |field: &str, new: &NewTax| {
         let named = |name: &str| format!("{field}.{name}");
-        text(&named("name"), &new.name, NAME_BYTES_MAX)?;
+        check_text(&named("name"), &new.name, NAME_BYTES_MAX)?;
         let rate = new.percent.rate();
         let rate = rate.map_err(|error| Problem::field(&named("percent"), error))?;
         let is_known = |name: &String| known.iter().any(|fee| fee.name == *name);
         if !new.fees.iter().all(is_known) {
-            let what = "has a name that no fee of the event has: set the fees first";
-            return Err(Problem::field(&named("fees"), what));
+            let detail = "has a name that no fee of the event has: set the fees first";
+            return Err(Problem::field(&named("fees"), detail));
         }
-        let categories = subject.categories(&named("categories"), &new.categories)?;
+        let categories = managed.categories(&named("categories"), &new.categories)?;
         let (name, fees, included) = (new.name.clone(), new.fees.clone(), new.included);
         Ok(Tax { name, rate, included, categories, fees })
     };
-    let taxes = each("taxes", &body.value.taxes, TAXES_MAX, tax)?;
-    let view = TaxesView { taxes: taxes.iter().map(|tax| TaxView::of(tax, &subject)).collect() };
-    let event = subject.event.id;
+    let taxes = parse_list("taxes", &body.value.taxes, TAXES_MAX, tax)?;
+    let view = TaxesView { taxes: taxes.iter().map(|tax| TaxView::of(tax, &managed)).collect() };
+    let event = managed.event.id;
     let changed = app.inventory.set_taxes(event, taxes, caller.user, key::request_key()).await;
-    let at = subject.changed(changed)?;
+    let at = managed.position_of(changed)?;
     Ok(reply::json_at(StatusCode::OK, at, &view))
 }

@@ -18,18 +18,18 @@ use utoipa::ToSchema;
 use crate::capacities::CapacityView;
 use crate::channels::ChannelView;
 use crate::events;
-use crate::fields::{NAME_BYTES_MAX, each, text};
+use crate::fields::{NAME_BYTES_MAX, check_text, parse_list};
 use crate::promotions::PromotionView;
 use crate::returns::RefundPolicyView;
-use crate::subject::Subject;
-use crate::sums::{FeeView, bound, shown_bound, sum};
+use crate::subject::ManagedEvent;
+use crate::sums::{FeeView, optional_limit, parse_limit, parse_sum};
 use crate::taxes::TaxView;
 use crate::ticket_types::TicketTypeView;
 
-/// Fees of an event; the core has the same bound.
+/// Maximum fees per event; the core has the same limit.
 const FEES_MAX: usize = 32;
-/// Access codes of one page.
-const CODES: u32 = 100;
+/// Default and largest number of access codes on a page.
+const CODES_DEFAULT: u32 = 100;
 const CODES_MAX: u32 = 1_000;
 
 /// Limits for one user or one order. A limit that is left out is unlimited.
@@ -53,9 +53,9 @@ pub(crate) struct LimitsView {
 impl LimitsView {
     const fn of(limits: Limits) -> Self {
         Self {
-            max_places_per_order: shown_bound(limits.places_per_order_max),
-            max_held_places: shown_bound(limits.held_places_max),
-            max_lapsed_holds: shown_bound(limits.lapsed_holds_max),
+            max_places_per_order: optional_limit(limits.places_per_order_max),
+            max_held_places: optional_limit(limits.held_places_max),
+            max_lapsed_holds: optional_limit(limits.lapsed_holds_max),
             no_single_seats: limits.no_single_seats,
         }
     }
@@ -77,17 +77,17 @@ pub(crate) async fn set_limits(
     Path(id): Path<String>,
     body: Json<LimitsView>,
 ) -> Result<Response, Problem> {
-    let subject = Subject::find(&app, &id, &caller).await?;
+    let managed = ManagedEvent::find(&app, &id, &caller).await?;
     let new = body.value;
     let limits = Limits {
-        places_per_order_max: bound("maxPlacesPerOrder", new.max_places_per_order)?,
-        held_places_max: bound("maxHeldPlaces", new.max_held_places)?,
-        lapsed_holds_max: bound("maxLapsedHolds", new.max_lapsed_holds)?,
+        places_per_order_max: parse_limit("maxPlacesPerOrder", new.max_places_per_order)?,
+        held_places_max: parse_limit("maxHeldPlaces", new.max_held_places)?,
+        lapsed_holds_max: parse_limit("maxLapsedHolds", new.max_lapsed_holds)?,
         no_single_seats: new.no_single_seats,
     };
-    let event = subject.event.id;
+    let event = managed.event.id;
     let changed = app.inventory.set_limits(event, limits, caller.user, key::request_key()).await;
-    let at = subject.changed(changed)?;
+    let at = managed.position_of(changed)?;
     Ok(reply::json_at(StatusCode::OK, at, &LimitsView::of(limits)))
 }
 
@@ -138,29 +138,29 @@ pub(crate) async fn set_fees(
     Path(id): Path<String>,
     body: Json<NewFees>,
 ) -> Result<Response, Problem> {
-    let subject = Subject::find(&app, &id, &caller).await?;
+    let managed = ManagedEvent::find(&app, &id, &caller).await?;
     let fee = |field: &str, new: &NewFee| {
-        text(&format!("{field}.name"), &new.name, NAME_BYTES_MAX)?;
-        let currency = &subject.event.spec.currency;
+        check_text(&format!("{field}.name"), &new.name, NAME_BYTES_MAX)?;
+        let currency = &managed.event.spec.currency;
         let (per_place, per_booking) = (new.per_place.as_ref(), new.per_booking.as_ref());
-        let sum = sum(field, per_place, per_booking, new.percent.as_ref(), currency)?;
-        let categories = subject.categories(&format!("{field}.categories"), &new.categories)?;
+        let sum = parse_sum(field, per_place, per_booking, new.percent.as_ref(), currency)?;
+        let categories = managed.categories(&format!("{field}.categories"), &new.categories)?;
         Ok(Fee { name: new.name.clone(), sum, categories })
     };
-    let fees = each("fees", &body.value.fees, FEES_MAX, fee)?;
-    // Taxes name fees: without its old name, a fee would go untaxed, and nobody would be told.
-    let terms = app.inventory.terms(subject.event.id, 0, 0).await?.value;
+    let fees = parse_list("fees", &body.value.fees, FEES_MAX, fee)?;
+    // Taxes refer to fees by name, so renaming a fee would silently make it untaxed.
+    let terms = app.inventory.terms(managed.event.id, 0, 0).await?.value;
     let has = |fees: &[Fee], name: &str| fees.iter().any(|fee| fee.name == name);
     // A tax may still name a fee that was removed earlier.
-    let is_gone = |name: &&String| has(&terms.fees, name) && !has(&fees, name);
-    if let Some(name) = terms.taxes.iter().flat_map(|tax| &tax.fees).find(is_gone) {
-        let what = format!("must keep {name}, which a tax names: change the taxes first");
-        return Err(Problem::field("fees", what));
+    let is_removed = |name: &&String| has(&terms.fees, name) && !has(&fees, name);
+    if let Some(name) = terms.taxes.iter().flat_map(|tax| &tax.fees).find(is_removed) {
+        let detail = format!("must keep {name}, which a tax names: change the taxes first");
+        return Err(Problem::field("fees", detail));
     }
-    let view = FeesView { fees: fees.iter().map(|fee| FeeView::of(fee, &subject)).collect() };
-    let event = subject.event.id;
+    let view = FeesView { fees: fees.iter().map(|fee| FeeView::of(fee, &managed)).collect() };
+    let event = managed.event.id;
     let changed = app.inventory.set_fees(event, fees, caller.user, key::request_key()).await;
-    let at = subject.changed(changed)?;
+    let at = managed.position_of(changed)?;
     Ok(reply::json_at(StatusCode::OK, at, &view))
 }
 
@@ -188,13 +188,13 @@ pub(crate) async fn reprice(
     Path(id): Path<String>,
     body: Json<NewPrices>,
 ) -> Result<Response, Problem> {
-    let subject = Subject::find(&app, &id, &caller).await?;
-    let currency = &subject.event.spec.currency;
-    let prices = events::prices(&body.value.prices, &subject.layout, currency)?;
-    let event = subject.event.id;
+    let managed = ManagedEvent::find(&app, &id, &caller).await?;
+    let currency = &managed.event.spec.currency;
+    let prices = events::parse_prices(&body.value.prices, &managed.layout, currency)?;
+    let event = managed.event.id;
     let changed = app.inventory.reprice(event, prices, caller.user, key::request_key()).await;
-    subject.changed(changed)?;
-    events::shown(&app, event, StatusCode::OK).await
+    managed.position_of(changed)?;
+    events::event_response(&app, event, StatusCode::OK).await
 }
 
 #[derive(Serialize, ToSchema)]
@@ -213,7 +213,7 @@ struct CodeView {
 impl CodeView {
     fn of(it: AccessCode) -> Self {
         let AccessCode { code, channel, uses_max, uses, revoked } = it;
-        Self { code, channel, max_uses: shown_bound(uses_max), uses, revoked }
+        Self { code, channel, max_uses: optional_limit(uses_max), uses, revoked }
     }
 }
 
@@ -256,31 +256,31 @@ pub(crate) async fn get(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Response, Problem> {
-    let subject = Subject::find(&app, &id, &caller).await?;
-    let limit = query.limit(CODES, CODES_MAX)?;
+    let managed = ManagedEvent::find(&app, &id, &caller).await?;
+    let limit = query.limit(CODES_DEFAULT, CODES_MAX)?;
     let unknown = |_| Problem::field("cursor", "must be the nextCursor of an earlier answer");
     let after = query.get("cursor").map(str::parse::<u32>).transpose().map_err(unknown)?;
     let after = after.unwrap_or(0);
-    let found = app.inventory.terms(subject.event.id, after, limit).await?;
+    let found = app.inventory.terms(managed.event.id, after, limit).await?;
     let terms = found.value;
-    let currency = &subject.event.spec.currency;
+    let currency = &managed.event.spec.currency;
     let promotions = terms.promotions.iter();
     let channels = terms.channels.iter();
     let next = u32::try_from(terms.codes.len()).unwrap_or(u32::MAX).saturating_add(after);
     let view = TermsView {
-        event_id: subject.event.id.to_string(),
+        event_id: managed.event.id.to_string(),
         limits: LimitsView::of(terms.limits),
-        fees: terms.fees.iter().map(|fee| FeeView::of(fee, &subject)).collect(),
-        taxes: terms.taxes.iter().map(|tax| TaxView::of(tax, &subject)).collect(),
-        ticket_types: TicketTypeView::all(&terms, &subject),
-        capacities: CapacityView::all(&terms, &subject.event.spec.time_zone),
+        fees: terms.fees.iter().map(|fee| FeeView::of(fee, &managed)).collect(),
+        taxes: terms.taxes.iter().map(|tax| TaxView::of(tax, &managed)).collect(),
+        ticket_types: TicketTypeView::all(&terms, &managed),
+        capacities: CapacityView::all(&terms, &managed.event.spec.time_zone),
         refund_policy: terms.refund_policy.map(|policy| RefundPolicyView::of(policy, currency)),
         promotions: promotions
-            .map(|(promotion, uses)| PromotionView::of(promotion, Some(*uses), &subject))
+            .map(|(promotion, uses)| PromotionView::of(promotion, Some(*uses), &managed))
             .collect(),
         channels: channels
-            .map(|(channel, places, kept)| {
-                ChannelView::of(channel, &subject).with_use(*places, kept, &subject)
+            .map(|(channel, places, allocated)| {
+                ChannelView::of(channel, &managed).with_usage(*places, allocated, &managed)
             })
             .collect(),
         codes: terms.codes.into_iter().map(CodeView::of).collect(),

@@ -1,4 +1,4 @@
-//! Tickets as documents: to print, to show on a phone, to put into a calendar.
+//! Ticket downloads: HTML, PDF, QR images, wallet passes and calendar entries.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ use rowlock_client::types::{Booking, BookingState, Event, EventState, TicketId, 
 use rowlock_proto::ErrorCode;
 use serde_json::json;
 
-use crate::tickets::{TicketView, is_void, stub_of, ticket_view, usable};
+use crate::tickets::{TicketView, code_payload, is_void, require_valid_ticket, ticket_view};
 use crate::values;
 
 /// Download a ticket.
@@ -50,50 +50,52 @@ pub(crate) async fn ticket(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Response, Problem> {
-    let wanted = query.get("format").unwrap_or("html");
-    let paper = paper_of(&query)?;
-    if wanted == "html" {
+    let format = query.get("format").unwrap_or("html");
+    let paper = parse_paper_size(&query)?;
+    if format == "html" {
         return page(&app, &caller, &id, false).await;
     }
     let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
     let booking = find::booking_of_ticket(&app, ticket).await?.value;
     let found = app.inventory.event(booking.event).await?;
     let number = u32::from(ticket.item());
-    if wanted == "ics" && is_called_off(&booking, &found.value, caller.user, Some(number)) {
-        return Ok(entry(&found, &id, vec![t!("Booking {0}", booking.id.reference())]));
+    if format == "ics"
+        && held_ticket_of_cancelled_event(&booking, &found.value, caller.user, Some(number))
+    {
+        return Ok(calendar_response(&found, &id, vec![t!("Booking {0}", booking.id.reference())]));
     }
     let event = &found.value;
-    let place = usable(&booking, ticket, caller.user)?;
+    let place = require_valid_ticket(&booking, ticket, caller.user)?;
     let layout = find::layout_of(&app, booking.event).await?;
     let language = print_language(&app, event).await;
-    let printed = language.sync_scope(|| printed(&app, event, &booking, &layout, place));
-    match wanted {
+    let printed = language.sync_scope(|| printable_ticket(&app, event, &booking, &layout, place));
+    match format {
         "pdf" => language.sync_scope(|| {
             let title = format!("{} · {}", printed.event, printed.place());
-            pdf(&[printed], &title, paper, &id)
+            pdf_response(&[printed], &title, paper, &id)
         }),
         "svg" => {
-            let drawn = tickets::svg(&printed.code).map_err(undrawn)?;
-            Ok(document("image/svg+xml", &format!("{id}.svg"), drawn.into_bytes()))
+            let drawn = tickets::svg(&printed.code).map_err(render_failed)?;
+            Ok(attachment("image/svg+xml", &format!("{id}.svg"), drawn.into_bytes()))
         }
         "png" => {
-            let drawn = tickets::png(&printed.code).map_err(undrawn)?;
-            Ok(document("image/png", &format!("{id}.png"), drawn))
+            let drawn = tickets::png(&printed.code).map_err(render_failed)?;
+            Ok(attachment("image/png", &format!("{id}.png"), drawn))
         }
         "google-wallet" => {
             let wallet = app.wallet.as_ref().ok_or_else(|| {
                 Problem::field("format", "can't be google-wallet: this server has no key for it")
             })?;
-            let visit = visit_of(event, place, &printed);
+            let visit = wallet_details(event, place, &printed);
             let link = wallet.link(&visit, time::now_ms() / 1_000).await.map_err(|error| {
                 tracing::error!(%error, "make a pass for Google Wallet");
-                let what =
+                let detail =
                     "Google Wallet does not take the ticket now; the ticket is valid without it";
-                Problem::new(ErrorCode::Unavailable, what)
+                Problem::new(ErrorCode::Unavailable, detail)
             })?;
             let mut response = reply::json(StatusCode::OK, &json!({"saveUrl": link}));
-            let never = HeaderValue::from_static("private, no-store");
-            response.headers_mut().insert(header::CACHE_CONTROL, never);
+            let no_store = HeaderValue::from_static("private, no-store");
+            response.headers_mut().insert(header::CACHE_CONTROL, no_store);
             Ok(response)
         }
         "apple-wallet" => {
@@ -104,25 +106,26 @@ pub(crate) async fn ticket(
                 )
             })?;
             let now = Duration::from_millis(time::now_ms());
-            let pass = wallet.pass(&visit_of(event, place, &printed), now).map_err(|error| {
-                tracing::error!(%error, "make a pass");
-                Problem::internal()
-            })?;
-            Ok(document(apple::MEDIA_TYPE, &format!("{id}.pkpass"), pass))
+            let pass =
+                wallet.pass(&wallet_details(event, place, &printed), now).map_err(|error| {
+                    tracing::error!(%error, "make a pass");
+                    Problem::internal()
+                })?;
+            Ok(attachment(apple::MEDIA_TYPE, &format!("{id}.pkpass"), pass))
         }
         "ics" => {
             let notes =
                 language.sync_scope(|| vec![printed.place(), t!("Booking {0}", printed.reference)]);
-            Ok(entry(&found, &id, notes))
+            Ok(calendar_response(&found, &id, notes))
         }
         _ => {
-            let what = "must be html, pdf, svg, png, ics, google-wallet or apple-wallet";
-            Err(Problem::field("format", what))
+            let detail = "must be html, pdf, svg, png, ics, google-wallet or apple-wallet";
+            Err(Problem::field("format", detail))
         }
     }
 }
 
-fn visit_of<'a>(
+fn wallet_details<'a>(
     event: &Event,
     place: BookedPlace<'_>,
     printed: &'a PrintedTicket,
@@ -151,7 +154,14 @@ pub(crate) async fn booking(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Response, Problem> {
-    whole(&app, &caller, &id, query.get("format").unwrap_or("pdf"), paper_of(&query)?).await
+    booking_file(
+        &app,
+        &caller,
+        &id,
+        query.get("format").unwrap_or("pdf"),
+        parse_paper_size(&query)?,
+    )
+    .await
 }
 
 /// Returns the ticket's page, for its holder. `in_shop` adds a link back to the shop, which a saved file can't have.
@@ -163,20 +173,20 @@ pub async fn page(
 ) -> Result<Response, Problem> {
     let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
     let booking = find::booking_of_ticket(app, ticket).await?.value;
-    let place = usable(&booking, ticket, caller.user)?;
+    let place = require_valid_ticket(&booking, ticket, caller.user)?;
     let event = app.inventory.event(booking.event).await?.value;
     let layout = find::layout_of(app, booking.event).await?;
     let view = ticket_view(app, &booking, &layout, place, caller.user);
     let seller = Seller::of(app, &event).await;
-    // Users who got the ticket by transfer can't see the booking.
+    // A user who received the ticket by transfer can't see the booking.
     let is_buyer = booking.user == caller.user;
     let back = if is_buyer { format!("/bookings/{}", booking.id) } else { "/bookings".to_owned() };
     let back = in_shop.then_some(back);
-    Ok(markup(&event, &booking, &view, seller.as_ref(), back.as_deref()).into_response())
+    Ok(render_ticket(&event, &booking, &view, seller.as_ref(), back.as_deref()).into_response())
 }
 
-/// Returns a ticket as a page that prints well and needs no other files. `back` leads to the shop.
-fn markup(
+/// Renders a ticket as a printable, self-contained page. `back` is the link to the shop.
+fn render_ticket(
     event: &Event,
     booking: &Booking,
     view: &TicketView,
@@ -235,8 +245,8 @@ fn markup(
     }
 }
 
-/// Returns the document of a booking, for holders of its tickets.
-pub async fn whole(
+/// Returns all of the caller's tickets of a booking as one PDF or calendar entry.
+pub async fn booking_file(
     app: &App,
     caller: &Caller,
     id: &str,
@@ -246,46 +256,57 @@ pub async fn whole(
     let booking = find::booking(app, id).await?.value;
     let found = app.inventory.event(booking.event).await?;
     let reference = booking.id.reference().to_string();
-    if format == "ics" && is_called_off(&booking, &found.value, caller.user, None) {
-        return Ok(entry(&found, &reference, vec![t!("Booking {0}", reference)]));
+    if format == "ics" && held_ticket_of_cancelled_event(&booking, &found.value, caller.user, None)
+    {
+        return Ok(calendar_response(&found, &reference, vec![t!("Booking {0}", reference)]));
     }
-    let its: Vec<_> = held_by(&booking, caller.user).collect();
-    if its.is_empty() && booking.user != caller.user {
+    let held: Vec<_> = held_by(&booking, caller.user).collect();
+    if held.is_empty() && booking.user != caller.user {
         return Err(Problem::booking_not_found());
     }
-    if booking.state != BookingState::Confirmed || its.is_empty() {
-        let what = "the booking has no valid tickets that you hold";
-        return Err(Problem::new(ErrorCode::BookingStateConflict, what));
+    if booking.state != BookingState::Confirmed || held.is_empty() {
+        let detail = "the booking has no valid tickets that you hold";
+        return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
     }
     let event = &found.value;
     let layout = find::layout_of(app, booking.event).await?;
     print_language(app, event).await.sync_scope(|| {
-        let printed: Vec<_> =
-            its.into_iter().map(|place| printed(app, event, &booking, &layout, place)).collect();
+        let printed: Vec<_> = held
+            .into_iter()
+            .map(|place| printable_ticket(app, event, &booking, &layout, place))
+            .collect();
         match format {
-            "pdf" => {
-                pdf(&printed, &format!("{} · {reference}", event.spec.name), paper, &reference)
-            }
+            "pdf" => pdf_response(
+                &printed,
+                &format!("{} · {reference}", event.spec.name),
+                paper,
+                &reference,
+            ),
             "ics" => {
                 let mut notes: Vec<_> = printed.iter().map(PrintedTicket::place).collect();
                 notes.push(t!("Booking {0}", reference));
-                Ok(entry(&found, &reference, notes))
+                Ok(calendar_response(&found, &reference, notes))
             }
             _ => Err(Problem::field("format", "must be pdf or ics")),
         }
     })
 }
 
-/// True if the event was cancelled and `user` held a ticket of the booking, or of that place. The ticket is void, but
-/// the user's calendar may still have the visit.
-fn is_called_off(booking: &Booking, event: &Event, user: UserId, place: Option<u32>) -> bool {
-    let mut passed_on = booking.extras.tickets.iter().filter(|it| it.holder.is_some());
+/// Returns true if the event was cancelled and `user` held a ticket of the booking, or for `place`
+/// if given. The ticket is void, but the user's calendar entry still needs the update.
+fn held_ticket_of_cancelled_event(
+    booking: &Booking,
+    event: &Event,
+    user: UserId,
+    place: Option<u32>,
+) -> bool {
+    let mut transferred = booking.extras.tickets.iter().filter(|it| it.holder.is_some());
     let had = match place {
         Some(place) => {
-            let ticket = passed_on.find(|ticket| ticket.place == place);
+            let ticket = transferred.find(|ticket| ticket.place == place);
             ticket.and_then(|ticket| ticket.holder).unwrap_or(booking.user) == user
         }
-        None => booking.user == user || passed_on.any(|ticket| ticket.holder == Some(user)),
+        None => booking.user == user || transferred.any(|ticket| ticket.holder == Some(user)),
     };
     event.state == EventState::Cancelled && booking.confirmed_ms != 0 && had
 }
@@ -298,19 +319,19 @@ fn held_by(booking: &Booking, user: UserId) -> impl Iterator<Item = BookedPlace<
     })
 }
 
-pub fn paper_of(query: &Query) -> Result<PageSize, Problem> {
+pub fn parse_paper_size(query: &Query) -> Result<PageSize, Problem> {
     PageSize::parse(query.get("paper").unwrap_or("a4"))
         .ok_or_else(|| Problem::field("paper", "must be a4 or phone"))
 }
 
-fn printed(
+fn printable_ticket(
     app: &App,
     event: &Event,
     booking: &Booking,
     layout: &Layout,
     place: BookedPlace<'_>,
 ) -> PrintedTicket {
-    let stub = stub_of(booking, place);
+    let stub = code_payload(booking, place);
     let seat = SeatLabel::of_place(layout, place.kind);
     PrintedTicket {
         event: event.spec.name.clone(),
@@ -328,17 +349,17 @@ fn printed(
     }
 }
 
-fn pdf(
+fn pdf_response(
     printed: &[PrintedTicket],
     title: &str,
     paper: PageSize,
     name: &str,
 ) -> Result<Response, Problem> {
-    let bytes = pdf::pdf(printed, title, paper).map_err(|error| undrawn(error.into()))?;
-    Ok(document("application/pdf", &format!("{name}.pdf"), bytes))
+    let bytes = pdf::pdf(printed, title, paper).map_err(|error| render_failed(error.into()))?;
+    Ok(attachment("application/pdf", &format!("{name}.pdf"), bytes))
 }
 
-fn entry(found: &Answered<Event>, name: &str, notes: Vec<String>) -> Response {
+fn calendar_response(found: &Answered<Event>, name: &str, notes: Vec<String>) -> Response {
     let event = &found.value;
     let visit = Entry {
         uid: format!("{name}@rowlock"),
@@ -353,21 +374,21 @@ fn entry(found: &Answered<Event>, name: &str, notes: Vec<String>) -> Response {
         cancelled: event.state == EventState::Cancelled,
     };
     let text = calendar::ics(&visit).into_bytes();
-    document("text/calendar; charset=utf-8", &format!("{name}.ics"), text)
+    attachment("text/calendar; charset=utf-8", &format!("{name}.ics"), text)
 }
 
-fn undrawn(error: RenderError) -> Problem {
+fn render_failed(error: RenderError) -> Problem {
     tracing::error!(%error, "draw a ticket");
     Problem::internal()
 }
 
-/// Returns a file to download. `name` is made of our own ids.
-pub(crate) fn document(kind: &'static str, name: &str, bytes: Vec<u8>) -> Response {
+/// Returns a file download. `name` is not escaped, so it must consist of our own ids.
+pub(crate) fn attachment(kind: &'static str, name: &str, bytes: Vec<u8>) -> Response {
     let mut response = (StatusCode::OK, bytes).into_response();
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
-    if let Ok(kept_as) = HeaderValue::from_str(&format!("attachment; filename=\"{name}\"")) {
-        headers.insert(header::CONTENT_DISPOSITION, kept_as);
+    if let Ok(disposition) = HeaderValue::from_str(&format!("attachment; filename=\"{name}\"")) {
+        headers.insert(header::CONTENT_DISPOSITION, disposition);
     }
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("private, no-store"));
     response

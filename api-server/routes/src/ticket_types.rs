@@ -1,4 +1,4 @@
-//! Ticket types, such as adult, child and carer. And all that a buyer pays, at a glance.
+//! Ticket types, such as adult, child and carer, and an event's public price list.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,12 +20,12 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::events;
-use crate::fields::{NAME_BYTES_MAX, each, name, text};
-use crate::subject::Subject;
-use crate::sums::{FeeView, bound, shown_bound};
+use crate::fields::{NAME_BYTES_MAX, check_name, check_text, parse_list};
+use crate::subject::ManagedEvent;
+use crate::sums::{FeeView, optional_limit, parse_limit};
 use crate::taxes::TaxView;
 
-/// Ticket types of an event, and bytes of a name; the core has the same bounds.
+/// Maximum ticket types per event, and bytes of a name; the core has the same limits.
 const TYPES_MAX: usize = 32;
 const TYPE_BYTES_MAX: usize = 64;
 
@@ -54,14 +54,14 @@ struct NewTicketType {
 }
 
 impl NewTicketType {
-    fn read(&self, field: &str, subject: &Subject) -> Result<TicketType, Problem> {
+    fn validate(&self, field: &str, managed: &ManagedEvent) -> Result<TicketType, Problem> {
         let named = |name: &str| format!("{field}.{name}");
-        text(&named("name"), &self.name, TYPE_BYTES_MAX)?;
-        name(&named("name"), &self.name)?;
+        check_text(&named("name"), &self.name, TYPE_BYTES_MAX)?;
+        check_name(&named("name"), &self.name)?;
         let condition = self.condition.clone().unwrap_or_default();
         if condition.len() > NAME_BYTES_MAX {
-            let what = format!("may have {NAME_BYTES_MAX} bytes");
-            return Err(Problem::field(&named("condition"), what));
+            let detail = format!("may have {NAME_BYTES_MAX} bytes");
+            return Err(Problem::field(&named("condition"), detail));
         }
         let price = match (&self.percent, &self.prices) {
             (None, None) => TypePrice::Share(10_000),
@@ -70,8 +70,8 @@ impl NewTicketType {
                 TypePrice::Share(part.map_err(|it| Problem::field(&named("percent"), it))?)
             }
             (None, Some(prices)) => {
-                let currency = &subject.event.spec.currency;
-                TypePrice::Fixed(events::prices(prices, &subject.layout, currency)?)
+                let currency = &managed.event.spec.currency;
+                TypePrice::Fixed(events::parse_prices(prices, &managed.layout, currency)?)
             }
             (Some(_), Some(_)) => {
                 return Err(Problem::field(field, "can have percent or prices, not both"));
@@ -81,7 +81,7 @@ impl NewTicketType {
             name: self.name.clone(),
             condition,
             price,
-            per_booking_max: bound(&named("maxPerBooking"), self.max_per_booking)?,
+            per_booking_max: parse_limit(&named("maxPerBooking"), self.max_per_booking)?,
             companion: self.companion,
         })
     }
@@ -122,20 +122,20 @@ pub(crate) struct TicketTypeView {
 }
 
 impl TicketTypeView {
-    pub(crate) fn all(terms: &EventTerms, subject: &Subject) -> Vec<Self> {
-        let zone = &subject.event.spec.time_zone;
+    pub(crate) fn all(terms: &EventTerms, managed: &ManagedEvent) -> Vec<Self> {
+        let zone = &managed.event.spec.time_zone;
         let view = |(it, prices): &(TicketType, Vec<u64>)| {
             let days = terms.days_of(&it.name).into_iter();
             Self {
                 available: terms.tickets_left(&it.name),
                 dates: days.map(|day| time::day(day.from_ms, zone)).collect(),
-                ..Self::of(it, prices, subject)
+                ..Self::of(it, prices, managed)
             }
         };
         terms.ticket_types.iter().map(view).collect()
     }
 
-    fn of(it: &TicketType, prices: &[u64], subject: &Subject) -> Self {
+    fn of(it: &TicketType, prices: &[u64], managed: &ManagedEvent) -> Self {
         let percent = match &it.price {
             TypePrice::Share(part) => Some(Amount::percent(*part)),
             TypePrice::Fixed(_) => None,
@@ -144,8 +144,8 @@ impl TicketTypeView {
             name: it.name.clone(),
             condition: Some(it.condition.clone()).filter(|it| !it.is_empty()),
             percent,
-            prices: by_category(prices, &subject.layout, &subject.event.spec.currency),
-            max_per_booking: shown_bound(it.per_booking_max),
+            prices: by_category(prices, &managed.layout, &managed.event.spec.currency),
+            max_per_booking: optional_limit(it.per_booking_max),
             companion: it.companion,
             available: None,
             dates: Vec::new(),
@@ -185,21 +185,21 @@ pub(crate) async fn set(
     Path(id): Path<String>,
     body: Json<NewTicketTypes>,
 ) -> Result<Response, Problem> {
-    let subject = Subject::find(&app, &id, &caller).await?;
-    let read = |field: &str, new: &NewTicketType| new.read(field, &subject);
-    let types = each("ticketTypes", &body.value.ticket_types, TYPES_MAX, read)?;
+    let managed = ManagedEvent::find(&app, &id, &caller).await?;
+    let read = |field: &str, new: &NewTicketType| new.validate(field, &managed);
+    let types = parse_list("ticketTypes", &body.value.ticket_types, TYPES_MAX, read)?;
     let mut names = BTreeSet::new();
-    if let Some(twin) = types.iter().position(|it| !names.insert(&it.name)) {
-        return Err(Problem::field(&format!("ticketTypes[{twin}].name"), "is there twice"));
+    if let Some(duplicate) = types.iter().position(|it| !names.insert(&it.name)) {
+        return Err(Problem::field(&format!("ticketTypes[{duplicate}].name"), "is there twice"));
     }
-    let event = subject.event.id;
+    let event = managed.event.id;
     let changed =
         app.inventory.set_ticket_types(event, types, caller.user, key::request_key()).await;
-    subject.changed(changed)?;
+    managed.position_of(changed)?;
     // The cluster calculates the prices of each type.
     let found = app.inventory.terms(event, 0, 0).await;
     let found = found.map_err(|error| Problem::from(error).after_side_effect())?;
-    let ticket_types = TicketTypeView::all(&found.value, &subject);
+    let ticket_types = TicketTypeView::all(&found.value, &managed);
     Ok(reply::json_at(StatusCode::OK, found.at, &TicketTypesView { ticket_types }))
 }
 
@@ -237,15 +237,15 @@ pub(crate) async fn prices(
     let event = reads.visible_event(caller.as_ref()).await?.value;
     let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
     let found = reads.read(|client| async move { client.terms(id, 0, 0).await }).await?;
-    let (terms, subject) = (found.value, Subject { event, layout });
-    let spec = &subject.event.spec;
+    let (terms, managed) = (found.value, ManagedEvent { event, layout });
+    let spec = &managed.event.spec;
     let view = PricesView {
-        event_id: subject.event.id.to_string(),
+        event_id: managed.event.id.to_string(),
         currency: spec.currency.clone(),
-        prices: by_category(&spec.prices, &subject.layout, &spec.currency),
-        ticket_types: TicketTypeView::all(&terms, &subject),
-        fees: terms.fees.iter().map(|fee| FeeView::of(fee, &subject)).collect(),
-        taxes: terms.taxes.iter().map(|tax| TaxView::of(tax, &subject)).collect(),
+        prices: by_category(&spec.prices, &managed.layout, &spec.currency),
+        ticket_types: TicketTypeView::all(&terms, &managed),
+        fees: terms.fees.iter().map(|fee| FeeView::of(fee, &managed)).collect(),
+        taxes: terms.taxes.iter().map(|tax| TaxView::of(tax, &managed)).collect(),
     };
     Ok(reads.with_age_header(reply::json_at(StatusCode::OK, found.at, &view)))
 }

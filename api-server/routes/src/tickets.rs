@@ -1,4 +1,4 @@
-//! Tickets of confirmed bookings: shows them, and passes them on.
+//! Tickets of confirmed bookings: views and transfers.
 
 use api_app::app::App;
 use api_app::find;
@@ -22,7 +22,7 @@ use utoipa::ToSchema;
 
 use crate::values;
 
-/// Bytes of the name of a user that a ticket goes to.
+/// Maximum bytes of a recipient's user id.
 const USER_BYTES_MAX: usize = 255;
 
 #[derive(Serialize, ToSchema)]
@@ -58,8 +58,8 @@ pub struct TicketView {
 }
 
 impl TicketView {
-    /// Returns the ticket without everything that lets in at the door.
-    pub(crate) fn uncoded(self) -> Self {
+    /// Removes the code, the QR image and the download link, each of which would admit at the door.
+    pub(crate) fn without_code(self) -> Self {
         Self { code: None, qr_code: None, download_url: None, ..self }
     }
 }
@@ -69,15 +69,15 @@ pub fn ticket_views(app: &App, booking: &Booking, layout: &Layout) -> Vec<Ticket
     places(booking).map(|place| ticket_view(app, booking, layout, place, booking.user)).collect()
 }
 
-/// Returns the tickets of a booking that `viewer` holds, who is not its buyer.
-pub(crate) fn tickets_of(
+/// Returns the tickets of a booking that were transferred to `viewer`.
+pub(crate) fn transferred_tickets(
     app: &App,
     booking: &Booking,
     layout: &Layout,
     viewer: UserId,
 ) -> Vec<TicketView> {
-    let its = places(booking).filter(|place| place.holder(booking) == viewer);
-    its.map(|place| ticket_view(app, booking, layout, place, viewer)).collect()
+    let held = places(booking).filter(|place| place.holder(booking) == viewer);
+    held.map(|place| ticket_view(app, booking, layout, place, viewer)).collect()
 }
 
 pub(crate) fn ticket_view(
@@ -88,11 +88,11 @@ pub(crate) fn ticket_view(
     viewer: UserId,
 ) -> TicketView {
     let ticket = booking.id.ticket(ticket_item(place.number));
-    // The code is the ticket: a user who passed it on must not get the new one.
+    // The code grants admission, so a user who transferred the ticket must not see the new one.
     let holds = place.holder(booking) == viewer;
     let void = is_void(booking, place.number);
-    let shown = holds && !void && !are_tickets_withheld(booking);
-    let stub = stub_of(booking, place);
+    let is_usable = holds && !void && !are_tickets_withheld(booking);
+    let stub = code_payload(booking, place);
     let redeemed = place.ticket.and_then(|ticket| ticket.redeemed.as_ref());
     TicketView {
         ticket_id: ticket.to_string(),
@@ -101,16 +101,16 @@ pub(crate) fn ticket_view(
         seat: SeatLabel::of_place(layout, place.kind),
         ticket_type: ticket_type_name(place.ticket_type),
         status: status(booking, place, viewer),
-        redeemed_at: redeemed.filter(|_| shown).map(|(at_ms, _)| time::rfc3339(*at_ms)),
-        code: shown.then(|| app.tickets.code(&stub)),
-        qr_code: shown.then(|| app.tickets.png_data_url(&stub)),
-        download_url: shown
+        redeemed_at: redeemed.filter(|_| is_usable).map(|(at_ms, _)| time::rfc3339(*at_ms)),
+        code: is_usable.then(|| app.tickets.code(&stub)),
+        qr_code: is_usable.then(|| app.tickets.png_data_url(&stub)),
+        download_url: is_usable
             .then(|| app.link(&format!("{BASE}/tickets/{ticket}/download?format=pdf"))),
         test: stub.test,
     }
 }
 
-/// The state of a ticket as `viewer` sees it, in the API's words.
+/// Returns the ticket's API status for `viewer`.
 pub(crate) fn status(booking: &Booking, place: BookedPlace<'_>, viewer: UserId) -> &'static str {
     if place.holder(booking) != viewer {
         "TRANSFERRED"
@@ -125,13 +125,13 @@ pub(crate) fn status(booking: &Booking, place: BookedPlace<'_>, viewer: UserId) 
     }
 }
 
-/// Returns true if the ticket was paid with play money, in a shop that takes real money now.
-pub(crate) fn is_only_play(app: &App, stub: &Payload, booking: &Booking) -> bool {
+/// Returns true if the ticket was paid in test mode and the shop is now in live mode.
+pub(crate) fn is_test_ticket_in_live_mode(app: &App, stub: &Payload, booking: &Booking) -> bool {
     (stub.test || is_test_payment(&booking.intent)) && !app.provider.is_test()
 }
 
-/// Returns the contents of the code on the ticket of a place.
-pub(crate) fn stub_of(booking: &Booking, place: BookedPlace<'_>) -> Payload {
+/// Returns the payload of the ticket's QR code.
+pub(crate) fn code_payload(booking: &Booking, place: BookedPlace<'_>) -> Payload {
     Payload {
         ticket: booking.id.ticket(ticket_item(place.number)),
         event: booking.event,
@@ -152,7 +152,7 @@ pub(crate) fn is_void(booking: &Booking, place: u32) -> bool {
 }
 
 /// Returns the place of a ticket, if `user` holds it and it is valid.
-pub(crate) fn usable(
+pub(crate) fn require_valid_ticket(
     booking: &Booking,
     ticket: TicketId,
     user: UserId,
@@ -163,14 +163,14 @@ pub(crate) fn usable(
         return Err(Problem::new(ErrorCode::TicketVoid, "the ticket is void"));
     }
     if are_tickets_withheld(booking) {
-        let what = "the organiser is checking the order; the ticket comes once that is done";
-        return Err(Problem::new(ErrorCode::OrderUnderReview, what));
+        let detail = "the organiser is checking the order; the ticket comes once that is done";
+        return Err(Problem::new(ErrorCode::OrderUnderReview, detail));
     }
     Ok(place)
 }
 
-/// Refuses void and used tickets, which can't be passed on, as the cluster would.
-fn must_be_unused(booking: &Booking, place: BookedPlace<'_>) -> Result<(), Problem> {
+/// Refuses to transfer a void or used ticket, with the error that the cluster would give.
+fn require_unused(booking: &Booking, place: BookedPlace<'_>) -> Result<(), Problem> {
     if is_void(booking, place.number) {
         return Err(Problem::new(ErrorCode::TicketVoid, "the ticket is void"));
     }
@@ -250,10 +250,11 @@ pub(crate) async fn transfer(
     let (holder, version) = (place.holder(&booking), place.version());
     let holds = holder == caller.user;
     if holds {
-        must_be_unused(&booking, place)?;
+        require_unused(&booking, place)?;
     }
-    // Only holders of the ticket learn if an account exists: they would lose the ticket by asking.
-    let to = match receiver(&app, &body.value).await {
+    // Only the ticket's holder learns whether an account exists, since a successful probe costs
+    // them the ticket.
+    let to = match find_recipient(&app, &body.value).await {
         Err(problem) if !holds && problem.code() == ErrorCode::UserNotFound => {
             return Err(Problem::ticket_not_found());
         }
@@ -269,7 +270,8 @@ pub(crate) async fn transfer(
         && request.repeatable
         && app.idempotency_cache.was_applied(request.key(), at).await?
     {
-        // A repeat of this request. Other callers are not told who has the ticket.
+        // This is a retry of a successful transfer. Other callers must not learn who holds the
+        // ticket.
         version - 1
     } else {
         return Err(Problem::ticket_not_found());
@@ -282,32 +284,32 @@ pub(crate) async fn transfer(
     Ok(reply::json_at(StatusCode::OK, at, &view))
 }
 
-async fn receiver(app: &App, to: &TicketTransfer) -> Result<UserId, Problem> {
+async fn find_recipient(app: &App, to: &TicketTransfer) -> Result<UserId, Problem> {
     let (user, field) = match (&to.user_id, &to.email) {
         (Some(name), None) if !name.trim().is_empty() && name.len() <= USER_BYTES_MAX => {
-            (known(app, subject::user_id(name)).await?, "userId")
+            (existing_user(app, subject::user_id(name)).await?, "userId")
         }
         (Some(_), None) => {
             return Err(Problem::field("userId", format!("must have 1 to {USER_BYTES_MAX} bytes")));
         }
-        (None, Some(email)) => (of_address(app, email).await?, "email"),
+        (None, Some(email)) => (user_by_verified_email(app, email).await?, "email"),
         (Some(_), Some(_)) | (None, None) => {
             return Err(Problem::invalid("exactly one of userId and email is required"));
         }
     };
     user.ok_or_else(|| {
-        let what = match field {
+        let detail = match field {
             "email" => "no account has this verified email address: its user needs an account, and to follow \
                         the link in the email that verifies the address",
             _ => "there is no account with this id",
         };
-        Problem::new(ErrorCode::UserNotFound, what).with("field", json!(field))
+        Problem::new(ErrorCode::UserNotFound, detail).with("field", json!(field))
     })
 }
 
-/// Returns the user, if there is one: a ticket that goes to a mistyped name would be lost. Users of other issuers have
-/// no account here, and are recognised by their bookings.
-async fn known(app: &App, user: UserId) -> Result<Option<UserId>, Problem> {
+/// Returns the user if they exist, because a ticket sent to a mistyped id would be lost. Users of
+/// an external identity provider have no account, so their bookings are the evidence.
+async fn existing_user(app: &App, user: UserId) -> Result<Option<UserId>, Problem> {
     match app.inventory.user(user).await {
         Ok(_) => Ok(Some(user)),
         Err(Error::Refused(_)) => {
@@ -318,15 +320,15 @@ async fn known(app: &App, user: UserId) -> Result<Option<UserId>, Problem> {
     }
 }
 
-/// Returns the user with this address. If emails are sent, it must be verified: otherwise whoever registers an address
-/// first would get its owner's tickets.
-async fn of_address(app: &App, email: &str) -> Result<Option<UserId>, Problem> {
+/// Returns the user with this address. If the server sends email, the address must be verified:
+/// otherwise whoever registered it first would get its owner's tickets.
+async fn user_by_verified_email(app: &App, email: &str) -> Result<Option<UserId>, Problem> {
     let user = match app.inventory.user_by_email(email).await {
         Ok(found) => found.value.id,
         Err(Error::Refused(_)) => return Ok(None),
         Err(error) => return Err(error.into()),
     };
-    let shown =
+    let is_trusted =
         !app.mailer.is_configured() || app.inventory.account(user).await?.value.verified_ms != 0;
-    Ok(Some(user).filter(|_| shown))
+    Ok(Some(user).filter(|_| is_trusted))
 }

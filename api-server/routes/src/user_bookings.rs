@@ -1,6 +1,5 @@
-//! The caller's bookings over all events, and tickets that came from others.
-//!
-//! With `details`, each booking of the page is also read from its own shard.
+//! The caller's bookings across all events, and tickets transferred to them. With `details`, each
+//! booking on the page is also read from its own shard.
 
 use std::collections::BTreeSet;
 
@@ -22,22 +21,22 @@ use rowlock_client::user_lists::{Listing, ListingAge, listings};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::booking_view::{BookingView, organises, status};
-use crate::tickets::{TicketView, tickets_of};
+use crate::booking_view::{BookingView, shows_manager_details, status};
+use crate::tickets::{TicketView, transferred_tickets};
 use crate::values;
 
 const LIMIT: u32 = 20;
 const LIMIT_MAX: u32 = 100;
-/// Largest page number: far behind the end of any list.
+/// Largest page number, far beyond the end of any list.
 const PAGE_MAX: u32 = 1_000_000;
-/// Bookings of a page that are read at a time.
-const READS_MAX: usize = 16;
+/// Maximum concurrent reads of bookings.
+const CONCURRENT_READS_MAX: usize = 16;
 
 #[derive(Serialize, ToSchema)]
 #[schema(as = MyBookings)]
 struct UserBookingsView {
     /// The newest first.
-    bookings: Vec<ListedView>,
+    bookings: Vec<BookingSummaryView>,
     pagination: CursorPagination,
     /// True while a part of the platform does not answer: bookings of the last days may be missing. Not there
     /// otherwise.
@@ -61,7 +60,7 @@ struct CursorPagination {
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = MyBooking)]
-pub(crate) struct ListedView {
+pub(crate) struct BookingSummaryView {
     booking_id: String,
     booking_reference: String,
     event_id: String,
@@ -86,7 +85,7 @@ pub(crate) struct ListedView {
     tickets: Option<Vec<TicketView>>,
 }
 
-impl ListedView {
+impl BookingSummaryView {
     pub(crate) fn of(listing: &Listing) -> Self {
         let Listing { booking, currency, .. } = listing;
         let tickets = listing.tickets.iter();
@@ -109,12 +108,12 @@ impl ListedView {
     }
 }
 
-/// Returns the cursor of a page that begins here.
+/// Returns the cursor that continues after this entry.
 fn cursor(age: ListingAge) -> String {
     format!("{}.{}", age.created_ms, age.booking)
 }
 
-fn read_cursor(text: &str) -> Result<ListingAge, Problem> {
+fn parse_cursor(text: &str) -> Result<ListingAge, Problem> {
     let read = || {
         let (created_ms, booking) = text.split_once('.')?;
         let booking: BookingId = booking.parse().ok()?;
@@ -124,16 +123,16 @@ fn read_cursor(text: &str) -> Result<ListingAge, Problem> {
 }
 
 /// Parameters of the request.
-struct Wanted {
+struct ListParams {
     after: Option<ListingAge>,
     page: u32,
     limit: u32,
     details: bool,
 }
 
-impl Wanted {
+impl ListParams {
     fn of(query: &Query) -> Result<Self, Problem> {
-        let after = query.get("cursor").map(read_cursor).transpose()?;
+        let after = query.get("cursor").map(parse_cursor).transpose()?;
         let page: Option<u32> = query.number("page")?;
         let limit = query.limit(LIMIT, LIMIT_MAX)?;
         if after.is_some() && page.is_some() {
@@ -165,7 +164,7 @@ pub(crate) async fn list(
     caller: Caller,
     query: Query,
 ) -> Result<Response, Problem> {
-    let Wanted { after, page, limit, details } = Wanted::of(&query)?;
+    let ListParams { after, page, limit, details } = ListParams::of(&query)?;
     let skip = (page - 1).saturating_mul(limit);
     let found = app.inventory.user_list(caller.user, after, skip, limit).await?;
     let list = found.value;
@@ -179,11 +178,11 @@ pub(crate) async fn list(
     };
     let bookings = if details {
         let ids: Vec<BookingId> = list.items.iter().map(|listing| listing.booking).collect();
-        let reads = ids.into_iter().map(|id| detailed(&app, &caller, id));
-        let read: Vec<_> = stream::iter(reads).buffered(READS_MAX).collect().await;
+        let reads = ids.into_iter().map(|id| read_details(&app, &caller, id));
+        let read: Vec<_> = stream::iter(reads).buffered(CONCURRENT_READS_MAX).collect().await;
         read.into_iter().filter_map(Result::transpose).collect::<Result<_, _>>()?
     } else {
-        list.items.iter().map(ListedView::of).collect()
+        list.items.iter().map(BookingSummaryView::of).collect()
     };
     Ok(reply::json_at(
         StatusCode::OK,
@@ -192,13 +191,13 @@ pub(crate) async fn list(
     ))
 }
 
-/// Returns the booking as it is now; `None` if the caller has no part in it any more. The list may lag behind, so the
-/// booking itself decides what the caller may see.
-async fn detailed(
+/// Reads the current booking. The list may lag, so the booking decides what the caller may see: the
+/// result is `None` if they no longer own it or hold any of its tickets.
+async fn read_details(
     app: &App,
     caller: &Caller,
     id: BookingId,
-) -> Result<Option<ListedView>, Problem> {
+) -> Result<Option<BookingSummaryView>, Problem> {
     let found = match app.inventory.booking(id).await {
         Err(Error::Refused(_)) => return Ok(None),
         found => found?,
@@ -206,13 +205,13 @@ async fn detailed(
     let Some(now) = listing_of(&found, caller) else { return Ok(None) };
     let layout = find::layout_of(app, now.event).await?;
     let now_ms = found.at.log_time_ms.max(time::now_ms());
-    let mut view = ListedView::of(&now);
+    let mut view = BookingSummaryView::of(&now);
     if now.buyer {
-        let organises = organises(app, caller, &found.value).await;
-        let details = BookingView::of(app, caller, &found.value, &layout, now_ms, organises);
+        let is_manager = shows_manager_details(app, caller, &found.value).await;
+        let details = BookingView::of(app, caller, &found.value, &layout, now_ms, is_manager);
         view.details = Some(details);
     } else {
-        view.tickets = Some(tickets_of(app, &found.value, &layout, caller.user));
+        view.tickets = Some(transferred_tickets(app, &found.value, &layout, caller.user));
     }
     Ok(Some(view))
 }
@@ -229,11 +228,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cursor_is_read_as_it_was_written() {
+    fn cursor_round_trips_and_malformed_ones_are_refused() {
         let age = ListingAge { created_ms: 1_800_000_000_000, booking: BookingId(77 << 90) };
-        assert_eq!(read_cursor(&cursor(age)).unwrap(), age);
+        assert_eq!(parse_cursor(&cursor(age)).unwrap(), age);
         for bad in ["", "1", "1.", ".x", "x.booking", &format!("{}x", cursor(age))] {
-            assert_eq!(read_cursor(bad).unwrap_err().code, rowlock_proto::ErrorCode::Invalid);
+            assert_eq!(parse_cursor(bad).unwrap_err().code, rowlock_proto::ErrorCode::Invalid);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Users as the API shows them to themselves and to others.
+//! The API's views of a user, for the user and for others.
 
 use api_app::app::App;
 use api_base::time;
@@ -74,7 +74,7 @@ impl PersonView {
         Ok(match app.inventory.user(user).await {
             Ok(found) => {
                 let User { email, first_name, last_name, .. } = found.value.user;
-                let name = said(format!("{first_name} {last_name}").trim());
+                let name = non_empty(format!("{first_name} {last_name}").trim());
                 let (first_name, last_name) = (Some(first_name), Some(last_name));
                 Self { email: Some(email), first_name, last_name, name, ..person }
             }
@@ -83,27 +83,27 @@ impl PersonView {
         })
     }
 
-    /// The buyer of a booking that belongs to somebody else.
+    /// Returns the buyer of a guest or desk booking.
     pub(crate) fn of_buyer(booking: &Booking) -> Option<Self> {
         let buyer = booking.extras.buyer.as_deref()?;
         Some(Self {
             user_id: booking.user.to_string(),
-            email: said(&buyer.email),
-            name: said(&buyer.name),
-            phone: said(&buyer.phone),
-            address: said(&buyer.address),
+            email: non_empty(&buyer.email),
+            name: non_empty(&buyer.name),
+            phone: non_empty(&buyer.phone),
+            address: non_empty(&buyer.address),
             ..Self::default()
         })
     }
 
-    /// Returns true if one of the parts contains `wanted`, which is in lower case.
-    pub(crate) fn has(&self, wanted: &str) -> bool {
+    /// Returns true if a contact detail contains `needle`, which must be lower case.
+    pub(crate) fn contains(&self, needle: &str) -> bool {
         let Self { email, name, phone, address, .. } = self;
         let parts = [email, name, phone, address].into_iter().flatten();
-        parts.into_iter().any(|part| part.to_lowercase().contains(wanted))
+        parts.into_iter().any(|part| part.to_lowercase().contains(needle))
     }
 }
 
-fn said(text: &str) -> Option<String> {
+fn non_empty(text: &str) -> Option<String> {
     Some(text.to_owned()).filter(|text| !text.is_empty())
 }

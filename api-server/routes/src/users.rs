@@ -54,7 +54,8 @@ pub(crate) async fn me(State(app): State<App>, caller: Caller) -> Result<Respons
         Err(Error::Refused(_)) if app.inventory.account(caller.user).await?.value.deleted => {
             Err(Problem::new(ErrorCode::UserNotFound, "the account was deleted"))
         }
-        // A user of an outside issuer has no account here: their token says who they are.
+        // A user of an external identity provider has no account, so the profile comes from the
+        // token.
         Err(Error::Refused(_)) => {
             let profile = caller.profile.map(|profile| *profile).unwrap_or_default();
             let view = UserView {
@@ -108,7 +109,7 @@ pub(crate) async fn update(
         (status = 422, description = "invalid: the account has no phone number that can receive text messages"),
         (status = 429, description = "rate-limited"),
         (status = 503, description = "unavailable: text messages can't be sent now")))]
-pub(crate) async fn phone_code(
+pub(crate) async fn send_phone_code(
     State(app): State<App>,
     caller: Caller,
 ) -> Result<Response, Problem> {
@@ -138,7 +139,7 @@ pub(crate) struct NewPassword {
         (status = 404, description = "user-not-found"),
         (status = 409, description = "credentials-changed"),
         (status = 422, description = "invalid, idempotency-key-reused")))]
-pub(crate) async fn password(
+pub(crate) async fn change_password(
     State(app): State<App>,
     caller: Caller,
     key: IdempotencyKey,
@@ -166,7 +167,7 @@ pub(crate) async fn password(
     responses((status = 202, description = "An email is on its way"),
         (status = 404, description = "user-not-found"),
         (status = 429, description = "rate-limited")))]
-pub(crate) async fn verification(
+pub(crate) async fn request_verification(
     State(app): State<App>,
     caller: Caller,
 ) -> Result<Response, Problem> {

@@ -1,6 +1,5 @@
-//! Values that fields and parameters may have, as schemas of the OpenAPI document.
-//!
-//! If a function writes or reads them, the schema gets them from it: the document can't say anything else.
+//! Enumerations of the OpenAPI document. Where possible, a schema takes its values from the
+//! function that writes or parses them, so the two can't diverge.
 
 use api_app::http::scopes::Scope as KeyScope;
 use api_app::http::table::SEPARATORS;
@@ -8,8 +7,8 @@ use api_app::organisations::role_name as member;
 use api_app::tokens::Role;
 use api_app::webhook_sender::message::KINDS;
 use api_base::events::STATUSES;
-use api_base::i18n::Language as Tongue;
-use api_search::{Availability as Left, Sort as Order};
+use api_base::i18n::Language as UiLanguage;
+use api_search::{Availability as AvailabilityLevel, Sort as Order};
 use rowlock_client::organisations::MemberRole as Member;
 use rowlock_client::types::SeatState;
 use utoipa::openapi::schema::{ObjectBuilder, SchemaType, Type};
@@ -39,7 +38,7 @@ values! {
     /// REDEEMED, or VALID after it was undone.
     AdmissionStatus = ["REDEEMED", "VALID"];
     /// By the share of places that are left: under half is MEDIUM, under a tenth LOW.
-    Availability = [Left::High, Left::Medium, Left::Low, Left::SoldOut].map(Left::as_str);
+    Availability = [AvailabilityLevel::High, AvailabilityLevel::Medium, AvailabilityLevel::Low, AvailabilityLevel::SoldOut].map(AvailabilityLevel::as_str);
     /// Outcome of a payment in the sandbox.
     AuthenticationStatus = ["SUCCEEDED", "DECLINED", "CANCELED", "PROCESSING"];
     /// Role of a program in an organisation.
@@ -55,7 +54,7 @@ values! {
     /// UPCOMING is published with the sale still to open.
     EventStatus = STATUSES;
     /// Language of emails, tickets and receipts.
-    Language = Tongue::ALL.map(Tongue::tag);
+    Language = UiLanguage::ALL.map(UiLanguage::tag);
     /// Role of a member in an organisation.
     MemberRole = [Member::Owner, Member::Manager, Member::Seller, Member::Door].map(member);
     /// A CREDIT_NOTE is for money that was refunded.
@@ -72,7 +71,7 @@ values! {
     /// OWED until the money is paid back, then PAID.
     RefundStatus = ["OWED", "PAID"];
     /// RESERVED is held by somebody who has not paid yet; BLOCKED is not for sale.
-    SeatStatus = [SeatState::Available, SeatState::Held, SeatState::Sold, SeatState::Blocked].map(word);
+    SeatStatus = [SeatState::Available, SeatState::Held, SeatState::Sold, SeatState::Blocked].map(seat_status);
     /// REDEEMED was used at a door; TRANSFERRED is shown to those who passed the ticket on; UNDER_REVIEW waits until
     /// the organiser has looked at the order.
     TicketStatus = ["VALID", "REDEEMED", "VOID", "TRANSFERRED", "UNDER_REVIEW"];
@@ -109,7 +108,7 @@ values! {
     EventSort = Order::ALL.map(|(_, word)| word);
 }
 
-pub const fn word(state: SeatState) -> &'static str {
+pub const fn seat_status(state: SeatState) -> &'static str {
     match state {
         SeatState::Available => "AVAILABLE",
         SeatState::Held => "RESERVED",

@@ -23,12 +23,12 @@ use crate::plans::{self, PreviewView, Source};
 use crate::seat_maps::seat_map_url;
 use crate::{events, fields};
 
-/// Bytes of an address.
+/// Maximum bytes of an address.
 const ADDRESS_BYTES_MAX: usize = 1_024;
 /// Default and largest number of venues on a page.
-const LISTED: usize = 20;
-const LISTED_MAX: usize = 100;
-/// Largest page number: far behind the end of any list.
+const LIMIT: usize = 20;
+const LIMIT_MAX: usize = 100;
+/// Largest page number, far beyond the end of any list.
 const PAGE_MAX: usize = 1_000_000;
 
 #[derive(Deserialize, ToSchema)]
@@ -102,7 +102,7 @@ impl VenueView {
     }
 }
 
-fn degrees(field: &str, value: f64, limit: f64) -> Result<i64, Problem> {
+fn parse_degrees(field: &str, value: f64, limit: f64) -> Result<i64, Problem> {
     if !value.is_finite() || value.abs() > limit {
         return Err(Problem::field(field, format!("must be between -{limit} and {limit}")));
     }
@@ -111,11 +111,14 @@ fn degrees(field: &str, value: f64, limit: f64) -> Result<i64, Problem> {
     Ok(e6)
 }
 
-fn position(latitude: Option<f64>, longitude: Option<f64>) -> Result<Option<(i64, i64)>, Problem> {
+fn parse_coordinates(
+    latitude: Option<f64>,
+    longitude: Option<f64>,
+) -> Result<Option<(i64, i64)>, Problem> {
     match (latitude, longitude) {
         (Some(latitude), Some(longitude)) => Ok(Some((
-            degrees("latitude", latitude, 90.0)?,
-            degrees("longitude", longitude, 180.0)?,
+            parse_degrees("latitude", latitude, 90.0)?,
+            parse_degrees("longitude", longitude, 180.0)?,
         ))),
         (None, None) => Ok(None),
         (Some(_), None) => Err(Problem::field("longitude", "must come with latitude")),
@@ -123,8 +126,8 @@ fn position(latitude: Option<f64>, longitude: Option<f64>) -> Result<Option<(i64
     }
 }
 
-/// Returns a time zone as it is stored: UTC is empty.
-fn time_zone(name: &str) -> Result<String, Problem> {
+/// Validates a time zone and returns its stored form, which is empty for UTC.
+fn parse_time_zone(name: &str) -> Result<String, Problem> {
     let zone = time::canonical_zone(name).ok_or_else(|| {
         Problem::field("timeZone", "must be an IANA time zone such as Europe/Berlin or UTC")
     })?;
@@ -132,10 +135,10 @@ fn time_zone(name: &str) -> Result<String, Problem> {
 }
 
 /// Checks the name, city, country and address of a venue.
-fn check_words(name: &str, city: &str, country: &str, address: &str) -> Result<(), Problem> {
-    fields::name("name", name)?;
-    fields::name("city", city)?;
-    fields::name("country", country)?;
+fn check_text_fields(name: &str, city: &str, country: &str, address: &str) -> Result<(), Problem> {
+    fields::check_name("name", name)?;
+    fields::check_name("city", city)?;
+    fields::check_name("country", country)?;
     if address.len() > ADDRESS_BYTES_MAX {
         return Err(Problem::field("address", format!("may have {ADDRESS_BYTES_MAX} bytes")));
     }
@@ -161,7 +164,7 @@ pub(crate) async fn create(
     request: Request,
 ) -> Result<Response, Problem> {
     let dry_run = query.flag("dryRun")?;
-    // Refuses callers who can't create any venue before 32 MiB are read.
+    // Check access before reading a body of up to 32 MiB.
     if !access::may_manage_any(&app, &caller).await? {
         return Err(Permission::Manage.not_allowed());
     }
@@ -174,19 +177,19 @@ pub(crate) async fn create(
     }
     let new = body.value;
     let address = new.address.unwrap_or_default();
-    check_words(&new.name, &new.city, &new.country, &address)?;
-    let position_e6 = position(new.latitude, new.longitude)?;
-    let time_zone = new.time_zone.as_deref().map(time_zone).transpose()?.unwrap_or_default();
+    check_text_fields(&new.name, &new.city, &new.country, &address)?;
+    let position_e6 = parse_coordinates(new.latitude, new.longitude)?;
+    let time_zone = new.time_zone.as_deref().map(parse_time_zone).transpose()?.unwrap_or_default();
     let source =
         Source { map: new.seat_map, companion: new.seat_map_companion, list: new.seat_list };
     let read = source.read().await?;
     if dry_run {
-        let drawn = tokio::task::spawn_blocking(move || plans::preview(read)).await;
-        let drawn = drawn.map_err(|_| Problem::internal())?.map_err(|error| {
+        let preview = tokio::task::spawn_blocking(move || plans::preview(read)).await;
+        let preview = preview.map_err(|_| Problem::internal())?.map_err(|error| {
             tracing::error!(%error, "write the preview of a seating plan");
             Problem::internal()
         })?;
-        return Ok(([(header::CONTENT_TYPE, "application/json")], drawn).into_response());
+        return Ok(([(header::CONTENT_TYPE, "application/json")], preview).into_response());
     }
     let (map, bytes) = (read.map, read.bytes);
     let seats = u32::try_from(map.seat_count()).unwrap_or(u32::MAX);
@@ -206,8 +209,9 @@ pub(crate) async fn create(
     };
     let entry = VenueEntry { id, venue };
     let key = request.with_body(&body.fingerprint).key();
-    // The id comes from the request: an existing venue that differs was changed since, or was made from another body.
-    let made = match app.inventory.venue(id).await {
+    // The id is derived from the request. If a different venue has it, either this is a retry and
+    // the venue was edited since, or the key was reused with another body.
+    let created = match app.inventory.venue(id).await {
         Ok(found) if found.value == entry => found,
         Ok(found)
             if request.repeatable && app.idempotency_cache.was_applied(key, found.at).await? =>
@@ -222,7 +226,7 @@ pub(crate) async fn create(
         }
         Err(error) => return Err(error.into()),
     };
-    Ok(reply::json_at(StatusCode::CREATED, made.at, &VenueView::of(&app, &made.value)))
+    Ok(reply::json_at(StatusCode::CREATED, created.at, &VenueView::of(&app, &created.value)))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -269,17 +273,17 @@ pub(crate) async fn update(
         city: change.city.unwrap_or(venue.city),
         country: change.country.unwrap_or(venue.country),
         address: change.address.unwrap_or(venue.address),
-        position_e6: position(change.latitude, change.longitude)?.or(venue.position_e6),
+        position_e6: parse_coordinates(change.latitude, change.longitude)?.or(venue.position_e6),
         time_zone: match &change.time_zone {
-            Some(name) => time_zone(name)?,
+            Some(name) => parse_time_zone(name)?,
             None => venue.time_zone,
         },
         ..venue
     };
-    check_words(&venue.name, &venue.city, &venue.country, &venue.address)?;
+    check_text_fields(&venue.name, &venue.city, &venue.country, &venue.address)?;
     let put = app.inventory.put_venue(id, venue.clone(), caller.user, key::request_key()).await?;
     let entry = VenueEntry { id, venue };
-    events::follow_venue(&app, &entry, &caller).await.map_err(Problem::after_side_effect)?;
+    events::apply_venue_change(&app, &entry, &caller).await.map_err(Problem::after_side_effect)?;
     Ok(reply::json_at(StatusCode::OK, put.at, &VenueView::of(&app, &entry)))
 }
 
@@ -303,26 +307,26 @@ pub(crate) async fn list(
     caller: Caller,
     query: Query,
 ) -> Result<Response, Problem> {
-    let limit = query.limit(LISTED, LISTED_MAX)?;
+    let limit = query.limit(LIMIT, LIMIT_MAX)?;
     let page: usize = query.number("page")?.unwrap_or(1);
     if !(1..=PAGE_MAX).contains(&page) {
         return Err(Problem::field("page", format!("must be 1 to {PAGE_MAX}")));
     }
     let skip = page - 1;
     let part = query.get("q").unwrap_or("").trim().to_lowercase();
-    let mut its = Vec::new();
+    let mut matching = Vec::new();
     for entry in app.inventory.venues().await? {
         let (venue, has) = (&entry.venue, |text: &str| text.to_lowercase().contains(&part));
         if (has(&venue.name) || has(&venue.city))
             && access::is_allowed(&app, &caller, Permission::Manage, venue.organisation).await?
         {
-            its.push(entry);
+            matching.push(entry);
         }
     }
-    its.sort_by(|a, b| (&a.venue.name, a.id).cmp(&(&b.venue.name, b.id)));
-    let shown = its.iter().skip(skip.saturating_mul(limit)).take(limit);
+    matching.sort_by(|a, b| (&a.venue.name, a.id).cmp(&(&b.venue.name, b.id)));
+    let shown = matching.iter().skip(skip.saturating_mul(limit)).take(limit);
     let venues = shown.map(|entry| VenueView::of(&app, entry)).collect();
-    Ok(reply::json(StatusCode::OK, &VenuesView { venues, total: its.len() }))
+    Ok(reply::json(StatusCode::OK, &VenuesView { venues, total: matching.len() }))
 }
 
 /// Get a venue.

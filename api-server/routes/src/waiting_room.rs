@@ -1,6 +1,5 @@
-//! The waiting room of an event: its settings for organisers, and its state for everybody.
-//!
-//! Users' places in it are in `queue_places`. While the waiting room is open, only admitted users can hold places.
+//! An event's waiting room: its settings for organisers, and its public state. While it is open,
+//! only admitted users can hold places. Users' positions are in `waiting_room_positions`.
 
 use api_app::access::{self, Permission};
 use api_app::app::App;
@@ -21,11 +20,11 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use utoipa::ToSchema;
 
-use crate::fields::{moment, text};
+use crate::fields::{check_text, parse_time};
 use crate::values;
 
-/// The core has the same bounds.
-const AT_ONCE_MAX: u32 = 1_000_000;
+/// Limits of the settings; the core has the same.
+const ADMISSION_USERS_MAX: u32 = 1_000_000;
 const SECONDS_MIN: u64 = 10;
 const SECONDS_MAX: u64 = 24 * 60 * 60;
 const PUBLIC_VALUE_BYTES_MAX: usize = 256;
@@ -82,40 +81,40 @@ pub(crate) struct NewAdmission {
     paused: bool,
 }
 
-/// In milliseconds.
-fn seconds(field: &str, given: Option<u64>, usual_ms: u64) -> Result<u64, Problem> {
+/// Validates an optional number of seconds and returns milliseconds.
+fn parse_seconds(field: &str, given: Option<u64>, default_ms: u64) -> Result<u64, Problem> {
     match given {
-        None => Ok(usual_ms),
+        None => Ok(default_ms),
         Some(seconds) if (SECONDS_MIN..=SECONDS_MAX).contains(&seconds) => Ok(seconds * 1_000),
         Some(_) => Err(Problem::field(field, format!("must be {SECONDS_MIN} to {SECONDS_MAX}"))),
     }
 }
 
 impl NewAdmission {
-    fn read(self) -> Result<Admission, Problem> {
-        let usual = Admission::default();
+    fn validate(self) -> Result<Admission, Problem> {
+        let default = Admission::default();
         for (field, given) in
             [("ratePerMinute", self.rate_per_minute), ("maxShopping", self.max_shopping)]
         {
-            if given.is_some_and(|given| given == 0 || given > AT_ONCE_MAX) {
-                return Err(Problem::field(field, format!("must be 1 to {AT_ONCE_MAX}")));
+            if given.is_some_and(|given| given == 0 || given > ADMISSION_USERS_MAX) {
+                return Err(Problem::field(field, format!("must be 1 to {ADMISSION_USERS_MAX}")));
             }
         }
         let rate_per_minute = match (self.rate_per_minute, self.max_shopping) {
-            (None, None) => usual.rate_per_minute,
+            (None, None) => default.rate_per_minute,
             // Without a rate, only `maxShopping` limits admission.
             (rate, _) => rate.unwrap_or(0),
         };
         Ok(Admission {
             rate_per_minute,
             shopping_max: self.max_shopping.unwrap_or(0),
-            pass_ms: seconds("passSeconds", self.pass_seconds, usual.pass_ms)?,
+            pass_ms: parse_seconds("passSeconds", self.pass_seconds, default.pass_ms)?,
             paused: self.paused,
         })
     }
 }
 
-fn bytes32(field: &str, text: &str) -> Result<[u8; 32], Problem> {
+fn parse_hex32(field: &str, text: &str) -> Result<[u8; 32], Problem> {
     let mut bytes = [0; 32];
     let read = hex::decode_to_slice(text.trim(), &mut bytes);
     read.map_err(|_| Problem::field(field, "must be 64 hexadecimal digits"))?;
@@ -124,40 +123,40 @@ fn bytes32(field: &str, text: &str) -> Result<[u8; 32], Problem> {
 
 impl NewQueue {
     /// Returns the rules, and `secret` if the draw uses it.
-    fn read(
+    fn validate(
         self,
         event: &Event,
         secret: [u8; 32],
     ) -> Result<(QueueRules, Option<[u8; 32]>), Problem> {
-        let given = self.opens_at.as_deref().map(|text| moment("opensAt", text)).transpose()?;
+        let given = self.opens_at.as_deref().map(|text| parse_time("opensAt", text)).transpose()?;
         let opens_ms = given.unwrap_or(event.spec.sale_start_ms);
         let mut rules = QueueRules {
             draw_opens_ms: opens_ms,
             opens_ms,
             reveal_by_ms: opens_ms,
-            // Without a draw, the secret is never revealed: it only gives each request its own rules. The cluster
-            // identifies a queue by its rules, and doesn't open a closed one again.
+            // Without a draw the secret is never revealed, and only makes the rules unique. The
+            // cluster identifies a waiting room by its rules, and won't reopen a closed one.
             commitment: Sha256::digest(secret).into(),
             public_source: String::new(),
-            token_ms: seconds("tokenSeconds", self.token_seconds, TOKEN_MS)?,
-            admission: self.admission.unwrap_or_default().read()?,
+            token_ms: parse_seconds("tokenSeconds", self.token_seconds, TOKEN_MS)?,
+            admission: self.admission.unwrap_or_default().validate()?,
         };
         let Some(draw) = self.draw else { return Ok((rules, None)) };
-        rules.draw_opens_ms = moment("draw.opensAt", &draw.opens_at)?;
+        rules.draw_opens_ms = parse_time("draw.opensAt", &draw.opens_at)?;
         if rules.draw_opens_ms >= opens_ms {
             return Err(Problem::field("draw.opensAt", "must be before users are let in"));
         }
         rules.reveal_by_ms = match &draw.reveal_by {
             None => opens_ms.saturating_add(REVEAL_MS),
-            Some(text) => moment("draw.revealBy", text)?,
+            Some(text) => parse_time("draw.revealBy", text)?,
         };
         if rules.reveal_by_ms <= opens_ms {
             return Err(Problem::field("draw.revealBy", "must be after entries have closed"));
         }
-        text("draw.publicSource", &draw.public_source, PUBLIC_VALUE_BYTES_MAX)?;
+        check_text("draw.publicSource", &draw.public_source, PUBLIC_VALUE_BYTES_MAX)?;
         rules.public_source = draw.public_source;
         let Some(commitment) = &draw.commitment else { return Ok((rules, Some(secret))) };
-        rules.commitment = bytes32("draw.commitment", commitment)?;
+        rules.commitment = parse_hex32("draw.commitment", commitment)?;
         Ok((rules, None))
     }
 }
@@ -269,13 +268,13 @@ pub(crate) struct NewQueueView {
     secret: Option<String>,
 }
 
-/// Returns the queue after a change.
-async fn after(app: &App, event: EventId) -> Result<Answered<Queue>, Problem> {
+/// Reads the waiting room after a change.
+async fn read_after_change(app: &App, event: EventId) -> Result<Answered<Queue>, Problem> {
     app.inventory.queue(event).await.map_err(|error| Problem::from(error).after_side_effect())
 }
 
-async fn shown(app: &App, event: EventId) -> Result<Response, Problem> {
-    let found = after(app, event).await?;
+async fn waiting_room_response(app: &App, event: EventId) -> Result<Response, Problem> {
+    let found = read_after_change(app, event).await?;
     let now_ms = found.at.log_time_ms.max(time::now_ms());
     Ok(reply::json_at(StatusCode::OK, found.at, &QueueView::of(&found.value, now_ms)))
 }
@@ -305,19 +304,19 @@ pub(crate) async fn open(
     let event = access::event(&app, &id, &caller, Permission::Manage).await?.value;
     let request = key.request(&caller.subject, &format!("POST /events/{}/queue", event.id));
     app.recent_requests.check(&request, body.fingerprint)?;
-    // Derived from the request, so that a repeat opens the same queue and gets the same secret.
+    // Derived from the request, so that a retry opens the same waiting room with the same secret.
     let secret = app.tokens.derive_secret("secret of a draw", &[&request.bytes(4)]);
-    let (rules, made) = body.value.read(&event, secret)?;
+    let (rules, generated_secret) = body.value.validate(&event, secret)?;
     let opened = app.inventory.open_queue(event.id, rules, caller.user, request.key()).await;
     opened.map_err(|error| Problem::of_event(error, event.id))?;
-    let found = after(&app, event.id).await?;
+    let found = read_after_change(&app, event.id).await?;
     if found.value.phase == QueuePhase::Closed {
-        let what = "this queue was opened before, and is closed; another needs other rules";
-        return Err(Problem::new(ErrorCode::QueueClosed, what));
+        let detail = "this queue was opened before, and is closed; another needs other rules";
+        return Err(Problem::new(ErrorCode::QueueClosed, detail));
     }
     let now_ms = found.at.log_time_ms.max(time::now_ms());
     let queue = QueueView::of(&found.value, now_ms);
-    let view = NewQueueView { queue, secret: made.map(hex::encode) };
+    let view = NewQueueView { queue, secret: generated_secret.map(hex::encode) };
     Ok(reply::created(found.at, &view, &format!("/events/{}/queue", event.id)))
 }
 
@@ -362,10 +361,10 @@ pub(crate) async fn set_admission(
     body: Json<NewAdmission>,
 ) -> Result<Response, Problem> {
     let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
-    let (admission, key) = (body.value.read()?, key::request_key());
+    let (admission, key) = (body.value.validate()?, key::request_key());
     let set = app.inventory.set_queue_admission(event, admission, caller.user, key).await;
     set.map_err(|error| Problem::of_event(error, event))?;
-    shown(&app, event).await
+    waiting_room_response(&app, event).await
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -396,13 +395,13 @@ pub(crate) async fn fix_public_value(
     let value = hex::decode(body.value.public_value.trim()).ok();
     let value = value.filter(|value| (1..=PUBLIC_VALUE_BYTES_MAX).contains(&value.len()));
     let wrong = || {
-        let most = PUBLIC_VALUE_BYTES_MAX;
-        Problem::field("publicValue", format!("must be 1 to {most} bytes in hexadecimal digits"))
+        let max = PUBLIC_VALUE_BYTES_MAX;
+        Problem::field("publicValue", format!("must be 1 to {max} bytes in hexadecimal digits"))
     };
     let (value, key) = (value.ok_or_else(wrong)?, key::request_key());
     let fixed = app.inventory.fix_public_value(event, &value, caller.user, key).await;
     fixed.map_err(|error| Problem::of_event(error, event))?;
-    shown(&app, event).await
+    waiting_room_response(&app, event).await
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -435,10 +434,10 @@ pub(crate) async fn reveal(
     let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let request = key.request(&caller.subject, &format!("POST /events/{event}/queue/reveal"));
     app.recent_requests.check(&request, body.fingerprint)?;
-    let secret = bytes32("secret", &body.value.secret)?;
+    let secret = parse_hex32("secret", &body.value.secret)?;
     let revealed = app.inventory.reveal_secret(event, secret, caller.user, request.key()).await;
     revealed.map_err(|error| Problem::of_event(error, event))?;
-    shown(&app, event).await
+    waiting_room_response(&app, event).await
 }
 
 /// Close the waiting room.

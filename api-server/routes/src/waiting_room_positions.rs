@@ -1,6 +1,6 @@
-//! Users' places in a waiting room: entering, position and admission.
+//! A user's position in a waiting room: joining, following it and leaving.
 //!
-//! Admitted users hold places as usual; the cluster knows who they are.
+//! Admitted users hold places as usual, because the cluster knows who is admitted.
 
 use api_app::app::App;
 use api_app::broadcasters::message::Message;
@@ -26,13 +26,13 @@ use serde_json::json;
 use utoipa::ToSchema;
 
 use crate::holds::NO_BODY;
-use crate::live::{as_events, no_handshake, over_socket, until_stopped};
+use crate::live::{not_a_websocket, sse_response, until_stopped, websocket_response};
 use crate::values;
 
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = QueuePlace)]
-pub(crate) struct PlaceView {
+pub(crate) struct PositionView {
     event_id: String,
     /// The number of the entry, from 0, in the order of entering. The draw is computed from it.
     entry: u32,
@@ -69,7 +69,7 @@ const fn status(standing: QueueStanding) -> &'static str {
     }
 }
 
-impl PlaceView {
+impl PositionView {
     fn of(app: &App, place: &QueuePlace, now_ms: u64) -> Self {
         let QueuePlace { event, user, admitted_until_ms: until_ms, .. } = *place;
         let admitted = place.standing == QueueStanding::Admitted;
@@ -87,7 +87,7 @@ impl PlaceView {
     }
 }
 
-/// Enters the caller into the waiting room. A caller who has a place keeps it.
+/// Adds the caller to the waiting room. A caller who is already in it keeps their position.
 pub async fn enter(
     app: &App,
     caller: &Caller,
@@ -99,10 +99,10 @@ pub async fn enter(
     app.proof_of_work.check(&app.tokens, (caller.user, event), proof)?;
     match app.inventory.join_queue(event, caller.user, key).await {
         Ok(joined) => Ok(joined),
-        // Elsewhere this code means that a user may have no more places.
+        // The default message for this code is about seat limits, so replace it.
         Err(Error::Refused(Refusal { code: ErrorCode::LimitExceeded, limit, .. })) => {
-            let what = format!("one user can enter this waiting room {limit} times");
-            Err(Problem::new(ErrorCode::LimitExceeded, what).with("maxEntries", json!(limit)))
+            let detail = format!("one user can enter this waiting room {limit} times");
+            Err(Problem::new(ErrorCode::LimitExceeded, detail).with("maxEntries", json!(limit)))
         }
         Err(error) => Err(access::refusal_problem(app, caller, event, error).await),
     }
@@ -117,7 +117,7 @@ pub async fn enter(
     params(("eventId" = String, Path),
         ("proof" = Option<String>, Query, description = "Solution of the `challenge`: what ALTCHA's widget gives"),
         ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
-    responses((status = 201, description = "The caller's place", body = PlaceView),
+    responses((status = 201, description = "The caller's place", body = PositionView),
         (status = 403, description = "not-allowed: the shop asks for a confirmed email address; proof-needed"),
         (status = 404, description = "event-not-found, queue-not-found"),
         (status = 409, description = "queue-not-open, queue-closed, queue-full, sale-closed, limit-exceeded: the caller \
@@ -136,12 +136,12 @@ pub(crate) async fn join(
     let joined = enter(&app, &caller, event, request.key(), query.get("proof")).await?;
     let now_ms = joined.at.log_time_ms.max(time::now_ms());
     let token = app.tokens.queue_token(event, caller.user, now_ms.saturating_add(token_ms));
-    let view = PlaceView { token: Some(token), ..PlaceView::of(&app, &joined.value, now_ms) };
+    let view = PositionView { token: Some(token), ..PositionView::of(&app, &joined.value, now_ms) };
     Ok(reply::created(joined.at, &view, &format!("/events/{event}/queue/place")))
 }
 
-/// Returns the user whose place is asked for: that of the queue token, or the caller.
-fn whose(
+/// Returns the user named by the queue token, or else the caller.
+fn resolve_user(
     app: &App,
     event: EventId,
     caller: Result<Caller, Problem>,
@@ -162,7 +162,7 @@ fn whose(
 #[utoipa::path(get, path = "/events/{eventId}/queue/place", tag = "queue", security(("bearer" = [])),
     params(("eventId" = String, Path),
         ("token" = Option<String>, Query, description = "The `token` of the place, instead of an access token")),
-    responses((status = 200, description = "The place", body = PlaceView),
+    responses((status = 200, description = "The place", body = PositionView),
         (status = 404, description = "event-not-found, queue-not-joined")))]
 pub(crate) async fn mine(
     State(app): State<App>,
@@ -172,12 +172,12 @@ pub(crate) async fn mine(
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
     let event = find::event_id(&id)?;
-    let user = whose(&app, event, caller, &query)?;
+    let user = resolve_user(&app, event, caller, &query)?;
     let found = app.replicas.queue_place(event, user, false).await?;
     let now_ms = found.at.log_time_ms.max(time::now_ms());
     let reply =
-        reply::json_at(StatusCode::OK, found.at, &PlaceView::of(&app, &found.value, now_ms));
-    // With a queue token, the address alone identifies the user, so nobody may cache the answer.
+        reply::json_at(StatusCode::OK, found.at, &PositionView::of(&app, &found.value, now_ms));
+    // With a queue token, the URL alone identifies the user, so the response must not be cached.
     Ok(cache::apply(&headers, reply, "", CachePolicy::Never))
 }
 
@@ -200,29 +200,29 @@ pub(crate) async fn leave(
     Ok(reply::no_content(left.at))
 }
 
-/// Returns the messages for a waiting user, beginning with the current place.
+/// Returns the stream of updates for a waiting user, starting with the current position.
 async fn messages(
     app: &App,
     event: EventId,
     user: UserId,
 ) -> Result<BoxStream<'static, Message>, Problem> {
     if !app.broadcasters.has_waiting_room(event) {
-        // Fails if the user has no place: then no line is started either.
+        // Fails if the user has not joined, so that no broadcaster is started in vain.
         app.replicas.queue_place(event, user, false).await?;
     }
     let mut waiter = subscribe_to_waiting_room(app, event, user)?;
     waiter.load_position(&app.replicas).await?;
-    let told = stream::unfold((app.clone(), waiter), move |(app, mut waiter)| async move {
-        let told = waiter.next(&app.replicas).await?;
-        let (kind, mut value) = match &told.place {
-            Some(place) => ("place", json!(PlaceView::of(&app, place, time::now_ms()))),
+    let updates = stream::unfold((app.clone(), waiter), move |(app, mut waiter)| async move {
+        let update = waiter.next(&app.replicas).await?;
+        let (kind, mut value) = match &update.place {
+            Some(place) => ("place", json!(PositionView::of(&app, place, time::now_ms()))),
             None => ("closed", json!({"eventId": event.to_string()})),
         };
         value["type"] = json!(kind);
-        let message = Message { revision: told.revision, kind, text: value.to_string().into() };
+        let message = Message { revision: update.revision, kind, text: value.to_string().into() };
         Some((message, (app, waiter)))
     });
-    Ok(until_stopped(app, told))
+    Ok(until_stopped(app, updates))
 }
 
 /// Follow my place as server-sent events.
@@ -245,9 +245,9 @@ pub(crate) async fn stream(
     query: Query,
 ) -> Result<Response, Problem> {
     let event = find::event_id(&id)?;
-    let user = whose(&app, event, caller, &query)?;
+    let user = resolve_user(&app, event, caller, &query)?;
     let max = query.number::<usize>("max")?.unwrap_or(usize::MAX);
-    Ok(as_events(messages(&app, event, user).await?, max))
+    Ok(sse_response(messages(&app, event, user).await?, max))
 }
 
 /// Follow my place over a WebSocket.
@@ -268,7 +268,7 @@ pub(crate) async fn socket(
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Result<Response, Problem> {
     let event = find::event_id(&id)?;
-    let user = whose(&app, event, caller, &query)?;
-    let upgrade = upgrade.map_err(|_| no_handshake())?;
-    Ok(over_socket(upgrade, messages(&app, event, user).await?))
+    let user = resolve_user(&app, event, caller, &query)?;
+    let upgrade = upgrade.map_err(|_| not_a_websocket())?;
+    Ok(websocket_response(upgrade, messages(&app, event, user).await?))
 }

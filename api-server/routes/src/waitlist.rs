@@ -1,4 +1,5 @@
-//! Waitlists: users who find too few free places wait for them, and are served before anybody else can buy.
+//! Waitlists: users wait for sold-out places, and are offered freed ones before anybody else can
+//! buy them.
 //!
 //! An offer is a booking of the waiting user, which is shown, paid and released like any other.
 
@@ -22,17 +23,17 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
-use crate::best_available::numbers;
+use crate::best_available::indexes_of_names;
 use crate::booking_view::{self, BookingView};
 use crate::holds::NO_BODY;
 use crate::values;
 
-/// Places of one entry; the core has the same bound.
+/// Maximum places per entry; the core has the same limit.
 pub const QUANTITY_MAX: u32 = 32;
-/// Shortest and longest offer; the core has the same bounds.
+/// Shortest and longest duration of an offer; the core has the same limits.
 const OFFER_SECONDS_MIN: u64 = 10;
 const OFFER_SECONDS_MAX: u64 = 7 * 24 * 60 * 60;
-/// Names no time, since nobody knows if or when places come back.
+/// Gives no estimate, since nobody knows if or when places will be freed.
 pub(crate) const NOTIFICATION: &str =
     "You hear from us as soon as places come back and are held for you.";
 const LIMIT: u32 = 20;
@@ -40,8 +41,7 @@ const LIMIT_MAX: u32 = 100;
 
 #[derive(Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[schema(as = NewWaitlistEntry)]
-pub struct NewWish {
+pub struct NewWaitlistEntry {
     /// Number of places, all at once. Either this or `seatsRequested` is required.
     #[schema(minimum = 1, maximum = 32)]
     quantity: Option<u32>,
@@ -54,7 +54,7 @@ pub struct NewWish {
     #[serde(default)]
     categories: Vec<String>,
     #[serde(default)]
-    together: Nearness,
+    together: PlaceProximity,
     /// At least one wheelchair place, and companion seats for the others.
     #[serde(default)]
     accessible: bool,
@@ -63,26 +63,25 @@ pub struct NewWish {
 /// preferred: as close together as possible. adjacent: side by side, or in one standing area.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
-#[schema(as = PlaceProximity)]
-enum Nearness {
+enum PlaceProximity {
     #[default]
     Preferred,
     Adjacent,
 }
 
-impl NewWish {
-    /// Reads a form, which names no user.
+impl NewWaitlistEntry {
+    /// Builds the request from a shop form.
     pub fn of_form(
         quantity: Option<u32>,
         categories: Vec<String>,
         adjacent: bool,
         accessible: bool,
     ) -> Self {
-        let together = if adjacent { Nearness::Adjacent } else { Nearness::Preferred };
+        let together = if adjacent { PlaceProximity::Adjacent } else { PlaceProximity::Preferred };
         Self { quantity, categories, together, accessible, ..Self::default() }
     }
 
-    pub fn read(self, layout: &Layout) -> Result<Wish, Problem> {
+    pub fn validate(self, layout: &Layout) -> Result<Wish, Problem> {
         let (field, quantity) = match (self.quantity, self.seats_requested) {
             (Some(quantity), None) => ("quantity", quantity),
             (None, Some(quantity)) => ("seatsRequested", quantity),
@@ -99,13 +98,13 @@ impl NewWish {
         if quantity == 0 || quantity > QUANTITY_MAX {
             return Err(Problem::field(field, format!("must be 1 to {QUANTITY_MAX}")));
         }
-        let known = layout.map.categories.iter().map(|category| category.name.as_str());
+        let names = layout.map.categories.iter().map(|category| category.name.as_str());
         Ok(Wish {
             quantity,
-            categories: numbers("categories", &self.categories, known)?,
+            categories: indexes_of_names("categories", &self.categories, names)?,
             adjacent: match self.together {
-                Nearness::Preferred => false,
-                Nearness::Adjacent => true,
+                PlaceProximity::Preferred => false,
+                PlaceProximity::Adjacent => true,
             },
             accessible: self.accessible,
         })
@@ -115,7 +114,7 @@ impl NewWish {
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = WaitlistEntry)]
-pub(crate) struct WaiterView {
+pub(crate) struct WaitlistEntryView {
     waitlist_id: String,
     event_id: String,
     /// The number of the entry on the list.
@@ -131,7 +130,7 @@ pub(crate) struct WaiterView {
     quantity: u32,
     /// An empty list means all.
     categories: Vec<String>,
-    together: Nearness,
+    together: PlaceProximity,
     accessible: bool,
     joined_at: String,
     /// Present from the first offer on.
@@ -165,7 +164,7 @@ const fn status(standing: WaitStanding) -> &'static str {
     }
 }
 
-impl WaiterView {
+impl WaitlistEntryView {
     fn of(waiter: &Waiter, layout: &Layout) -> Self {
         let Wish { quantity, categories, adjacent, accessible } = &waiter.wish;
         let name = |number: &u32| layout.category_name(*number).to_owned();
@@ -183,7 +182,7 @@ impl WaiterView {
             estimated_notification: waits.then_some(NOTIFICATION),
             quantity: *quantity,
             categories: categories.iter().map(name).collect(),
-            together: if *adjacent { Nearness::Adjacent } else { Nearness::Preferred },
+            together: if *adjacent { PlaceProximity::Adjacent } else { PlaceProximity::Preferred },
             accessible: *accessible,
             joined_at: time::rfc3339(waiter.joined_ms),
             offer: waiter.booking.map(offer),
@@ -203,12 +202,12 @@ pub async fn enter(
     access::require_verified_buyer(app, caller).await?;
     match app.inventory.join_waitlist(event.id, wish, caller.user, key).await {
         Ok(joined) => Ok(joined),
-        // The same code means that a user may have no more places.
+        // The cluster uses this code for the seat limit too. The limit's value tells the two apart.
         Err(Error::Refused(Refusal { code: ErrorCode::LimitExceeded, limit, .. }))
             if limit != u64::from(event.spec.max_seats_per_user) =>
         {
-            let what = format!("one user can join this waitlist {limit} times");
-            Err(Problem::new(ErrorCode::LimitExceeded, what).with("maxEntries", json!(limit)))
+            let detail = format!("one user can join this waitlist {limit} times");
+            Err(Problem::new(ErrorCode::LimitExceeded, detail).with("maxEntries", json!(limit)))
         }
         Err(error) => Err(access::refusal_problem(app, caller, event.id, error).await),
     }
@@ -220,10 +219,10 @@ pub async fn enter(
 /// suit, who gets an email. A second request for the same returns the existing entry; to ask for
 /// something else, leave first.
 #[utoipa::path(post, path = "/events/{eventId}/waitlist", tag = "waitlist",
-    security(("bearer" = [])), request_body = NewWish,
+    security(("bearer" = [])), request_body = NewWaitlistEntry,
     params(("eventId" = String, Path),
         ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
-    responses((status = 201, description = "The caller's entry", body = WaiterView),
+    responses((status = 201, description = "The caller's entry", body = WaitlistEntryView),
         (status = 403, description = "not-allowed: userId is not the caller; queue-pass-needed"),
         (status = 404, description = "event-not-found"),
         (status = 409, description = "waitlist-not-needed, waitlist-joined, waitlist-closed, \
@@ -234,17 +233,17 @@ pub(crate) async fn join(
     caller: Caller,
     key: IdempotencyKey,
     Path(id): Path<String>,
-    body: Json<NewWish>,
+    body: Json<NewWaitlistEntry>,
 ) -> Result<Response, Problem> {
-    let known = access::cached_visible_event(&app, &id, Some(&caller)).await?;
-    let event = known.id;
+    let cached_event = access::cached_visible_event(&app, &id, Some(&caller)).await?;
+    let event = cached_event.id;
     caller.require_user_id(body.value.user_id.as_deref())?;
     let request = key.request(&caller.subject, &format!("POST /events/{event}/waitlist"));
     app.recent_requests.check(&request, body.fingerprint)?;
     let layout = find::layout_of(&app, event).await?;
-    let wish = body.value.read(&layout)?;
-    let joined = enter(&app, &caller, &known, wish, request.key()).await?;
-    let view = WaiterView::of(&joined.value, &layout);
+    let wish = body.value.validate(&layout)?;
+    let joined = enter(&app, &caller, &cached_event, wish, request.key()).await?;
+    let view = WaitlistEntryView::of(&joined.value, &layout);
     Ok(reply::created(joined.at, &view, &format!("/events/{event}/waitlist")))
 }
 
@@ -253,7 +252,7 @@ pub(crate) async fn join(
 /// The latest one, with its offer if there is one.
 #[utoipa::path(get, path = "/events/{eventId}/waitlist", tag = "waitlist",
     security(("bearer" = [])), params(("eventId" = String, Path)),
-    responses((status = 200, description = "The entry", body = WaiterView),
+    responses((status = 200, description = "The entry", body = WaitlistEntryView),
         (status = 404, description = "event-not-found, waitlist-not-joined")))]
 pub(crate) async fn mine(
     State(app): State<App>,
@@ -262,11 +261,11 @@ pub(crate) async fn mine(
 ) -> Result<Response, Problem> {
     let event = access::cached_visible_event(&app, &id, Some(&caller)).await?.id;
     let found = app.inventory.waiter(event, caller.user).await?;
-    shown(&app, &found).await
+    entry_response(&app, &found).await
 }
 
-/// Gives up the caller's latest entry, or declines what it was offered.
-pub async fn give_up(app: &App, caller: &Caller, event: EventId) -> Result<Position, Problem> {
+/// Withdraws the caller's latest entry, or declines its offer.
+pub async fn withdraw(app: &App, caller: &Caller, event: EventId) -> Result<Position, Problem> {
     let entry = app.inventory.waiter(event, caller.user).await?.value.entry;
     let left = app.inventory.leave_waitlist(event, entry, caller.user, key::request_key()).await;
     let left = match left {
@@ -274,7 +273,7 @@ pub async fn give_up(app: &App, caller: &Caller, event: EventId) -> Result<Posit
         Err(error) => return Err(access::refusal_problem(app, caller, event, error).await),
     };
     match left.value.standing {
-        // A paid offer is a booking like any other, and is returned as one.
+        // A paid offer is an ordinary booking, so it has to be refunded instead.
         WaitStanding::Bought => Err(Problem::new(
             ErrorCode::BookingStateConflict,
             "the offer is paid already, so it can't be declined",
@@ -303,12 +302,12 @@ pub(crate) async fn leave(
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     let event = access::cached_visible_event(&app, &id, Some(&caller)).await?.id;
-    let at = give_up(&app, &caller, event).await?;
+    let at = withdraw(&app, &caller, event).await?;
     Ok(reply::no_content(at))
 }
 
-/// Accepts the caller's offer: its places are held for the time of a new hold, counted from now. This works once.
-pub async fn take_up(
+/// Accepts the caller's offer, which restarts the hold's timer. This works only once.
+pub async fn accept_offer(
     app: &App,
     caller: &Caller,
     event: EventId,
@@ -340,8 +339,8 @@ pub(crate) async fn accept(
     let event = access::cached_visible_event(&app, &id, Some(&caller)).await?.id;
     let request = key.request(&caller.subject, &format!("POST /events/{event}/waitlist/accept"));
     app.recent_requests.check(&request, NO_BODY)?;
-    let accepted = take_up(&app, &caller, event, request.key()).await?;
-    booking_view::shown(&app, &caller, accepted).await
+    let accepted = accept_offer(&app, &caller, event, request.key()).await?;
+    booking_view::booking_response(&app, &caller, accepted).await
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -401,8 +400,8 @@ pub(crate) async fn set(
     let event = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
     let NewRules { open, offer_seconds } = body.value;
     if !(OFFER_SECONDS_MIN..=OFFER_SECONDS_MAX).contains(&offer_seconds) {
-        let what = format!("must be {OFFER_SECONDS_MIN} to {OFFER_SECONDS_MAX}");
-        return Err(Problem::field("offerSeconds", what));
+        let detail = format!("must be {OFFER_SECONDS_MIN} to {OFFER_SECONDS_MAX}");
+        return Err(Problem::field("offerSeconds", detail));
     }
     let rules = WaitlistRules { offer_ms: offer_seconds * 1_000, closed: !open };
     app.inventory.set_waitlist(event, rules, caller.user, key::request_key()).await?;
@@ -417,7 +416,7 @@ pub(crate) async fn set(
 pub(crate) struct EntriesView {
     waitlist: WaitlistView,
     /// In the order of joining.
-    entries: Vec<WaiterView>,
+    entries: Vec<WaitlistEntryView>,
     /// Send it as `cursor` for the next page. Missing on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]
     next_cursor: Option<String>,
@@ -451,9 +450,9 @@ pub(crate) async fn entries(
     let list = app.inventory.waitlist(event).await?.value;
     let page = app.inventory.waiters(event, from.unwrap_or(0), limit, !all).await?;
     let layout = find::layout_of(&app, event).await?;
-    let entry = |waiter: &Waiter| WaiterView {
+    let entry = |waiter: &Waiter| WaitlistEntryView {
         user_id: Some(waiter.user.to_string()),
-        ..WaiterView::of(waiter, &layout)
+        ..WaitlistEntryView::of(waiter, &layout)
     };
     let view = EntriesView {
         waitlist: WaitlistView::of(&list),
@@ -463,7 +462,7 @@ pub(crate) async fn entries(
     Ok(reply::json_at(StatusCode::OK, page.at, &view))
 }
 
-async fn shown(app: &App, found: &Answered<Waiter>) -> Result<Response, Problem> {
+async fn entry_response(app: &App, found: &Answered<Waiter>) -> Result<Response, Problem> {
     let layout = find::layout_of(app, found.value.event).await?;
-    Ok(reply::json_at(StatusCode::OK, found.at, &WaiterView::of(&found.value, &layout)))
+    Ok(reply::json_at(StatusCode::OK, found.at, &WaitlistEntryView::of(&found.value, &layout)))
 }

@@ -11,13 +11,13 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use maud::{Markup, html};
 
-use crate::email_links::refused;
-use crate::redirects::{go_to, next_path};
-use crate::visitor::{Sent, Visitor};
+use crate::email_links::form_with_error;
+use crate::redirects::{redirect, safe_next_path};
+use crate::visitor::{SubmittedForm, Visitor};
 use crate::{choice, frame};
 
 pub(crate) async fn sign_in_form(visitor: Visitor, query: Query) -> Response {
-    let next = next_path(query.get("next").unwrap_or("/"));
+    let next = safe_next_path(query.get("next").unwrap_or("/"));
     let content = sign_in_content(&visitor, next, "");
     frame::page(&visitor, StatusCode::OK, t!("Sign in"), &content)
 }
@@ -40,19 +40,19 @@ fn sign_in_content(visitor: &Visitor, next: &str, email: &str) -> Markup {
     frame::card(t!("Sign in"), &content)
 }
 
-pub(crate) async fn sign_in(State(app): State<App>, sent: Sent) -> Response {
-    let (next, email) = (next_path(sent.get("next")), sent.get("email"));
-    match accounts::sign_in(&app, email, sent.password(), &IdempotencyKey(None)).await {
-        Ok(session) => signed_in(&app, &sent.visitor, &session, next).await,
+pub(crate) async fn sign_in(State(app): State<App>, form_data: SubmittedForm) -> Response {
+    let (next, email) = (safe_next_path(form_data.get("next")), form_data.get("email"));
+    match accounts::sign_in(&app, email, form_data.password(), &IdempotencyKey(None)).await {
+        Ok(session) => finish_sign_in(&app, &form_data.visitor, &session, next).await,
         Err(problem) => {
-            let form = sign_in_content(&sent.visitor, next, email);
-            refused(&sent.visitor, &problem, t!("Sign in"), &form)
+            let form = sign_in_content(&form_data.visitor, next, email);
+            form_with_error(&form_data.visitor, &problem, t!("Sign in"), &form)
         }
     }
 }
 
 pub(crate) async fn register_form(visitor: Visitor, query: Query) -> Response {
-    let next = next_path(query.get("next").unwrap_or("/"));
+    let next = safe_next_path(query.get("next").unwrap_or("/"));
     let content = register_content(&visitor, next, ["", "", ""]);
     frame::page(&visitor, StatusCode::OK, t!("Register"), &content)
 }
@@ -65,9 +65,9 @@ fn register_content(visitor: &Visitor, next: &str, [first, last, email]: [&str; 
             label { (t!("Email")) input type="email" name="email" required autocomplete="username" value=(email); }
             label { (t!("Password, at least eight characters"))
                 input type="password" name="password" required minlength="8" autocomplete="new-password"; }
-            label { (t!("First name")) (frame::optional())
+            label { (t!("First name")) (frame::optional_marker())
                 input name="first_name" autocomplete="given-name" value=(first); }
-            label { (t!("Last name")) (frame::optional())
+            label { (t!("Last name")) (frame::optional_marker())
                 input name="last_name" autocomplete="family-name" value=(last); }
             button.main type="submit" { (t!("Register")) }
         }
@@ -76,46 +76,49 @@ fn register_content(visitor: &Visitor, next: &str, [first, last, email]: [&str; 
     frame::card(t!("Register"), &content)
 }
 
-pub(crate) async fn register(State(app): State<App>, sent: Sent) -> Response {
-    let next = next_path(sent.get("next"));
-    let (first, last, email) = (sent.get("first_name"), sent.get("last_name"), sent.get("email"));
+pub(crate) async fn register(State(app): State<App>, form_data: SubmittedForm) -> Response {
+    let next = safe_next_path(form_data.get("next"));
+    let (first, last, email) =
+        (form_data.get("first_name"), form_data.get("last_name"), form_data.get("email"));
     let registration = Registration {
         email: email.to_owned(),
-        password: sent.password(),
+        password: form_data.password(),
         first_name: first.to_owned(),
         last_name: last.to_owned(),
         phone: String::new(),
     };
     let request = IdempotencyKey(None).request("", "POST /auth/register");
     match accounts::register(&app, registration, &request).await {
-        Ok(session) => signed_in(&app, &sent.visitor, &session, next).await,
+        Ok(session) => finish_sign_in(&app, &form_data.visitor, &session, next).await,
         Err(problem) => {
-            let content = register_content(&sent.visitor, next, [first, last, email]);
-            refused(&sent.visitor, &problem, t!("Register"), &content)
+            let content = register_content(&form_data.visitor, next, [first, last, email]);
+            form_with_error(&form_data.visitor, &problem, t!("Register"), &content)
         }
     }
 }
 
-async fn signed_in(app: &App, visitor: &Visitor, session: &Session, next: &str) -> Response {
+async fn finish_sign_in(app: &App, visitor: &Visitor, session: &Session, next: &str) -> Response {
     let next = match app.tokens.verify(&session.access) {
-        Ok(token) => choice::go_on(app, visitor, &Caller::from_claims(token), next).await,
+        Ok(token) => {
+            choice::path_after_sign_in(app, visitor, &Caller::from_claims(token), next).await
+        }
         Err(_) => next.to_owned(),
     };
-    let mut response = go_to(&next);
+    let mut response = redirect(&next);
     visitor.start_session(&mut response, &session.access);
     response
 }
 
-pub(crate) async fn sign_out(State(app): State<App>, sent: Sent) -> Response {
-    if let Some(caller) = &sent.visitor.caller
+pub(crate) async fn sign_out(State(app): State<App>, form_data: SubmittedForm) -> Response {
+    if let Some(caller) = &form_data.visitor.caller
         && let Err(problem) = sessions::end(&app, caller, false).await
     {
         tracing::warn!(code = problem.code().as_str(), "end a session");
     }
-    let mut response = sent.visitor.remember(go_to("/"));
-    sent.visitor.end_session(&mut response);
-    sent.visitor.forget_hold(&mut response);
-    // The next person at this computer must not see the tickets of a guest's booking either.
-    sent.visitor.forget_order(&mut response);
+    let mut response = form_data.visitor.with_csrf_cookie(redirect("/"));
+    form_data.visitor.end_session(&mut response);
+    form_data.visitor.forget_hold(&mut response);
+    // Also forget guest bookings, or the next person at this computer would see their tickets.
+    form_data.visitor.forget_order(&mut response);
     response
 }

@@ -1,4 +1,4 @@
-//! Handlers of a booking's page, of its forms and of its downloads.
+//! Handlers for a booking's page, forms and downloads.
 
 use api_app::app::App;
 use api_app::http::{IdempotencyKey, Path};
@@ -14,26 +14,29 @@ use rowlock_client::types::Named;
 use rowlock_proto::ErrorCode;
 
 use crate::booking_page::render;
-use crate::forms::{Known, Order};
-use crate::redirects::go_to;
+use crate::forms::{BookingForm, IdentifiedVisitor};
+use crate::redirects::redirect;
 
 pub(crate) async fn show(
     State(app): State<App>,
-    Known { visitor, caller }: Known,
+    IdentifiedVisitor { visitor, caller }: IdentifiedVisitor,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     render(&app, &visitor, &caller, &id, None).await
 }
 
-pub(crate) async fn give_back(State(app): State<App>, order: Order) -> Result<Response, Problem> {
-    let Order { booking, caller, sent } = &order;
-    let named = sent.all("place");
+pub(crate) async fn return_tickets(
+    State(app): State<App>,
+    order: BookingForm,
+) -> Result<Response, Problem> {
+    let BookingForm { booking, caller, form_data } = &order;
+    let named = form_data.all("place");
     let places = named.iter().map(|place| place.parse().ok()).collect::<Option<Vec<u32>>>();
     // An empty list would mean all places.
     let returned = match places.filter(|places| !places.is_empty()) {
         None => Err(Problem::invalid("choose the tickets that you want to return")),
         Some(places) => {
-            let key = IdempotencyKey(Some(format!("page-{}", sent.get("nonce"))));
+            let key = IdempotencyKey(Some(format!("page-{}", form_data.get("nonce"))));
             let route = format!("POST /bookings/{}/refund", booking.id);
             let request = key.request(&caller.subject, &route);
             let named = Named { places: &places, seats: &[] };
@@ -47,62 +50,75 @@ pub(crate) async fn give_back(State(app): State<App>, order: Order) -> Result<Re
         let _work = app.running_payments.enter(booking.id);
         pay_owed(&app, &decided.value.booking).await;
     }
-    order.answer(&app, returned).await
+    order.respond(&app, returned).await
 }
 
 /// Applies the promotion code that the form names, or removes the one that the hold has.
-pub(crate) async fn promote(State(app): State<App>, order: Order) -> Result<Response, Problem> {
-    let (id, code) = (order.booking.id.to_string(), order.sent.get("code"));
+pub(crate) async fn set_promotion(
+    State(app): State<App>,
+    order: BookingForm,
+) -> Result<Response, Problem> {
+    let (id, code) = (order.booking.id.to_string(), order.form_data.get("code"));
     let set = promotions::set(&app, &order.caller, &id, code, key::request_key()).await;
-    order.answer(&app, set).await
+    order.respond(&app, set).await
 }
 
 pub(crate) async fn release(
     State(app): State<App>,
-    Order { booking, caller, sent }: Order,
+    BookingForm { booking, caller, form_data }: BookingForm,
 ) -> Result<Response, Problem> {
-    bookings::give_back(&app, booking.id, caller.user).await?;
-    let mut response = go_to(&format!("/events/{}", booking.event));
-    sent.visitor.forget_hold(&mut response);
+    bookings::release_hold(&app, booking.id, caller.user).await?;
+    let mut response = redirect(&format!("/events/{}", booking.event));
+    form_data.visitor.forget_hold(&mut response);
     Ok(response)
 }
 
 pub(crate) async fn show_ticket(
     State(app): State<App>,
-    Known { visitor, caller }: Known,
+    IdentifiedVisitor { visitor, caller }: IdentifiedVisitor,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    Ok(visitor.remember(ticket_downloads::page(&app, &caller, &id, true).await?.into_response()))
+    Ok(visitor
+        .with_csrf_cookie(ticket_downloads::page(&app, &caller, &id, true).await?.into_response()))
 }
 
-pub(crate) async fn paper(
+pub(crate) async fn tickets_pdf(
     State(app): State<App>,
-    known: Known,
+    identified: IdentifiedVisitor,
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Response, Problem> {
-    ticket_downloads::whole(&app, &known.caller, &id, "pdf", ticket_downloads::paper_of(&query)?)
-        .await
+    ticket_downloads::booking_file(
+        &app,
+        &identified.caller,
+        &id,
+        "pdf",
+        ticket_downloads::parse_paper_size(&query)?,
+    )
+    .await
 }
 
 pub(crate) async fn receipt(
     State(app): State<App>,
-    known: Known,
+    identified: IdentifiedVisitor,
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Response, Problem> {
-    receipts::pdf(&app, &known.caller, &id, &query).await
+    receipts::pdf(&app, &identified.caller, &id, &query).await
 }
 
-pub(crate) async fn visit(
+pub(crate) async fn calendar_entry(
     State(app): State<App>,
-    known: Known,
+    identified: IdentifiedVisitor,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    ticket_downloads::whole(&app, &known.caller, &id, "ics", PageSize::A4).await
+    ticket_downloads::booking_file(&app, &identified.caller, &id, "ics", PageSize::A4).await
 }
 
-pub(crate) async fn extend(State(app): State<App>, order: Order) -> Result<Response, Problem> {
+pub(crate) async fn extend(
+    State(app): State<App>,
+    order: BookingForm,
+) -> Result<Response, Problem> {
     let (booking, user) = (&order.booking, order.caller.user);
     let extended = match app.inventory.extend_hold(booking.id, user, key::request_key()).await {
         Ok(_) => Ok(()),
@@ -110,5 +126,5 @@ pub(crate) async fn extend(State(app): State<App>, order: Order) -> Result<Respo
         Err(error) if error.code() == Some(ErrorCode::HoldAlreadyExtended) => Ok(()),
         Err(error) => Err(Problem::of_booking(error, booking)),
     };
-    order.answer(&app, extended).await
+    order.respond(&app, extended).await
 }

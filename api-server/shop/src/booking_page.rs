@@ -1,4 +1,4 @@
-//! Renders a booking's page: the checkout, what became of it, and the tickets.
+//! Renders a booking's page by its state: checkout, tickets, or a notice that it has ended.
 
 use api_app::app::App;
 use api_app::auth::orders;
@@ -35,71 +35,71 @@ pub(crate) async fn render(
     let seller = Seller::of(app, &event).await;
     let head = order::head(&event, seller.as_ref());
     let bill = order::bill(booking, &layout, &fees);
-    // A free booking needs no card, and no provider takes a payment of 0.
+    // A free booking needs no card, and providers reject a payment of 0.
     let cards = (booking.total != 0)
         .then(|| app.provider.card_form(booking.total, &booking.currency))
         .flatten();
-    let papers = || receipt_links(app, booking, &event);
+    let receipts = || receipt_links(app, booking, &event);
     let (title, content) = match booking.state {
         BookingState::Held | BookingState::Paying | BookingState::Capturing => {
-            let asks = caller.order.is_some() && orders::buyer_email(booking).is_none();
-            let payment = if asks {
-                checkout::introduction(app, visitor, booking).await
+            let needs_buyer = caller.order.is_some() && orders::buyer_email(booking).is_none();
+            let payment = if needs_buyer {
+                checkout::buyer_form(app, visitor, booking).await
             } else {
-                checkout::ways(app, visitor, booking, cards.as_ref())
+                checkout::payment_forms(app, visitor, booking, cards.as_ref())
             };
             let order = html! {
-                (head) (bill) (promotion(visitor, booking))
+                (head) (bill) (promotion_form(visitor, booking))
                 div.stack.tight {
-                    p.small.soft { (returns::words(booking, &event)) }
+                    p.small.soft { (returns::policy_text(booking, &event)) }
                     @if let Some(seller) = &seller { (seller.terms()) }
                 }
             };
             (t!("Checkout"), checkout(app, visitor, (booking, &event), (&order, &payment)))
         }
         BookingState::Confirmed => {
-            let by_desk =
+            let is_desk =
                 caller.order.is_some() && booking.extras.money.as_ref().is_some_and(|it| it.direct);
-            let returns = (!by_desk).then(|| returns::form(visitor, booking, &event, &layout));
+            let returns = (!is_desk).then(|| returns::form(visitor, booking, &event, &layout));
             let content = html! {
                 (tickets(app, booking, &layout, &head))
                 section.card.narrow.stack {
                     h2 { (t!("Your booking")) }
                     (bill)
                     (returns::refunds(booking))
-                    div.line { (papers()) }
+                    div.line { (receipts()) }
                 }
                 @if let Some(returns) = returns { (returns) }
             };
             (t!("Your tickets"), content)
         }
         BookingState::Released => {
-            (t!("Given back"), gone(t!("You gave these seats back."), &event))
+            (t!("Given back"), ended_card(t!("You gave these seats back."), &event))
         }
         BookingState::Expired => {
-            let words = t!("The time for these seats is over; nothing was charged.");
-            (t!("Time is over"), gone(words, &event))
+            let text = t!("The time for these seats is over; nothing was charged.");
+            (t!("Time is over"), ended_card(text, &event))
         }
         BookingState::RefundDue => {
-            let words = t!("The payment came too late and is given back.");
-            (t!("Refunded"), gone(words, &event))
+            let text = t!("The payment came too late and is given back.");
+            (t!("Refunded"), ended_card(text, &event))
         }
         BookingState::Refunded if event.state == EventState::Cancelled => {
-            (t!("Cancelled"), called_off(booking, &event, &papers()))
+            (t!("Cancelled"), cancelled_card(booking, &event, &receipts()))
         }
         BookingState::Refunded => {
             let content = html! {
-                (gone(t!("These tickets were refunded."), &event))
-                div.line.narrow { (papers()) }
+                (ended_card(t!("These tickets were refunded."), &event))
+                div.line.narrow { (receipts()) }
             };
             (t!("Refunded"), content)
         }
     };
-    let content = html! { (frame::told(notice)) (content) };
+    let content = html! { (frame::optional_notice(notice)) (content) };
     let mut page = frame::page(visitor, Notice::status_of(notice), title, &content);
-    visitor.note_hold(&mut page, booking);
+    visitor.update_hold_cookie(&mut page, booking);
     Ok(match &cards {
-        Some(cards) => cards::with_policy(page, cards),
+        Some(cards) => cards::with_content_security_policy(page, cards),
         None => page,
     })
 }
@@ -121,7 +121,7 @@ fn checkout(
                     (frame::countdown(booking.expires_ms, &event.spec.time_zone, left, &path))
                     "."
                 }
-                (more_time::form(visitor, booking))
+                (more_time::extend_form(visitor, booking))
             }
             div.stack.order { (order) }
             div.stack {
@@ -140,7 +140,7 @@ fn checkout(
     }
 }
 
-fn promotion(visitor: &Visitor, booking: &Booking) -> Markup {
+fn promotion_form(visitor: &Visitor, booking: &Booking) -> Markup {
     let code = &booking.extras.promotion;
     html! {
         form method="post" action={ "/bookings/" (booking.id) "/promotion" } {
@@ -164,14 +164,14 @@ fn promotion(visitor: &Visitor, booking: &Booking) -> Markup {
 
 /// Links to the receipt and the credit notes, if there are any.
 fn receipt_links(app: &App, booking: &Booking, event: &Event) -> Markup {
-    let words = |subject| match subject {
+    let text = |subject| match subject {
         Subject::Sale => t!("Receipt (PDF)"),
         Subject::Payment(_) => t!("Receipt for the difference (PDF)"),
         Subject::Refund(_) => t!("Credit note (PDF)"),
     };
     html! {
         @for subject in subjects(app, booking, event) {
-            a.button href={ "/bookings/" (booking.id) "/" (subject.pdf_path()) } { (words(subject)) }
+            a.button href={ "/bookings/" (booking.id) "/" (subject.pdf_path()) } { (text(subject)) }
         }
     }
 }
@@ -222,20 +222,20 @@ fn tickets(app: &App, booking: &Booking, layout: &Layout, head: &Markup) -> Mark
     }
 }
 
-fn called_off(booking: &Booking, event: &Event, papers: &Markup) -> Markup {
+fn cancelled_card(booking: &Booking, event: &Event, receipts: &Markup) -> Markup {
     let content = html! {
         p { (t!("This event was cancelled, and your tickets were refunded.")) }
         div.line {
             a.button href={ "/bookings/" (booking.id) "/visit.ics" } { (t!("Update your calendar")) }
-            (papers)
+            (receipts)
         }
     };
     frame::card(&event.spec.name, &content)
 }
 
-fn gone(words: &str, event: &Event) -> Markup {
+fn ended_card(text: &str, event: &Event) -> Markup {
     let content = html! {
-        p { (words) }
+        p { (text) }
         p { a.button.main href={ "/events/" (event.id) } { (t!("Choose other seats")) } }
     };
     frame::card(&event.spec.name, &content)

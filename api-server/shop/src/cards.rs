@@ -1,10 +1,10 @@
-//! Paying by card, without the card's number ever reaching this shop: the form is the provider's own, in the
-//! provider's frame, and so is the question of the customer's bank.
+//! Card payments. Card numbers never reach the shop: the card form and the 3-D Secure challenge run
+//! in the provider's iframes.
 //!
 //! ```text
-//!   card --frame--> provider --its name, pm_…--> form of ours --> the fence: create, attach, confirm
-//!                                                                   '--asks--> frame of the bank --> the same
-//!                                                                              form again: how did it end?
+//!   card --iframe--> provider --pm_… id--> our form --> payment fence: create, attach, confirm
+//!                                                         '--3-D Secure--> bank's iframe --> our form again,
+//!                                                                                            to get the result
 //! ```
 
 use api_app::layers::CONTENT_SECURITY_POLICY;
@@ -16,10 +16,10 @@ use axum::response::Response;
 use maud::{Markup, html};
 use rowlock_client::types::Booking;
 
-use crate::visitor::{Sent, Visitor};
+use crate::visitor::{SubmittedForm, Visitor};
 use crate::{frame, web};
 
-/// Loads the provider's script, then ours, which uses it. Both run once the page is complete.
+/// Loads the provider's script and then ours, which depends on it. Both are deferred.
 fn scripts(cards: &CardForm) -> Markup {
     html! {
         script src=(cards.script_url) defer {}
@@ -30,7 +30,7 @@ fn scripts(cards: &CardForm) -> Markup {
     }
 }
 
-/// The form in which a card is entered, beside other methods.
+/// Renders the card form.
 pub(crate) fn pay_form(visitor: &Visitor, booking: &Booking, cards: &CardForm) -> Markup {
     html! {
         form.pay.stack method="post" action={ "/bookings/" (booking.id) "/pay" }
@@ -49,9 +49,9 @@ pub(crate) fn pay_form(visitor: &Visitor, booking: &Booking, cards: &CardForm) -
     }
 }
 
-/// The page on which the customer's bank asks its question.
-pub(crate) fn question(
-    sent: &Sent,
+/// Renders the page that hosts the 3-D Secure challenge.
+pub(crate) fn challenge_page(
+    form_data: &SubmittedForm,
     booking: &Booking,
     action: &Action,
     cards: &CardForm,
@@ -61,21 +61,22 @@ pub(crate) fn question(
         p { (t!("Your bank asks you to confirm the payment. Your seats are kept meanwhile.")) }
         form method="post" action={ "/bookings/" (booking.id) "/pay" }
             data-card-key=(cards.key) data-secret=(action.client_secret.reveal()) {
-            (frame::form_token(&sent.visitor))
+            (frame::form_token(&form_data.visitor))
             // Sends the same payment again, to learn how it ended.
-            input type="hidden" name="nonce" value=(sent.get("nonce"));
-            input type="hidden" name="method" value=(sent.get("method"));
+            input type="hidden" name="nonce" value=(form_data.get("nonce"));
+            input type="hidden" name="method" value=(form_data.get("method"));
             p.error role="alert" {}
             button type="submit" { (t!("I have answered")) }
         }
         (scripts(cards))
     };
-    let page = frame::page(&sent.visitor, StatusCode::OK, title, &frame::card(title, &content));
-    with_policy(page, cards)
+    let page =
+        frame::page(&form_data.visitor, StatusCode::OK, title, &frame::card(title, &content));
+    with_content_security_policy(page, cards)
 }
 
-/// The page may load what the provider's form needs, and nothing else besides our own.
-pub(crate) fn with_policy(mut page: Response, cards: &CardForm) -> Response {
+/// Extends the page's content security policy with the sources that the provider's form needs.
+pub(crate) fn with_content_security_policy(mut page: Response, cards: &CardForm) -> Response {
     if let Ok(policy) =
         HeaderValue::from_str(&format!("{CONTENT_SECURITY_POLICY}; {}", cards.policy))
     {

@@ -1,4 +1,4 @@
-//! A simulated bank's page, for play money: it asks what a real bank would ask.
+//! The simulated 3-D Secure challenge page of test mode.
 
 use api_app::app::App;
 use api_app::http::Path;
@@ -7,15 +7,15 @@ use api_base::money;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_payments::provider::IntentState;
-use api_routes::authentications::{answered, not_found};
+use api_routes::authentications::{complete_challenge, not_found};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use maud::html;
 
 use crate::frame;
-use crate::redirects::go_to;
-use crate::visitor::{Sent, Visitor};
+use crate::redirects::redirect;
+use crate::visitor::{SubmittedForm, Visitor};
 
 pub(crate) async fn show(
     State(app): State<App>,
@@ -23,26 +23,27 @@ pub(crate) async fn show(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Response, Problem> {
-    // Otherwise anybody could make us ask the provider, and learn which booking a payment belongs to.
+    // In live mode this would let anybody query the provider and learn which booking a payment
+    // belongs to.
     if !app.provider.is_test() {
         return Err(not_found());
     }
     let intent = app.provider.retrieve(&id).await.map_err(|_| not_found())?;
     let IntentState::RequiresAction(action) = &intent.state else {
-        return Ok(go_to(&format!("/bookings/{}", intent.booking)));
+        return Ok(redirect(&format!("/bookings/{}", intent.booking)));
     };
     let secret = query.get("secret").unwrap_or("");
     if action.client_secret.reveal() != secret {
         return Err(not_found());
     }
     let amount = money::display(intent.amount, &intent.currency);
-    let answer = |answer: &str, words: &str, is_main: bool| {
+    let answer = |answer: &str, text: &str, is_main: bool| {
         html! {
             form method="post" action={ "/sandbox/challenges/" (intent.id) } {
                 (frame::form_token(&visitor))
                 input type="hidden" name="secret" value=(secret);
                 input type="hidden" name="answer" value=(answer);
-                button.main[is_main] type="submit" { (words) }
+                button.main[is_main] type="submit" { (text) }
             }
         }
     };
@@ -61,9 +62,9 @@ pub(crate) async fn show(
 pub(crate) async fn answer(
     State(app): State<App>,
     Path(id): Path<String>,
-    sent: Sent,
+    form_data: SubmittedForm,
 ) -> Result<Response, Problem> {
-    let done = sent.get("answer") == "yes";
-    let (_, booking) = answered(&app, &id, sent.get("secret"), done).await?;
-    Ok(go_to(&format!("/bookings/{booking}")))
+    let approved = form_data.get("answer") == "yes";
+    let (_, booking) = complete_challenge(&app, &id, form_data.get("secret"), approved).await?;
+    Ok(redirect(&format!("/bookings/{booking}")))
 }

@@ -1,4 +1,4 @@
-//! The forms of the checkout: where the tickets go, and the payment methods that are offered.
+//! The checkout's forms: buyer details, payment methods, and extending the hold.
 
 use api_app::app::App;
 use api_app::auth::orders;
@@ -12,8 +12,8 @@ use rowlock_client::types::Booking;
 use crate::visitor::Visitor;
 use crate::{cards, frame};
 
-/// All ways to pay the booking, each as a form.
-pub(crate) fn ways(
+/// Renders a form for each way to pay the booking.
+pub(crate) fn payment_forms(
     app: &App,
     visitor: &Visitor,
     booking: &Booking,
@@ -24,15 +24,15 @@ pub(crate) fn ways(
             p { (t!("Your tickets go to ")) strong { (email) } "." }
         }
         @if booking.total == 0 {
-            (free(visitor, booking))
+            (free_form(visitor, booking))
         } @else {
             @if let Some(cards) = cards { (cards::pay_form(visitor, booking, cards)) }
-            (choice(app, visitor, booking, cards.is_some()))
+            (other_methods(app, visitor, booking, cards.is_some()))
         }
     }
 }
 
-fn free(visitor: &Visitor, booking: &Booking) -> Markup {
+fn free_form(visitor: &Visitor, booking: &Booking) -> Markup {
     html! {
         form.pay.stack method="post" action={ "/bookings/" (booking.id) "/pay" } {
             (frame::form_token(visitor))
@@ -42,18 +42,19 @@ fn free(visitor: &Visitor, booking: &Booking) -> Markup {
     }
 }
 
-/// Methods for which no card is entered here.
-fn choice(app: &App, visitor: &Visitor, booking: &Booking, takes_cards: bool) -> Markup {
-    let takes = |method: &str| app.provider.can_charge(method, booking.total, &booking.currency);
+/// Renders the payment methods other than the card form.
+fn other_methods(app: &App, visitor: &Visitor, booking: &Booking, takes_cards: bool) -> Markup {
+    let can_charge =
+        |method: &str| app.provider.can_charge(method, booking.total, &booking.currency);
     let (offered, refused): (Vec<_>, Vec<_>) =
-        app.provider.offered_methods().iter().partition(|(method, _)| takes(method));
+        app.provider.offered_methods().iter().partition(|(method, _)| can_charge(method));
     let price = money::display(booking.total, &booking.currency);
-    let why = html! {
+    let explanations = html! {
         @for (method, name) in &refused {
-            @let least = app.provider.minimum_charge(method, &booking.currency);
+            @let minimum = app.provider.minimum_charge(method, &booking.currency);
             p {
-                @if booking.total < least {
-                    (t!("{0} takes {1} or more.", name, money::display(least, &booking.currency)))
+                @if booking.total < minimum {
+                    (t!("{0} takes {1} or more.", name, money::display(minimum, &booking.currency)))
                 } @else {
                     (t!("{0} can't take exactly {1}.", name, price))
                 }
@@ -65,24 +66,24 @@ fn choice(app: &App, visitor: &Visitor, booking: &Booking, takes_cards: bool) ->
             }
         }
     };
-    let alone = if let [alone] = offered[..] { Some(alone) } else { None };
+    let only = if let [only] = offered[..] { Some(only) } else { None };
     if offered.is_empty() {
-        return why;
+        return explanations;
     }
     html! {
-        (why)
+        (explanations)
         form.pay.stack method="post" action={ "/bookings/" (booking.id) "/pay" } {
             (frame::form_token(visitor))
             (frame::nonce())
-            @if let Some((method, _)) = alone {
+            @if let Some((method, _)) = only {
                 input type="hidden" name="method" value=(method);
             } @else {
                 fieldset {
                     legend { (t!("Pay with")) }
                     div.stack.tight {
-                        @for (place, (method, name)) in offered.iter().enumerate() {
+                        @for (index, (method, name)) in offered.iter().enumerate() {
                             label.choice {
-                                input type="radio" name="method" value=(method) required checked[place == 0];
+                                input type="radio" name="method" value=(method) required checked[index == 0];
                                 (translate(name))
                             }
                         }
@@ -90,7 +91,7 @@ fn choice(app: &App, visitor: &Visitor, booking: &Booking, takes_cards: bool) ->
                 }
             }
             button.main type="submit" {
-                @match alone {
+                @match only {
                     Some((_, name)) => (t!("Pay {0} with {1}", price, name)),
                     None => (t!("Pay {0}", price)),
                 }
@@ -99,8 +100,9 @@ fn choice(app: &App, visitor: &Visitor, booking: &Booking, takes_cards: bool) ->
     }
 }
 
-/// Asks where the tickets go. A visitor who has signed in meanwhile only has to confirm.
-pub(crate) async fn introduction(app: &App, visitor: &Visitor, booking: &Booking) -> Markup {
+/// Renders the form for the buyer's email and name, prefilled if the visitor has signed in since
+/// the hold.
+pub(crate) async fn buyer_form(app: &App, visitor: &Visitor, booking: &Booking) -> Markup {
     let user = match &visitor.account {
         Some(account) => app.inventory.user(account.user).await.ok().map(|found| found.value.user),
         None => None,
@@ -114,7 +116,7 @@ pub(crate) async fn introduction(app: &App, visitor: &Visitor, booking: &Booking
             (frame::form_token(visitor))
             h2 { (t!("Where do your tickets go?")) }
             label { (t!("Email")) input type="email" name="email" required autocomplete="email" value=(email); }
-            label { (t!("Name")) (frame::optional())
+            label { (t!("Name")) (frame::optional_marker())
                 input name="name" maxlength="100" autocomplete="name" value=(name); }
             button.main type="submit" { (t!("Continue to payment")) }
         }

@@ -1,12 +1,12 @@
-//! The seats and standing places that a visitor has chosen on an event's page. They can stand in the page's address,
-//! so that they are still chosen after signing in or after a refusal.
+//! The seats and standing places that a visitor has selected on an event's page. The selection is
+//! encoded in the URL, so that it survives a sign-in or a refused form.
 //!
 //! ```text
 //! /events/{eventId}?section=Stalls&seats=12.13&areas=0x2&hold={nonce}-{proof}
 //! ```
 //!
-//! `hold` asks to hold the places, and proves that this visitor's browser sent the form: a link from elsewhere can't
-//! hold seats for a visitor who signs in.
+//! `hold` asks to hold the places after sign-in. Its MAC proves that this browser submitted the
+//! form, so a link from another site can't hold seats for the visitor.
 
 use api_app::app::App;
 use api_app::find;
@@ -20,14 +20,14 @@ use rowlock_client::types::{Booking, Cart, EventId};
 use rowlock_proto::SeatId;
 use sha2::{Digest, Sha256};
 
-use crate::visitor::{Sent, Visitor};
+use crate::visitor::{SubmittedForm, Visitor};
 
 /// Separator that no name of a ticket type contains.
-const BETWEEN_TYPES: &str = "\n";
+const TYPE_SEPARATOR: &str = "\n";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Choice {
-    /// The section of a big hall that is shown.
+pub(crate) struct Selection {
+    /// The section being shown, in a large venue.
     pub(crate) section: Option<String>,
     pub(crate) seats: Vec<u32>,
     /// Area and number of places.
@@ -38,8 +38,8 @@ pub(crate) struct Choice {
     pub(crate) code: String,
 }
 
-impl Choice {
-    /// Reads the choice from the address of an event's page, and leaves out what is malformed.
+impl Selection {
+    /// Parses the selection from the URL of an event's page, ignoring malformed parts.
     pub(crate) fn of_query(query: &Query) -> Self {
         let list = |name| query.get(name).unwrap_or("").split('.').take(seat_ids::SEATS_MAX);
         let area = |text: &str| {
@@ -52,35 +52,38 @@ impl Choice {
             areas: list("areas").filter_map(area).collect(),
             types: query
                 .get("types")
-                .map(|text| text.split(BETWEEN_TYPES).map(str::to_owned).collect())
+                .map(|text| text.split(TYPE_SEPARATOR).map(str::to_owned).collect())
                 .unwrap_or_default(),
             code: query.get("code").unwrap_or("").to_owned(),
         }
     }
 
-    /// Reads the choice from a form, and says if something in it is wrong.
-    pub(crate) fn of_form(sent: &Sent, event: EventId) -> (Self, Result<(), Problem>) {
-        let section = Some(sent.get("section")).filter(|section| !section.is_empty());
+    /// Parses the selection from a form, and returns it with any validation error.
+    pub(crate) fn of_form(
+        form_data: &SubmittedForm,
+        event: EventId,
+    ) -> (Self, Result<(), Problem>) {
+        let section = Some(form_data.get("section")).filter(|section| !section.is_empty());
         let seat = |id: &String| id.parse::<SeatId>().ok()?.index_in(event);
-        let ids = sent.all("seat");
-        // Seats of other sections, which the script names by number.
-        let others = sent.get("seats").split('.').filter_map(|seat| seat.parse().ok());
+        let ids = form_data.all("seat");
+        // The script submits seats of other sections by index.
+        let others = form_data.get("seats").split('.').filter_map(|seat| seat.parse().ok());
         let mut seats: Vec<u32> = ids.iter().filter_map(seat).collect();
         let others: Vec<u32> = others.filter(|seat| !seats.contains(seat)).collect();
         seats.extend(others.into_iter().take(seat_ids::SEATS_MAX));
-        let mut choice = Self {
+        let mut selection = Self {
             section: section.map(str::to_owned),
             seats,
             areas: Vec::new(),
-            types: sent.all("type"),
-            code: sent.get("code").to_owned(),
+            types: form_data.all("type"),
+            code: form_data.get("code").to_owned(),
         };
         let mut checked = Ok(());
-        for (name, value) in sent.fields() {
+        for (name, value) in form_data.fields() {
             let area = name.parse::<AreaId>().ok().and_then(|area| area.index_in(event));
             match (area, value.trim().parse()) {
                 (None, _) | (_, Ok(0)) => {}
-                (Some(area), Ok(count)) => choice.areas.push((area, count)),
+                (Some(area), Ok(count)) => selection.areas.push((area, count)),
                 (Some(_), Err(_)) if value.trim().is_empty() => {}
                 (Some(_), Err(_)) => {
                     checked = Err(Problem::invalid(
@@ -90,9 +93,9 @@ impl Choice {
             }
         }
         if !ids.is_empty() {
-            checked = checked.and(seat_ids::seats_of(event, &ids).map(drop));
+            checked = checked.and(seat_ids::parse_seat_ids(event, &ids).map(drop));
         }
-        (choice, checked)
+        (selection, checked)
     }
 
     /// Returns the seats, then the places in areas.
@@ -103,7 +106,7 @@ impl Choice {
         self.seats.iter().map(|&seat| PlaceKind::Seat(seat)).chain(standing)
     }
 
-    /// Returns the address of the event's page with these places chosen.
+    /// Returns the URL of the event's page with this selection.
     pub(crate) fn path(&self, event: EventId) -> String {
         let seats: Vec<String> = self.seats.iter().map(u32::to_string).collect();
         let areas: Vec<String> =
@@ -113,7 +116,7 @@ impl Choice {
             ("section", section),
             ("seats", &seats.join(".")),
             ("areas", &areas.join(".")),
-            ("types", &self.types.join(BETWEEN_TYPES)),
+            ("types", &self.types.join(TYPE_SEPARATOR)),
             ("code", &self.code),
         ];
         let set = all.iter().filter(|(_, value)| !value.is_empty());
@@ -135,11 +138,12 @@ impl Choice {
         if self.seats.is_empty() && self.areas.is_empty() {
             return path;
         }
-        let proof = visitor.proof(app, &format!("{path} {nonce}"));
+        let proof = visitor.sign(app, &format!("{path} {nonce}"));
         format!("{path}&hold={}-{proof}", encode(nonce))
     }
 
-    /// Holds the places. A form that is sent twice makes one booking; other places make another.
+    /// Holds the places. Submitting the same form twice makes one booking; a different selection
+    /// makes another.
     pub(crate) async fn hold(
         &self,
         app: &App,
@@ -149,32 +153,37 @@ impl Choice {
     ) -> Result<Answered<Booking>, Problem> {
         let (seats, areas, types) = (self.seats.clone(), self.areas.clone(), self.types.clone());
         if seats.is_empty() && areas.is_empty() {
-            seat_ids::seats_of(event, &[])?;
+            seat_ids::parse_seat_ids(event, &[])?;
         }
         let code = Some(self.code.as_str()).filter(|code| !code.is_empty());
-        let chosen = format!("{seats:?} {areas:?} {types:?} {code:?}");
-        let chosen = hex::encode(&Sha256::digest(chosen)[..8]);
+        let digest = format!("{seats:?} {areas:?} {types:?} {code:?}");
+        let digest = hex::encode(&Sha256::digest(digest)[..8]);
         let cart = Cart { seats, areas, types, ..Cart::default() };
-        let key = IdempotencyKey(Some(format!("page-{nonce}-{chosen}")));
+        let key = IdempotencyKey(Some(format!("page-{nonce}-{digest}")));
         let request = key.request(&caller.subject, "POST /bookings");
         bookings::hold(app, caller, event, cart, code, &request).await
     }
 }
 
-/// Returns the page for a visitor who has just signed in as `caller` and wanted to go to `next`. Seats that they had
-/// chosen are held now. If they can't be, the event's page shows which are left.
-pub(crate) async fn go_on(app: &App, visitor: &Visitor, caller: &Caller, next: &str) -> String {
-    let Some((path, wish)) = next.split_once("&hold=") else { return next.to_owned() };
+/// Returns the path to redirect to after sign-in. If `next` has a selection to hold, this holds it
+/// and returns the booking's page. If the hold fails, it returns the event's page.
+pub(crate) async fn path_after_sign_in(
+    app: &App,
+    visitor: &Visitor,
+    caller: &Caller,
+    next: &str,
+) -> String {
+    let Some((path, hold_parameter)) = next.split_once("&hold=") else { return next.to_owned() };
     let parts = path.strip_prefix("/events/").and_then(|rest| rest.split_once('?'));
     let Some((event, query)) = parts else { return path.to_owned() };
     let (Ok(event), Ok(query)) = (find::event_id(event), Query::parse(query)) else {
         return path.to_owned();
     };
-    let (nonce, proof) = wish.split_once('-').unwrap_or((wish, ""));
-    if proof != visitor.proof(app, &format!("{path} {nonce}")) {
+    let (nonce, proof) = hold_parameter.split_once('-').unwrap_or((hold_parameter, ""));
+    if proof != visitor.sign(app, &format!("{path} {nonce}")) {
         return path.to_owned();
     }
-    match Choice::of_query(&query).hold(app, caller, event, nonce).await {
+    match Selection::of_query(&query).hold(app, caller, event, nonce).await {
         Ok(booking) => format!("/bookings/{}", booking.value.id),
         Err(_) => path.to_owned(),
     }

@@ -1,6 +1,7 @@
-//! Pages that links in letters lead to: to verify an address, or to set a new password.
+//! Pages for the links in emails: verifying an address and resetting a password.
 //!
-//! Opening a link changes nothing: programs that look into mail open links too. A button does.
+//! Opening a link changes nothing, because mail scanners open links too. The user has to press a
+//! button.
 
 use api_app::app::App;
 use api_app::auth::emails;
@@ -15,26 +16,26 @@ use maud::{Markup, html};
 use rowlock_proto::ErrorCode;
 
 use crate::frame::{self, Notice};
-use crate::redirects::next_path;
-use crate::visitor::{Sent, Visitor};
+use crate::redirects::safe_next_path;
+use crate::visitor::{SubmittedForm, Visitor};
 
-fn done(visitor: &Visitor, title: &str, words: &str, next: &str) -> Response {
+fn success_page(visitor: &Visitor, title: &str, text: &str, next: &str) -> Response {
     let content = html! {
-        p { (words) }
+        p { (text) }
         p { a href={ "/sign-in?next=" (encode(next)) } { (t!("Sign in")) } }
     };
     frame::page(visitor, StatusCode::OK, title, &frame::card(title, &content))
 }
 
-/// Returns the form again, with the refusal above it.
-pub(crate) fn refused(
+/// Renders the form again, with the error above it.
+pub(crate) fn form_with_error(
     visitor: &Visitor,
     problem: &Problem,
     title: &str,
     form: &Markup,
 ) -> Response {
     let notice = Notice::from(problem);
-    let content = html! { (frame::notice(&notice.words)) (form) };
+    let content = html! { (frame::notice(&notice.text)) (form) };
     frame::page(visitor, notice.status, title, &content)
 }
 
@@ -74,18 +75,19 @@ pub(crate) async fn verify_form(visitor: Visitor, query: Query) -> Response {
     frame::page(&visitor, StatusCode::OK, t!("Your address"), &content)
 }
 
-pub(crate) async fn verify(State(app): State<App>, sent: Sent) -> Response {
-    let (token, visitor) = (sent.get("token"), &sent.visitor);
+pub(crate) async fn verify(State(app): State<App>, form_data: SubmittedForm) -> Response {
+    let (token, visitor) = (form_data.get("token"), &form_data.visitor);
     let verified =
-        emails::verify_as_holder(&app, token, visitor.caller.as_ref(), sent.password()).await;
+        emails::verify_as_holder(&app, token, visitor.caller.as_ref(), form_data.password()).await;
     let title = t!("Your address");
     match verified {
-        Ok(()) => done(visitor, title, t!("Thank you. Your address is confirmed."), "/"),
+        Ok(()) => success_page(visitor, title, t!("Thank you. Your address is confirmed."), "/"),
         Err(problem) => {
             // The session may have ended since the page was shown.
-            let asks = problem.code() == ErrorCode::NotAllowed;
-            let content = verify_content(visitor, token, !asks && is_signed_in(visitor, token));
-            refused(visitor, &problem, title, &content)
+            let needs_password = problem.code() == ErrorCode::NotAllowed;
+            let content =
+                verify_content(visitor, token, !needs_password && is_signed_in(visitor, token));
+            form_with_error(visitor, &problem, title, &content)
         }
     }
 }
@@ -107,16 +109,19 @@ pub(crate) async fn forgotten_form(visitor: Visitor) -> Response {
     frame::page(&visitor, StatusCode::OK, t!("Forgotten password"), &content)
 }
 
-pub(crate) async fn forgotten(State(app): State<App>, sent: Sent) -> Response {
-    let (next, title) = (next_path(sent.get("next")), t!("Forgotten password"));
-    match emails::send_reset(&app, sent.get("email"), next) {
+pub(crate) async fn request_reset(State(app): State<App>, form_data: SubmittedForm) -> Response {
+    let (next, title) = (safe_next_path(form_data.get("next")), t!("Forgotten password"));
+    match emails::send_reset(&app, form_data.get("email"), next) {
         Ok(()) => {
-            let words = t!("If there is an account with this address, a link is on its way there.");
-            done(&sent.visitor, title, words, next)
+            let text = t!("If there is an account with this address, a link is on its way there.");
+            success_page(&form_data.visitor, title, text, next)
         }
-        Err(problem) => {
-            refused(&sent.visitor, &problem, title, &forgotten_content(&sent.visitor, next))
-        }
+        Err(problem) => form_with_error(
+            &form_data.visitor,
+            &problem,
+            title,
+            &forgotten_content(&form_data.visitor, next),
+        ),
     }
 }
 
@@ -135,22 +140,25 @@ fn reset_content(visitor: &Visitor, token: &str, next: &str) -> Markup {
 }
 
 pub(crate) async fn reset_form(visitor: Visitor, query: Query) -> Response {
-    let next = next_path(query.get("next").unwrap_or("/"));
+    let next = safe_next_path(query.get("next").unwrap_or("/"));
     let content = reset_content(&visitor, query.get("token").unwrap_or(""), next);
     frame::page(&visitor, StatusCode::OK, t!("A new password"), &content)
 }
 
-pub(crate) async fn reset(State(app): State<App>, sent: Sent) -> Response {
-    let (token, next) = (sent.get("token"), next_path(sent.get("next")));
+pub(crate) async fn reset(State(app): State<App>, form_data: SubmittedForm) -> Response {
+    let (token, next) = (form_data.get("token"), safe_next_path(form_data.get("next")));
     let (request, title) =
         (IdempotencyKey(None).request("", "POST /reset-password"), t!("A new password"));
-    match emails::reset(&app, token, sent.password(), &request).await {
+    match emails::reset(&app, token, form_data.password(), &request).await {
         Ok(()) => {
-            let words = t!("Your new password is set, and you are signed out everywhere.");
-            done(&sent.visitor, title, words, next)
+            let text = t!("Your new password is set, and you are signed out everywhere.");
+            success_page(&form_data.visitor, title, text, next)
         }
-        Err(problem) => {
-            refused(&sent.visitor, &problem, title, &reset_content(&sent.visitor, token, next))
-        }
+        Err(problem) => form_with_error(
+            &form_data.visitor,
+            &problem,
+            title,
+            &reset_content(&form_data.visitor, token, next),
+        ),
     }
 }

@@ -1,4 +1,4 @@
-//! One event: what it is, its seats, and the form that holds them.
+//! An event's page: its details, its seats, and the form that holds them.
 
 use api_app::app::App;
 use api_app::auth::orders;
@@ -20,12 +20,12 @@ use maud::{Markup, html};
 use rowlock_client::types::{Event, SeatState, Seats};
 use rowlock_proto::ErrorCode;
 
-use crate::choice::Choice;
+use crate::choice::Selection;
 use crate::frame::{self, Notice};
-use crate::order::place_words;
-use crate::redirects::{go_to, sign_in_first};
-use crate::visitor::{Sent, Visitor};
-use crate::waiting_room::Room;
+use crate::order::place_label;
+use crate::redirects::{redirect, redirect_to_sign_in};
+use crate::visitor::{SubmittedForm, Visitor};
+use crate::waiting_room::WaitingRoom;
 use crate::{picker, ticket_types};
 
 pub(crate) async fn show(
@@ -34,39 +34,39 @@ pub(crate) async fn show(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Response, Problem> {
-    render(&app, &visitor, &id, &Choice::of_query(&query), None).await
+    render(&app, &visitor, &id, &Selection::of_query(&query), None).await
 }
 
 async fn render(
     app: &App,
     visitor: &Visitor,
     id: &str,
-    choice: &Choice,
+    selection: &Selection,
     notice: Option<&Notice>,
 ) -> Result<Response, Problem> {
     let id = find::event_id(id)?;
-    // After a refused form, the visitor has to see current seats to understand the reason.
-    let reads = MaxAge::default_for(visitor.is_known || notice.is_some()).reads(app, id);
+    // After a refused form, the visitor needs fresh seat states to understand why.
+    let reads = MaxAge::default_for(visitor.needs_fresh_reads || notice.is_some()).reads(app, id);
     let found = seats::find(&reads, visitor.caller.as_ref()).await?;
     let seats = &found.seats.value;
     let event = &seats.event;
     let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
-    let room = Room::before(&reads, visitor, event).await?;
+    let room = WaitingRoom::find_open(&reads, visitor, event).await?;
     let seller = Seller::of(app, event).await;
     let terms = reads.read(|client| async move { client.terms(id, 0, 0).await }).await;
-    // If the fees can't be read, the shop sells on without their names.
+    // If the fees can't be read, the page omits them and the sale goes on.
     let fees = terms.map(|found| found.value.fees).unwrap_or_default();
     let fees = bill::fee_note(&fees, &layout, &event.spec.currency);
     let now_ms = time::now_ms();
     let state = events::status(event, place_counts::places_left(event, now_ms), now_ms);
-    // A presale begins earlier, and its reserved places remain when all others are sold.
+    // With an access code, a visitor can buy before the public sale opens and after it sells out.
     let has_presale = matches!(state, "UPCOMING" | "SOLD_OUT");
-    let may_hold = (state == "ON_SALE" || (has_presale && !choice.code.is_empty()))
-        && room.as_ref().is_none_or(Room::lets_in);
-    let section = choice.section.as_deref();
+    let may_hold = (state == "ON_SALE" || (has_presale && !selection.code.is_empty()))
+        && room.as_ref().is_none_or(WaitingRoom::is_admitted);
+    let section = selection.section.as_deref();
     let held = visitor.held.filter(|(_, event)| *event == seats.event.id);
     let takes_guests = orders::require_guest_checkout(app).is_ok();
-    let gone = gone(choice, seats, &layout);
+    let unavailable = unavailable_places(selection, seats, &layout);
     let content = html! {
         @if let Some((booking, _)) = held {
             p.notice.above {
@@ -74,25 +74,25 @@ async fn render(
                     a href={ "/bookings/" (booking) } { (t!("Go on to the checkout")) } }
             }
         }
-        @if gone.is_empty() {
-            (frame::told(notice))
+        @if unavailable.is_empty() {
+            (frame::optional_notice(notice))
         } @else {
             (frame::notice(&t!(
                 "Someone was quicker. No longer free: {0}. Whatever else you chose is still chosen.",
-                gone.join("; ")
+                unavailable.join("; ")
             )))
         }
         (head(event, state, seller.as_ref()))
-        @if let Some(room) = &room { (room.sign(event.id)) }
+        @if let Some(room) = &room { (room.banner(event.id)) }
         @if may_hold {
-            (seat_form(visitor, (seats, &layout), choice, visitor.caller.is_some() || takes_guests))
+            (seat_form(visitor, (seats, &layout), selection, visitor.caller.is_some() || takes_guests))
         } @else {
             @if has_presale {
                 form method="get" action={ "/events/" (event.id) } {
                     @if let Some(section) = section { input type="hidden" name="section" value=(section); }
                     details {
                         summary { (t!("Do you have an access code?")) }
-                        (access_code(""))
+                        (access_code_field(""))
                         button type="submit" { (t!("Choose seats")) }
                     }
                 }
@@ -109,14 +109,14 @@ async fn render(
     )))
 }
 
-/// Name, date, venue and seller.
+/// Renders the name, date, venue, seller and sale status.
 fn head(event: &Event, state: &str, seller: Option<&Seller>) -> Markup {
     let spec = &event.spec;
     let places = place_counts::count_places(event);
-    let picture = Some(&spec.image_url).filter(|url| url.starts_with("https://"));
+    let image = Some(&spec.image_url).filter(|url| url.starts_with("https://"));
     html! {
         header.event-head {
-            @if let Some(picture) = picture { img.poster src=(picture) alt=""; }
+            @if let Some(image) = image { img.poster src=(image) alt=""; }
             div.stack.tight {
                 h1 { (spec.name) }
                 p.strong { (time::display_at_venue(spec.date_ms, &spec.time_zone)) }
@@ -154,9 +154,9 @@ fn head(event: &Event, state: &str, seller: Option<&Seller>) -> Markup {
     }
 }
 
-/// Returns all other details. They stand below the seats, which come first on a phone.
+/// Renders the remaining details. They go below the seats, so that the seats come first on a phone.
 fn about(event: &Event, fees: &str, may_hold: bool) -> Markup {
-    let (spec, life) = (&event.spec, &event.life);
+    let (spec, lifecycle) = (&event.spec, &event.life);
     let clock = |ms| time::display_time(ms, &spec.time_zone);
     let place = format!("{}, {}, {}", spec.venue_name, spec.city, spec.country);
     let map = match spec.position_e6 {
@@ -176,12 +176,12 @@ fn about(event: &Event, fees: &str, may_hold: bool) -> Markup {
             h2 { (t!("About the event")) }
             @if !spec.description.is_empty() { p.lines { (spec.description) } }
             dl.facts {
-                @if life.doors_before_ms != 0 {
-                    dt { (t!("Doors")) } dd { (clock(spec.date_ms.saturating_sub(life.doors_before_ms))) }
+                @if lifecycle.doors_before_ms != 0 {
+                    dt { (t!("Doors")) } dd { (clock(spec.date_ms.saturating_sub(lifecycle.doors_before_ms))) }
                 }
                 dt { (t!("Begins")) } dd { (time::display(spec.date_ms, &spec.time_zone)) }
-                @if life.lasts_ms != 0 {
-                    dt { (t!("Ends")) } dd { (clock(spec.date_ms.saturating_add(life.lasts_ms))) }
+                @if lifecycle.lasts_ms != 0 {
+                    dt { (t!("Ends")) } dd { (clock(spec.date_ms.saturating_add(lifecycle.lasts_ms))) }
                 }
                 dt { (t!("Where")) }
                 dd { (place) " · "
@@ -191,28 +191,28 @@ fn about(event: &Event, fees: &str, may_hold: bool) -> Markup {
     }
 }
 
-/// Formats millionths of a degree as maps expect them.
+/// Formats microdegrees as decimal degrees.
 fn degrees(millionths: i64) -> String {
     let sign = if millionths < 0 { "-" } else { "" };
     let millionths = millionths.unsigned_abs();
     format!("{sign}{}.{:06}", millionths / 1_000_000, millionths % 1_000_000)
 }
 
-fn access_code(code: &str) -> Markup {
+fn access_code_field(code: &str) -> Markup {
     html! {
         label { (t!("Access code")) input name="code" maxlength="64" value=(code) autocomplete="off"; }
     }
 }
 
-/// `may_hold`: the visitor need not sign in first.
+/// Renders the seat selection form. `may_hold` is false if the visitor must sign in first.
 fn seat_form(
     visitor: &Visitor,
     (seats, layout): (&Seats, &Layout),
-    choice: &Choice,
+    selection: &Selection,
     may_hold: bool,
 ) -> Markup {
-    let (event, section) = (&seats.event, choice.section.as_deref());
-    let stands = section.is_none() && !layout.map.areas.is_empty();
+    let (event, section) = (&seats.event, selection.section.as_deref());
+    let shows_areas = section.is_none() && !layout.map.areas.is_empty();
     html! {
         form.seats method="post" action={ "/events/" (event.id) "/hold" } {
             (frame::form_token(visitor))
@@ -220,22 +220,22 @@ fn seat_form(
             @if let Some(section) = section { input type="hidden" name="section" value=(section); }
             div.choosing {
                 @if layout.map.seat_count() > 0 {
-                    (picker::view(event, layout, &seats.states, section, Some(choice)))
+                    (picker::view(event, layout, &seats.states, section, Some(selection)))
                 }
-                @if stands {
-                    (standing(event, layout, &choice.areas))
+                @if shows_areas {
+                    (standing_fields(event, layout, &selection.areas))
                 } @else {
-                    @for (area, count) in &choice.areas {
+                    @for (area, count) in &selection.areas {
                         input type="hidden" name=(AreaId::new(event.id, *area)) value=(count);
                     }
                 }
-                details open[!choice.code.is_empty()] {
+                details open[!selection.code.is_empty()] {
                     summary { (t!("Do you have an access code?")) }
-                    (access_code(&choice.code))
+                    (access_code_field(&selection.code))
                 }
             }
             // Without a script there is nothing to hold before a section is chosen.
-            div.bar hidden[!stands && !picker::shows_seats(layout, section) && choice.seats.is_empty()] {
+            div.bar hidden[!shows_areas && !picker::shows_seats(layout, section) && selection.seats.is_empty()] {
                 output #chosen { (t!("Choose your seats")) }
                 button.main type="submit" {
                     @if may_hold { (t!("Go to checkout")) } @else { (t!("Sign in to hold seats")) }
@@ -248,20 +248,20 @@ fn seat_form(
     }
 }
 
-/// Returns the fields for the number of places in each area without seats.
-fn standing(event: &Event, layout: &Layout, chosen: &[(u32, u32)]) -> Markup {
+/// Renders a quantity field for each standing area.
+fn standing_fields(event: &Event, layout: &Layout, chosen: &[(u32, u32)]) -> Markup {
     let areas = (0..).zip(layout.map.areas.iter().zip(&event.areas));
     html! {
         fieldset.standing {
             legend { (t!("Standing")) }
             @for (index, (area, counts)) in areas {
                 @let price = event.spec.prices.get(usize::from(area.category)).copied().unwrap_or(0);
-                @let wanted = chosen.iter().find(|(area, _)| *area == index).map_or(0, |(_, count)| *count);
+                @let requested = chosen.iter().find(|(area, _)| *area == index).map_or(0, |(_, count)| *count);
                 label {
                     span { (area.name) " · " (money::display(price, &event.spec.currency)) " · "
                         (t!("{0} left", number(counts.available()))) }
                     input type="number" name=(AreaId::new(event.id, index)) min="0" inputmode="numeric"
-                        max=(counts.available()) value=(wanted.min(counts.available()))
+                        max=(counts.available()) value=(requested.min(counts.available()))
                         data-area=(index) data-price=(price);
                 }
             }
@@ -269,57 +269,59 @@ fn standing(event: &Event, layout: &Layout, chosen: &[(u32, u32)]) -> Markup {
     }
 }
 
-/// Names the chosen places that are gone, in words for people.
-fn gone(choice: &Choice, seats: &Seats, layout: &Layout) -> Vec<String> {
+/// Returns the labels of selected places that are no longer available.
+fn unavailable_places(selection: &Selection, seats: &Seats, layout: &Layout) -> Vec<String> {
     let state = |seat: u32| usize::try_from(seat).ok().and_then(|seat| seats.states.get(seat));
     let taken = |seat: &&u32| state(**seat).is_some_and(|it| *it != SeatState::Available);
-    let taken = choice.seats.iter().filter(taken);
-    let taken = taken.map(|&seat| place_words(layout, PlaceKind::Seat(seat)));
-    let full = choice.areas.iter().filter_map(|&(area, wanted)| {
+    let taken = selection.seats.iter().filter(taken);
+    let taken = taken.map(|&seat| place_label(layout, PlaceKind::Seat(seat)));
+    let full = selection.areas.iter().filter_map(|&(area, requested)| {
         let left = seats.event.areas.get(usize::try_from(area).ok()?)?.available();
-        (left < wanted).then(|| t!("{0} (only {1} left)", layout.area_name(area), left))
+        (left < requested).then(|| t!("{0} (only {1} left)", layout.area_name(area), left))
     });
     taken.chain(full).collect()
 }
 
-/// Holds what was chosen, and goes on to the checkout.
+/// Holds the selection and redirects to the checkout.
 pub(crate) async fn hold(
     State(app): State<App>,
     Path(id): Path<String>,
-    sent: Sent,
+    form_data: SubmittedForm,
 ) -> Result<Response, Problem> {
-    let (visitor, nonce) = (&sent.visitor, sent.get("nonce"));
+    let (visitor, nonce) = (&form_data.visitor, form_data.get("nonce"));
     let event = find::event_id(&id)?;
-    let (choice, checked) = Choice::of_form(&sent, event);
-    if let Some(section) = sent.find("to") {
-        // The visitor wants to see another section, and keeps the chosen places.
+    let (selection, checked) = Selection::of_form(&form_data, event);
+    if let Some(section) = form_data.find("to") {
+        // The visitor is switching sections, and keeps the selection.
         let section = Some(section.to_owned()).filter(|section| !section.is_empty());
-        return Ok(go_to(&Choice { section, ..choice }.path(event)));
+        return Ok(redirect(&Selection { section, ..selection }.path(event)));
     }
-    let count = choice.places().take(SEATS_MAX + 1).count();
+    let count = selection.places().take(SEATS_MAX + 1).count();
     if checked.is_ok()
-        && choice.types.is_empty()
+        && selection.types.is_empty()
         && (1..=SEATS_MAX).contains(&count)
-        && let Some(page) = ticket_types::ask(&app, visitor, &id, (&choice, nonce), None).await?
+        && let Some(page) =
+            ticket_types::prompt(&app, visitor, &id, (&selection, nonce), None).await?
     {
         return Ok(page);
     }
     let held = match (checked, &visitor.caller) {
         (Err(problem), _) => Err(problem),
         (Ok(()), None)
-            if orders::require_guest_checkout(&app).is_err() || !sent.get("account").is_empty() =>
+            if orders::require_guest_checkout(&app).is_err()
+                || !form_data.get("account").is_empty() =>
         {
-            return Ok(sign_in_first(&choice.path_to_hold(&app, visitor, event, nonce)));
+            return Ok(redirect_to_sign_in(&selection.path_to_hold(&app, visitor, event, nonce)));
         }
         // Holds the seats first. The checkout then asks who the buyer is.
-        (Ok(()), None) => choice.hold(&app, &visitor.guest(&app, nonce), event, nonce).await,
-        (Ok(()), Some(caller)) => choice.hold(&app, caller, event, nonce).await,
+        (Ok(()), None) => selection.hold(&app, &visitor.guest(&app, nonce), event, nonce).await,
+        (Ok(()), Some(caller)) => selection.hold(&app, caller, event, nonce).await,
     };
     match held {
         Ok(held) => {
-            let mut response = go_to(&format!("/bookings/{}", held.value.id));
+            let mut response = redirect(&format!("/bookings/{}", held.value.id));
             if visitor.caller.is_none() {
-                // If an earlier copy of this form made the hold, it may have a buyer by now.
+                // If this form was submitted before, the hold may already have a buyer.
                 let now = app.inventory.booking(held.value.id).await;
                 let now = now.map_err(|error| Problem::from(error).after_side_effect())?.value;
                 let email = orders::buyer_email(&now).unwrap_or_default();
@@ -335,14 +337,14 @@ pub(crate) async fn hold(
                     | ErrorCode::CapacityReached
             ) =>
         {
-            let again = (&choice, nonce);
-            match ticket_types::ask(&app, visitor, &id, again, Some(&problem)).await? {
+            let again = (&selection, nonce);
+            match ticket_types::prompt(&app, visitor, &id, again, Some(&problem)).await? {
                 Some(page) => Ok(page),
-                None => render(&app, visitor, &id, &choice, Some(&Notice::from(&problem))).await,
+                None => render(&app, visitor, &id, &selection, Some(&Notice::from(&problem))).await,
             }
         }
         Err(problem) => {
-            let words = match problem.code {
+            let text = match problem.code {
                 ErrorCode::SeatTaken => {
                     t!("Someone was quicker, and gave the seats back: try again.")
                 }
@@ -357,10 +359,10 @@ pub(crate) async fn hold(
                 _ => "",
             };
             let mut notice = Notice::from(&problem);
-            if !words.is_empty() {
-                words.clone_into(&mut notice.words);
+            if !text.is_empty() {
+                text.clone_into(&mut notice.text);
             }
-            render(&app, visitor, &id, &choice, Some(&notice)).await
+            render(&app, visitor, &id, &selection, Some(&notice)).await
         }
     }
 }

@@ -25,22 +25,22 @@ pub(crate) async fn list(
     visitor: Visitor,
     query: Query,
 ) -> Result<Response, Problem> {
-    let mut wanted = SearchQuery::parse(&query, time::now_ms())?;
+    let mut search_query = SearchQuery::parse(&query, time::now_ms())?;
     if query.get("sort").is_none() {
-        wanted.sort = Sort::Date;
+        search_query.sort = Sort::Date;
     }
-    let found = search::found(&app, wanted.clone()).await?;
+    let found = search::run(&app, search_query.clone()).await?;
     let mut cards = Vec::with_capacity(found.hits.len());
     for hit in &found.hits {
-        // If the event can't be read now, the index still knows enough to show it.
+        // If the event can't be read, its data in the search index is enough to show it.
         let event = app.events.get(&app.replicas, hit.id).await.ok();
         cards.push((hit, event));
     }
     let content = html! {
         h1 { (t!("Events")) }
         (search_form(&app, &query))
-        (hits(&cards, query.get("date_from").is_some()))
-        (pagination(&query, &wanted, found.total))
+        (result_list(&cards, query.get("date_from").is_some()))
+        (pagination(&query, &search_query, found.total))
     };
     let page = frame::page(&visitor, StatusCode::OK, t!("Events"), &content);
     Ok(with_age(page, app.index.age()))
@@ -80,11 +80,11 @@ fn search_form(app: &App, query: &Query) -> Markup {
 /// Search results, each with its event as it is now.
 type Cards<'a> = [(&'a Hit, Option<Arc<Event>>)];
 
-fn hits(found: &Cards<'_>, dated: bool) -> Markup {
+fn result_list(found: &Cards<'_>, has_date_filter: bool) -> Markup {
     html! {
         @if found.is_empty() {
             p.empty {
-                @if dated {
+                @if has_date_filter {
                     (t!("No events match your search. "))
                 } @else {
                     (t!("No upcoming events match your search. "))
@@ -93,24 +93,24 @@ fn hits(found: &Cards<'_>, dated: bool) -> Markup {
             }
         }
         ul.plain.events {
-            @for (found, event) in found { li { (hit(found, event.as_deref())) } }
+            @for (found, event) in found { li { (result_card(found, event.as_deref())) } }
         }
     }
 }
 
-/// Returns true if tickets can be bought, a word for the sale, and its style. The word is empty if the event is on
-/// sale and many tickets are left.
-fn state(hit: &Hit, event: Option<&Event>) -> (bool, String, &'static str) {
+/// Returns whether tickets can be bought, and the text and CSS class of the status badge. The text
+/// is empty if the event is on sale with many tickets left.
+fn sale_badge(hit: &Hit, event: Option<&Event>) -> (bool, String, &'static str) {
     let left = u32::from(hit.availability != Availability::SoldOut);
     let status = event.map(|event| events::status(event, left, time::now_ms()));
-    let (can_buy, word, look) = match (status, event) {
+    let (can_buy, label, class) = match (status, event) {
         (Some("UPCOMING"), Some(event)) => {
             let opens = time::short_day(event.spec.sale_start_ms, &event.spec.time_zone);
             return (false, t!("On sale from {0}", opens), "");
         }
         (Some("PAUSED"), _) => (false, t!("Sale paused"), ""),
         (Some("CANCELLED"), _) => (false, t!("Cancelled"), "danger"),
-        (Some("ENDED"), Some(event)) if is_on(event) => (false, t!("Now on"), ""),
+        (Some("ENDED"), Some(event)) if is_in_progress(event) => (false, t!("Now on"), ""),
         (Some("ENDED"), _) => (false, t!("Over"), ""),
         _ => match hit.availability {
             Availability::High => (true, "", ""),
@@ -119,33 +119,34 @@ fn state(hit: &Hit, event: Option<&Event>) -> (bool, String, &'static str) {
             Availability::SoldOut => (false, t!("Sold out"), ""),
         },
     };
-    (can_buy, word.to_owned(), look)
+    (can_buy, label.to_owned(), class)
 }
 
-/// True while the event takes place, though tickets may no longer be sold.
-fn is_on(event: &Event) -> bool {
+/// Returns true between the event's start and end.
+fn is_in_progress(event: &Event) -> bool {
     let (begins_ms, now_ms) = (event.spec.date_ms, time::now_ms());
     (begins_ms..begins_ms.saturating_add(event.life.lasts_ms)).contains(&now_ms)
 }
 
-/// A day as a leaf of a calendar. The same is said in words beside it.
-pub(crate) fn leaf(ms: u64, zone: &str) -> Markup {
+/// Renders a date as a calendar icon. Screen readers skip it, since the date is also beside it as
+/// text.
+pub(crate) fn date_icon(ms: u64, zone: &str) -> Markup {
     let [weekday, day, month] = time::calendar_parts(ms, zone);
     html! { span.leaf aria-hidden="true" { span { (weekday) } b { (day) } span { (month) } } }
 }
 
-fn hit(hit: &Hit, event: Option<&Event>) -> Markup {
+fn result_card(hit: &Hit, event: Option<&Event>) -> Markup {
     let card = hit.card.parse();
     let price = |amount: &money::Amount| {
         let minor = Decimal::from_text(amount.digits()).minor(&card.currency).unwrap_or(0);
         money::display_short(minor, &card.currency)
     };
     let (min, max) = (price(&card.price_range.min), price(&card.price_range.max));
-    let (can_buy, word, look) = state(hit, event);
+    let (can_buy, label, class) = sale_badge(hit, event);
     let begins_ms = time::parse(&card.date).unwrap_or(0);
     html! {
         a.event href={ "/events/" (hit.id) } {
-            (leaf(begins_ms, &card.time_zone))
+            (date_icon(begins_ms, &card.time_zone))
             span.what {
                 span.title { (card.name) }
                 span { (time::display_at_venue(begins_ms, &card.time_zone)) }
@@ -153,7 +154,7 @@ fn hit(hit: &Hit, event: Option<&Event>) -> Markup {
             }
             span.price {
                 span.strong { @if max == min { (min) } @else { (t!("from {0}", min)) } }
-                @if !word.is_empty() { span class={ "badge " (look) } { (word) } }
+                @if !label.is_empty() { span class={ "badge " (class) } { (label) } }
                 @if can_buy { span.button { (t!("Tickets")) } }
             }
             @if let Some(picture) = card.image_url.as_deref().filter(|url| url.starts_with("https://")) {
@@ -163,15 +164,15 @@ fn hit(hit: &Hit, event: Option<&Event>) -> Markup {
     }
 }
 
-fn pagination(query: &Query, wanted: &SearchQuery, total: usize) -> Markup {
-    let pages = total.div_ceil(wanted.limit);
+fn pagination(query: &Query, search_query: &SearchQuery, total: usize) -> Markup {
+    let pages = total.div_ceil(search_query.limit);
     let link = |page: usize| format!("/?{}", query.with("page", &page.to_string()));
     html! {
         @if pages > 1 {
             nav.pages aria-label=(t!("Pages")) {
-                @if wanted.page > 1 { a.button href=(link(wanted.page - 1)) { (t!("← Earlier")) } }
-                span { (t!("Page {0} of {1}", wanted.page, pages)) }
-                @if wanted.page < pages { a.button href=(link(wanted.page + 1)) { (t!("Later →")) } }
+                @if search_query.page > 1 { a.button href=(link(search_query.page - 1)) { (t!("← Earlier")) } }
+                span { (t!("Page {0} of {1}", search_query.page, pages)) }
+                @if search_query.page < pages { a.button href=(link(search_query.page + 1)) { (t!("Later →")) } }
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Checks that pages about bookings begin with: the visitor, and their right to act on the booking.
+//! Extractors for booking pages: they identify the visitor and check access to the booking.
 
 use api_app::access;
 use api_app::app::App;
@@ -11,17 +11,17 @@ use rowlock_client::types::Booking;
 
 use crate::booking_page::render;
 use crate::frame::Notice;
-use crate::redirects::{go_to, sign_in_first};
-use crate::visitor::{Sent, Visitor};
+use crate::redirects::{redirect, redirect_to_sign_in};
+use crate::visitor::{SubmittedForm, Visitor};
 
-/// A visitor who is signed in or has a booking. All others have to sign in first, and come back.
+/// A visitor who is signed in or has a guest booking. Others are redirected to the sign-in page.
 #[derive(Debug)]
-pub(crate) struct Known {
+pub(crate) struct IdentifiedVisitor {
     pub(crate) visitor: Visitor,
     pub(crate) caller: Caller,
 }
 
-impl FromRequestParts<App> for Known {
+impl FromRequestParts<App> for IdentifiedVisitor {
     type Rejection = Response;
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Response> {
@@ -29,51 +29,51 @@ impl FromRequestParts<App> for Known {
         let visitor = visitor.map_err(IntoResponse::into_response)?;
         match visitor.caller.clone() {
             Some(caller) => Ok(Self { visitor, caller }),
-            None => Err(sign_in_first(&visitor.here)),
+            None => Err(redirect_to_sign_in(&visitor.here)),
         }
     }
 }
 
-/// A form about a booking, from a visitor who may act on the booking.
+/// A submitted form about a booking, from a visitor who may act on that booking.
 #[derive(Debug)]
-pub(crate) struct Order {
+pub(crate) struct BookingForm {
     pub(crate) booking: Booking,
     pub(crate) caller: Caller,
-    pub(crate) sent: Sent,
+    pub(crate) form_data: SubmittedForm,
 }
 
-impl FromRequest<App> for Order {
-    /// A problem, or a redirect to the sign-in page: a session can end while its user reads.
+impl FromRequest<App> for BookingForm {
+    /// A problem, or a redirect to the sign-in page if the session has ended.
     type Rejection = Response;
 
     async fn from_request(request: Request, app: &App) -> Result<Self, Response> {
-        let (Path(id), sent) =
-            <(Path<String>, Sent) as FromRequest<App>>::from_request(request, app).await?;
-        let Some(caller) = sent.visitor.caller.clone() else {
-            return Err(sign_in_first(&format!("/bookings/{id}")));
+        let (Path(id), form_data) =
+            <(Path<String>, SubmittedForm) as FromRequest<App>>::from_request(request, app).await?;
+        let Some(caller) = form_data.visitor.caller.clone() else {
+            return Err(redirect_to_sign_in(&format!("/bookings/{id}")));
         };
         let booking = access::own_booking(app, &id, &caller).await;
         let booking = booking.map_err(IntoResponse::into_response)?.value;
-        Ok(Self { booking, caller, sent })
+        Ok(Self { booking, caller, form_data })
     }
 }
 
-impl Order {
+impl BookingForm {
     pub(crate) fn path(&self) -> String {
         format!("/bookings/{}", self.booking.id)
     }
 
     /// Redirects to the booking after a success, or shows the booking with the refusal.
-    pub(crate) async fn answer<T>(
+    pub(crate) async fn respond<T>(
         &self,
         app: &App,
         done: Result<T, Problem>,
     ) -> Result<Response, Problem> {
-        let Err(problem) = done else { return Ok(go_to(&self.path())) };
-        let (visitor, id) = (&self.sent.visitor, self.booking.id.to_string());
+        let Err(problem) = done else { return Ok(redirect(&self.path())) };
+        let (visitor, id) = (&self.form_data.visitor, self.booking.id.to_string());
         let page = render(app, visitor, &self.caller, &id, Some(&Notice::from(&problem))).await;
-        // If the booking can't be read now, the first problem is the one to show: the request may have been carried
-        // out.
+        // If the page can't be rendered, show the original error: it says whether the request may
+        // have succeeded.
         page.or(Err(problem))
     }
 }

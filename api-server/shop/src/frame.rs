@@ -1,4 +1,4 @@
-//! The frame of every page: its head, header and footer, and parts that many pages have.
+//! The page template: head, header and footer, and components that many pages share.
 
 use api_base::i18n::{self, Language, t};
 use api_base::problem::Problem;
@@ -17,9 +17,9 @@ const SOON_S: u64 = 12 * 60 * 60;
 /// Countdowns shorter than this show minutes only.
 const SHORT_S: u64 = 60 * 60;
 
-/// The page that replaces a page which changes by itself.
+/// The path that a self-refreshing page loads next, and when.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Next<'a> {
+pub(crate) struct Refresh<'a> {
     pub(crate) path: &'a str,
     pub(crate) after_s: u64,
 }
@@ -28,13 +28,13 @@ pub(crate) struct Next<'a> {
 #[derive(Clone, Debug)]
 pub(crate) struct Notice {
     pub(crate) status: StatusCode,
-    pub(crate) words: String,
+    pub(crate) text: String,
 }
 
 impl From<&Problem> for Notice {
     fn from(problem: &Problem) -> Self {
-        let words = i18n::refusal(problem.code, &problem.detail);
-        Self { status: problem.status(), words }
+        let text = i18n::refusal(problem.code, &problem.detail);
+        Self { status: problem.status(), text }
     }
 }
 
@@ -44,10 +44,10 @@ impl Notice {
     }
 }
 
-/// `here`: the path to return to in another language.
+/// Renders the HTML document. `here` is the path to return to after a change of language.
 fn document(
     title: &str,
-    next: Option<Next<'_>>,
+    next: Option<Refresh<'_>>,
     header: &Markup,
     here: Option<&str>,
     content: &Markup,
@@ -64,9 +64,8 @@ fn document(
                 link rel="stylesheet" href=(links.to("shop/shop.css"));
                 link rel="icon" type="image/svg+xml" href=(links.to("shared/icon.svg"));
                 script type="module" src=(links.to("shop/page.js")) {}
-                // Only without scripts: a script first checks whether there is another page, and may know a better
-                // time.
-                @if let Some(Next { path, after_s }) = next {
+                // Only without scripts: the script checks for changes before it reloads.
+                @if let Some(Refresh { path, after_s }) = next {
                     noscript { meta http-equiv="refresh" content={ (after_s) ";url=" (path) }; }
                 }
             }
@@ -97,22 +96,22 @@ fn document(
     }
 }
 
-/// A page for `visitor`.
+/// Renders a page for `visitor`.
 pub(crate) fn page(
     visitor: &Visitor,
     status: StatusCode,
     title: &str,
     content: &Markup,
 ) -> Response {
-    changing_page(visitor, status, title, None, content)
+    refreshing_page(visitor, status, title, None, content)
 }
 
-/// Like `page`, but another page replaces it after a while.
-pub(crate) fn changing_page(
+/// Like `page`, but the browser loads `next` after a delay.
+pub(crate) fn refreshing_page(
     visitor: &Visitor,
     status: StatusCode,
     title: &str,
-    next: Option<Next<'_>>,
+    next: Option<Refresh<'_>>,
     content: &Markup,
 ) -> Response {
     let held = visitor.held.map(|(booking, _)| format!("/bookings/{booking}"));
@@ -135,10 +134,10 @@ pub(crate) fn changing_page(
         }
     };
     let document = document(title, next, &account, Some(&visitor.here), content);
-    visitor.remember((status, document).into_response())
+    visitor.with_csrf_cookie((status, document).into_response())
 }
 
-/// A page whose only content is a card, as those of forms are.
+/// Renders a titled card, the usual container of a form.
 pub(crate) fn card(title: &str, content: &Markup) -> Markup {
     html! {
         section.card.narrow.stack {
@@ -157,35 +156,36 @@ pub(crate) fn nonce() -> Markup {
     html! { input type="hidden" name="nonce" value=(nonce_of(rand::random())); }
 }
 
-/// Begins with a letter, since one in 18,000 random values is all digits and would pass for a card number.
+/// Starts with a letter, because one in 18,000 random values is all digits and would be rejected as
+/// a card number.
 fn nonce_of(random: [u8; 8]) -> String {
     format!("n{}", hex::encode(random))
 }
 
-/// Shows the minutes and seconds left and the end by the clock of a time zone, and names the page to show then. A page
-/// that answers a form can't be reloaded itself: that would send the form once more.
+/// Renders a countdown and its end time in `zone`. At zero the browser loads `then`: reloading the
+/// response to a form would submit the form again.
 pub(crate) fn countdown(until_ms: u64, zone: &str, left_s: u64, then: &str) -> Markup {
-    let written = if left_s < SOON_S { time::display_time } else { time::display };
-    let until = t!(" (until {0})", written(until_ms, zone));
+    let format_time = if left_s < SOON_S { time::display_time } else { time::display };
+    let until = t!(" (until {0})", format_time(until_ms, zone));
     html! {
         strong.number #countdown data-then=(then) {
             (left_s / 60) ":" (format!("{:02}", left_s % 60))
         }
         (t!(" minutes"))
-        // Visitors who see the minutes run have no use for the time at the venue.
+        // A short countdown needs no end time, unless scripts are off and it doesn't run.
         @if left_s < SHORT_S { noscript { (until) } } @else { (until) }
     }
 }
 
-/// Returns the mark after the name of an optional field.
-pub(crate) fn optional() -> Markup {
+/// Renders the marker of an optional field.
+pub(crate) fn optional_marker() -> Markup {
     html! { span.soft { (t!(" (optional)")) } }
 }
 
-/// Returns a page that says what went wrong. It doesn't know who is signed in, so its link has to suit everybody.
-pub(crate) fn problem(title: &str, detail: &str) -> Markup {
+/// Renders an error page. It doesn't know who is signed in, so its header link must suit everybody.
+pub(crate) fn error_page(title: &str, detail: &str) -> Markup {
     let content = html! {
-        p { (sentence(detail)) }
+        p { (to_sentence(detail)) }
         p { a.button.main href="/" { (t!("All events")) } }
     };
     let header = html! { a href="/bookings" { (t!("My tickets")) } };
@@ -194,20 +194,20 @@ pub(crate) fn problem(title: &str, detail: &str) -> Markup {
 
 /// Returns a message for the top of a page.
 pub(crate) fn notice(text: &str) -> Markup {
-    html! { p.notice.warn.above role="alert" { (sentence(text)) } }
+    html! { p.notice.warn.above role="alert" { (to_sentence(text)) } }
 }
 
-/// Returns the message of a refusal, if there was one.
-pub(crate) fn told(notice: Option<&Notice>) -> Markup {
-    html! { @if let Some(told) = notice { (self::notice(&told.words)) } }
+/// Renders the notice, if there is one.
+pub(crate) fn optional_notice(notice: Option<&Notice>) -> Markup {
+    html! { @if let Some(notice) = notice { (self::notice(&notice.text)) } }
 }
 
-/// Details are written as parts of sentences; pages show them as whole ones.
-fn sentence(text: &str) -> String {
-    let mut letters = text.chars();
-    let first = letters.next().map(|letter| letter.to_uppercase().to_string());
+/// Turns an error detail into a sentence, with a capital letter and a full stop.
+fn to_sentence(text: &str) -> String {
+    let mut chars = text.chars();
+    let first = chars.next().map(|character| character.to_uppercase().to_string());
     let end = if text.ends_with(['.', '!', '?']) { "" } else { "." };
-    format!("{}{}{end}", first.unwrap_or_default(), letters.as_str())
+    format!("{}{}{end}", first.unwrap_or_default(), chars.as_str())
 }
 
 #[cfg(test)]
@@ -217,7 +217,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_nonce_passes_for_a_card_number() {
+    fn nonce_is_never_mistaken_for_a_card_number() {
         let random = [0x42; 8];
         assert!(card_in_text(&hex::encode(random)));
         assert!(!card_in_text(&nonce_of(random)));

@@ -1,5 +1,5 @@
-//! Pages for buyers without an account. They ask for name and address once the places are held, open a booking by its
-//! secret link, and send that link again if it was lost.
+//! Pages for guest buyers: enter name and email after the hold, open a booking by its secret link,
+//! and request that link again.
 
 use api_app::app::App;
 use api_app::auth::person::check_email;
@@ -14,29 +14,32 @@ use axum::response::Response;
 use maud::{Markup, html};
 use rowlock_client::key;
 
-use crate::forms::Order;
+use crate::forms::BookingForm;
 use crate::frame::{self, Notice};
-use crate::redirects::go_to;
-use crate::visitor::{Sent, Visitor};
+use crate::redirects::redirect;
+use crate::visitor::{SubmittedForm, Visitor};
 
-/// Records who buys. From then on the browser uses the link that belongs to this address.
-pub(crate) async fn introduce(State(app): State<App>, order: Order) -> Result<Response, Problem> {
-    let Order { booking, sent, .. } = &order;
-    let introduced = async {
-        let buyer = buyers::guest(sent.get("email"), sent.get("name"))?;
-        buyers::introduce(&app, booking, buyer).await
+/// Sets the buyer, and stores the booking's new token, which depends on the email address.
+pub(crate) async fn set_buyer(
+    State(app): State<App>,
+    order: BookingForm,
+) -> Result<Response, Problem> {
+    let BookingForm { booking, form_data, .. } = &order;
+    let updated = async {
+        let buyer = buyers::parse_guest(form_data.get("email"), form_data.get("name"))?;
+        buyers::set_guest_buyer(&app, booking, buyer).await
     };
-    let introduced = introduced.await;
-    let email = introduced.as_ref().ok().and_then(|known| orders::buyer_email(&known.value));
+    let updated = updated.await;
+    let email = updated.as_ref().ok().and_then(|known| orders::buyer_email(&known.value));
     let token = email.map(|email| orders::token(&app, booking.id, email));
-    let mut response = order.answer(&app, introduced).await?;
+    let mut response = order.respond(&app, updated).await?;
     if let Some(token) = token {
-        sent.visitor.remember_order(&mut response, &token);
+        form_data.visitor.remember_order(&mut response, &token);
     }
     Ok(response)
 }
 
-/// The page behind the link in an email.
+/// Opens a booking by the secret link from an email.
 pub(crate) async fn open(
     State(app): State<App>,
     visitor: Visitor,
@@ -50,7 +53,7 @@ pub(crate) async fn open(
         };
         return Ok(frame::page(&visitor, StatusCode::NOT_FOUND, t!("Your booking"), &content));
     };
-    let mut response = go_to(&format!("/bookings/{booking}"));
+    let mut response = redirect(&format!("/bookings/{booking}"));
     visitor.remember_order(&mut response, &token);
     Ok(response)
 }
@@ -71,20 +74,20 @@ pub(crate) async fn find_form(visitor: Visitor) -> Response {
     frame::page(&visitor, StatusCode::OK, t!("Find your booking"), &find_content(&visitor))
 }
 
-pub(crate) async fn find(State(app): State<App>, sent: Sent) -> Response {
-    let email = key::normal_email(sent.get("email"));
-    let asked = check_email(&email).and_then(|()| emails::send_booking_links(&app, &email));
-    let (status, content) = match asked {
+pub(crate) async fn find(State(app): State<App>, form_data: SubmittedForm) -> Response {
+    let email = key::normal_email(form_data.get("email"));
+    let result = check_email(&email).and_then(|()| emails::send_booking_links(&app, &email));
+    let (status, content) = match result {
         Ok(()) => {
-            let words =
+            let text =
                 t!("If tickets were bought with this address, the links are on their way there.");
-            (StatusCode::OK, frame::card(t!("Find your booking"), &html! { p { (words) } }))
+            (StatusCode::OK, frame::card(t!("Find your booking"), &html! { p { (text) } }))
         }
         Err(problem) => {
             let notice = Notice::from(&problem);
-            let form = find_content(&sent.visitor);
-            (notice.status, html! { (frame::notice(&notice.words)) (form) })
+            let form = find_content(&form_data.visitor);
+            (notice.status, html! { (frame::notice(&notice.text)) (form) })
         }
     };
-    frame::page(&sent.visitor, status, t!("Find your booking"), &content)
+    frame::page(&form_data.visitor, status, t!("Find your booking"), &content)
 }

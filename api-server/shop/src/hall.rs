@@ -1,7 +1,8 @@
-//! A seat map in few bytes, for the script that draws it (`web/shop/hall.js`).
+//! A compact seat map encoding for the script that draws it (`web/shop/hall.js`).
 //!
-//! Positions are in centimetres: the first of a row, then the steps from seat to seat. Numbers that count, and marks
-//! and categories that all seats of a row share, are written once. 20,000 seats take about 30 kB on the wire.
+//! Positions are in centimetres, delta-encoded within each row. Regular seat numbering, and flags
+//! and categories that a whole row shares, are written once. 20,000 seats take about 30 kB on the
+//! wire.
 
 use std::iter::once;
 
@@ -39,7 +40,7 @@ struct SectionView<'a> {
     rows: Vec<RowView<'a>>,
 }
 
-/// Label, steps to the right and down, numbers, categories, and marks if there are any.
+/// Label, x deltas, y deltas, seat numbers, categories, and flags if there are any.
 #[derive(Serialize)]
 struct RowView<'a>(&'a str, Vec<i32>, Vec<i32>, Numbers<'a>, Vec<u8>, Option<Vec<u8>>);
 
@@ -55,7 +56,7 @@ impl<'a> Numbers<'a> {
     fn of(labels: Vec<&'a str>) -> Self {
         let read = |label: &&str| {
             let number: Option<u32> = label.parse().ok();
-            // A number that is written differently, such as 007, is a name.
+            // A non-canonical number, such as 007, is treated as a name.
             number.filter(|number| number.to_string() == **label)
         };
         let numbers: Option<Vec<u32>> = labels.iter().map(read).collect();
@@ -70,8 +71,8 @@ impl<'a> Numbers<'a> {
     }
 }
 
-/// The first position, and the steps from each to the next.
-fn steps(positions: impl Iterator<Item = i32> + Clone) -> Vec<i32> {
+/// Converts positions to centimetres and delta-encodes them.
+fn deltas(positions: impl Iterator<Item = i32> + Clone) -> Vec<i32> {
     let positions = positions.map(|mm| mm / MM);
     let before = once(0).chain(positions.clone());
     positions.zip(before).map(|(now, before)| now - before).collect()
@@ -84,14 +85,14 @@ impl<'a> RowView<'a> {
         if categories.windows(2).all(|pair| pair[0] == pair[1]) {
             categories.truncate(1);
         }
-        let marks = seats.iter().any(|seat| seat.flags != 0);
+        let has_flags = seats.iter().any(|seat| seat.flags != 0);
         Self(
             &row.label,
-            steps(seats.iter().map(|seat| seat.x_mm)),
-            steps(seats.iter().map(|seat| seat.y_mm)),
+            deltas(seats.iter().map(|seat| seat.x_mm)),
+            deltas(seats.iter().map(|seat| seat.y_mm)),
             Numbers::of(seats.iter().map(|seat| seat.label.as_str()).collect()),
             categories,
-            marks.then(|| seats.iter().map(|seat| seat.flags).collect()),
+            has_flags.then(|| seats.iter().map(|seat| seat.flags).collect()),
         )
     }
 }
@@ -122,15 +123,16 @@ impl<'a> HallView<'a> {
     }
 }
 
-/// Address of an event's map, for the script. It contains the map's hash, so browsers cache it for good.
+/// Returns the URL of an event's map. It contains the map's hash, so browsers can cache it for
+/// ever.
 pub(crate) fn path(event: &Event) -> String {
     format!("/events/{}/hall/{}", event.id, event.spec.map)
 }
 
-/// Returns one letter for each seat: A if it is free.
-pub(crate) fn letters(states: &[SeatState]) -> String {
-    let letter = |state: &SeatState| if *state == SeatState::Available { 'A' } else { '-' };
-    states.iter().map(letter).collect()
+/// Returns one character per seat: `A` if it is available.
+pub(crate) fn encode_states(states: &[SeatState]) -> String {
+    let character = |state: &SeatState| if *state == SeatState::Available { 'A' } else { '-' };
+    states.iter().map(character).collect()
 }
 
 pub(crate) async fn show(
@@ -145,16 +147,16 @@ pub(crate) async fn show(
         return Err(Problem::page_not_found());
     }
     let layout = app.layouts.get(&app.inventory, event.id.slot(), map).await?;
-    let is_packed = gzip::is_accepted(&headers);
-    let tag = format!("\"{map}-hall{}\"", if is_packed { "-gzip" } else { "" });
+    let is_gzipped = gzip::is_accepted(&headers);
+    let tag = format!("\"{map}-hall{}\"", if is_gzipped { "-gzip" } else { "" });
     let draw = move || {
-        let hall = written(&layout)?;
-        Ok(if is_packed { gzip::compress(&hall, Compression::best()) } else { hall })
+        let hall = to_json(&layout)?;
+        Ok(if is_gzipped { gzip::compress(&hall, Compression::best()) } else { hall })
     };
     let drawn = app.seat_map_cache.get(&tag, draw).await?;
     let response = ([(header::CONTENT_TYPE, "application/json")], drawn).into_response();
     let mut response = cache::apply(&headers, response, &tag, CachePolicy::Forever);
-    if is_packed && response.status() == StatusCode::OK {
+    if is_gzipped && response.status() == StatusCode::OK {
         let gzip = HeaderValue::from_static("gzip");
         response.headers_mut().insert(header::CONTENT_ENCODING, gzip);
     }
@@ -162,7 +164,7 @@ pub(crate) async fn show(
     Ok(response)
 }
 
-fn written(layout: &Layout) -> serde_json::Result<Vec<u8>> {
+fn to_json(layout: &Layout) -> serde_json::Result<Vec<u8>> {
     serde_json::to_vec(&HallView::of(&layout.map))
 }
 
@@ -178,7 +180,7 @@ mod tests {
             let (row, place) = (f64::from(row), f64::from(place));
             let (angle, radius) = (place / 125.0 * std::f64::consts::TAU, 20_000.0 + row * 850.0);
             #[expect(clippy::cast_possible_truncation, reason = "a hall is small")]
-            let at = |way: f64| (way * radius) as i32 + 90_000;
+            let at = |factor: f64| (factor * radius) as i32 + 90_000;
             (at(angle.cos()), at(angle.sin()))
         };
         let rows = |section: u32| {
@@ -212,12 +214,12 @@ mod tests {
     fn a_map_of_20000_seats_is_small() {
         let layout = Layout::new(arena());
         assert_eq!(layout.map.seat_count(), 20_000);
-        let packed = gzip::compress(&written(&layout).unwrap(), Compression::best()).len();
+        let packed = gzip::compress(&to_json(&layout).unwrap(), Compression::best()).len();
         assert!(packed < 120_000, "{packed}");
     }
 
     #[test]
-    fn numbers_are_counted_where_they_can_be() {
+    fn regular_seat_numbers_are_encoded_as_start_and_step() {
         let of = |labels: &[&'static str]| Numbers::of(labels.to_vec());
         assert_eq!(of(&["7"]), Numbers::Counted(7, 1));
         assert_eq!(of(&["9", "7", "5"]), Numbers::Counted(9, -2));
@@ -227,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn positions_are_steps() {
-        assert_eq!(steps([1_000, 1_500, 1_495, -20].into_iter()), [100, 50, -1, -151]);
+    fn positions_are_delta_encoded() {
+        assert_eq!(deltas([1_000, 1_500, 1_495, -20].into_iter()), [100, 50, -1, -151]);
     }
 }

@@ -1,5 +1,5 @@
-//! The page of an invitation into an organisation: signed in with the address that it went to, a button
-//! accepts it.
+//! The page on which a user accepts an invitation to an organisation. They must be signed in with
+//! the invited address.
 
 use api_app::app::App;
 use api_app::organisations;
@@ -10,9 +10,9 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use maud::{Markup, html};
 
-use crate::email_links::refused;
-use crate::forms::Known;
-use crate::visitor::{Sent, Visitor};
+use crate::email_links::form_with_error;
+use crate::forms::IdentifiedVisitor;
+use crate::visitor::{SubmittedForm, Visitor};
 use crate::{frame, redirects};
 
 fn content(visitor: &Visitor, token: &str) -> Markup {
@@ -26,15 +26,18 @@ fn content(visitor: &Visitor, token: &str) -> Markup {
     frame::card(t!("An invitation"), &content)
 }
 
-pub(crate) async fn form(Known { visitor, .. }: Known, query: Query) -> Response {
+pub(crate) async fn form(
+    IdentifiedVisitor { visitor, .. }: IdentifiedVisitor,
+    query: Query,
+) -> Response {
     let content = content(&visitor, query.get("token").unwrap_or(""));
     frame::page(&visitor, StatusCode::OK, t!("An invitation"), &content)
 }
 
-pub(crate) async fn accept(State(app): State<App>, sent: Sent) -> Response {
-    let (visitor, token) = (&sent.visitor, sent.get("token"));
+pub(crate) async fn accept(State(app): State<App>, form_data: SubmittedForm) -> Response {
+    let (visitor, token) = (&form_data.visitor, form_data.get("token"));
     let Some(caller) = &visitor.caller else {
-        return redirects::sign_in_first(&format!("/join?token={}", encode(token)));
+        return redirects::redirect_to_sign_in(&format!("/join?token={}", encode(token)));
     };
     match organisations::accept(&app, caller, token).await {
         Ok(joined) => {
@@ -45,6 +48,8 @@ pub(crate) async fn accept(State(app): State<App>, sent: Sent) -> Response {
             let title = t!("Welcome");
             frame::page(visitor, StatusCode::OK, title, &frame::card(title, &content))
         }
-        Err(problem) => refused(visitor, &problem, t!("An invitation"), &content(visitor, token)),
+        Err(problem) => {
+            form_with_error(visitor, &problem, t!("An invitation"), &content(visitor, token))
+        }
     }
 }

@@ -1,9 +1,10 @@
-//! The shop's pages, which work without scripts. Scripts only add comfort: seats that change live, and a clock that
-//! counts down.
+//! The shop's server-rendered pages.
 //!
-//! Owns: what is shown and the forms. Must not: do anything that the API can't; both call the same
-//! functions. Sessions are the API's own tokens in a cookie that scripts can't read; every form
-//! carries a token of ours, so that no other site can send it.
+//! They work without scripts, which only add live seat updates and countdowns.
+//!
+//! Owns: the pages and their forms. Must not: do anything that the API can't; both call the same
+//! functions. A session is the API's access token in an `HttpOnly` cookie, and every form carries a
+//! CSRF token.
 
 mod account;
 mod booking;
@@ -63,35 +64,62 @@ pub fn router(app: &App) -> Router<App> {
         .route("/", get(events::list))
         .route("/events/{eventId}", get(event::show))
         .route("/events/{eventId}/hall/{hash}", get(hall::show))
-        .route("/events/{eventId}/hold", get(redirects::up).merge(post(event::hold)))
+        .route("/events/{eventId}/hold", get(redirects::to_parent).merge(post(event::hold)))
         .route("/events/{eventId}/queue", get(waiting_room::show))
-        .route("/events/{eventId}/queue/enter", get(redirects::up).merge(post(waiting_room::enter)))
-        .route("/events/{eventId}/queue/leave", get(redirects::up).merge(post(waiting_room::leave)))
+        .route(
+            "/events/{eventId}/queue/enter",
+            get(redirects::to_parent).merge(post(waiting_room::enter)),
+        )
+        .route(
+            "/events/{eventId}/queue/leave",
+            get(redirects::to_parent).merge(post(waiting_room::leave)),
+        )
         .route("/events/{eventId}/waitlist", get(waitlist::show))
-        .route("/events/{eventId}/waitlist/join", get(redirects::up).merge(post(waitlist::join)))
-        .route("/events/{eventId}/waitlist/leave", get(redirects::up).merge(post(waitlist::leave)))
+        .route(
+            "/events/{eventId}/waitlist/join",
+            get(redirects::to_parent).merge(post(waitlist::join)),
+        )
+        .route(
+            "/events/{eventId}/waitlist/leave",
+            get(redirects::to_parent).merge(post(waitlist::leave)),
+        )
         .route(
             "/events/{eventId}/waitlist/accept",
-            get(redirects::up).merge(post(waitlist::accept)),
+            get(redirects::to_parent).merge(post(waitlist::accept)),
         )
         .route("/bookings", get(my_tickets::list))
         .route("/bookings/{bookingId}", get(booking::show))
-        .route("/bookings/{bookingId}/tickets.pdf", get(booking::paper))
-        .route("/bookings/{bookingId}/visit.ics", get(booking::visit))
+        .route("/bookings/{bookingId}/tickets.pdf", get(booking::tickets_pdf))
+        .route("/bookings/{bookingId}/visit.ics", get(booking::calendar_entry))
         .route("/bookings/{bookingId}/receipt.pdf", get(booking::receipt))
-        .route("/bookings/{bookingId}/extend", get(redirects::up).merge(post(booking::extend)))
-        .route("/bookings/{bookingId}/pay", get(redirects::up).merge(post(pay::pay)))
-        .route("/bookings/{bookingId}/buyer", get(redirects::up).merge(post(guest::introduce)))
-        .route("/bookings/{bookingId}/promotion", get(redirects::up).merge(post(booking::promote)))
+        .route(
+            "/bookings/{bookingId}/extend",
+            get(redirects::to_parent).merge(post(booking::extend)),
+        )
+        .route("/bookings/{bookingId}/pay", get(redirects::to_parent).merge(post(pay::pay)))
+        .route(
+            "/bookings/{bookingId}/buyer",
+            get(redirects::to_parent).merge(post(guest::set_buyer)),
+        )
+        .route(
+            "/bookings/{bookingId}/promotion",
+            get(redirects::to_parent).merge(post(booking::set_promotion)),
+        )
         .route(
             "/bookings/{bookingId}/ticket-types",
             get(ticket_types::show).merge(post(ticket_types::set)),
         )
-        .route("/bookings/{bookingId}/release", get(redirects::up).merge(post(booking::release)))
-        .route("/bookings/{bookingId}/return", get(redirects::up).merge(post(booking::give_back)))
+        .route(
+            "/bookings/{bookingId}/release",
+            get(redirects::to_parent).merge(post(booking::release)),
+        )
+        .route(
+            "/bookings/{bookingId}/return",
+            get(redirects::to_parent).merge(post(booking::return_tickets)),
+        )
         .route("/orders/{token}", get(guest::open))
         .route("/find-booking", get(guest::find_form).merge(post(guest::find)))
-        .route(RETURN_PATH, get(paid::come_back))
+        .route(RETURN_PATH, get(paid::resume))
         .route("/tickets/{ticketId}", get(booking::show_ticket))
         .route(
             "/sandbox/challenges/{paymentId}",
@@ -101,23 +129,23 @@ pub fn router(app: &App) -> Router<App> {
         .route("/language/{language}", get(language::choose))
         .route("/sign-in", get(account::sign_in_form).merge(post(account::sign_in)))
         .route("/register", get(account::register_form).merge(post(account::register)))
-        .route("/sign-out", get(redirects::up).merge(post(account::sign_out)))
+        .route("/sign-out", get(redirects::to_parent).merge(post(account::sign_out)))
         .route("/verify-email", get(email_links::verify_form).merge(post(email_links::verify)))
         .route(
             "/forgotten-password",
-            get(email_links::forgotten_form).merge(post(email_links::forgotten)),
+            get(email_links::forgotten_form).merge(post(email_links::request_reset)),
         )
         .route("/reset-password", get(email_links::reset_form).merge(post(email_links::reset)))
         .route("/join", get(invitation::form).merge(post(invitation::accept)))
         .layer((
-            from_fn_with_state(app.clone(), visitor::present),
+            from_fn_with_state(app.clone(), visitor::identify_caller),
             from_fn_with_state(app.limiter.clone(), rate_limit::layer),
             from_fn_with_state(app.clone(), risk_checks::layer),
         ))
 }
 
-/// Uses the reader's language in pages, letters and documents; programs get the same from the API in all languages.
-/// Shows problems outside the API as pages, to clients that want pages.
+/// Middleware that selects the reader's language for pages, emails and documents; API responses
+/// don't depend on it. It also renders errors outside the API as HTML for clients that accept it.
 pub async fn problem_as_page(request: Request, next: Next) -> Response {
     let language = Language::from_headers(request.headers());
     let wants_page = !request.uri().path().starts_with(BASE)
@@ -137,16 +165,20 @@ pub async fn problem_as_page(request: Request, next: Next) -> Response {
     let (mut parts, body) = response.into_parts();
     let read = axum::body::to_bytes(body, PROBLEM_BYTES_MAX).await.unwrap_or_default();
     let problem: Value = serde_json::from_slice(&read).unwrap_or_default();
-    let word = |name: &str| problem.get(name).and_then(Value::as_str).unwrap_or("").to_owned();
-    let code = ErrorCode::ALL.iter().find(|code| code.as_str() == word("code"));
+    let member = |name: &str| problem.get(name).and_then(Value::as_str).unwrap_or("").to_owned();
+    let code = ErrorCode::ALL.iter().find(|code| code.as_str() == member("code"));
     let page = language.sync_scope(|| {
         if parts.status == StatusCode::NOT_FOUND {
-            return frame::problem(t!("Page not found"), t!("The link may be old or incomplete."));
+            return frame::error_page(
+                t!("Page not found"),
+                t!("The link may be old or incomplete."),
+            );
         }
-        let detail = code.map_or_else(|| word("detail"), |code| refusal(*code, &word("detail")));
+        let detail =
+            code.map_or_else(|| member("detail"), |code| refusal(*code, &member("detail")));
         let title =
-            if language == Language::English { word("title") } else { t!("Sorry").to_owned() };
-        frame::problem(&title, &detail)
+            if language == Language::English { member("title") } else { t!("Sorry").to_owned() };
+        frame::error_page(&title, &detail)
     });
     let kind = HeaderValue::from_static("text/html; charset=utf-8");
     parts.headers.insert(header::CONTENT_TYPE, kind);

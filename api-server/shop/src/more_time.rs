@@ -7,8 +7,9 @@ use rowlock_client::types::{Booking, BookingState};
 use crate::frame;
 use crate::visitor::Visitor;
 
-/// Returns the button. The script shows and announces it when little time is left.
-pub(crate) fn form(visitor: &Visitor, booking: &Booking) -> Markup {
+/// Renders the button that extends the hold. The script reveals and announces it when little time
+/// is left.
+pub(crate) fn extend_form(visitor: &Visitor, booking: &Booking) -> Markup {
     let can_extend = booking.state == BookingState::Held && !booking.extras.extended;
     html! {
         div #late role="status" {

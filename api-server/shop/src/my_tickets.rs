@@ -1,4 +1,4 @@
-//! "My tickets": a visitor's bookings, and tickets that others passed on to them.
+//! "My tickets": a visitor's bookings, and tickets transferred to them.
 
 use std::sync::Arc;
 
@@ -16,20 +16,24 @@ use maud::{Markup, html};
 use rowlock_client::types::{BookingState, Event};
 use rowlock_client::user_lists::Listing;
 
-use crate::forms::Known;
+use crate::forms::IdentifiedVisitor;
 use crate::{events, frame};
 
 /// Bookings on one page.
-const SHOWN: u32 = 20;
+const PAGE_BOOKINGS: u32 = 20;
 const PAGE_MAX: u32 = 10_000;
 
 pub(crate) async fn list(
     State(app): State<App>,
-    Known { visitor, caller }: Known,
+    IdentifiedVisitor { visitor, caller }: IdentifiedVisitor,
     query: Query,
 ) -> Result<Response, Problem> {
     let page = query.number("page")?.unwrap_or(1).clamp(1, PAGE_MAX);
-    let found = app.inventory.user_list(caller.user, None, (page - 1) * SHOWN, SHOWN).await?.value;
+    let found = app
+        .inventory
+        .user_list(caller.user, None, (page - 1) * PAGE_BOOKINGS, PAGE_BOOKINGS)
+        .await?
+        .value;
     let mut all = Vec::with_capacity(found.items.len());
     for listing in &found.items {
         all.push((listing, app.events.get(&app.inventory, listing.event).await?));
@@ -37,7 +41,8 @@ pub(crate) async fn list(
     // Guest bookings with the same address.
     let mut guest = Vec::new();
     if page == 1 {
-        for (listing, token) in orders::guest_bookings_of_account(&app, &caller, SHOWN).await?.value
+        for (listing, token) in
+            orders::guest_bookings_of_account(&app, &caller, PAGE_BOOKINGS).await?.value
         {
             let event = app.events.get(&app.inventory, listing.event).await?;
             guest.push((listing, token, event));
@@ -48,7 +53,7 @@ pub(crate) async fn list(
         @if all.is_empty() && guest.is_empty() {
             p.empty { (t!("You have no tickets yet. New ones may take a moment to show up here.")) }
         }
-        ul.plain.events { @for (listing, event) in &all { li { (line(listing, event, link(listing))) } } }
+        ul.plain.events { @for (listing, event) in &all { li { (booking_card(listing, event, link(listing))) } } }
         @if page > 1 || found.more {
             nav.pages aria-label=(t!("Pages")) {
                 @if page > 1 { a.button href={ "/bookings?page=" (page - 1) } { (t!("← Newer")) } }
@@ -59,7 +64,7 @@ pub(crate) async fn list(
             h2 { (t!("Bought without signing in")) }
             ul.plain.events {
                 @for (listing, token, event) in &guest {
-                    li { (line(listing, event, format!("/orders/{token}"))) }
+                    li { (booking_card(listing, event, format!("/orders/{token}"))) }
                 }
             }
         }
@@ -68,7 +73,7 @@ pub(crate) async fn list(
 }
 
 fn link(listing: &Listing) -> String {
-    // Only the buyer has access to the page of a booking. Tickets that were passed on have a page each.
+    // Only the buyer can open a booking's page, so a transferred ticket links to its own page.
     match listing.tickets.first() {
         Some(&place) if !listing.buyer => {
             format!("/tickets/{}", listing.booking.ticket(ticket_item(place)))
@@ -77,12 +82,12 @@ fn link(listing: &Listing) -> String {
     }
 }
 
-fn line(listing: &Listing, event: &Arc<Event>, link: String) -> Markup {
+fn booking_card(listing: &Listing, event: &Arc<Event>, link: String) -> Markup {
     let spec = &event.spec;
-    let (word, look) = state(listing.state);
+    let (label, class) = state_badge(listing.state);
     html! {
         a.event href=(link) {
-            (events::leaf(spec.date_ms, &spec.time_zone))
+            (events::date_icon(spec.date_ms, &spec.time_zone))
             span.what {
                 span.title { (spec.name) }
                 span { (time::display_at_venue(spec.date_ms, &spec.time_zone)) }
@@ -90,14 +95,14 @@ fn line(listing: &Listing, event: &Arc<Event>, link: String) -> Markup {
             }
             span.price {
                 span.strong { (many!(listing.places, "{0} ticket", "{0} tickets")) }
-                span class={ "badge " (look) } { (word) }
+                span class={ "badge " (class) } { (label) }
             }
         }
     }
 }
 
-/// Returns a word for the state of a booking, and its style.
-fn state(state: BookingState) -> (&'static str, &'static str) {
+/// Returns the text and CSS class of the badge for a booking's state.
+fn state_badge(state: BookingState) -> (&'static str, &'static str) {
     match state {
         BookingState::Held | BookingState::Paying | BookingState::Capturing => {
             (t!("Not paid yet"), "warn")

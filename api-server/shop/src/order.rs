@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use rowlock_client::terms::Fee;
 use rowlock_client::types::{Booking, Event};
 
-/// The event, when and where it is, and who sells it.
+/// Renders the event's name, date, venue and seller.
 pub(crate) fn head(event: &Event, seller: Option<&Seller>) -> Markup {
     let spec = &event.spec;
     html! {
@@ -24,7 +24,7 @@ pub(crate) fn head(event: &Event, seller: Option<&Seller>) -> Markup {
     }
 }
 
-/// A line for each place, fee and discount, and the total.
+/// Renders a line for each place, fee and discount, and the total.
 pub(crate) fn bill(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Markup {
     let amount = |minor: i128| money::display(minor, &booking.currency);
     html! {
@@ -44,7 +44,8 @@ pub(crate) fn bill(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Markup {
                 }
             }
             tfoot {
-                // In one cell, since its large letters would otherwise narrow the column of the places above.
+                // One cell spans both columns, or the total's large font would narrow the first
+                // column.
                 tr { td colspan="2" { div.total { (t!("Total")) span.number { (amount(booking.total.into())) } } } }
                 @for line in bill::included_taxes(booking) {
                     tr.small.soft { td { (line.name) } td.number { (amount(line.minor)) } }
@@ -65,7 +66,7 @@ fn place_markup(layout: &Layout, kind: PlaceKind) -> Markup {
     }
 }
 
-pub(crate) fn place_words(layout: &Layout, kind: PlaceKind) -> String {
+pub(crate) fn place_label(layout: &Layout, kind: PlaceKind) -> String {
     match kind {
         PlaceKind::Seat(seat) => {
             let label = SeatLabel::of(layout, seat);

@@ -1,6 +1,8 @@
-//! The page to which PayPal or a bank sends customers back. It continues the payment at once, and leads the customer
-//! to the tickets. Opening it proves nothing, and does no harm if somebody else does: the provider is asked what the
-//! customer has agreed to.
+//! The return URL for PayPal and banks. It resumes the payment at once and redirects to the
+//! tickets.
+//!
+//! Anybody can safely open it, because the payment's state comes from the provider and not from the
+//! request.
 
 use api_app::access;
 use api_app::app::App;
@@ -20,25 +22,25 @@ use rowlock_proto::ErrorCode;
 
 use crate::booking_page::render;
 use crate::frame::Notice;
-use crate::redirects::{RETURN_PATH, go_to, sign_in_first};
+use crate::redirects::{RETURN_PATH, redirect, redirect_to_sign_in};
 use crate::visitor::Visitor;
 
-pub(crate) async fn come_back(
+pub(crate) async fn resume(
     State(app): State<App>,
     visitor: Visitor,
     query: Query,
 ) -> Result<Response, Problem> {
     const BOOKING: &str = "booking";
-    // Stripe only names its intent.
+    // Stripe passes only the payment intent's id.
     const INTENT: &str = "payment_intent";
     let named = [BOOKING, INTENT].into_iter().find_map(|name| Some((name, query.get(name)?)));
     let (name, id) = named.ok_or_else(Problem::booking_not_found)?;
-    let sign_in = || Ok(sign_in_first(&format!("{RETURN_PATH}?{name}={id}")));
-    if !visitor.is_somebody() {
+    let sign_in = || Ok(redirect_to_sign_in(&format!("{RETURN_PATH}?{name}={id}")));
+    if !visitor.is_identified() {
         return sign_in();
     }
     let booking = if name == BOOKING { id.to_owned() } else { booking_of(&app, id).await? };
-    let Some(caller) = visitor.who_has(&booking) else { return sign_in() };
+    let Some(caller) = visitor.caller_for(&booking) else { return sign_in() };
     let id = access::own_booking(&app, &booking, caller).await?.value.id;
     if !app.running_payments.contains(id) {
         settle(&app, id, |_| ResumeReason::Poll).await;
@@ -50,11 +52,11 @@ pub(crate) async fn come_back(
         .value;
     let notice = match now.state {
         BookingState::Paying | BookingState::Capturing => {
-            let words = t!(
+            let text = t!(
                 "This payment is not finished. If you have confirmed it, look again in a moment; \
                 if not, pay again, in this way or another: you are charged only once."
             );
-            Notice { status: StatusCode::OK, words: words.to_owned() }
+            Notice { status: StatusCode::OK, text: text.to_owned() }
         }
         BookingState::Held if !now.decline_reason.is_empty() => {
             Notice::from(&declined(&now.decline_reason, &now))
@@ -64,13 +66,13 @@ pub(crate) async fn come_back(
         | BookingState::Released
         | BookingState::Expired
         | BookingState::RefundDue
-        | BookingState::Refunded => return Ok(go_to(&format!("/bookings/{id}"))),
+        | BookingState::Refunded => return Ok(redirect(&format!("/bookings/{id}"))),
     };
     let page = render(&app, &visitor, caller, &booking, Some(&notice)).await;
     page.map_err(Problem::after_side_effect)
 }
 
-/// Returns the booking that a payment intent pays for. Stripe names the intent without our mark for play money.
+/// Returns the booking of a payment intent. Stripe passes the id without our test-mode prefix.
 async fn booking_of(app: &App, intent: &str) -> Result<String, Problem> {
     let own = intent.to_owned();
     let intent = if app.provider.owns(intent) { own } else { add_test_prefix(own) };
@@ -80,8 +82,8 @@ async fn booking_of(app: &App, intent: &str) -> Result<String, Problem> {
             Err(Problem::booking_not_found())
         }
         Err(Error::NoResponse(_) | Error::Down(_)) => {
-            let what = "the payment provider does not answer; look again in a moment";
-            Err(Problem::new(ErrorCode::PaymentProviderDown, what))
+            let detail = "the payment provider does not answer; look again in a moment";
+            Err(Problem::new(ErrorCode::PaymentProviderDown, detail))
         }
     }
 }

@@ -13,19 +13,19 @@ use axum::response::Response;
 use maud::html;
 use rowlock_client::types::Booking;
 
-use crate::forms::Order;
-use crate::redirects::go_to;
+use crate::forms::BookingForm;
+use crate::redirects::redirect;
 use crate::visitor::Visitor;
 use crate::{cards, frame};
 
-pub(crate) async fn pay(State(app): State<App>, order: Order) -> Result<Response, Problem> {
-    let Order { booking, caller, sent } = &order;
+pub(crate) async fn pay(State(app): State<App>, order: BookingForm) -> Result<Response, Problem> {
+    let BookingForm { booking, caller, form_data } = &order;
     if caller.order.is_some() && orders::buyer_email(booking).is_none() {
         let problem = Problem::invalid("say first where your tickets go");
-        return order.answer(&app, Err::<(), _>(problem)).await;
+        return order.respond(&app, Err::<(), _>(problem)).await;
     }
-    let (booking, method) = (booking.id, sent.get("method").to_owned());
-    let key = IdempotencyKey(Some(format!("page-{}-{method}", sent.get("nonce"))));
+    let (booking, method) = (booking.id, form_data.get("method").to_owned());
+    let key = IdempotencyKey(Some(format!("page-{}-{method}", form_data.get("nonce"))));
     let request = key.request(&caller.subject, &format!("POST /bookings/{booking}/payment"));
     let (user, fingerprint) = (caller.user, [0; 32]);
     let payment = Payment { booking, user, method, amount: None, request, fingerprint };
@@ -34,18 +34,19 @@ pub(crate) async fn pay(State(app): State<App>, order: Order) -> Result<Response
             let booking = &booking.value;
             let cards = app.provider.card_form(booking.total, &booking.currency);
             Ok(match cards.filter(|_| action.redirect_url.is_empty()) {
-                Some(cards) => cards::question(sent, booking, &action, &cards),
-                None => to_the_bank(&sent.visitor, booking, &action),
+                Some(cards) => cards::challenge_page(form_data, booking, &action, &cards),
+                None => redirect_to_bank(&form_data.visitor, booking, &action),
             })
         }
-        done => order.answer(&app, done).await,
+        done => order.respond(&app, done).await,
     }
 }
 
-/// Leads to the customer's bank. With a link, since our forms may only lead to our own pages.
-fn to_the_bank(visitor: &Visitor, booking: &Booking, action: &Action) -> Response {
+/// Sends the customer to their bank. An external URL gets a link instead of a redirect, because the
+/// content security policy restricts forms to our own pages.
+fn redirect_to_bank(visitor: &Visitor, booking: &Booking, action: &Action) -> Response {
     if action.redirect_url.starts_with('/') {
-        return go_to(&action.redirect_url);
+        return redirect(&action.redirect_url);
     }
     let content = html! {
         p { (t!("You still have to confirm the payment. Your seats are kept meanwhile.")) }

@@ -1,24 +1,25 @@
-//! Seats to choose from. A seat is a check box at its place in the hall, so that choosing needs
-//! neither script nor mouse. Big halls show their sections first.
+//! The seat picker.
 //!
-//! A script draws the whole hall above the check boxes (`web/shop`), and keeps both in step.
+//! Each seat is a positioned checkbox, so the picker works without scripts or a mouse. Large venues
+//! show their sections first. A script (`web/shop`) draws the whole map above the checkboxes and
+//! keeps both in sync.
 
 use std::collections::BTreeMap;
 
 use api_app::layout::{Layout, Place};
 use api_base::i18n::t;
 use api_base::money;
-use api_routes::values::word;
+use api_routes::values::seat_status;
 use maud::{Markup, html};
 use rowlock_client::types::{Event, SeatState};
 use rowlock_proto::SeatId;
 use rowlock_proto::seat_map::{Row, Seat};
 
-use crate::choice::Choice;
+use crate::choice::Selection;
 use crate::web;
 
-/// Halls with more seats show their sections first.
-const SEATS_AT_ONCE_MAX: usize = 1_200;
+/// Venues with more seats show their sections first.
+const PAGE_SEATS_MAX: usize = 1_200;
 /// Modules that the map's script imports.
 const MAP_SCRIPTS: [&str; 8] = [
     "shared/dom.js",
@@ -34,51 +35,51 @@ const MAP_SCRIPTS: [&str; 8] = [
 const PITCH_PX: f64 = 26.0;
 const WIDTH_PX_MIN: f64 = 300.0;
 const WIDTH_PX_MAX: f64 = 6_000.0;
-/// Distance between seats when a plan says nothing usable.
+/// Fallback distance between seats, if the plan gives none.
 const PITCH_MM: f64 = 500.0;
 
 /// Returns true if single seats are shown, false if sections are.
 pub(crate) fn shows_seats(layout: &Layout, section: Option<&str>) -> bool {
-    section.is_some() || layout.map.seat_count() <= SEATS_AT_ONCE_MAX
+    section.is_some() || layout.map.seat_count() <= PAGE_SEATS_MAX
 }
 
-/// Returns the map, and below it the seats of the chosen section or of the whole hall, or the list of sections.
-/// `chosen`: places that are chosen already; `None`: nothing can be chosen now.
+/// Renders the map and, below it, the seats or the list of sections. `selection` is `None` if
+/// nothing can be selected now.
 pub(crate) fn view(
     event: &Event,
     layout: &Layout,
     states: &[SeatState],
     section: Option<&str>,
-    chosen: Option<&Choice>,
+    selection: Option<&Selection>,
 ) -> Markup {
     html! {
-        (map(event, states, section, chosen))
+        (map(event, states, section, selection))
         div #seat-list {
             @if shows_seats(layout, section) {
                 @if let Some(section) = section {
-                    p.crumbs { (all_sections(event, chosen)) strong { (section) } }
+                    p.crumbs { (all_sections_link(event, selection)) strong { (section) } }
                 }
                 (legend(event, layout, section))
-                (hall(event, layout, states, section, chosen))
+                (seat_checkboxes(event, layout, states, section, selection))
             } @else {
-                (sections(event, layout, states, chosen))
+                (section_list(event, layout, states, selection))
             }
-            @if let Some(chosen) = chosen { (elsewhere(event, layout, section, chosen)) }
+            @if let Some(selection) = selection { (selected_in_other_sections(event, layout, section, selection)) }
         }
     }
 }
 
-/// The element in which the script draws the hall.
+/// Renders the element in which the script draws the map.
 fn map(
     event: &Event,
     states: &[SeatState],
     section: Option<&str>,
-    chosen: Option<&Choice>,
+    selection: Option<&Selection>,
 ) -> Markup {
     let spec = &event.spec;
     let list = |numbers: Vec<String>, between: &str| numbers.join(between);
     let prices = list(spec.prices.iter().map(u64::to_string).collect(), " ");
-    let chosen = chosen.map(|chosen| chosen.seats.iter().map(u32::to_string).collect());
+    let selection = selection.map(|selection| selection.seats.iter().map(u32::to_string).collect());
     let stage = match &*spec.category.to_lowercase() {
         "sport" | "sports" | "fußball" => t!("Field"),
         "film" | "cinema" | "movies" | "kino" => t!("Screen"),
@@ -89,17 +90,18 @@ fn map(
         // Preloaded, so that the modules are fetched at once and not one after the other.
         @for script in MAP_SCRIPTS { link rel="modulepreload" href=(links.to(script)); }
         div #map hidden data-map=(crate::hall::path(event)) data-live={ "/api/v1/events/" (event.id) "/seats/stream" }
-            data-states=(crate::hall::letters(states)) data-prices=(prices) data-currency=(spec.currency)
+            data-states=(crate::hall::encode_states(states)) data-prices=(prices) data-currency=(spec.currency)
             data-section=[section] data-stage=(stage)
-            data-chosen=(list(chosen.unwrap_or_default(), ".")) {}
+            data-chosen=(list(selection.unwrap_or_default(), ".")) {}
         script type="module" src=(links.to("shop/choosing.js")) {}
     }
 }
 
-/// Leads back to all sections. Where seats can be chosen it is a button, which keeps the chosen ones.
-fn all_sections(event: &Event, chosen: Option<&Choice>) -> Markup {
+/// Renders the link back to all sections. While seats can be selected it is a submit button, so
+/// that the selection survives.
+fn all_sections_link(event: &Event, selection: Option<&Selection>) -> Markup {
     html! {
-        @if chosen.is_some() {
+        @if selection.is_some() {
             button.text type="submit" name="to" value="" { (t!("← All sections")) }
         } @else {
             a href={ "/events/" (event.id) } { (t!("← All sections")) }
@@ -107,12 +109,17 @@ fn all_sections(event: &Event, chosen: Option<&Choice>) -> Markup {
     }
 }
 
-/// Shows the chosen seats of sections that are not on the page.
-fn elsewhere(event: &Event, layout: &Layout, section: Option<&str>, chosen: &Choice) -> Markup {
+/// Renders the selected seats of sections that are not on the page.
+fn selected_in_other_sections(
+    event: &Event,
+    layout: &Layout,
+    section: Option<&str>,
+    selection: &Selection,
+) -> Markup {
     let is_shown = |place: Place<'_>| {
         shows_seats(layout, section) && section.is_none_or(|section| place.section.name == section)
     };
-    let places = chosen.seats.iter().filter_map(|&seat| Some((seat, layout.place(seat)?)));
+    let places = selection.seats.iter().filter_map(|&seat| Some((seat, layout.place(seat)?)));
     let others: Vec<_> = places.filter(|(_, place)| !is_shown(*place)).collect();
     html! {
         @if !others.is_empty() {
@@ -159,14 +166,14 @@ impl Bounds {
     }
 }
 
-/// The usual distance between neighbours in a row.
-fn pitch(layout: &Layout, section: Option<&str>) -> f64 {
-    let wanted = layout
+/// Returns the typical distance between neighbouring seats in a row.
+fn seat_spacing(layout: &Layout, section: Option<&str>) -> f64 {
+    let shown_sections = layout
         .map
         .sections
         .iter()
-        .filter(|known| section.is_none_or(|section| known.name == section));
-    let mut steps: Vec<f64> = wanted
+        .filter(|candidate| section.is_none_or(|section| candidate.name == section));
+    let mut steps: Vec<f64> = shown_sections
         .flat_map(|section| &section.rows)
         .flat_map(|row| row.seats.windows(2))
         .map(|pair| {
@@ -176,7 +183,7 @@ fn pitch(layout: &Layout, section: Option<&str>) -> f64 {
         .filter(|step| *step > 1.0)
         .collect();
     steps.sort_by(f64::total_cmp);
-    // Not the smallest distance: one crowded pair would blow up the whole hall.
+    // Use the 10th percentile: with the minimum, one close pair would enlarge the whole map.
     steps.get(steps.len() / 10).copied().unwrap_or(PITCH_MM)
 }
 
@@ -203,16 +210,16 @@ fn legend(event: &Event, layout: &Layout, section: Option<&str>) -> Markup {
     }
 }
 
-fn hall(
+fn seat_checkboxes(
     event: &Event,
     layout: &Layout,
     states: &[SeatState],
     section: Option<&str>,
-    chosen: Option<&Choice>,
+    selection: Option<&Selection>,
 ) -> Markup {
-    let chosen = chosen.map(|chosen| &*chosen.seats);
+    let selection = selection.map(|selection| &*selection.seats);
     let inside = |place: &Place<'_>| section.is_none_or(|section| place.section.name == section);
-    let step = pitch(layout, section);
+    let step = seat_spacing(layout, section);
     let margin = step * 1.7;
     let bounds = Bounds::of(layout.seats().map(|(_, place)| place).filter(inside), margin);
     let width = (bounds.width / step * PITCH_PX).clamp(WIDTH_PX_MIN, WIDTH_PX_MAX);
@@ -221,11 +228,11 @@ fn hall(
         div.hall tabindex="-1" {
             fieldset.map style={ "width:" (format!("{width:.0}")) "px;height:" (format!("{height:.0}")) "px" } {
                 legend.unseen { (t!("Seats")) }
-                @for known in layout.map.sections.iter().filter(|known| section.is_none_or(|section| known.name == section)) {
-                    @for row in &known.rows { (row_label(row, bounds, step)) }
+                @for candidate in layout.map.sections.iter().filter(|candidate| section.is_none_or(|section| candidate.name == section)) {
+                    @for row in &candidate.rows { (row_label(row, bounds, step)) }
                 }
                 @for ((index, place), &state) in layout.seats().zip(states).filter(|((_, place), _)| inside(place)) {
-                    (seat(event, layout, index, place, state, bounds, section.is_none(), chosen))
+                    (seat_checkbox(event, layout, index, place, state, bounds, section.is_none(), selection))
                 }
             }
         }
@@ -246,7 +253,7 @@ fn row_label(row: &Row, bounds: Bounds, step: f64) -> Markup {
 }
 
 #[expect(clippy::too_many_arguments, reason = "one seat, seen from all sides")]
-fn seat(
+fn seat_checkbox(
     event: &Event,
     layout: &Layout,
     index: u32,
@@ -254,27 +261,27 @@ fn seat(
     state: SeatState,
     bounds: Bounds,
     name_section: bool,
-    chosen: Option<&[u32]>,
+    selection: Option<&[u32]>,
 ) -> Markup {
     let category = usize::from(place.seat.category);
     let price = event.spec.prices.get(category).copied().unwrap_or(0);
     let colour = layout.map.categories.get(category).map_or(0, |category| category.colour);
     let x = (f64::from(place.seat.x_mm) - bounds.left) / bounds.width * 100.0;
     let y = (f64::from(place.seat.y_mm) - bounds.top) / bounds.height * 100.0;
-    let price_words = money::display(price, &event.spec.currency);
+    let price_text = money::display(price, &event.spec.currency);
     let free = state == SeatState::Available;
     let (row, number) = (&place.row.label, place.number_with_notes());
     let label = if name_section {
-        t!("{0}, row {1}, seat {2}, {3}", place.section.name, row, number, price_words)
+        t!("{0}, row {1}, seat {2}, {3}", place.section.name, row, number, price_text)
     } else {
-        t!("row {0}, seat {1}, {2}", row, number, price_words)
+        t!("row {0}, seat {1}, {2}", row, number, price_text)
     };
     let style = format!("left:{x:.2}%;top:{y:.2}%;--c:#{colour:06x}");
     html! {
-        label.seat data-status=(word(state)) title=(label) style=(style) {
+        label.seat data-status=(seat_status(state)) title=(label) style=(style) {
             input type="checkbox" name="seat" value=(SeatId::new(event.id, index)) aria-label=(label)
-                data-place=(index) data-price=(price) disabled[chosen.is_none() || !free]
-                checked[free && chosen.is_some_and(|chosen| chosen.contains(&index))];
+                data-place=(index) data-price=(price) disabled[selection.is_none() || !free]
+                checked[free && selection.is_some_and(|selection| selection.contains(&index))];
             span { (place.seat.label) }
         }
     }
@@ -282,26 +289,26 @@ fn seat(
 
 /// Free seats and price range of one section.
 #[derive(Clone, Copy, Debug, Default)]
-struct Left {
+struct SectionSummary {
     total: u32,
     available: u32,
     min: u64,
     max: u64,
 }
 
-fn sections(
+fn section_list(
     event: &Event,
     layout: &Layout,
     states: &[SeatState],
-    chosen: Option<&Choice>,
+    selection: Option<&Selection>,
 ) -> Markup {
-    let mut left: BTreeMap<&str, Left> = BTreeMap::new();
+    let mut summaries: BTreeMap<&str, SectionSummary> = BTreeMap::new();
     for ((_, place), &state) in layout.seats().zip(states) {
         let price = event.spec.prices.get(usize::from(place.seat.category)).copied().unwrap_or(0);
-        let entry = left.entry(&place.section.name).or_insert(Left {
+        let entry = summaries.entry(&place.section.name).or_insert(SectionSummary {
             min: price,
             max: price,
-            ..Left::default()
+            ..SectionSummary::default()
         });
         entry.total += 1;
         entry.available += u32::from(state == SeatState::Available);
@@ -313,8 +320,8 @@ fn sections(
         (legend(event, layout, None))
         ul.plain.sections {
             @for section in &layout.map.sections {
-                @let here = left.get(section.name.as_str()).copied().unwrap_or_default();
-                li { a href=(section_link(event, &section.name, chosen)) {
+                @let here = summaries.get(section.name.as_str()).copied().unwrap_or_default();
+                li { a href=(section_link(event, &section.name, selection)) {
                     strong { (section.name) }
                     span { (t!("{0} of {1} left", here.available, here.total)) }
                     span {
@@ -327,8 +334,8 @@ fn sections(
     }
 }
 
-fn section_link(event: &Event, name: &str, chosen: Option<&Choice>) -> String {
+fn section_link(event: &Event, name: &str, selection: Option<&Selection>) -> String {
     let section = Some(name.to_owned());
-    let chosen = chosen.cloned().unwrap_or_default();
-    Choice { section, ..chosen }.path(event.id)
+    let selection = selection.cloned().unwrap_or_default();
+    Selection { section, ..selection }.path(event.id)
 }

@@ -4,19 +4,19 @@ use api_base::query::encode;
 use axum::http::{HeaderValue, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 
-/// The shop's own page to which providers and banks send customers back.
+/// The path to which payment providers and banks redirect customers.
 pub const RETURN_PATH: &str = "/paid";
 
-/// Returns the page to show after signing in: only ever a path of ours.
-pub(crate) fn next_path(wanted: &str) -> &str {
-    let ours = wanted.starts_with('/')
-        && !wanted.starts_with("//")
-        && wanted.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
-    if ours { wanted } else { "/" }
+/// Returns `path` if it is local, or else `/`. This prevents open redirects.
+pub(crate) fn safe_next_path(path: &str) -> &str {
+    let is_local = path.starts_with('/')
+        && !path.starts_with("//")
+        && path.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
+    if is_local { path } else { "/" }
 }
 
-/// Sends the visitor on to `path` by GET.
-pub(crate) fn go_to(path: &str) -> Response {
+/// Redirects to `path` with 303 See Other.
+pub(crate) fn redirect(path: &str) -> Response {
     let path = if path.is_empty() { "/" } else { path };
     let location = HeaderValue::from_str(path).unwrap_or(HeaderValue::from_static("/"));
     let mut response = StatusCode::SEE_OTHER.into_response();
@@ -24,13 +24,13 @@ pub(crate) fn go_to(path: &str) -> Response {
     response
 }
 
-/// Redirects from the address of a form's answer to the page with the form. Browsers open such addresses when they
-/// return to a page after a while.
-pub(crate) async fn up(uri: Uri) -> Response {
-    go_to(uri.path().rsplit_once('/').map_or("/", |(page, _)| page))
+/// Redirects a GET of a form's action URL to the page with the form. Browsers send such requests
+/// when they restore a tab.
+pub(crate) async fn to_parent(uri: Uri) -> Response {
+    redirect(uri.path().rsplit_once('/').map_or("/", |(page, _)| page))
 }
 
 /// Redirects to the sign-in page, and from there to `path`.
-pub(crate) fn sign_in_first(path: &str) -> Response {
-    go_to(&format!("/sign-in?next={}", encode(path)))
+pub(crate) fn redirect_to_sign_in(path: &str) -> Response {
+    redirect(&format!("/sign-in?next={}", encode(path)))
 }

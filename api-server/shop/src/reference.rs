@@ -1,4 +1,4 @@
-//! The API's reference: its OpenAPI document, for people. One page that needs no script.
+//! The API reference: the OpenAPI document as one HTML page that needs no script.
 
 use std::collections::BTreeMap;
 
@@ -23,12 +23,12 @@ const ONE_LINE: &str = "white-space: nowrap";
 pub(crate) async fn show(State(app): State<App>, visitor: Visitor) -> Response {
     let test_cards = if app.provider.is_test() { app.provider.offered_methods() } else { &[] };
     let page = Page { document: api_routes::openapi(), test_cards };
-    frame::page(&visitor, StatusCode::OK, "API reference", &page.whole())
+    frame::page(&visitor, StatusCode::OK, "API reference", &page.render())
 }
 
 struct Page<'a> {
     document: &'a Value,
-    /// Payment methods without real money, and the outcome of a payment with each.
+    /// Test-mode payment methods, and the outcome of paying with each.
     test_cards: &'a [(&'static str, &'static str)],
 }
 
@@ -36,15 +36,15 @@ fn members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flat_map(Map::iter)
 }
 
-fn word<'a>(value: &'a Value, name: &str) -> &'a str {
+fn str_field<'a>(value: &'a Value, name: &str) -> &'a str {
     value.get(name).and_then(Value::as_str).unwrap_or("")
 }
 
-/// Text in which code stands between backticks.
+/// Renders text, with spans between backticks as code.
 fn prose(text: &str) -> Markup {
     html! {
-        @for (place, part) in text.split('`').enumerate() {
-            @if place % 2 == 1 { code { (part) } } @else { (part) }
+        @for (index, part) in text.split('`').enumerate() {
+            @if index % 2 == 1 { code { (part) } } @else { (part) }
         }
     }
 }
@@ -53,14 +53,14 @@ fn code(text: &str) -> Markup {
     html! { pre style=(CODE_STYLE) { code { (text) } } }
 }
 
-/// Returns the example of a body, laid out to be read.
+/// Renders a body's example as pretty-printed JSON.
 fn example(title: &str, body: &Value) -> Markup {
     let text = body.get("example").map(|it| serde_json::to_string_pretty(it).unwrap_or_default());
     html! { @if let Some(text) = text { p { (title) } (code(&text)) } }
 }
 
-/// The part of a guide between a heading and the next, or between two fences of code.
-fn part<'a>(guide: &'a str, from: &str, to: &str) -> &'a str {
+/// Returns the text of `guide` between the markers `from` and `to`.
+fn text_between<'a>(guide: &'a str, from: &str, to: &str) -> &'a str {
     let rest = guide.split_once(from).map_or("", |(_, rest)| rest);
     rest.split_once(to).map_or(rest, |(part, _)| part).trim()
 }
@@ -78,12 +78,12 @@ impl<'a> Page<'a> {
         tags
     }
 
-    fn whole(&self) -> Markup {
+    fn render(&self) -> Markup {
         let tags = self.by_tag();
         html! {
             section.card {
                 h1 { "API reference" }
-                p { (word(&self.document["info"], "description")) }
+                p { (str_field(&self.document["info"], "description")) }
                 p {
                     "All paths begin with " code { (BASE) } ". "
                     a href={ (BASE) "/openapi.json" } { "The OpenAPI document" }
@@ -110,7 +110,7 @@ impl<'a> Page<'a> {
                 @for (name, schema) in members(&self.document["components"]["schemas"]) {
                     details id={ "schema-" (name) } {
                         summary { code { (name) } }
-                        p { (prose(word(schema, "description"))) }
+                        p { (prose(str_field(schema, "description"))) }
                         (self.fields(schema))
                     }
                 }
@@ -118,7 +118,7 @@ impl<'a> Page<'a> {
         }
     }
 
-    /// Answers the questions that come before the first request.
+    /// Renders the introductions to tokens, test payments and webhooks.
     fn guides(&self) -> Markup {
         let types = &self.document["components"]["schemas"]["WebhookType"];
         html! {
@@ -157,14 +157,14 @@ impl<'a> Page<'a> {
                 h2 { "Receive webhooks" }
                 p {
                     "Create one with " code { "POST /organisations/{organisationId}/webhooks" }
-                    ". It can receive these types of messages: " (listed(types)) "."
+                    ". It can receive these types of messages: " (enum_values(types)) "."
                 }
                 p {
                     "Messages are signed as "
                     a href="https://www.standardwebhooks.com" { "Standard Webhooks" }
                     " describes, so its libraries can check them. The same in Python:"
                 }
-                (code(part(WEBHOOKS, "```python", "```")))
+                (code(text_between(WEBHOOKS, "```python", "```")))
                 details {
                     summary { "The whole guide to webhooks" }
                     (code(WEBHOOKS))
@@ -188,7 +188,7 @@ impl<'a> Page<'a> {
                     tbody { @for (code, about) in members(&codes["x-codes"]) { tr {
                         td { code { (code) } }
                         td { (about["status"]) }
-                        td { (word(about, "title")) }
+                        td { (str_field(about, "title")) }
                     } } }
                 }
             }
@@ -196,73 +196,74 @@ impl<'a> Page<'a> {
     }
 
     fn operation(&self, method: &str, path: &str, operation: &Value) -> Markup {
-        let locked = operation.get("security").is_some();
+        let needs_token = operation.get("security").is_some();
         let request = &operation["requestBody"]["content"];
-        let answers: BTreeMap<_, _> = members(&operation["responses"]).collect();
-        let good = answers.clone().into_iter().filter(|(status, _)| status.starts_with('2'));
+        let responses: BTreeMap<_, _> = members(&operation["responses"]).collect();
+        let successes = responses.clone().into_iter().filter(|(status, _)| status.starts_with('2'));
         html! {
             details {
                 summary {
                     strong { (method.to_uppercase()) } " " code { (path) }
-                    @if locked { " " span.token { "token" } }
-                    " " (word(operation, "summary"))
+                    @if needs_token { " " span.token { "token" } }
+                    " " (str_field(operation, "summary"))
                 }
-                @for paragraph in word(operation, "description").split("\n\n") { p { (prose(paragraph)) } }
+                @for paragraph in str_field(operation, "description").split("\n\n") { p { (prose(paragraph)) } }
                 @if let Some(parameters) = operation["parameters"].as_array() {
                     table {
                         thead { tr { th { "parameter" } th { "in" } th { "type" } th { "description" } } }
                         tbody { @for parameter in parameters { tr {
-                            td { code { (word(parameter, "name")) }
+                            td { code { (str_field(parameter, "name")) }
                                 @if parameter["required"] != true { " (optional)" } }
-                            td { (word(parameter, "in")) }
-                            td { (self.kind(&parameter["schema"])) }
-                            td { (prose(word(parameter, "description"))) }
+                            td { (str_field(parameter, "in")) }
+                            td { (self.type_of(&parameter["schema"])) }
+                            td { (prose(str_field(parameter, "description"))) }
                         } } }
                     }
                 }
                 @for (kind, body) in members(request) {
-                    p { "Send " code { (kind) } ": " (self.kind(&body["schema"])) }
+                    p { "Send " code { (kind) } ": " (self.type_of(&body["schema"])) }
                     (example("Example request:", body))
                 }
                 table {
                     thead { tr { th { "status" } th { "when" } th { "body" } } }
-                    tbody { @for (status, response) in answers { tr {
+                    tbody { @for (status, response) in responses { tr {
                         td style=(ONE_LINE) { (status) }
-                        td { (prose(word(response, "description"))) }
+                        td { (prose(str_field(response, "description"))) }
                         td style=(ONE_LINE) { @for (kind, body) in members(&response["content"]) {
                             // The body of errors is the same everywhere, and described once.
                             @if kind == "application/problem+json" {}
                             @else if body["schema"].is_null() { code { (kind) } }
-                            @else { (self.kind(&body["schema"])) " " }
+                            @else { (self.type_of(&body["schema"])) " " }
                         } }
                     } } }
                 }
-                @for (status, response) in good {
+                @for (status, response) in successes {
                     (example(&format!("Example answer ({status}):"), &response["content"]["application/json"]))
                 }
             }
         }
     }
 
-    /// Returns the type of a value: a link to its schema, its words, or its type with its bounds.
-    fn kind(&self, schema: &Value) -> Markup {
+    /// Renders a value's type: a link to its schema, its enum values, or a primitive type with its
+    /// bounds.
+    fn type_of(&self, schema: &Value) -> Markup {
         let named = schema["$ref"].as_str().and_then(|path| path.rsplit('/').next());
         let choices = schema["oneOf"].as_array().or_else(|| schema["anyOf"].as_array());
         let schemas = &self.document["components"]["schemas"];
         html! {
             @if let Some(name) = named {
-                @if schemas[name]["enum"].is_array() { (listed(&schemas[name])) }
+                @if schemas[name]["enum"].is_array() { (enum_values(&schemas[name])) }
                 @else { a href={ "#schema-" (name) } { code { (name) } } }
             } @else if schema["type"] == "array" {
-                "list of " (self.kind(&schema["items"]))
+                "list of " (self.type_of(&schema["items"]))
             } @else if let Some(choices) = choices {
-                @for (place, choice) in choices.iter().enumerate() {
-                    @if place > 0 { " or " } (self.kind(choice))
+                @for (index, selection) in choices.iter().enumerate() {
+                    @if index > 0 { " or " } (self.type_of(selection))
                 }
             } @else {
                 @match schema["type"].as_array() {
                     Some(types) => (types.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(" or ")),
-                    None => (word(schema, "type")),
+                    None => (str_field(schema, "type")),
                 }
                 @if schema["format"] == "date-time" { " such as 2026-12-31T19:30:00Z" }
                 (bounds(schema))
@@ -274,9 +275,9 @@ impl<'a> Page<'a> {
         let required: Vec<&str> =
             schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
         html! {
-            @if schema["enum"].is_array() { p { "One of " (listed(schema)) "." } }
+            @if schema["enum"].is_array() { p { "One of " (enum_values(schema)) "." } }
             @for part in schema["allOf"].as_array().into_iter().flatten() {
-                @if part.get("$ref").is_some() { p { "All fields of " (self.kind(part)) } }
+                @if part.get("$ref").is_some() { p { "All fields of " (self.type_of(part)) } }
                 @else { (self.fields(part)) }
             }
             @if schema.get("properties").is_some() {
@@ -284,8 +285,8 @@ impl<'a> Page<'a> {
                     thead { tr { th { "name" } th { "type" } th { "description" } } }
                     tbody { @for (name, field) in members(&schema["properties"]) { tr {
                         td { code { (name) } @if !required.contains(&name.as_str()) { " (optional)" } }
-                        td { (self.kind(field)) }
-                        td { (prose(word(field, "description"))) }
+                        td { (self.type_of(field)) }
+                        td { (prose(str_field(field, "description"))) }
                     } } }
                 }
             }
@@ -293,20 +294,20 @@ impl<'a> Page<'a> {
     }
 }
 
-/// The words that a value may be.
-fn listed(schema: &Value) -> Markup {
-    let words = schema["enum"].as_array().into_iter().flatten().filter_map(Value::as_str);
-    html! { @for (place, word) in words.enumerate() { @if place > 0 { ", " } code { (word) } } }
+/// Renders the values of an enumeration.
+fn enum_values(schema: &Value) -> Markup {
+    let values = schema["enum"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    html! { @for (index, word) in values.enumerate() { @if index > 0 { ", " } code { (word) } } }
 }
 
-/// `, 1 to 100`. Bounds that only say how a number is stored are left out.
+/// Renders bounds such as `, 1 to 100`. Bounds that merely reflect the integer type are omitted.
 fn bounds(schema: &Value) -> Markup {
     let number = |name: &str| schema.get(name).filter(|it| it.as_u64() < Some(u64::from(u32::MAX)));
     html! {
         @match (number("minimum"), number("maximum")) {
-            (Some(least), Some(most)) => { ", " (least) " to " (most) }
-            (Some(least), None) => { ", " (least) " or more" }
-            (None, Some(most)) => { ", at most " (most) }
+            (Some(min), Some(max)) => { ", " (min) " to " (max) }
+            (Some(min), None) => { ", " (min) " or more" }
+            (None, Some(max)) => { ", at most " (max) }
             (None, None) => {}
         }
     }
@@ -321,7 +322,7 @@ mod tests {
     #[test]
     fn every_route_and_every_schema_is_on_the_page() {
         let document = api_routes::openapi();
-        let text = Page { document, test_cards: CARDS }.whole().into_string();
+        let text = Page { document, test_cards: CARDS }.render().into_string();
         for (path, item) in members(&document["paths"]) {
             assert!(text.contains(&format!("<code>{path}</code>")), "{path}");
             assert!(members(item).next().is_some());
@@ -336,10 +337,10 @@ mod tests {
     }
 
     #[test]
-    fn the_page_says_what_a_first_request_needs() {
+    fn page_explains_tokens_test_cards_and_webhooks() {
         let document = api_routes::openapi();
-        let text = Page { document, test_cards: CARDS }.whole().into_string();
-        for wanted in [
+        let text = Page { document, test_cards: CARDS }.render().into_string();
+        for expected in [
             "<code>pm_card_visa</code></td><td>succeeds</td>",
             "rowctl token --role organiser",
             "<code>booking.confirmed</code>",
@@ -350,9 +351,9 @@ mod tests {
             "<code>AVAILABLE</code>, <code>RESERVED</code>, <code>SOLD</code>, <code>BLOCKED</code>",
             "1 to 100",
         ] {
-            assert!(text.contains(wanted), "{wanted}");
+            assert!(text.contains(expected), "{expected}");
         }
-        let none = Page { document, test_cards: &[] }.whole().into_string();
+        let none = Page { document, test_cards: &[] }.render().into_string();
         assert!(none.contains("This server takes real money"));
     }
 }

@@ -1,4 +1,4 @@
-//! Tickets that their buyer gives back: what the booking's policy says, and the form.
+//! Ticket returns: the booking's refund policy, and the return form.
 
 use api_app::layout::Layout;
 use api_base::i18n::{decimal, t};
@@ -10,20 +10,20 @@ use rowlock_client::terms::Sum;
 use rowlock_client::types::{Booking, Event};
 
 use crate::frame;
-use crate::order::place_words;
+use crate::order::place_label;
 use crate::visitor::Visitor;
 
-fn until_ms(policy: &RefundPolicy, event: &Event) -> u64 {
+fn deadline_ms(policy: &RefundPolicy, event: &Event) -> u64 {
     event.spec.date_ms.saturating_sub(policy.notice_ms)
 }
 
-/// Returns the words about refunds for the buyer, before and after the payment.
-pub(crate) fn words(booking: &Booking, event: &Event) -> String {
+/// Describes the refund policy to the buyer.
+pub(crate) fn policy_text(booking: &Booking, event: &Event) -> String {
     let Some(policy) = &booking.extras.refund_policy else {
         return t!("These tickets can't be refunded.").to_owned();
     };
     let minor = |fee: u64| money::display(fee, &booking.currency);
-    let until = time::display(until_ms(policy, event), &event.spec.time_zone);
+    let until = time::display(deadline_ms(policy, event), &event.spec.time_zone);
     match policy.fee {
         Sum::PerPlace(0) | Sum::PerBooking(0) | Sum::Share(0) | Sum::RoundedShare(0) => {
             t!("Refunds until {0}, with all of your money back.", until)
@@ -53,14 +53,14 @@ pub(crate) fn refunds(booking: &Booking) -> Markup {
     }
 }
 
-/// The form, while there is time.
+/// Renders the policy, and the return form until the deadline.
 pub(crate) fn form(visitor: &Visitor, booking: &Booking, event: &Event, layout: &Layout) -> Markup {
     let policy = booking.extras.refund_policy.as_ref();
-    let open = policy.is_some_and(|policy| time::now_ms() < until_ms(policy, event));
+    let open = policy.is_some_and(|policy| time::now_ms() < deadline_ms(policy, event));
     html! {
         section.card.narrow.stack {
             h2 { @if open { (t!("Can't come?")) } @else { (t!("Refunds")) } }
-            p { (words(booking, event)) }
+            p { (policy_text(booking, event)) }
             @if open {
                 form.stack method="post" action={ "/bookings/" (booking.id) "/return" } {
                     (frame::form_token(visitor))
@@ -71,7 +71,7 @@ pub(crate) fn form(visitor: &Visitor, booking: &Booking, event: &Event, layout: 
                             @for place in places(booking) {
                                 label.choice {
                                     input type="checkbox" name="place" value=(place.number);
-                                    (place_words(layout, place.kind))
+                                    (place_label(layout, place.kind))
                                 }
                             }
                         }

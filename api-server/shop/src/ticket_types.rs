@@ -1,5 +1,5 @@
-//! Asks for the ticket type of each place (adult, child, carer), if an event has types to choose from: before places
-//! are held, or for those that the waitlist holds.
+//! The page that asks for each place's ticket type (adult, child, carer), if the event has several.
+//! It comes before the hold, or after a waitlist offer is accepted.
 
 use api_app::app::App;
 use api_app::http::{Caller, Path};
@@ -17,19 +17,19 @@ use rowlock_client::terms::{EventTerms, TicketType};
 use rowlock_client::types::{Booking, BookingState, Cart, Event, EventId, ExchangeOrder};
 use rowlock_proto::SeatId;
 
-use crate::choice::Choice;
-use crate::forms::{Known, Order};
+use crate::choice::Selection;
+use crate::forms::{BookingForm, IdentifiedVisitor};
 use crate::frame::{self, Notice};
-use crate::order::{self, place_words};
-use crate::redirects::go_to;
+use crate::order::{self, place_label};
+use crate::redirects::redirect;
 use crate::visitor::Visitor;
 
-/// Returns the page that asks. `None`: there is nothing to choose.
-pub(crate) async fn ask(
+/// Renders the page, or returns `None` if there is nothing to choose.
+pub(crate) async fn prompt(
     app: &App,
     visitor: &Visitor,
     id: &str,
-    (choice, nonce): (&Choice, &str),
+    (selection, nonce): (&Selection, &str),
     refused: Option<&Problem>,
 ) -> Result<Option<Response>, Problem> {
     let event = access::visible_event(app, id, visitor.caller.as_ref()).await?.value;
@@ -41,39 +41,39 @@ pub(crate) async fn ask(
     let notice = refused.map(Notice::from);
     let card = html! {
         div.stack.tight {
-            h2 { a.quiet href=(choice.path(event.id)) { (event.spec.name) } }
+            h2 { a.quiet href=(selection.path(event.id)) { (event.spec.name) } }
             p.strong { (time::display_at_venue(event.spec.date_ms, &event.spec.time_zone)) }
         }
         (conditions(&terms))
         form.stack method="post" action={ "/events/" (event.id) "/hold" } {
             (frame::form_token(visitor))
             input type="hidden" name="nonce" value=(nonce);
-            (chosen(&event, choice))
-            @for (index, kind) in choice.places().enumerate() {
+            (hidden_fields(&event, selection))
+            @for (index, kind) in selection.places().enumerate() {
                 label {
-                    (place_words(&layout, kind))
-                    @let wanted = choice.types.get(index).map(String::as_str);
-                    (prices(&event, &terms, &layout, kind, wanted.filter(|it| terms.tickets_left(it) != Some(0))))
+                    (place_label(&layout, kind))
+                    @let selected_type = selection.types.get(index).map(String::as_str);
+                    (type_select(&event, &terms, &layout, kind, selected_type.filter(|it| terms.tickets_left(it) != Some(0))))
                 }
             }
             button.main type="submit" { (t!("Go to checkout")) }
         }
     };
     let content = html! {
-        (frame::told(notice.as_ref()))
+        (frame::optional_notice(notice.as_ref()))
         (frame::card(t!("Who are the tickets for?"), &card))
     };
     let status = Notice::status_of(notice.as_ref());
     Ok(Some(frame::page(visitor, status, &event.spec.name, &content)))
 }
 
-/// Returns the page to go to after an offered hold was accepted. Its places all have the same ticket type, which
-/// nobody has chosen.
-pub(crate) async fn after_offer(app: &App, event: EventId, booking: &Booking) -> String {
+/// Returns the path to redirect to after a waitlist offer is accepted. The offer's places have the
+/// default ticket type, so the visitor may still have to choose.
+pub(crate) async fn path_after_offer(app: &App, event: EventId, booking: &Booking) -> String {
     // If the ticket types can't be read, the checkout goes on with that type.
     let terms = app.inventory.terms(event, 0, 0).await;
-    let asks = terms.is_ok_and(|terms| terms.value.ticket_types.len() > 1);
-    let end = if asks { "/ticket-types" } else { "" };
+    let has_choice = terms.is_ok_and(|terms| terms.value.ticket_types.len() > 1);
+    let end = if has_choice { "/ticket-types" } else { "" };
     format!("/bookings/{}{end}", booking.id)
 }
 
@@ -81,12 +81,12 @@ pub(crate) async fn after_offer(app: &App, event: EventId, booking: &Booking) ->
 pub(crate) async fn show(
     State(app): State<App>,
     Path(id): Path<String>,
-    known: Known,
+    identified: IdentifiedVisitor,
 ) -> Result<Response, Problem> {
-    of_hold(&app, &known.visitor, &known.caller, &id, None).await
+    page_for_hold(&app, &identified.visitor, &identified.caller, &id, None).await
 }
 
-async fn of_hold(
+async fn page_for_hold(
     app: &App,
     visitor: &Visitor,
     caller: &Caller,
@@ -97,7 +97,7 @@ async fn of_hold(
     let path = format!("/bookings/{}", booking.id);
     let terms = app.inventory.terms(booking.event, 0, 0).await?.value;
     if booking.state != BookingState::Held || terms.ticket_types.len() < 2 {
-        return Ok(go_to(&path));
+        return Ok(redirect(&path));
     }
     let event = app.inventory.event(booking.event).await?.value;
     let layout = find::layout_of(app, booking.event).await?;
@@ -109,27 +109,27 @@ async fn of_hold(
             (frame::form_token(visitor))
             @for place in places(&booking) {
                 label {
-                    (place_words(&layout, place.kind))
-                    (prices(&event, &terms, &layout, place.kind, Some(place.ticket_type)))
+                    (place_label(&layout, place.kind))
+                    (type_select(&event, &terms, &layout, place.kind, Some(place.ticket_type)))
                 }
             }
             button.main type="submit" { (t!("Go to checkout")) }
         }
     };
     let content = html! {
-        (frame::told(notice.as_ref()))
+        (frame::optional_notice(notice.as_ref()))
         (frame::card(t!("Who are the tickets for?"), &card))
     };
     let status = Notice::status_of(notice.as_ref());
     Ok(frame::page(visitor, status, &event.spec.name, &content))
 }
 
-/// Changes the ticket types, by exchanging the places for themselves.
-pub(crate) async fn set(State(app): State<App>, order: Order) -> Result<Response, Problem> {
-    let Order { booking, caller, sent } = &order;
-    let types = sent.all("type");
+/// Changes the ticket types by exchanging each place for the same place with the new type.
+pub(crate) async fn set(State(app): State<App>, order: BookingForm) -> Result<Response, Problem> {
+    let BookingForm { booking, caller, form_data } = &order;
+    let types = form_data.all("type");
     if places(booking).map(|place| place.ticket_type).eq(types.iter()) {
-        return Ok(go_to(&order.path()));
+        return Ok(redirect(&order.path()));
     }
     let mut take = Cart { seats: booking.seats.clone(), types, ..Cart::default() };
     for line in &booking.extras.areas {
@@ -141,10 +141,10 @@ pub(crate) async fn set(State(app): State<App>, order: Order) -> Result<Response
     let change = ExchangeOrder { take, ..ExchangeOrder::default() };
     let (event, key) = (booking.event, key::request_key());
     match app.inventory.exchange_places(booking.id, event, change, caller.user, key).await {
-        Ok(_) => Ok(go_to(&order.path())),
+        Ok(_) => Ok(redirect(&order.path())),
         Err(error) => {
             let (problem, id) = (Problem::of_booking(error, booking), booking.id.to_string());
-            let page = of_hold(&app, &sent.visitor, caller, &id, Some(&problem)).await;
+            let page = page_for_hold(&app, &form_data.visitor, caller, &id, Some(&problem)).await;
             page.or(Err(problem))
         }
     }
@@ -152,57 +152,58 @@ pub(crate) async fn set(State(app): State<App>, order: Order) -> Result<Response
 
 fn conditions(terms: &EventTerms) -> Markup {
     let types = terms.ticket_types.iter().map(|(it, _)| it);
-    let told: Vec<_> =
+    let described: Vec<_> =
         types.map(|it| (it, condition(it))).filter(|(_, it)| !it.is_empty()).collect();
     html! {
-        @if !told.is_empty() {
-            ul { @for (it, condition) in told { li { strong { (it.name) } ": " (condition) } } }
+        @if !described.is_empty() {
+            ul { @for (it, condition) in described { li { strong { (it.name) } ": " (condition) } } }
         }
     }
 }
 
 fn condition(it: &TicketType) -> String {
-    let most = match it.per_booking_max {
+    let max = match it.per_booking_max {
         0 => String::new(),
-        most => t!("{0} at most", most),
+        max => t!("{0} at most", max),
     };
     let companion = if it.companion { t!("one for each wheelchair place") } else { "" };
-    let parts = [it.condition.as_str(), &most, companion];
+    let parts = [it.condition.as_str(), &max, companion];
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("; ")
 }
 
-/// Returns the choice as hidden fields, so that it comes back with the ticket types.
-fn chosen(event: &Event, choice: &Choice) -> Markup {
+/// Renders the selection as hidden fields, so that it is submitted with the ticket types.
+fn hidden_fields(event: &Event, selection: &Selection) -> Markup {
     html! {
-        @if let Some(section) = &choice.section { input type="hidden" name="section" value=(section); }
-        input type="hidden" name="code" value=(choice.code);
-        @for &seat in &choice.seats {
+        @if let Some(section) = &selection.section { input type="hidden" name="section" value=(section); }
+        input type="hidden" name="code" value=(selection.code);
+        @for &seat in &selection.seats {
             input type="hidden" name="seat" value=(SeatId::new(event.id, seat));
         }
-        @for &(area, count) in &choice.areas {
+        @for &(area, count) in &selection.areas {
             input type="hidden" name=(AreaId::new(event.id, area)) value=(count);
         }
     }
 }
 
-/// Returns the prices of a place by ticket type. A type that is sold out can only be kept.
-fn prices(
+/// Renders a drop-down of ticket types and prices. A sold-out type is disabled unless it is already
+/// selected.
+fn type_select(
     event: &Event,
     terms: &EventTerms,
     layout: &Layout,
     kind: PlaceKind,
-    wanted: Option<&str>,
+    selected_type: Option<&str>,
 ) -> Markup {
     let category = layout.category_of(kind).and_then(|it| usize::try_from(it).ok()).unwrap_or(0);
     html! {
         select name="type" {
             @for (it, prices) in &terms.ticket_types {
                 @let price = prices.get(category).copied().unwrap_or(0);
-                @let is_wanted = wanted == Some(it.name.as_str());
-                @let is_out = !is_wanted && terms.tickets_left(&it.name) == Some(0);
-                option value=(it.name) selected[is_wanted] disabled[is_out] {
+                @let is_selected = selected_type == Some(it.name.as_str());
+                @let is_sold_out = !is_selected && terms.tickets_left(&it.name) == Some(0);
+                option value=(it.name) selected[is_selected] disabled[is_sold_out] {
                     (it.name) " · " (money::display(price, &event.spec.currency))
-                    @if is_out { " · " (t!("Sold out")) }
+                    @if is_sold_out { " · " (t!("Sold out")) }
                 }
             }
         }

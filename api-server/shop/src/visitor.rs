@@ -1,4 +1,4 @@
-//! The visitor of a page, and the check that a submitted form is ours.
+//! Identifies the visitor of a page by cookies, and protects forms against CSRF.
 
 use api_app::app::App;
 use api_app::auth::orders::{self, GuestAccess};
@@ -21,24 +21,25 @@ use rowlock_client::subject;
 use rowlock_client::types::{Booking, BookingId, BookingState, EventId};
 use rowlock_proto::ErrorCode;
 
-use crate::redirects::{RETURN_PATH, next_path};
+use crate::redirects::{RETURN_PATH, safe_next_path};
 
-const SESSION: &str = "rowlock_session";
-const FORMS: &str = "rowlock_forms";
-/// Cookie with the current hold, so that every page can link to it: booking and event, with a point between them.
-const HELD: &str = "rowlock_held";
+const SESSION_COOKIE: &str = "rowlock_session";
+const CSRF_COOKIE: &str = "rowlock_forms";
+/// Cookie with the current hold as `booking.event`, so that every page can link to it.
+const HOLD_COOKIE: &str = "rowlock_held";
 /// Cookie with the tokens of the bookings that this browser made or opened without an account, newest first.
-const ORDER: &str = "rowlock_order";
-/// Stands between these tokens, which never contain it.
-const BETWEEN: char = '~';
+const ORDERS_COOKIE: &str = "rowlock_order";
+/// Separates the tokens in that cookie; no token contains it.
+const TOKEN_SEPARATOR: char = '~';
 const ORDERS_MAX: usize = 8;
-/// Name prefix of cookies that browsers only accept from this very host over TLS. Otherwise other hosts of the domain,
-/// and attackers on the way, could choose the secret by which our own forms are recognised.
-const HOST_ONLY: &str = "__Host-";
-/// Hidden field that proves that a form is ours.
+/// Browsers accept cookies with this prefix only from this exact host over TLS. Without it, a
+/// sibling subdomain or a network attacker could set the CSRF secret.
+const HOST_PREFIX: &str = "__Host-";
+/// Name of the hidden field with the CSRF token.
 pub(crate) const FORM_TOKEN: &str = "form_token";
 
-/// Fields of a form. The largest has one for each of an event's standing areas, of which there are up to a thousand.
+/// Maximum fields per form. The largest form has one per standing area, and an event can have 1,000
+/// of those.
 const FIELDS_MAX: usize = 2_000;
 
 /// Names and attributes of cookies.
@@ -54,7 +55,7 @@ impl Cookies {
     }
 
     fn get(self, headers: &HeaderMap, name: &str) -> Option<String> {
-        let prefix = if self.is_secure { HOST_ONLY } else { "" };
+        let prefix = if self.is_secure { HOST_PREFIX } else { "" };
         let all = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
         all.flat_map(|line| line.split(';'))
             .filter_map(|pair| pair.trim().split_once('='))
@@ -62,9 +63,9 @@ impl Cookies {
             .map(|(_, value)| value.to_owned())
     }
 
-    /// `age`: lifetime in seconds; `None`: until the browser is closed.
+    /// Sets a cookie for `age` seconds, or for the browser session if that is `None`.
     fn set(self, response: &mut Response, name: &str, value: &str, age: Option<u64>) {
-        let (prefix, secure) = if self.is_secure { (HOST_ONLY, "; Secure") } else { ("", "") };
+        let (prefix, secure) = if self.is_secure { (HOST_PREFIX, "; Secure") } else { ("", "") };
         let age = age.map(|age| format!("; Max-Age={age}")).unwrap_or_default();
         let cookie = format!("{prefix}{name}={value}; Path=/; HttpOnly; SameSite=Lax{secure}{age}");
         if let Ok(cookie) = HeaderValue::from_str(&cookie) {
@@ -74,19 +75,19 @@ impl Cookies {
 }
 
 /// The user who is signed in.
-fn caller_of(app: &App, headers: &HeaderMap) -> Option<Caller> {
-    let session = Cookies::of(app).get(headers, SESSION)?;
+fn signed_in_user(app: &App, headers: &HeaderMap) -> Option<Caller> {
+    let session = Cookies::of(app).get(headers, SESSION_COOKIE)?;
     app.tokens.verify(&session).ok().map(Caller::from_claims)
 }
 
-/// Returns the holder of a booking's link, if the page is about that booking, or is the one that payments come back
-/// to.
-async fn order_of(app: &App, token: &str, parts: &Parts) -> Result<Option<Caller>, Problem> {
+/// Returns the guest caller for a booking token, if the page is about that booking or is the
+/// payment return page.
+async fn guest_caller(app: &App, token: &str, parts: &Parts) -> Result<Option<Caller>, Problem> {
     let path = parts.uri.path();
     let query = Query::parse(parts.uri.query().unwrap_or("")).ok();
     let named: Option<BookingId> = query.and_then(|query| query.get("booking")?.parse().ok());
     let is_about = |booking: BookingId| match path {
-        // Stripe names only its intent, which may pay for any of them.
+        // Stripe passes only the payment intent, which may belong to any of the bookings.
         RETURN_PATH => named.is_none_or(|named| named == booking),
         _ => orders::is_path_of_booking(path, booking),
     };
@@ -98,37 +99,39 @@ async fn order_of(app: &App, token: &str, parts: &Parts) -> Result<Option<Caller
     Ok(visit.filter(may).map(|visit| visit.caller))
 }
 
-/// Returns the page to come back to. For a page about signing in, that is the page that the visitor wanted; for the
-/// answer to a form, the page with the form, right above it in the path.
-fn page_of(parts: &Parts) -> String {
+/// Returns the path to come back to: the `next` parameter if there is one, else this page, or for a
+/// form submission its parent path.
+fn return_path(parts: &Parts) -> String {
     let next = Query::parse(parts.uri.query().unwrap_or("")).ok();
     let next = next.as_ref().and_then(|query| query.get("next"));
     let here = parts.uri.path_and_query().map_or("/", |it| it.as_str());
     let above = parts.uri.path().rsplit_once('/').map_or("/", |(page, _)| page);
-    next_path(next.unwrap_or(if parts.method == Method::GET { here } else { above })).to_owned()
+    safe_next_path(next.unwrap_or(if parts.method == Method::GET { here } else { above }))
+        .to_owned()
 }
 
 /// The visitor of a page, signed in or not.
 #[derive(Clone, Debug)]
 pub(crate) struct Visitor {
-    /// The caller on this page: the holder of the booking's link, or else the user who is signed in.
+    /// The caller on this page: the guest who owns the booking, or else the signed-in user.
     pub(crate) caller: Option<Caller>,
-    /// The user who is signed in.
+    /// Returns the signed-in user.
     pub(crate) account: Option<Caller>,
-    /// The tokens of bookings that this browser knows.
+    /// Tokens of the guest bookings that this browser has opened.
     tokens: Vec<String>,
-    /// The holders of those bookings' links that may be used on this page.
+    /// Guest callers for those tokens that apply to this page.
     orders: Vec<Caller>,
-    /// The visitor is signed in or has a booking, and may look for something that they have just changed.
-    pub(crate) is_known: bool,
+    /// True if the visitor is signed in or has a booking. Such visitors get fresh reads, so that
+    /// they see their own changes.
+    pub(crate) needs_fresh_reads: bool,
     cookies: Cookies,
-    forms: String,
-    /// The cookie with `forms` has to be set.
-    fresh: bool,
+    csrf_secret: String,
+    /// True if the CSRF cookie still has to be set.
+    is_new_secret: bool,
     pub(crate) form_token: String,
     /// The current page, to return to after signing in.
     pub(crate) here: String,
-    /// The booking that holds places for the visitor, and its event, as far as this browser knows.
+    /// The visitor's current hold and its event, from the cookie.
     pub(crate) held: Option<(BookingId, EventId)>,
 }
 
@@ -136,9 +139,9 @@ impl FromRequestParts<App> for Visitor {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Problem> {
-        let (mut account, cookies) = (caller_of(app, &parts.headers), Cookies::of(app));
-        // These pages show codes of tickets and links to them, and their forms pay, return and pass on tickets, or join
-        // an organisation: a visitor who was signed out elsewhere has to sign in again first.
+        let (mut account, cookies) = (signed_in_user(app, &parts.headers), Cookies::of(app));
+        // These pages show ticket codes, move money or join an organisation, so check that the
+        // session has not been revoked.
         let section = parts.uri.path().split('/').nth(1);
         if let Some(signed_in) = &account
             && matches!(section, Some("bookings" | "tickets" | "join"))
@@ -146,22 +149,23 @@ impl FromRequestParts<App> for Visitor {
         {
             account = None;
         }
-        let tokens = cookies.get(&parts.headers, ORDER).unwrap_or_default();
-        let tokens = tokens.split(BETWEEN).filter(|token| !token.is_empty()).take(ORDERS_MAX);
+        let tokens = cookies.get(&parts.headers, ORDERS_COOKIE).unwrap_or_default();
+        let tokens =
+            tokens.split(TOKEN_SEPARATOR).filter(|token| !token.is_empty()).take(ORDERS_MAX);
         let tokens: Vec<String> = tokens.map(str::to_owned).collect();
         let mut orders = Vec::new();
         for token in &tokens {
-            orders.extend(order_of(app, token, parts).await?);
+            orders.extend(guest_caller(app, token, parts).await?);
         }
         let order = orders.first().filter(|_| parts.uri.path() != RETURN_PATH);
         let caller = order.or(account.as_ref()).cloned();
-        let known = cookies.get(&parts.headers, FORMS).filter(|value| value.len() == 32);
-        let fresh = known.is_none();
-        let forms = known.unwrap_or_else(|| hex::encode(rand::random::<[u8; 16]>()));
-        let form_token = app.tokens.form_token(&forms);
-        let here = page_of(parts);
-        let is_known = account.is_some() || !tokens.is_empty();
-        let held = cookies.get(&parts.headers, HELD).filter(|_| is_known);
+        let known = cookies.get(&parts.headers, CSRF_COOKIE).filter(|value| value.len() == 32);
+        let is_new_secret = known.is_none();
+        let csrf_secret = known.unwrap_or_else(|| hex::encode(rand::random::<[u8; 16]>()));
+        let form_token = app.tokens.form_token(&csrf_secret);
+        let here = return_path(parts);
+        let needs_fresh_reads = account.is_some() || !tokens.is_empty();
+        let held = cookies.get(&parts.headers, HOLD_COOKIE).filter(|_| needs_fresh_reads);
         let held = held.and_then(|held| {
             let (booking, event) = held.split_once('.')?;
             Some((booking.parse().ok()?, event.parse().ok()?))
@@ -171,10 +175,10 @@ impl FromRequestParts<App> for Visitor {
             account,
             tokens,
             orders,
-            is_known,
+            needs_fresh_reads,
             cookies,
-            forms,
-            fresh,
+            csrf_secret,
+            is_new_secret,
             form_token,
             here,
             held,
@@ -183,24 +187,25 @@ impl FromRequestParts<App> for Visitor {
 }
 
 impl Visitor {
-    /// Adds the cookie by which this visitor's forms will be recognised.
-    pub(crate) fn remember(&self, mut response: Response) -> Response {
-        if self.fresh {
-            self.cookies.set(&mut response, FORMS, &self.forms, None);
+    /// Adds the CSRF cookie if it is new, and forbids caching by default.
+    pub(crate) fn with_csrf_cookie(&self, mut response: Response) -> Response {
+        if self.is_new_secret {
+            self.cookies.set(&mut response, CSRF_COOKIE, &self.csrf_secret, None);
         }
         let private = HeaderValue::from_static("private, no-store");
         response.headers_mut().entry(header::CACHE_CONTROL).or_insert(private);
         response
     }
 
-    /// Returns a proof that `text` was made for a form that this visitor's browser sent.
-    pub(crate) fn proof(&self, app: &App, text: &str) -> String {
-        let proof = app.tokens.derive_secret("form", &[self.forms.as_bytes(), text.as_bytes()]);
+    /// Returns a MAC of `text` that is bound to this browser's CSRF secret.
+    pub(crate) fn sign(&self, app: &App, text: &str) -> String {
+        let proof =
+            app.tokens.derive_secret("form", &[self.csrf_secret.as_bytes(), text.as_bytes()]);
         hex::encode(&proof[..16])
     }
 
-    /// Remembers a booking while it holds places, and forgets it after that.
-    pub(crate) fn note_hold(&self, response: &mut Response, booking: &Booking) {
+    /// Stores the booking in a cookie while it is held, and clears the cookie afterwards.
+    pub(crate) fn update_hold_cookie(&self, response: &mut Response, booking: &Booking) {
         let left_s = match booking.state {
             BookingState::Held | BookingState::Paying | BookingState::Capturing => {
                 remaining_s(booking, time::now_ms())
@@ -213,72 +218,77 @@ impl Visitor {
         };
         if left_s > 0 {
             let held = format!("{}.{}", booking.id, booking.event);
-            self.cookies.set(response, HELD, &held, Some(left_s));
+            self.cookies.set(response, HOLD_COOKIE, &held, Some(left_s));
         } else if self.held.is_some_and(|(held, _)| held == booking.id) {
             self.forget_hold(response);
         }
     }
 
     pub(crate) fn forget_hold(&self, response: &mut Response) {
-        self.cookies.set(response, HELD, "", Some(0));
+        self.cookies.set(response, HOLD_COOKIE, "", Some(0));
     }
 
-    /// False for anonymous visitors.
-    pub(crate) const fn is_somebody(&self) -> bool {
+    /// Returns false for anonymous visitors.
+    pub(crate) const fn is_identified(&self) -> bool {
         self.account.is_some() || !self.orders.is_empty()
     }
 
-    /// Returns the caller who may act on a booking: the holder of its link, or else the user who is signed in.
-    pub(crate) fn who_has(&self, booking: &str) -> Option<&Caller> {
+    /// Returns the caller who may act on a booking: the guest with its token, or else the signed-in
+    /// user.
+    pub(crate) fn caller_for(&self, booking: &str) -> Option<&Caller> {
         let of_order = self.orders.iter().find(|it| it.order == booking.parse().ok());
         of_order.or(self.account.as_ref())
     }
 
-    /// Returns a caller without an account, who is the same if the form is sent again.
+    /// Returns a guest caller whose id is the same if the form is submitted again.
     pub(crate) fn guest(&self, app: &App, nonce: &str) -> Caller {
-        Caller::guest(subject::user_id(&format!("guest {}", self.proof(app, nonce))))
+        Caller::guest(subject::user_id(&format!("guest {}", self.sign(app, nonce))))
     }
 
-    /// Lets the browser that gets `response` act on the booking of this token, and still on the last few others.
+    /// Stores a guest booking's token in the browser, along with the most recent others.
     pub(crate) fn remember_order(&self, response: &mut Response, token: &str) {
         let booking = orders::booking_of_token(token);
         let others = self.tokens.iter().filter(|it| orders::booking_of_token(it) != booking);
         let mut tokens = token.to_owned();
         for other in others.take(ORDERS_MAX - 1) {
-            tokens.push(BETWEEN);
+            tokens.push(TOKEN_SEPARATOR);
             tokens.push_str(other);
         }
-        self.cookies.set(response, ORDER, &tokens, Some(ACCESS_SECONDS));
+        self.cookies.set(response, ORDERS_COOKIE, &tokens, Some(ACCESS_SECONDS));
     }
 
     pub(crate) fn forget_order(&self, response: &mut Response) {
-        self.cookies.set(response, ORDER, "", Some(0));
+        self.cookies.set(response, ORDERS_COOKIE, "", Some(0));
     }
 
     pub(crate) fn start_session(&self, response: &mut Response, token: &str) {
-        self.cookies.set(response, SESSION, token, Some(ACCESS_SECONDS));
+        self.cookies.set(response, SESSION_COOKIE, token, Some(ACCESS_SECONDS));
     }
 
     pub(crate) fn end_session(&self, response: &mut Response) {
-        self.cookies.set(response, SESSION, "", Some(0));
+        self.cookies.set(response, SESSION_COOKIE, "", Some(0));
     }
 }
 
-/// Tells the rate limits who the caller is.
-pub(crate) async fn present(State(app): State<App>, mut request: Request, next: Next) -> Response {
-    let caller = caller_of(&app, request.headers());
+/// Middleware that identifies the caller for the rate limiter.
+pub(crate) async fn identify_caller(
+    State(app): State<App>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let caller = signed_in_user(&app, request.headers());
     request.extensions_mut().insert(caller.map_or(Credentials::Missing, Credentials::Valid));
     next.run(request).await
 }
 
-/// A form that came from our own page, and its visitor.
+/// A submitted form that passed the CSRF check, and its visitor.
 #[derive(Debug)]
-pub(crate) struct Sent {
+pub(crate) struct SubmittedForm {
     pub(crate) visitor: Visitor,
     fields: Vec<(String, String)>,
 }
 
-impl Sent {
+impl SubmittedForm {
     pub(crate) fn get(&self, name: &str) -> &str {
         self.find(name).unwrap_or("")
     }
@@ -289,7 +299,7 @@ impl Sent {
         field.map(|(_, value)| value.trim())
     }
 
-    /// The password as it was typed: spaces may belong to it.
+    /// Returns the password untrimmed, since spaces may be part of it.
     pub(crate) fn password(&self) -> String {
         self.all("password").into_iter().next().unwrap_or_default()
     }
@@ -304,7 +314,7 @@ impl Sent {
     }
 }
 
-impl FromRequest<App> for Sent {
+impl FromRequest<App> for SubmittedForm {
     type Rejection = Problem;
 
     async fn from_request(request: Request, app: &App) -> Result<Self, Problem> {
@@ -312,8 +322,8 @@ impl FromRequest<App> for Sent {
         let visitor = Visitor::from_request_parts(&mut parts, app).await?;
         let body = read_body(body, BODY_BYTES_MAX).await?;
         if body.iter().filter(|byte| **byte == b'&').count() >= FIELDS_MAX {
-            let what = format!("the form has more than {FIELDS_MAX} fields");
-            return Err(Problem::new(ErrorCode::TooLarge, what));
+            let detail = format!("the form has more than {FIELDS_MAX} fields");
+            return Err(Problem::new(ErrorCode::TooLarge, detail));
         }
         let request = Request::from_parts(parts, Body::from(body));
         let Form(fields) = Form::<Vec<(String, String)>>::from_request(request, app)
@@ -325,13 +335,13 @@ impl FromRequest<App> for Sent {
                 "the form has what looks like a card number",
             ));
         }
-        let sent = Self { visitor, fields };
-        if sent.get(FORM_TOKEN) != sent.visitor.form_token {
+        let form_data = Self { visitor, fields };
+        if form_data.get(FORM_TOKEN) != form_data.visitor.form_token {
             return Err(Problem::new(
                 ErrorCode::NotAllowed,
                 "this form is not from this page, or too old; go back, reload, and send it again",
             ));
         }
-        Ok(sent)
+        Ok(form_data)
     }
 }

@@ -1,5 +1,4 @@
-//! Shared parts of the pages of the waiting room and the waitlist: how they are shown, and how their forms are read and
-//! answered.
+//! Rendering and form handling shared by the waiting room and waitlist pages.
 
 use std::sync::Arc;
 
@@ -16,15 +15,15 @@ use rowlock_client::types::Event;
 use rowlock_client::{Answered, Error};
 use rowlock_proto::ErrorCode;
 
-use crate::frame::{self, Next, Notice};
-use crate::redirects::sign_in_first;
-use crate::visitor::{Sent, Visitor};
+use crate::frame::{self, Notice, Refresh};
+use crate::redirects::redirect_to_sign_in;
+use crate::visitor::{SubmittedForm, Visitor};
 
-/// The content for a visitor who waits, and the time after which it may have changed.
+/// The content of a waiting page, and the seconds after which to refresh it.
 #[derive(Debug)]
-pub(crate) struct Told {
+pub(crate) struct PageContent {
     pub(crate) title: &'static str,
-    pub(crate) words: Markup,
+    pub(crate) body: Markup,
     pub(crate) after_s: Option<u64>,
 }
 
@@ -33,64 +32,72 @@ pub(crate) fn page(
     visitor: &Visitor,
     event: &Event,
     path: &str,
-    told: &Told,
+    page_content: &PageContent,
     refusal: Option<&Problem>,
 ) -> Response {
-    let notice = refusal.map(said);
+    let notice = refusal.map(refusal_notice);
     let card = html! {
         div.stack.tight {
             h2 { a.quiet href={ "/events/" (event.id) } { (event.spec.name) } }
             p.strong { (time::display_at_venue(event.spec.date_ms, &event.spec.time_zone)) }
             p.soft { (event.spec.venue_name) ", " (event.spec.city) }
         }
-        (told.words)
+        (page_content.body)
     };
-    let content = html! { (frame::told(notice.as_ref())) (frame::card(told.title, &card)) };
-    let next = told.after_s.map(|after_s| Next { path, after_s });
-    frame::changing_page(visitor, Notice::status_of(notice.as_ref()), told.title, next, &content)
+    let content = html! { (frame::optional_notice(notice.as_ref())) (frame::card(page_content.title, &card)) };
+    let next = page_content.after_s.map(|after_s| Refresh { path, after_s });
+    frame::refreshing_page(
+        visitor,
+        Notice::status_of(notice.as_ref()),
+        page_content.title,
+        next,
+        &content,
+    )
 }
 
-/// Words a refusal for these pages, since some details only make sense in the API.
-fn said(refusal: &Problem) -> Notice {
-    let words = match refusal.code {
+/// Converts a refusal to a notice, replacing details that only make sense in the API.
+fn refusal_notice(refusal: &Problem) -> Notice {
+    let text = match refusal.code {
         ErrorCode::QueueNotOpen => t!("The waiting room is not open yet."),
         ErrorCode::WaitlistNotNeeded => {
             t!("Such places are on sale now: choose them on the event's page.")
         }
         _ => return Notice::from(refusal),
     };
-    Notice { status: refusal.status(), words: words.to_owned() }
+    Notice { status: refusal.status(), text: text.to_owned() }
 }
 
-/// A form of one of these pages, from somebody who is signed in.
+/// A form submitted on one of these pages by a signed-in visitor.
 #[derive(Debug)]
-pub(crate) struct Asked {
+pub(crate) struct WaitingForm {
     pub(crate) event: Arc<Event>,
     pub(crate) caller: Caller,
-    pub(crate) sent: Sent,
+    pub(crate) form_data: SubmittedForm,
 }
 
-impl FromRequest<App> for Asked {
-    /// A problem, or a redirect to the sign-in page: a session can end while its user reads.
+impl FromRequest<App> for WaitingForm {
+    /// A problem, or a redirect to the sign-in page if the session has ended.
     type Rejection = Response;
 
     async fn from_request(request: Request, app: &App) -> Result<Self, Response> {
         let uri = request.uri().clone();
-        let (Path(id), sent) =
-            <(Path<String>, Sent) as FromRequest<App>>::from_request(request, app).await?;
-        let event = access::cached_visible_event(app, &id, sent.visitor.caller.as_ref()).await;
+        let (Path(id), form_data) =
+            <(Path<String>, SubmittedForm) as FromRequest<App>>::from_request(request, app).await?;
+        let event = access::cached_visible_event(app, &id, form_data.visitor.caller.as_ref()).await;
         let event = event.map_err(IntoResponse::into_response)?;
-        let Some(caller) = sent.visitor.caller.clone() else {
-            // The path of a form's answer is right below its page.
+        let Some(caller) = form_data.visitor.caller.clone() else {
+            // A form's page is the parent of its action path.
             let page = uri.path().rsplit_once('/').map_or("/", |(page, _)| page);
-            return Err(sign_in_first(page));
+            return Err(redirect_to_sign_in(page));
         };
-        Ok(Self { event, caller, sent })
+        Ok(Self { event, caller, form_data })
     }
 }
 
-/// Turns a refusal into `None`: there is no such thing.
-pub(crate) fn there<T>(found: Result<Answered<T>, Error>) -> Result<Option<Answered<T>>, Problem> {
+/// Treats a refusal as "not found" and returns `None` for it.
+pub(crate) fn if_found<T>(
+    found: Result<Answered<T>, Error>,
+) -> Result<Option<Answered<T>>, Problem> {
     match found {
         Ok(found) => Ok(Some(found)),
         Err(Error::Refused(_)) => Ok(None),
@@ -98,8 +105,9 @@ pub(crate) fn there<T>(found: Result<Answered<T>, Error>) -> Result<Option<Answe
     }
 }
 
-/// Returns a form for giving something up, in two steps, so that no place is lost by a slip.
-pub(crate) fn way_out(
+/// Renders a two-step form for leaving, so that a stray click can't cost the visitor their
+/// position.
+pub(crate) fn leave_form(
     visitor: &Visitor,
     action: &str,
     name: &str,

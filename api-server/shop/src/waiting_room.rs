@@ -1,8 +1,8 @@
-//! The waiting room of a guarded event: when it opens, the visitor's position, and whose turn it is.
+//! The waiting room page: the opening time, the visitor's position, and their admission.
 //!
-//! An admitted visitor holds seats as usual, since the cluster knows who was admitted: pages carry no pass. The page
-//! contains all texts. A script shows those that apply now, by the stream of the visitor's place; without a script the
-//! page reloads itself.
+//! An admitted visitor holds seats as usual, because the cluster knows who is admitted. The page
+//! contains the texts for all states. A script follows the position stream and shows those that
+//! apply; without scripts, the page reloads itself.
 
 use api_app::app::App;
 use api_app::http::Path;
@@ -23,26 +23,27 @@ use rowlock_client::types::{Event, EventId};
 use rowlock_proto::ErrorCode;
 
 use crate::frame;
-use crate::redirects::go_to;
+use crate::redirects::redirect;
 use crate::visitor::Visitor;
-use crate::waiting::{self, Asked, Told, there, way_out};
+use crate::waiting::{self, PageContent, WaitingForm, if_found, leave_form};
 
-/// Limits of the time after which the page reloads without a script: the nearer the visitor's turn, the sooner.
+/// Bounds of the reload interval without scripts. The interval shrinks as the visitor's turn
+/// approaches.
 const WAITING_S_MIN: u64 = 10;
 const WAITING_S_MAX: u64 = 60;
-/// Longest time between two reloads: openings can be put off, and waiting rooms closed.
-const LOOK_S_MAX: u64 = 600;
-/// Passes end a moment later than users are told.
+/// Longest reload interval, since an opening can be postponed or the waiting room closed.
+const RELOAD_S_MAX: u64 = 600;
+/// A pass expires slightly later than its displayed time, so reload after this margin.
 const GRACE_S: u64 = 5;
 
-/// The waiting room as its visitor finds it.
+/// The state of a waiting room for one visitor.
 #[derive(Debug)]
-pub(crate) struct Room {
+pub(crate) struct WaitingRoom {
     queue: Queue,
-    /// Place of the visitor, if they are signed in and have entered.
+    /// The visitor's position, if they are signed in and have joined.
     place: Option<QueuePlace>,
     now_ms: u64,
-    /// Of the event.
+    /// The event's time zone.
     zone: String,
 }
 
@@ -50,8 +51,8 @@ fn path_of(event: EventId) -> String {
     format!("/events/{event}/queue")
 }
 
-impl Room {
-    /// Returns the event's waiting room. `None`: there never was one.
+impl WaitingRoom {
+    /// Returns the event's waiting room, or `None` if it never had one.
     async fn find(
         reads: &Reads<'_>,
         visitor: &Visitor,
@@ -59,9 +60,9 @@ impl Room {
     ) -> Result<Option<Self>, Problem> {
         let (id, inventory) = (event.id, &reads.app.inventory);
         let found = reads.read(|client| async move { client.queue(id).await }).await;
-        let Some(found) = there(found)? else { return Ok(None) };
+        let Some(found) = if_found(found)? else { return Ok(None) };
         let place = match &visitor.caller {
-            Some(caller) => there(inventory.queue_place(id, caller.user, false).await)?,
+            Some(caller) => if_found(inventory.queue_place(id, caller.user, false).await)?,
             None => None,
         };
         let now_ms = found.at.log_time_ms.max(time::now_ms());
@@ -69,8 +70,8 @@ impl Room {
         Ok(Some(Self { queue: found.value, place, now_ms, zone }))
     }
 
-    /// Returns the waiting room that guards the event now.
-    pub(crate) async fn before(
+    /// Returns the event's waiting room, unless it is closed.
+    pub(crate) async fn find_open(
         reads: &Reads<'_>,
         visitor: &Visitor,
         event: &Event,
@@ -79,14 +80,14 @@ impl Room {
         Ok(found.filter(|room| room.queue.phase != QueuePhase::Closed))
     }
 
-    /// Until when the visitor may choose seats, if it is their turn.
-    fn turn_ms(&self) -> Option<u64> {
+    /// Returns when the visitor's admission ends, if they are admitted.
+    fn admission_end_ms(&self) -> Option<u64> {
         let place = self.place.as_ref().filter(|it| it.standing == QueueStanding::Admitted);
         place.map(|place| place.admitted_until_ms)
     }
 
-    pub(crate) fn lets_in(&self) -> bool {
-        self.turn_ms().is_some()
+    pub(crate) fn is_admitted(&self) -> bool {
+        self.admission_end_ms().is_some()
     }
 
     const fn left_s(&self, until_ms: u64) -> u64 {
@@ -98,21 +99,21 @@ impl Room {
     }
 
     /// Returns the notice above the seats of the event.
-    pub(crate) fn sign(&self, event: EventId) -> Markup {
+    pub(crate) fn banner(&self, event: EventId) -> Markup {
         html! {
             section.card.stack.sign {
-                @if let Some(until_ms) = self.turn_ms() {
-                    (self.clock(until_ms, &format!("/events/{event}")))
+                @if let Some(until_ms) = self.admission_end_ms() {
+                    (self.countdown(until_ms, &format!("/events/{event}")))
                 } @else {
                     p { (t!("Tickets are in high demand. Join the queue to choose seats.")) }
-                    @if !self.is_open() { (self.opening()) }
+                    @if !self.is_open() { (self.opening_time()) }
                     p { a.button.main href=(path_of(event)) { (t!("To the waiting room")) } }
                 }
             }
         }
     }
 
-    fn clock(&self, until_ms: u64, then: &str) -> Markup {
+    fn countdown(&self, until_ms: u64, then: &str) -> Markup {
         html! {
             p.clock {
                 (t!("It is your turn. You can choose seats for "))
@@ -121,60 +122,72 @@ impl Room {
         }
     }
 
-    fn opening(&self) -> Markup {
+    fn opening_time(&self) -> Markup {
         let opens_ms = self.queue.rules.draw_opens_ms;
         html! {
             p { (t!("It opens on ")) strong { (time::display(opens_ms, &self.zone)) } "." }
         }
     }
 
-    fn told(&self, app: &App, visitor: &Visitor, event: EventId) -> Told {
+    fn content(&self, app: &App, visitor: &Visitor, event: EventId) -> PageContent {
         if self.queue.phase == QueuePhase::Closed {
-            let words = html! {
+            let body = html! {
                 p { (t!("Nobody has to wait here any more.")) }
                 p { a.button.main href={ "/events/" (event) } { (t!("To the event")) } }
             };
-            return Told { title: t!("The waiting room is closed"), words, after_s: None };
+            return PageContent { title: t!("The waiting room is closed"), body, after_s: None };
         }
         let Some(place) = &self.place else {
             let opens_s = self.left_s(self.queue.rules.draw_opens_ms);
-            let after_s = (!self.is_open()).then_some((opens_s + 1).min(LOOK_S_MAX));
-            return Told { title: t!("Waiting room"), words: self.door(visitor, event), after_s };
+            let after_s = (!self.is_open()).then_some((opens_s + 1).min(RELOAD_S_MAX));
+            return PageContent {
+                title: t!("Waiting room"),
+                body: self.join_form(visitor, event),
+                after_s,
+            };
         };
         match place.standing {
             QueueStanding::InDraw | QueueStanding::Waiting => {
                 // Reloads after a quarter of the wait, when a better estimate may be known.
                 let quarter_s = place.wait_ms.map_or(WAITING_S_MAX, |wait_ms| wait_ms / 4 / 1_000);
                 let after_s = quarter_s.clamp(WAITING_S_MIN, WAITING_S_MAX);
-                let words = self.line(app, visitor, place);
-                Told { title: t!("You are in the waiting room"), words, after_s: Some(after_s) }
+                let body = self.position(app, visitor, place);
+                PageContent {
+                    title: t!("You are in the waiting room"),
+                    body,
+                    after_s: Some(after_s),
+                }
             }
             QueueStanding::Admitted => {
                 let left_s = self.left_s(place.admitted_until_ms);
-                let after_s = Some((left_s + GRACE_S).min(LOOK_S_MAX));
-                Told { title: t!("It is your turn"), words: self.turn(visitor, place), after_s }
+                let after_s = Some((left_s + GRACE_S).min(RELOAD_S_MAX));
+                PageContent {
+                    title: t!("It is your turn"),
+                    body: self.admission(visitor, place),
+                    after_s,
+                }
             }
             QueueStanding::Over => {
-                let words = html! {
+                let body = html! {
                     p { (t!("A turn ends when its visitor has bought tickets, or when its time is over.")) }
                     p { (t!("Seats that you hold stay yours until their own time is over.")) }
-                    (self.door(visitor, event))
+                    (self.join_form(visitor, event))
                 };
-                Told { title: t!("Your turn is over"), words, after_s: None }
+                PageContent { title: t!("Your turn is over"), body, after_s: None }
             }
             QueueStanding::Left => {
-                let words = self.door(visitor, event);
-                Told { title: t!("You left the waiting room"), words, after_s: None }
+                let body = self.join_form(visitor, event);
+                PageContent { title: t!("You left the waiting room"), body, after_s: None }
             }
         }
     }
 
-    /// Shows how to enter the waiting room, or when it opens.
-    fn door(&self, visitor: &Visitor, event: EventId) -> Markup {
+    /// Renders the form to join the waiting room, or its opening time.
+    fn join_form(&self, visitor: &Visitor, event: EventId) -> Markup {
         let path = path_of(event);
         html! {
-            @if !self.is_open() { (self.opening()) }
-            p { (self.order()) }
+            @if !self.is_open() { (self.opening_time()) }
+            p { (self.order_text()) }
             @if visitor.caller.is_none() {
                 p { a.button.main href={ "/sign-in?next=" (encode(&path)) } { (t!("Sign in to enter")) } }
                 p { (t!("If you have entered before, you still have your place: sign in to see it.")) }
@@ -187,8 +200,8 @@ impl Room {
         }
     }
 
-    /// Returns the words about the order in which visitors are admitted.
-    fn order(&self) -> String {
+    /// Describes the order in which visitors are admitted.
+    fn order_text(&self) -> String {
         let rules = &self.queue.rules;
         if self.now_ms < rules.opens_ms && rules.draw_opens_ms < rules.opens_ms {
             let until = time::display(rules.opens_ms, &self.zone);
@@ -206,10 +219,10 @@ impl Room {
         order.to_owned()
     }
 
-    fn line(&self, app: &App, visitor: &Visitor, place: &QueuePlace) -> Markup {
+    fn position(&self, app: &App, visitor: &Visitor, place: &QueuePlace) -> Markup {
         let (event, rules) = (place.event, &self.queue.rules);
-        // If the number of visitors who shop at once is limited, the next one is admitted when another is done: at the
-        // latest after a whole pass.
+        // If concurrent shoppers are limited, the next visitor is admitted when another finishes,
+        // which can take a whole pass.
         let slack_s = match rules.admission.shopping_max {
             0 => 0,
             _ => rules.admission.pass_ms / 1_000,
@@ -228,9 +241,10 @@ impl Room {
         };
         html! {
             div role="status" data-line={ (BASE) "/events/" (event) "/queue/stream?token=" (token) } data-slack=(slack_s) {
-                p data-part="draw" hidden[waits] { (self.draw(place)) }
+                p data-part="draw" hidden[waits] { (self.draw_text(place)) }
                 p data-part="position" hidden[!waits] {
-                    // Screen readers read the position out with the minutes, and not whenever somebody is admitted.
+                    // Screen readers announce the position when the estimate changes, not on every
+                    // admission.
                     (t!("You are number ")) strong aria-live="off" { (place.position) } (t!(" in line."))
                 }
                 p data-part="minutes" hidden[minutes.is_none()] {
@@ -247,12 +261,12 @@ impl Room {
                 }
             }
             p { (t!("This page updates itself.")) }
-            (way_out(visitor, &leave, t!("Leave the waiting room"), warning, t!("Leave")))
+            (leave_form(visitor, &leave, t!("Leave the waiting room"), warning, t!("Leave")))
         }
     }
 
-    /// Returns the words for a visitor who waits for the draw.
-    fn draw(&self, place: &QueuePlace) -> String {
+    /// Describes the draw to a visitor who is waiting for it.
+    fn draw_text(&self, place: &QueuePlace) -> String {
         let rules = &self.queue.rules;
         let is_in = self.queue.phase == QueuePhase::Entering || place.entry < self.queue.drawn;
         let who = if is_in {
@@ -268,23 +282,23 @@ impl Room {
         format!("{who} {made}")
     }
 
-    fn turn(&self, visitor: &Visitor, place: &QueuePlace) -> Markup {
+    fn admission(&self, visitor: &Visitor, place: &QueuePlace) -> Markup {
         let path = path_of(place.event);
         let leave = format!("{path}/leave");
         let warning = t!("To choose seats after that, you have to wait again.");
         html! {
-            (self.clock(place.admitted_until_ms, &path))
+            (self.countdown(place.admitted_until_ms, &path))
             p { a.button.main href={ "/events/" (place.event) } { (t!("Choose your seats")) } }
             p {
                 (t!("Seats that you hold by then stay yours until their own time is over. If you hold none, your turn \
                      goes to the next, and you can enter again at the end of the line."))
             }
-            (way_out(visitor, &leave, t!("Leave the queue"), warning, t!("Give my turn to the next")))
+            (leave_form(visitor, &leave, t!("Leave the queue"), warning, t!("Give my turn to the next")))
         }
     }
 
-    /// Links to the proof by which anybody can check the order, if it was or will be drawn.
-    fn proof(&self, event: EventId) -> Markup {
+    /// Links to the public proof of the draw, if there is a draw.
+    fn proof_link(&self, event: EventId) -> Markup {
         let Queue { rules, phase, seed, drawn, .. } = &self.queue;
         let is_ahead = matches!(phase, QueuePhase::Entering | QueuePhase::Drawing);
         let is_drawn = seed.is_some();
@@ -304,13 +318,13 @@ impl Room {
     }
 }
 
-/// Returns the words for a visitor whose browser has to do a small calculation before they can enter.
-fn gate(app: &App, asked: &Asked, problem: &Problem) -> Told {
-    let (visitor, event) = (&asked.sent.visitor, asked.event.id);
+/// Renders the proof-of-work challenge that the browser must solve before joining.
+fn proof_of_work_page(app: &App, submitted: &WaitingForm, problem: &Problem) -> PageContent {
+    let (visitor, event) = (&submitted.form_data.visitor, submitted.event.id);
     let enter = format!("{}/enter", path_of(event));
-    let whose = (asked.caller.user, event);
-    let patience = proof_of_work::wait_token(&app.tokens, whose, time::now_ms());
-    let words = html! {
+    let subject = (submitted.caller.user, event);
+    let delay_proof = proof_of_work::wait_token(&app.tokens, subject, time::now_ms());
+    let body = html! {
         form method="post" action=(enter) data-proof=(problem.extra("challenge")) {
             (frame::form_token(visitor))
             input type="hidden" name="proof";
@@ -323,29 +337,33 @@ fn gate(app: &App, asked: &Asked, problem: &Problem) -> Told {
         noscript {
             form method="post" action=(enter) {
                 (frame::form_token(visitor))
-                input type="hidden" name="proof" value=(patience);
+                input type="hidden" name="proof" value=(delay_proof);
                 p { (t!("Your browser runs no scripts. Wait {0} seconds instead, then enter.", proof_of_work::WAIT_S)) }
                 button type="submit" { (t!("Enter the waiting room")) }
             }
         }
     };
-    Told { title: t!("One moment"), words, after_s: None }
+    PageContent { title: t!("One moment"), body, after_s: None }
 }
 
-/// Returns the page's content for the visitor. `None`: the event never had a waiting room.
-async fn told(app: &App, visitor: &Visitor, event: &Event) -> Result<Option<Told>, Problem> {
+/// Returns the page's content for the visitor, or `None` if the event never had a waiting room.
+async fn load_content(
+    app: &App,
+    visitor: &Visitor,
+    event: &Event,
+) -> Result<Option<PageContent>, Problem> {
     let reads = MaxAge::CURRENT.reads(app, event.id);
-    let Some(room) = Room::find(&reads, visitor, event).await? else { return Ok(None) };
-    let told = room.told(app, visitor, event.id);
-    let words = html! {
-        (told.words)
+    let Some(room) = WaitingRoom::find(&reads, visitor, event).await? else { return Ok(None) };
+    let content = room.content(app, visitor, event.id);
+    let body = html! {
+        (content.body)
         p.small.soft { (t!("Reloading this page or entering again does not change anybody's place.")) }
-        (room.proof(event.id))
+        (room.proof_link(event.id))
     };
-    Ok(Some(Told { words, ..told }))
+    Ok(Some(PageContent { body, ..content }))
 }
 
-/// Returns the page as it is now, with the refusal if it answers a form.
+/// Renders the current page, with the error of a refused form if there is one.
 async fn page(
     app: &App,
     visitor: &Visitor,
@@ -353,18 +371,22 @@ async fn page(
     refusal: Option<&Problem>,
 ) -> Result<Response, Problem> {
     let event = access::visible_event(app, id, visitor.caller.as_ref()).await?.value;
-    let Some(told) = told(app, visitor, &event).await? else {
-        return Ok(go_to(&format!("/events/{}", event.id)));
+    let Some(content) = load_content(app, visitor, &event).await? else {
+        return Ok(redirect(&format!("/events/{}", event.id)));
     };
-    Ok(waiting::page(visitor, &event, &path_of(event.id), &told, refusal))
+    Ok(waiting::page(visitor, &event, &path_of(event.id), &content, refusal))
 }
 
-/// Redirects to the page after a form was carried out, or shows the page with the refusal.
-async fn answer(app: &App, asked: &Asked, refusal: Option<Problem>) -> Result<Response, Problem> {
-    let event = asked.event.id;
-    let Some(problem) = refusal else { return Ok(go_to(&path_of(event))) };
-    let page = page(app, &asked.sent.visitor, &event.to_string(), Some(&problem)).await;
-    // If the page can't be read now, the refusal of the form is still the right answer.
+/// Redirects to the page after a successful form, or renders it with the error.
+async fn respond(
+    app: &App,
+    submitted: &WaitingForm,
+    refusal: Option<Problem>,
+) -> Result<Response, Problem> {
+    let event = submitted.event.id;
+    let Some(problem) = refusal else { return Ok(redirect(&path_of(event))) };
+    let page = page(app, &submitted.form_data.visitor, &event.to_string(), Some(&problem)).await;
+    // If the page can't be rendered, return the form's own error.
     page.or(Err(problem))
 }
 
@@ -376,23 +398,35 @@ pub(crate) async fn show(
     page(&app, &visitor, &id, None).await
 }
 
-pub(crate) async fn enter(State(app): State<App>, asked: Asked) -> Result<Response, Problem> {
-    let Asked { event, caller, .. } = &asked;
-    let proof = asked.sent.find("proof");
+pub(crate) async fn enter(
+    State(app): State<App>,
+    submitted: WaitingForm,
+) -> Result<Response, Problem> {
+    let WaitingForm { event, caller, .. } = &submitted;
+    let proof = submitted.form_data.find("proof");
     let entered =
         waiting_room_positions::enter(&app, caller, event.id, key::request_key(), proof).await;
     match entered.err() {
         Some(problem) if problem.code() == ErrorCode::ProofNeeded => {
-            let told = gate(&app, &asked, &problem);
-            Ok(waiting::page(&asked.sent.visitor, event, &path_of(event.id), &told, None))
+            let content = proof_of_work_page(&app, &submitted, &problem);
+            Ok(waiting::page(
+                &submitted.form_data.visitor,
+                event,
+                &path_of(event.id),
+                &content,
+                None,
+            ))
         }
-        refusal => answer(&app, &asked, refusal).await,
+        refusal => respond(&app, &submitted, refusal).await,
     }
 }
 
-pub(crate) async fn leave(State(app): State<App>, asked: Asked) -> Result<Response, Problem> {
-    let event = asked.event.id;
-    let left = app.inventory.leave_queue(event, asked.caller.user, key::request_key()).await;
+pub(crate) async fn leave(
+    State(app): State<App>,
+    submitted: WaitingForm,
+) -> Result<Response, Problem> {
+    let event = submitted.event.id;
+    let left = app.inventory.leave_queue(event, submitted.caller.user, key::request_key()).await;
     let refusal = left.err().map(|error| Problem::of_event(error, event));
-    answer(&app, &asked, refusal).await
+    respond(&app, &submitted, refusal).await
 }

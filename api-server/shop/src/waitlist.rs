@@ -11,7 +11,7 @@ use api_base::i18n::{many, t};
 use api_base::problem::Problem;
 use api_base::query::encode;
 use api_base::{money, time};
-use api_routes::waitlist::{self, NewWish, QUANTITY_MAX};
+use api_routes::waitlist::{self, NewWaitlistEntry, QUANTITY_MAX};
 use axum::extract::State;
 use axum::response::Response;
 use maud::{Markup, html};
@@ -19,19 +19,19 @@ use rowlock_client::types::{Event, EventId};
 use rowlock_client::waitlist::{WaitStanding, Waiter, Wish};
 use rowlock_client::{Answered, key};
 
-use crate::redirects::go_to;
+use crate::redirects::redirect;
 use crate::visitor::Visitor;
-use crate::waiting::{self, Asked, Told, there, way_out};
+use crate::waiting::{self, PageContent, WaitingForm, if_found, leave_form};
 use crate::{frame, ticket_types};
 
-/// Rarely, since reloading a page disturbs its reader, and waiting users get a letter anyway.
-const LOOK_S: u64 = 300;
+/// The reload interval is long, because reloads disturb the reader and offers are emailed anyway.
+const RELOAD_S: u64 = 300;
 
 fn path_of(event: EventId) -> String {
     format!("/events/{event}/waitlist")
 }
 
-/// Returns the page as it is now, with the refusal if it answers a form.
+/// Renders the current page, with the error of a refused form if there is one.
 async fn page(
     app: &App,
     visitor: &Visitor,
@@ -39,16 +39,20 @@ async fn page(
     refusal: Option<&Problem>,
 ) -> Result<Response, Problem> {
     let event = access::visible_event(app, id, visitor.caller.as_ref()).await?.value;
-    let told = told(app, visitor, &event).await?;
-    Ok(waiting::page(visitor, &event, &path_of(event.id), &told, refusal))
+    let content = load_content(app, visitor, &event).await?;
+    Ok(waiting::page(visitor, &event, &path_of(event.id), &content, refusal))
 }
 
-/// Redirects to the page after a form was carried out, or shows the page with the refusal.
-async fn answer(app: &App, asked: &Asked, refusal: Option<Problem>) -> Result<Response, Problem> {
-    let event = asked.event.id;
-    let Some(problem) = refusal else { return Ok(go_to(&path_of(event))) };
-    let page = page(app, &asked.sent.visitor, &event.to_string(), Some(&problem)).await;
-    // If the page can't be read now, the refusal of the form is still the right answer.
+/// Redirects to the page after a successful form, or renders it with the error.
+async fn respond(
+    app: &App,
+    submitted: &WaitingForm,
+    refusal: Option<Problem>,
+) -> Result<Response, Problem> {
+    let event = submitted.event.id;
+    let Some(problem) = refusal else { return Ok(redirect(&path_of(event))) };
+    let page = page(app, &submitted.form_data.visitor, &event.to_string(), Some(&problem)).await;
+    // If the page can't be rendered, return the form's own error.
     page.or(Err(problem))
 }
 
@@ -61,82 +65,94 @@ pub(crate) async fn show(
 }
 
 /// Returns the page's content for the visitor.
-async fn told(app: &App, visitor: &Visitor, event: &Event) -> Result<Told, Problem> {
+async fn load_content(app: &App, visitor: &Visitor, event: &Event) -> Result<PageContent, Problem> {
     let layout = find::layout_of(app, event.id).await?;
     let found = match &visitor.caller {
-        Some(caller) => there(app.inventory.waiter(event.id, caller.user).await)?,
+        Some(caller) => if_found(app.inventory.waiter(event.id, caller.user).await)?,
         None => None,
     };
     Ok(match &found {
-        Some(found) => outcome(visitor, event, &layout, found),
-        None => Told { title: t!("Waitlist"), words: form(visitor, event, &layout), after_s: None },
+        Some(found) => entry_content(visitor, event, &layout, found),
+        None => PageContent {
+            title: t!("Waitlist"),
+            body: join_form(visitor, event, &layout),
+            after_s: None,
+        },
     })
 }
 
 /// Returns the content for a visitor who has joined: it depends on the state of the latest entry.
-fn outcome(visitor: &Visitor, event: &Event, layout: &Layout, found: &Answered<Waiter>) -> Told {
+fn entry_content(
+    visitor: &Visitor,
+    event: &Event,
+    layout: &Layout,
+    found: &Answered<Waiter>,
+) -> PageContent {
     let waiter = &found.value;
-    let anew = |title| Told { title, words: form(visitor, event, layout), after_s: None };
+    let with_join_form =
+        |title| PageContent { title, body: join_form(visitor, event, layout), after_s: None };
     match waiter.standing {
         WaitStanding::Waiting => {
-            let words = waiting(visitor, waiter, layout);
-            Told { title: t!("You are on the waitlist"), words, after_s: Some(LOOK_S) }
+            let body = waiting_content(visitor, waiter, layout);
+            PageContent { title: t!("You are on the waitlist"), body, after_s: Some(RELOAD_S) }
         }
         WaitStanding::Offered => {
             let now_ms = found.at.log_time_ms.max(time::now_ms());
-            let words = offer(visitor, waiter, (event, layout), now_ms);
-            Told { title: t!("There are places for you"), words, after_s: None }
+            let body = offer_content(visitor, waiter, (event, layout), now_ms);
+            PageContent { title: t!("There are places for you"), body, after_s: None }
         }
         WaitStanding::Bought => {
-            let words = html! {
+            let body = html! {
                 @if let Some(booking) = waiter.booking {
                     p { a.button.main href={ "/bookings/" (booking) } { (t!("To your tickets")) } }
                 }
-                (form(visitor, event, layout))
+                (join_form(visitor, event, layout))
             };
-            Told { title: t!("You have what you waited for"), words, after_s: None }
+            PageContent { title: t!("You have what you waited for"), body, after_s: None }
         }
-        WaitStanding::Declined => anew(t!("You declined the offer")),
-        WaitStanding::RanOut => anew(t!("The offer was not paid in time")),
-        WaitStanding::PassedOver => anew(t!("There were places, but you have reached your limit")),
-        WaitStanding::Left => anew(t!("You left the waitlist")),
+        WaitStanding::Declined => with_join_form(t!("You declined the offer")),
+        WaitStanding::RanOut => with_join_form(t!("The offer was not paid in time")),
+        WaitStanding::PassedOver => {
+            with_join_form(t!("There were places, but you have reached your limit"))
+        }
+        WaitStanding::Left => with_join_form(t!("You left the waitlist")),
         WaitStanding::EventOver => {
-            let words = html! { p { (t!("Tickets for this event are no longer sold.")) } };
-            Told { title: t!("The sale is over"), words, after_s: None }
+            let body = html! { p { (t!("Tickets for this event are no longer sold.")) } };
+            PageContent { title: t!("The sale is over"), body, after_s: None }
         }
     }
 }
 
-fn wanted(wish: &Wish, layout: &Layout) -> String {
-    let mut words = vec![many!(wish.quantity, "{0} ticket", "{0} tickets")];
+fn request_text(wish: &Wish, layout: &Layout) -> String {
+    let mut parts = vec![many!(wish.quantity, "{0} ticket", "{0} tickets")];
     if !wish.categories.is_empty() {
         let names = wish.categories.iter().map(|&category| layout.category_name(category));
-        words.push(names.collect::<Vec<_>>().join(t!(" or ")));
+        parts.push(names.collect::<Vec<_>>().join(t!(" or ")));
     }
     if wish.adjacent {
-        words.push(t!("side by side").to_owned());
+        parts.push(t!("side by side").to_owned());
     }
     if wish.accessible {
-        words.push(t!("with a wheelchair place").to_owned());
+        parts.push(t!("with a wheelchair place").to_owned());
     }
-    words.join(" · ")
+    parts.join(" · ")
 }
 
-fn waiting(visitor: &Visitor, waiter: &Waiter, layout: &Layout) -> Markup {
+fn waiting_content(visitor: &Visitor, waiter: &Waiter, layout: &Layout) -> Markup {
     let leave = format!("{}/leave", path_of(waiter.event));
     let warning = t!("If you come back, you join the end of the list.");
     html! {
-        p { (wanted(&waiter.wish, layout)) }
+        p { (request_text(&waiter.wish, layout)) }
         p {
             (t!("You are number ")) strong { (waiter.position) }
             (t!(" on the list. Returned places go to the first person they suit."))
         }
         p { (t!("We send you an email as soon as there is something for you.")) }
-        (way_out(visitor, &leave, t!("Leave the waitlist"), warning, t!("Leave")))
+        (leave_form(visitor, &leave, t!("Leave the waitlist"), warning, t!("Leave")))
     }
 }
 
-fn offer(
+fn offer_content(
     visitor: &Visitor,
     waiter: &Waiter,
     (event, layout): (&Event, &Layout),
@@ -146,7 +162,7 @@ fn offer(
     let left_s = until_ms.saturating_sub(now_ms).div_ceil(1_000);
     let leave = format!("{path}/leave");
     html! {
-        p { (wanted(&waiter.wish, layout)) }
+        p { (request_text(&waiter.wish, layout)) }
         p.clock {
             (t!("They are held for you for "))
             (frame::countdown(until_ms, &event.spec.time_zone, left_s, &path))
@@ -156,7 +172,7 @@ fn offer(
             (frame::form_token(visitor))
             button.main type="submit" { (t!("Take them, and pay")) }
         }
-        (way_out(
+        (leave_form(
             visitor,
             &leave,
             t!("I don't want them"),
@@ -166,8 +182,8 @@ fn offer(
     }
 }
 
-/// Asks what the visitor wants to wait for.
-fn form(visitor: &Visitor, event: &Event, layout: &Layout) -> Markup {
+/// Renders the form to join the waitlist.
+fn join_form(visitor: &Visitor, event: &Event, layout: &Layout) -> Markup {
     let path = path_of(event.id);
     let categories = &layout.map.categories;
     html! {
@@ -203,31 +219,42 @@ fn form(visitor: &Visitor, event: &Event, layout: &Layout) -> Markup {
     }
 }
 
-pub(crate) async fn join(State(app): State<App>, asked: Asked) -> Result<Response, Problem> {
-    let Asked { event, caller, sent } = &asked;
+pub(crate) async fn join(
+    State(app): State<App>,
+    submitted: WaitingForm,
+) -> Result<Response, Problem> {
+    let WaitingForm { event, caller, form_data } = &submitted;
     let layout = find::layout_of(&app, event.id).await?;
-    let is_set = |name: &str| !sent.get(name).is_empty();
-    let quantity = sent.get("quantity").parse().ok();
+    let is_set = |name: &str| !form_data.get(name).is_empty();
+    let quantity = form_data.get("quantity").parse().ok();
     let (together, accessible) = (is_set("together"), is_set("accessible"));
-    let wish = NewWish::of_form(quantity, sent.all("category"), together, accessible);
-    let refusal = match wish.read(&layout) {
+    let wish = NewWaitlistEntry::of_form(quantity, form_data.all("category"), together, accessible);
+    let refusal = match wish.validate(&layout) {
         Ok(wish) => waitlist::enter(&app, caller, event, wish, key::request_key()).await.err(),
         Err(problem) => Some(problem),
     };
-    answer(&app, &asked, refusal).await
+    respond(&app, &submitted, refusal).await
 }
 
-/// Leaves the list, or declines what was offered.
-pub(crate) async fn leave(State(app): State<App>, asked: Asked) -> Result<Response, Problem> {
-    let left = waitlist::give_up(&app, &asked.caller, asked.event.id).await;
-    answer(&app, &asked, left.err()).await
+/// Leaves the waitlist, or declines the offer.
+pub(crate) async fn leave(
+    State(app): State<App>,
+    submitted: WaitingForm,
+) -> Result<Response, Problem> {
+    let left = waitlist::withdraw(&app, &submitted.caller, submitted.event.id).await;
+    respond(&app, &submitted, left.err()).await
 }
 
-/// Takes what was offered, and goes on to the checkout.
-pub(crate) async fn accept(State(app): State<App>, asked: Asked) -> Result<Response, Problem> {
-    let Asked { event, caller, .. } = &asked;
-    match waitlist::take_up(&app, caller, event.id, key::request_key()).await {
-        Ok(booking) => Ok(go_to(&ticket_types::after_offer(&app, event.id, &booking.value).await)),
-        Err(problem) => answer(&app, &asked, Some(problem)).await,
+/// Accepts the offer and redirects to the checkout.
+pub(crate) async fn accept(
+    State(app): State<App>,
+    submitted: WaitingForm,
+) -> Result<Response, Problem> {
+    let WaitingForm { event, caller, .. } = &submitted;
+    match waitlist::accept_offer(&app, caller, event.id, key::request_key()).await {
+        Ok(booking) => {
+            Ok(redirect(&ticket_types::path_after_offer(&app, event.id, &booking.value).await))
+        }
+        Err(problem) => respond(&app, &submitted, Some(problem)).await,
     }
 }

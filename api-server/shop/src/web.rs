@@ -36,7 +36,8 @@ const PAGE: &str = "/index.html";
 const LINK: &str = "\"/web/";
 const VERSION_CHARS: usize = 16;
 
-/// Everything but the pictures of events comes from this server. Inline scripts can't run.
+/// Content security policy: everything except event images comes from this server, and inline
+/// scripts can't run.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; font-src 'self'; \
                       img-src 'self' https: data: blob:; media-src 'self' blob:; manifest-src 'self'; \
                       worker-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
@@ -44,7 +45,7 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; c
 /// Exceptions from [`POLICY`] by page.
 fn policy(file: &str) -> HeaderValue {
     match file.split('/').next() {
-        // Codes are read from the camera's pictures by WebAssembly.
+        // The door page decodes QR codes with WebAssembly.
         Some("door") => {
             let policy =
                 POLICY.replace("script-src 'self'", "script-src 'self' 'wasm-unsafe-eval'");
@@ -60,17 +61,17 @@ struct File {
     bytes: Bytes,
     /// The hash of `bytes`.
     tag: String,
-    packed: OnceLock<Bytes>,
+    gzipped: OnceLock<Bytes>,
 }
 
 impl File {
     fn new(name: &str, bytes: Bytes) -> Self {
         let tag = hex::encode(&Sha256::digest(&bytes)[..VERSION_CHARS / 2]);
-        Self { kind: kind(name), bytes, tag, packed: OnceLock::new() }
+        Self { kind: content_type(name), bytes, tag, gzipped: OnceLock::new() }
     }
 
-    fn packed(&self) -> Bytes {
-        self.packed.get_or_init(|| gzip::compress(&self.bytes, Compression::best()).into()).clone()
+    fn gzipped(&self) -> Bytes {
+        self.gzipped.get_or_init(|| gzip::compress(&self.bytes, Compression::best()).into()).clone()
     }
 }
 
@@ -142,7 +143,7 @@ fn site() -> Result<Arc<Site>, Problem> {
     })
 }
 
-fn kind(name: &str) -> &'static str {
+fn content_type(name: &str) -> &'static str {
     match name.rsplit('.').next().unwrap_or("") {
         "html" => "text/html; charset=utf-8",
         "css" => "text/css; charset=utf-8",
@@ -156,7 +157,7 @@ fn kind(name: &str) -> &'static str {
     }
 }
 
-/// Addresses of the files of `web/` that browsers may cache for good.
+/// Builds versioned URLs for the files of `web/`, which browsers may cache for ever.
 #[derive(Debug)]
 pub(crate) struct Links(Option<Arc<Site>>);
 
@@ -207,22 +208,22 @@ async fn asset(Path(path): Path<String>, headers: HeaderMap) -> Result<Response,
     Ok(send(&site, &headers, if is_version { rest } else { &path }, CachePolicy::Private))
 }
 
-/// Sends a file whose address has no version.
+/// Sends a file whose URL has no version.
 fn send_current(request: &HeaderMap, name: &str) -> Result<Response, Problem> {
     Ok(send(&*site()?, request, name, CachePolicy::Private))
 }
 
 fn send(site: &Site, request: &HeaderMap, name: &str, keep: CachePolicy) -> Response {
     let Some(file) = site.files.get(name) else { return Problem::page_not_found().into_response() };
-    let is_packed = gzip::is_accepted(request) && !matches!(file.kind, "image/png" | "font/woff2");
-    let body = if is_packed { file.packed() } else { file.bytes.clone() };
-    let tag = format!("\"{}{}\"", file.tag, if is_packed { "-gzip" } else { "" });
+    let is_gzipped = gzip::is_accepted(request) && !matches!(file.kind, "image/png" | "font/woff2");
+    let body = if is_gzipped { file.gzipped() } else { file.bytes.clone() };
+    let tag = format!("\"{}{}\"", file.tag, if is_gzipped { "-gzip" } else { "" });
     let response = ([(header::CONTENT_TYPE, file.kind)], body).into_response();
     let mut response = cache::apply(request, response, &tag, keep);
     let headers = response.headers_mut();
     headers.insert(header::VARY, HeaderValue::from_static("accept-encoding"));
     headers.insert(header::CONTENT_SECURITY_POLICY, policy(name));
-    if is_packed {
+    if is_gzipped {
         headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
     }
     response

@@ -1,7 +1,7 @@
-//! Operation ids, after which client generators name their methods.
+//! Operation ids, from which client generators derive method names.
 
 /// Operation ids that don't follow from method and path alone.
-const WRITTEN: &[(&str, &str, &str)] = &[
+const OVERRIDES: &[(&str, &str, &str)] = &[
     ("get", "/openapi.json", "getDocument"),
     ("post", "/auth/refresh", "refreshTokens"),
     ("post", "/auth/password-reset", "requestPasswordReset"),
@@ -60,23 +60,25 @@ const WRITTEN: &[(&str, &str, &str)] = &[
     ("post", "/webhooks/paypal", "receivePaypalWebhook"),
 ];
 
-/// `publishEvent` for `post /events/{eventId}/publish`, `createBooking` for `post /bookings`: a verb and its object.
+/// Returns a verb and its object: `publishEvent` for `post /events/{eventId}/publish`,
+/// `createBooking` for `post /bookings`.
 pub(super) fn operation_id(method: &str, path: &str) -> String {
-    let written =
-        WRITTEN.iter().find(|(its_method, its_path, _)| (*its_method, *its_path) == (method, path));
-    match written {
+    let overridden = OVERRIDES
+        .iter()
+        .find(|(other_method, other_path, _)| (*other_method, *other_path) == (method, path));
+    match overridden {
         Some((.., name)) => (*name).to_owned(),
-        None => of_path(method, path),
+        None => derive_from_path(method, path),
     }
 }
 
-fn of_path(method: &str, path: &str) -> String {
+fn derive_from_path(method: &str, path: &str) -> String {
     let parts: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
     let mut words = Vec::new();
     for (at, part) in parts.iter().enumerate() {
         let next = parts.get(at + 1).copied().unwrap_or_default();
         match *part {
-            // Parts that say where the resource is, not what it is.
+            // These path segments add nothing to the name.
             "auth" => {}
             "users" if next == "me" => {}
             "me" if !next.is_empty() => words.push("my"),
@@ -101,12 +103,12 @@ fn of_path(method: &str, path: &str) -> String {
     };
     let mut name = String::new();
     for word in std::iter::once(verb).chain(words).flat_map(|part| part.split('-')) {
-        let mut letters = word.chars();
-        match letters.next() {
+        let mut chars = word.chars();
+        match chars.next() {
             Some(first) if !name.is_empty() => name.extend(first.to_uppercase()),
             first => name.extend(first),
         }
-        name.push_str(letters.as_str());
+        name.push_str(chars.as_str());
     }
     name
 }
@@ -122,19 +124,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_operation_has_a_name_of_its_own_that_speaks() {
+    fn operation_ids_are_unique_and_camel_case() {
         let document = crate::document::openapi();
-        let (mut names, mut written) = (BTreeSet::new(), 0);
+        let (mut names, mut overridden) = (BTreeSet::new(), 0);
         for (path, item) in document["paths"].as_object().unwrap() {
             for (method, operation) in item.as_object().unwrap() {
                 let name = operation["operationId"].as_str().unwrap();
-                let is_plain = name.chars().all(|letter| letter.is_ascii_alphanumeric());
+                let is_plain = name.chars().all(|character| character.is_ascii_alphanumeric());
                 assert!(is_plain && name.starts_with(|it: char| it.is_ascii_lowercase()), "{name}");
                 assert!(names.insert(name), "{method} {path} has the name of another: {name}");
-                written += WRITTEN.iter().filter(|it| it.0 == method && it.1 == path).count();
+                overridden += OVERRIDES.iter().filter(|it| it.0 == method && it.1 == path).count();
             }
         }
-        assert_eq!(written, WRITTEN.len(), "a name was written for a route that is not there");
+        assert_eq!(overridden, OVERRIDES.len(), "a name was written for a route that is not there");
     }
 
     #[test]

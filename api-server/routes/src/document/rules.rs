@@ -9,8 +9,8 @@ use utoipa::OpenApi as _;
 
 /// Longest summary, in characters.
 const SUMMARY_CHARS_MAX: usize = 80;
-/// Texts with these names must be enumerations.
-const WORDS: [&str; 15] = [
+/// String fields with these names must be enumerations.
+const ENUM_FIELDS: [&str; 15] = [
     "action",
     "availability",
     "by",
@@ -51,8 +51,8 @@ fn resolved(schema: &'static Value) -> &'static Value {
     }
 }
 
-/// Returns the schema without null: a choice of null and a schema is that schema.
-fn present(schema: &'static Value) -> &'static Value {
+/// Resolves a schema, and unwraps it if it is nullable.
+fn non_null(schema: &'static Value) -> &'static Value {
     let schema = resolved(schema);
     match schema["oneOf"].as_array().map(Vec::as_slice) {
         Some([null, other] | [other, null]) if null["type"] == "null" => resolved(other),
@@ -60,43 +60,47 @@ fn present(schema: &'static Value) -> &'static Value {
     }
 }
 
-fn is_of(schema: &Value, kind: &str) -> bool {
+fn has_type(schema: &Value, kind: &str) -> bool {
     let kinds = &schema["type"];
     kinds == kind || kinds.as_array().is_some_and(|kinds| kinds.contains(&json!(kind)))
 }
 
-/// Calls `look` with this schema and each schema inside it, and their paths.
-fn each(schema: &'static Value, place: &str, look: &mut impl FnMut(&'static Value, &str)) {
-    let schema = present(schema);
-    look(schema, place);
+/// Calls `visit` with the schema and every nested schema, each with its path.
+fn walk_schema(schema: &'static Value, path: &str, visit: &mut impl FnMut(&'static Value, &str)) {
+    let schema = non_null(schema);
+    visit(schema, path);
     for part in schema["allOf"].as_array().into_iter().flatten() {
-        each(part, place, look);
+        walk_schema(part, path, visit);
     }
     for (name, inner) in schema["properties"].as_object().into_iter().flatten() {
-        each(inner, &format!("{place}.{name}"), look);
+        walk_schema(inner, &format!("{path}.{name}"), visit);
     }
     for inner in ["items", "additionalProperties"].iter().filter_map(|name| schema.get(name)) {
         if inner.is_object() {
-            each(inner, place, look);
+            walk_schema(inner, path, visit);
         }
     }
 }
 
-/// Calls `look` with every schema of all requests, then of all answers, and their paths.
-fn each_value(requests: bool, answers: bool, look: &mut impl FnMut(&'static Value, &str)) {
+/// Calls `visit` with every schema of the requests, the responses or both, each with its path.
+fn walk_all_schemas(
+    requests: bool,
+    with_responses: bool,
+    visit: &mut impl FnMut(&'static Value, &str),
+) {
     for Operation { name, value } in operations() {
         let bodies =
             |of: &'static Value| of["content"].as_object().into_iter().flat_map(Map::values);
         if requests {
             for parameter in value["parameters"].as_array().into_iter().flatten() {
-                let place = format!("{name}: .{}", parameter["name"].as_str().unwrap());
-                each(&parameter["schema"], &place, look);
+                let path = format!("{name}: .{}", parameter["name"].as_str().unwrap());
+                walk_schema(&parameter["schema"], &path, visit);
             }
-            bodies(&value["requestBody"]).for_each(|it| each(&it["schema"], &name, look));
+            bodies(&value["requestBody"]).for_each(|it| walk_schema(&it["schema"], &name, visit));
         }
         let responses = value["responses"].as_object().unwrap().values();
-        for body in responses.filter(|_| answers).flat_map(bodies) {
-            each(&body["schema"], &name, look);
+        for body in responses.filter(|_| with_responses).flat_map(bodies) {
+            walk_schema(&body["schema"], &name, visit);
         }
     }
 }
@@ -111,25 +115,25 @@ fn each_operation_has_a_summary_of_one_short_line() {
     }
 }
 
-/// Generators make a class for each choice, or none at all.
+/// Client generators handle unions badly: they emit a class per alternative, or none.
 #[test]
-fn no_request_body_is_a_choice_of_schemas() {
+fn no_request_body_is_a_union() {
     let mut seen = 0;
-    each_value(true, false, &mut |schema, place| {
+    walk_all_schemas(true, false, &mut |schema, path| {
         let is_choice = ["anyOf", "oneOf"].iter().any(|kind| schema.get(kind).is_some());
-        assert!(!is_choice || place.contains(": ."), "{place}: {schema}");
+        assert!(!is_choice || path.contains(": ."), "{path}: {schema}");
         seen += 1;
     });
     assert!(seen > 200, "{seen}");
 }
 
 #[test]
-fn texts_that_are_one_of_a_few_words_say_which() {
+fn enum_fields_list_their_values() {
     let mut seen = BTreeSet::new();
-    each_value(true, true, &mut |schema, place| {
-        let name = place.rsplit('.').next().unwrap();
-        if WORDS.contains(&name) && is_of(schema, "string") {
-            assert!(schema["enum"].is_array(), "{place} needs a type of `values`: {schema}");
+    walk_all_schemas(true, true, &mut |schema, path| {
+        let name = path.rsplit('.').next().unwrap();
+        if ENUM_FIELDS.contains(&name) && has_type(schema, "string") {
+            assert!(schema["enum"].is_array(), "{path} needs a type of `values`: {schema}");
             seen.insert(name.to_owned());
         }
     });
@@ -138,33 +142,33 @@ fn texts_that_are_one_of_a_few_words_say_which() {
 
 #[test]
 fn numbers_of_requests_have_bounds() {
-    each_value(true, false, &mut |schema, place| {
+    walk_all_schemas(true, false, &mut |schema, path| {
         let has = |names: [&str; 2]| names.iter().any(|name| schema.get(name).is_some());
-        let least = has(["minimum", "exclusiveMinimum"]);
-        let most = has(["maximum", "exclusiveMaximum"]);
-        assert!(!is_of(schema, "integer") || (least && most), "{place}: {schema}");
-        assert!(!is_of(schema, "number") || least, "{place}: {schema}");
+        let min = has(["minimum", "exclusiveMinimum"]);
+        let max = has(["maximum", "exclusiveMaximum"]);
+        assert!(!has_type(schema, "integer") || (min && max), "{path}: {schema}");
+        assert!(!has_type(schema, "number") || min, "{path}: {schema}");
     });
 }
 
 /// Checks that times in an example have the format `date-time` in their schema.
-fn check_times(schema: &'static Value, example: &Value, place: &str, seen: &mut usize) {
-    let schema = present(schema);
+fn check_times(schema: &'static Value, example: &Value, path: &str, seen: &mut usize) {
+    let schema = non_null(schema);
     match example {
         Value::String(text) if api_base::time::parse(text).is_some() => {
-            assert_eq!(schema["format"], "date-time", "{place}: {text}");
+            assert_eq!(schema["format"], "date-time", "{path}: {text}");
             *seen += 1;
         }
         Value::Array(items) => {
-            items.iter().for_each(|item| check_times(&schema["items"], item, place, seen));
+            items.iter().for_each(|item| check_times(&schema["items"], item, path, seen));
         }
         Value::Object(members) => {
             for (name, member) in members {
-                let parts = schema["allOf"].as_array().into_iter().flatten().map(present);
+                let parts = schema["allOf"].as_array().into_iter().flatten().map(non_null);
                 let all = std::iter::once(schema).chain(parts);
                 let inner = all.filter_map(|it| it["properties"].get(name)).next();
                 if let Some(inner) = inner {
-                    check_times(inner, member, &format!("{place}.{name}"), seen);
+                    check_times(inner, member, &format!("{path}.{name}"), seen);
                 }
             }
         }
@@ -173,7 +177,7 @@ fn check_times(schema: &'static Value, example: &Value, place: &str, seen: &mut 
 }
 
 #[test]
-fn times_have_the_format_of_times() {
+fn timestamps_have_date_time_format() {
     let mut seen = 0;
     for Operation { name, value } in operations() {
         let responses = value["responses"].as_object().unwrap().values();
@@ -183,15 +187,15 @@ fn times_have_the_format_of_times() {
         }
     }
     assert!(seen > 50, "{seen}");
-    each_value(true, true, &mut |schema, place| {
-        let name = place.rsplit('.').next().unwrap();
-        let is_time = schemas::is_time(name) && is_of(schema, "string");
-        assert!(!is_time || schema["format"] == "date-time", "{place}: {schema}");
+    walk_all_schemas(true, true, &mut |schema, path| {
+        let name = path.rsplit('.').next().unwrap();
+        let is_time = schemas::is_time(name) && has_type(schema, "string");
+        assert!(!is_time || schema["format"] == "date-time", "{path}: {schema}");
     });
 }
 
 #[test]
-fn each_schema_has_a_name_of_its_own() {
+fn schema_names_are_unique_without_view_suffix() {
     let derived = serde_json::to_value(Document::openapi()).unwrap();
     let count = |document: &Value| document["components"]["schemas"].as_object().unwrap().len();
     assert_eq!(count(openapi()), count(&derived), "two are called the same without `View`");

@@ -103,11 +103,11 @@ mod tests {
     fn edited_script_gets_new_tag_and_its_page_new_version() {
         let (_outside, folder) = folder();
         let before = folder.site().unwrap();
-        let packed_before = before.files["door/door.js"].packed();
+        let gzipped_before = before.files["door/door.js"].gzipped();
         fs::write(folder.path.join("door/door.js"), "edited").unwrap();
         let after = folder.site().unwrap();
         assert_eq!(after.files["door/door.js"].bytes, "edited");
-        assert_ne!(after.files["door/door.js"].packed(), packed_before);
+        assert_ne!(after.files["door/door.js"].gzipped(), gzipped_before);
         assert_ne!(after.version, before.version);
         for name in ["door/door.js", "door/index.html"] {
             assert_ne!(after.files[name].tag, before.files[name].tag, "{name}");
