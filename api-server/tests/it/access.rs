@@ -7,7 +7,7 @@ use axum::body::Body;
 use axum::http::{Method, Request, header};
 use ed25519_dalek::SigningKey;
 
-use crate::asks::{Ask, For, asks};
+use crate::asks::{Audience, RouteCase, route_cases};
 use crate::harness::Reply;
 use crate::schemas;
 use crate::world::World;
@@ -31,37 +31,43 @@ enum Verdict {
     Forbidden,
     /// Answered as if the resource did not exist.
     Hidden,
-    /// Answered as if the secret of the letter was wrong.
+    /// Answered as if the secret of the email was wrong.
     Unknown,
 }
 
-fn verdict(whom: For, subject: &str, role: Role) -> Verdict {
+fn verdict(audience: Audience, subject: &str, role: Role) -> Verdict {
     let owns = subject == "alice";
     let organises = matches!(role, Role::Organiser | Role::Admin);
-    match whom {
-        For::All | For::SignedIn => Verdict::Passes,
-        For::Owner | For::Holder | For::Addressee if owns => Verdict::Passes,
-        For::OwnerOrOrganiser if owns || organises => Verdict::Passes,
-        For::Owner | For::OwnerOrOrganiser | For::Holder => Verdict::Hidden,
-        For::Addressee => Verdict::Unknown,
-        For::Organiser | For::Seller if organises => Verdict::Passes,
-        For::Door if organises || role == Role::Door => Verdict::Passes,
-        For::Founder if organises || role == Role::Founder => Verdict::Passes,
-        For::Admin | For::Member | For::Leader | For::Manager if role == Role::Admin => {
+    match audience {
+        Audience::All | Audience::SignedIn => Verdict::Passes,
+        Audience::Owner | Audience::Holder | Audience::Addressee if owns => Verdict::Passes,
+        Audience::OwnerOrOrganiser if owns || organises => Verdict::Passes,
+        Audience::Owner | Audience::OwnerOrOrganiser | Audience::Holder => Verdict::Hidden,
+        Audience::Addressee => Verdict::Unknown,
+        Audience::Organiser | Audience::Seller if organises => Verdict::Passes,
+        Audience::Door if organises || role == Role::Door => Verdict::Passes,
+        Audience::Founder if organises || role == Role::Founder => Verdict::Passes,
+        Audience::Admin | Audience::Member | Audience::Leader | Audience::Manager
+            if role == Role::Admin =>
+        {
             Verdict::Passes
         }
-        For::Organiser | For::Seller | For::Door | For::Founder | For::Admin => Verdict::Forbidden,
-        For::Member | For::Leader | For::Manager => Verdict::Hidden,
+        Audience::Organiser
+        | Audience::Seller
+        | Audience::Door
+        | Audience::Founder
+        | Audience::Admin => Verdict::Forbidden,
+        Audience::Member | Audience::Leader | Audience::Manager => Verdict::Hidden,
     }
 }
 
-pub(crate) async fn send(world: &World, ask: &Ask, authorization: Option<&str>) -> Reply {
-    let path = format!("/api/v1{}", ask.path_in(world));
-    let mut request = Request::builder().method(ask.method.clone()).uri(path);
+pub(crate) async fn send(world: &World, case: &RouteCase, authorization: Option<&str>) -> Reply {
+    let path = format!("/api/v1{}", case.path_in(world));
+    let mut request = Request::builder().method(case.method.clone()).uri(path);
     if let Some(value) = authorization {
         request = request.header(header::AUTHORIZATION, value);
     }
-    let body = match ask.body_in(world) {
+    let body = match case.body_in(world) {
         Some(body) => {
             request = request.header(header::CONTENT_TYPE, "application/json");
             Body::from(body.to_string())
@@ -72,7 +78,7 @@ pub(crate) async fn send(world: &World, ask: &Ask, authorization: Option<&str>) 
 }
 
 #[test]
-fn every_endpoint_says_whom_it_is_for() {
+fn every_endpoint_has_an_access_rule() {
     let document = api_routes::openapi();
     let mut served = BTreeSet::new();
     for (path, item) in document["paths"].as_object().unwrap() {
@@ -82,23 +88,23 @@ fn every_endpoint_says_whom_it_is_for() {
             }
         }
     }
-    let asks = asks();
+    let cases = route_cases();
     let told: BTreeSet<_> =
-        asks.iter().map(|ask| (ask.method.to_string(), ask.path.to_owned())).collect();
+        cases.iter().map(|case| (case.method.to_string(), case.path.to_owned())).collect();
     assert_eq!(served, told, "asks.rs needs one line for each route");
-    assert_eq!(asks.len(), told.len(), "one line each");
+    assert_eq!(cases.len(), told.len(), "one line each");
     // Routes that need a token say so in the document.
-    for ask in &asks {
-        let method = ask.method.as_str().to_lowercase();
-        let secured = document["paths"][ask.path][&method].get("security").is_some();
-        assert_eq!(secured, ask.whom != For::All, "security of {method} {}", ask.path);
+    for case in &cases {
+        let method = case.method.as_str().to_lowercase();
+        let secured = document["paths"][case.path][&method].get("security").is_some();
+        assert_eq!(secured, case.audience != Audience::All, "security of {method} {}", case.path);
     }
 }
 
 #[tokio::test]
-async fn nobody_passes_without_a_token_that_is_good() {
+async fn protected_routes_refuse_missing_or_invalid_tokens() {
     let world = World::new().await;
-    let before = world.server.cluster.known().await;
+    let before = world.server.cluster.records().await;
     let foreign = Tokens::new(&SigningKey::from_bytes(&[9; 32])).access_token("alice", Role::Admin);
     let good = world.server.token("alice", Role::Admin);
     let (head, signature) = good.rsplit_once('.').unwrap();
@@ -115,10 +121,10 @@ async fn nobody_passes_without_a_token_that_is_good() {
         format!("Bearer {altered}"),
         format!("Token {good}"),
     ];
-    for ask in asks().iter().filter(|ask| ask.whom != For::All) {
-        let what = format!("{} {}", ask.method, ask.path);
+    for case in route_cases().iter().filter(|case| case.audience != Audience::All) {
+        let what = format!("{} {}", case.method, case.path);
         for authorization in std::iter::once(None).chain(wrong.iter().map(|it| Some(it.as_str()))) {
-            let reply = send(&world, ask, authorization).await;
+            let reply = send(&world, case, authorization).await;
             assert_eq!(reply.status, 401, "{what} with {authorization:?}: {}", reply.text);
             reply.problem(401, "not-signed-in");
             assert!(reply.headers.contains_key(header::WWW_AUTHENTICATE), "{what}");
@@ -132,28 +138,28 @@ async fn nobody_passes_without_a_token_that_is_good() {
 }
 
 #[tokio::test]
-async fn every_route_answers_those_that_it_is_for_and_nobody_else() {
+async fn every_route_accepts_only_its_permitted_roles() {
     // Refusals and reads change nothing, so all of them share one world.
     let shared = World::new().await;
-    let before = shared.server.cluster.known().await;
-    for ask in asks() {
+    let before = shared.server.cluster.records().await;
+    for case in route_cases() {
         for (subject, role) in CALLERS {
-            let what = format!("{} {} as {subject}", ask.method, ask.path);
-            let expected = verdict(ask.whom, subject, role);
+            let what = format!("{} {} as {subject}", case.method, case.path);
+            let expected = verdict(case.audience, subject, role);
             let fresh = match expected {
-                Verdict::Passes if ask.method != Method::GET || ask.issues_papers() => {
+                Verdict::Passes if case.method != Method::GET || case.issues_receipts() => {
                     Some(World::new().await)
                 }
                 Verdict::Passes | Verdict::Forbidden | Verdict::Hidden | Verdict::Unknown => None,
             };
             let world = fresh.as_ref().unwrap_or(&shared);
             let token = world.server.token(subject, role);
-            let reply = send(world, &ask, Some(&format!("Bearer {token}"))).await;
+            let reply = send(world, &case, Some(&format!("Bearer {token}"))).await;
             match expected {
                 Verdict::Passes => {
                     let status = reply.status.as_u16();
-                    assert!(ask.ends.contains(&status), "{what}: {status} {}", reply.text);
-                    schemas::check(&ask, ask.body_in(world).as_ref(), &reply);
+                    assert!(case.ends.contains(&status), "{what}: {status} {}", reply.text);
+                    schemas::check(&case, case.body_in(world).as_ref(), &reply);
                 }
                 Verdict::Forbidden => {
                     assert_eq!(reply.status, 403, "{what}: {}", reply.text);
@@ -172,21 +178,27 @@ async fn every_route_answers_those_that_it_is_for_and_nobody_else() {
 }
 
 #[tokio::test]
-async fn what_is_hidden_looks_like_what_is_not_there() {
+async fn hidden_resource_is_indistinguishable_from_missing_one() {
     let world = World::new().await;
     let bearer = format!("Bearer {}", world.server.token("mallory", Role::Customer));
-    let hidden = [For::Owner, For::OwnerOrOrganiser, For::Member, For::Leader, For::Manager];
-    for ask in asks().iter().filter(|ask| hidden.contains(&ask.whom)) {
-        let path = ask.path_in(&world);
-        let hidden = send(&world, ask, Some(&bearer)).await;
+    let hidden = [
+        Audience::Owner,
+        Audience::OwnerOrOrganiser,
+        Audience::Member,
+        Audience::Leader,
+        Audience::Manager,
+    ];
+    for case in route_cases().iter().filter(|case| hidden.contains(&case.audience)) {
+        let path = case.path_in(&world);
+        let hidden = send(&world, case, Some(&bearer)).await;
         let id = path.split('/').nth(2).unwrap();
-        let mut letters: Vec<_> = id.chars().collect();
-        let last = letters.last_mut().unwrap();
+        let mut chars: Vec<_> = id.chars().collect();
+        let last = chars.last_mut().unwrap();
         *last = if *last == '0' { '1' } else { '0' };
-        let absent = path.replace(id, &letters.into_iter().collect::<String>());
+        let absent = path.replace(id, &chars.into_iter().collect::<String>());
         let absent = world
             .server
-            .call(ask.method.clone(), &absent, "mallory", "", ask.body_in(&world))
+            .call(case.method.clone(), &absent, "mallory", "", case.body_in(&world))
             .await;
         assert_eq!((hidden.status, &hidden.json), (absent.status, &absent.json), "{path}");
     }

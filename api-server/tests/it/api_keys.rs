@@ -8,7 +8,7 @@ use rowlock_client::subject;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use crate::asks::{Ask, For, asks};
+use crate::asks::{Audience, RouteCase, route_cases};
 use crate::harness::{Reply, Server, TOKEN_SEED, event_body};
 use crate::world::World;
 
@@ -30,29 +30,32 @@ async fn make(server: &Server, who: &str, key: &str, body: Value) -> Reply {
 async fn key(server: &Server, who: &str, scopes: &[&str]) -> String {
     let made = make(server, who, "", json!({"name": "till", "scopes": scopes})).await;
     assert_eq!(made.status, 201, "{}", made.text);
-    made.word("/key").to_owned()
+    made.text_at("/key").to_owned()
 }
 
 #[tokio::test]
-async fn a_key_is_made_shown_once_and_taken_back() {
+async fn api_key_is_shown_once_and_can_be_revoked() {
     let server = Server::new();
     let body = json!({"name": "till", "scopes": ["bookings:read", "bookings:read"],
         "expiresAt": "2099-01-01T00:00:00Z"});
     let made = make(&server, "alice", "k", body.clone()).await;
     assert_eq!(made.status, 201, "{}", made.text);
     assert_eq!(make(&server, "alice", "k", body).await.json, made.json, "P4");
-    assert_eq!((made.word("/role"), made.at("/scopes")), ("customer", &json!(["bookings:read"])));
+    assert_eq!(
+        (made.text_at("/role"), made.at("/scopes")),
+        ("customer", &json!(["bookings:read"]))
+    );
     let other = json!({"name": "desk", "scopes": ["bookings:read"]});
     make(&server, "alice", "k", other).await.problem(422, "idempotency-key-reused");
-    let text = made.word("/key");
+    let text = made.text_at("/key");
     assert!(text.starts_with("rwk1."));
     let all = server.get(PATH, "alice").await;
-    assert_eq!(all.word("/apiKeys/0/id"), made.word("/id"));
+    assert_eq!(all.text_at("/apiKeys/0/id"), made.text_at("/id"));
     assert_eq!(all.at("/apiKeys").as_array().unwrap().len(), 1);
     assert!(!all.text.contains(text) && !all.text.contains("secret"), "{}", all.text);
     let mine = || server.call_with(Method::GET, "/users/me/bookings", text, "", None);
     assert_eq!(mine().await.status, 200);
-    let path = format!("{PATH}/{}", made.word("/id"));
+    let path = format!("{PATH}/{}", made.text_at("/id"));
     let revoke = |who: &'static str| server.call(Method::DELETE, &path, who, "", None);
     revoke("bob").await.problem(404, "api-key-not-found");
     assert_eq!(mine().await.status, 200);
@@ -63,14 +66,14 @@ async fn a_key_is_made_shown_once_and_taken_back() {
 
 /// A thief of the servers' key sees the numbers of all keys, and must not be able to make their secrets from them.
 #[tokio::test]
-async fn the_secret_of_a_key_does_not_follow_from_its_number() {
+async fn api_key_secret_cannot_be_derived_from_its_id() {
     let (one, two) = (Server::new(), Server::new());
     let body = json!({"name": "till", "scopes": ["bookings:read"]});
     // Two servers with the same signing keys get the same request: only the Idempotency-Key makes them agree.
     let first = make(&one, "alice", "k", body.clone()).await;
-    assert_eq!(make(&two, "alice", "k", body.clone()).await.word("/key"), first.word("/key"));
+    assert_eq!(make(&two, "alice", "k", body.clone()).await.text_at("/key"), first.text_at("/key"));
     let user = subject::user_id("alice").to_bytes();
-    let number = u128::from_str_radix(first.word("/id"), 16).unwrap().to_be_bytes();
+    let number = u128::from_str_radix(first.text_at("/id"), 16).unwrap().to_be_bytes();
     // The stolen key, from which the thief tries to derive the secret.
     let stolen = Sha256::new().chain_update(b"rowlock form secret:").chain_update(TOKEN_SEED);
     let stolen = stolen.finalize();
@@ -85,11 +88,11 @@ async fn the_secret_of_a_key_does_not_follow_from_its_number() {
     let mine = async |key: &str| {
         one.call_with(Method::GET, "/users/me/bookings", key, "", None).await.status.as_u16()
     };
-    assert_eq!((mine(first.word("/key")).await, mine(&guessed).await), (200, 401));
+    assert_eq!((mine(first.text_at("/key")).await, mine(&guessed).await), (200, 401));
 }
 
 #[tokio::test]
-async fn nobody_gives_away_more_than_they_have() {
+async fn api_key_cannot_exceed_rights_of_its_creator() {
     let server = Server::new();
     for (who, role, status) in [
         ("alice", "organiser", 403),
@@ -114,7 +117,7 @@ async fn nobody_gives_away_more_than_they_have() {
     ] {
         let wrong = make(&server, "alice", "", body).await;
         wrong.problem(422, "invalid");
-        assert_eq!(wrong.word("/field"), field);
+        assert_eq!(wrong.text_at("/field"), field);
     }
     for _ in 0..15 {
         key(&server, "alice", &["events:read"]).await;
@@ -124,19 +127,19 @@ async fn nobody_gives_away_more_than_they_have() {
 }
 
 #[tokio::test]
-async fn a_key_ends_when_it_was_told_to() {
+async fn api_key_expires_at_its_expiry_time() {
     let server = Server::new();
     let at = jiff::Timestamp::now() + jiff::SignedDuration::from_secs(3_600);
     let body = json!({"name": "till", "scopes": ["bookings:read"], "expiresAt": at.to_string()});
     let made = make(&server, "alice", "", body).await;
-    let text = made.word("/key");
+    let text = made.text_at("/key");
     let mine = || server.call_with(Method::GET, "/users/me/bookings", text, "", None);
     assert_eq!(mine().await.status, 200);
     server.cluster.advance(3_700_000);
     mine().await.problem(401, "not-signed-in");
 }
 
-async fn send(world: &World, ask: &Ask, token: &str) -> Reply {
+async fn send(world: &World, ask: &RouteCase, token: &str) -> Reply {
     let (path, body) = (ask.path_in(world), ask.body_in(world));
     world.server.call_with(ask.method.clone(), &path, token, "", body).await
 }
@@ -144,9 +147,9 @@ async fn send(world: &World, ask: &Ask, token: &str) -> Reply {
 /// Each route that needs a token is opened by exactly one scope, or by none.
 #[tokio::test]
 async fn each_route_needs_its_scope() {
-    for ask in asks().iter().filter(|ask| ask.whom != For::All) {
+    for ask in route_cases().iter().filter(|ask| ask.audience != Audience::All) {
         let what = format!("{} {}", ask.method, ask.path);
-        let who = ask.whom.somebody();
+        let who = ask.audience.sample_caller();
         let (mut opened, mut passed) = (Vec::new(), World::new().await);
         for scope in SCOPES {
             let token = key(&passed.server, who, &[scope]).await;
@@ -178,8 +181,8 @@ async fn a_key_acts_for_its_user_and_within_its_role() {
     let server = &world.server;
     let all = key(server, "alice", &SCOPES).await;
     let one = |path: &'static str, method: Method| {
-        let asks = asks();
-        asks.into_iter().find(|ask| ask.path == path && ask.method == method).unwrap()
+        let cases = route_cases();
+        cases.into_iter().find(|ask| ask.path == path && ask.method == method).unwrap()
     };
     let booking = one("/bookings/{bookingId}", Method::GET);
     assert_eq!(send(&world, &booking, &all).await.status, 200);
@@ -188,19 +191,19 @@ async fn a_key_acts_for_its_user_and_within_its_role() {
     let mallory = key(server, "mallory", &SCOPES).await;
     send(&world, &booking, &mallory).await.problem(404, "booking-not-found");
     // A key with one wrong letter belongs to nobody.
-    let mut letters: Vec<char> = all.chars().collect();
-    letters[40] = if letters[40] == 'A' { 'B' } else { 'A' };
-    let forged: String = letters.into_iter().collect();
+    let mut emails: Vec<char> = all.chars().collect();
+    emails[40] = if emails[40] == 'A' { 'B' } else { 'A' };
+    let forged: String = emails.into_iter().collect();
     send(&world, &booking, &forged).await.problem(401, "not-signed-in");
     assert!(!server.token("alice", Role::Customer).starts_with("rwk1."));
 }
 
 #[tokio::test]
-async fn drafts_are_for_keys_about_events() {
+async fn api_key_needs_event_scope_to_see_drafts() {
     let server = Server::new();
     let venue = server.venue().await;
     let draft = server.post("/events", "organiser", event_body(&venue)).await;
-    let path = format!("/events/{}", draft.word("/id"));
+    let path = format!("/events/{}", draft.text_at("/id"));
     for (scope, sees) in [("events:read", true), ("events:write", true), ("bookings:write", false)]
     {
         let key = key(&server, "organiser", &[scope]).await;

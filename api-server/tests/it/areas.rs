@@ -11,15 +11,15 @@ async fn area(server: &Server, event: &str) -> Value {
 }
 
 fn path(booked: &Reply, rest: &str) -> String {
-    format!("/bookings/{}{rest}", booked.word("/bookingId"))
+    format!("/bookings/{}{rest}", booked.text_at("/bookingId"))
 }
 
 #[tokio::test]
-async fn a_venue_has_what_its_companion_says() {
+async fn venue_includes_details_from_companion_file() {
     let server = Server::new();
     let made = server.post("/venues", "organiser", venue_with_floor()).await;
     assert_eq!((made.status.as_u16(), made.at("/capacity")), (201, &json!(9)));
-    let url = format!("/venues/{}/seat-map", made.word("/id"));
+    let url = format!("/venues/{}/seat-map", made.text_at("/id"));
     let map = server.get(&url, "").await;
     assert_eq!(map.at("/focus"), &json!({"x": 1500, "y": 2000}));
     assert_eq!(map.at("/areas/0/capacity"), 4);
@@ -30,7 +30,7 @@ async fn a_venue_has_what_its_companion_says() {
 }
 
 #[tokio::test]
-async fn marks_of_a_seat_are_told_before_and_after_it_is_sold() {
+async fn seat_flags_are_shown_before_and_after_sale() {
     let server = Server::new();
     let (event, _) = server.event_with_floor().await;
     let listed = server.get(&format!("/events/{event}/seats"), "").await;
@@ -39,11 +39,11 @@ async fn marks_of_a_seat_are_told_before_and_after_it_is_sold() {
     let page = Browser::new(&server).open(&format!("/events/{event}")).await;
     let label = "row A, seat 1 (wheelchair space), $80.00";
     assert!(page.text.contains(label) && page.text.contains("seat 2, $80.00"), "{}", page.text);
-    let body = json!({"eventId": event, "seatIds": [listed.word("/seats/0/id")]});
+    let body = json!({"eventId": event, "seatIds": [listed.text_at("/seats/0/id")]});
     let booked = server.post("/bookings", "alice", body).await;
     let paid = server.pay(&booked, "alice").await;
     assert_eq!(paid.at("/tickets/0/seat/wheelchair"), true, "{}", paid.text);
-    let ticket = format!("/tickets/{}/download", paid.word("/tickets/0/ticketId"));
+    let ticket = format!("/tickets/{}/download", paid.text_at("/tickets/0/ticketId"));
     let paper = server.get(&ticket, "alice").await;
     assert!(paper.text.contains("<dd>1 (wheelchair space)</dd>"), "{}", paper.text);
 }
@@ -64,8 +64,8 @@ async fn a_companion_that_does_not_fit_its_plan_is_refused() {
         body["seatMapCompanion"] = companion;
         let refused = server.post("/venues", "organiser", body).await;
         refused.problem(422, "seat-map-invalid");
-        assert_eq!(refused.word("/field"), field);
-        assert!(refused.word("/detail").contains(words), "{}", refused.text);
+        assert_eq!(refused.text_at("/field"), field);
+        assert!(refused.text_at("/detail").contains(words), "{}", refused.text);
     }
     assert_eq!(server.cluster.sizes().await[0], 0);
 }
@@ -115,7 +115,7 @@ async fn places_in_an_area_are_held_alone_and_with_seats() {
 }
 
 #[tokio::test]
-async fn wishes_that_can_never_be_granted_are_refused_precisely() {
+async fn impossible_area_requests_get_specific_errors() {
     let server = Server::new();
     let (event, floor) = server.event_with_floor().await;
     let (other, foreign) = server.event_with_floor().await;
@@ -157,12 +157,12 @@ async fn a_hold_is_extended_once() {
     extend("bob", "").await.problem(404, "booking-not-found");
     let extended = extend("alice", "k").await;
     assert_eq!(extended.status, 200, "{}", extended.text);
-    assert!(extended.word("/expiresAt") > booked.word("/expiresAt"));
+    assert!(extended.text_at("/expiresAt") > booked.text_at("/expiresAt"));
     // The same request again, and another one.
     let again = extend("alice", "k").await;
     assert_eq!(
-        (again.status.as_u16(), again.word("/expiresAt")),
-        (200, extended.word("/expiresAt"))
+        (again.status.as_u16(), again.text_at("/expiresAt")),
+        (200, extended.text_at("/expiresAt"))
     );
     extend("alice", "").await.problem(409, "hold-already-extended");
     server.cluster.advance(700_000);
@@ -170,7 +170,7 @@ async fn a_hold_is_extended_once() {
 }
 
 #[tokio::test]
-async fn places_of_a_hold_are_given_back() {
+async fn some_places_of_a_hold_can_be_released() {
     let server = Server::new();
     let (event, floor) = server.event_with_floor().await;
     let seats = server.seats(&event).await;

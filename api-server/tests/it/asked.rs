@@ -1,4 +1,4 @@
-//! Wishes and complaints of users of other ticket shops, each as they would meet it.
+//! Scenarios taken from bug reports and feature requests of other ticket shops.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use api_app::payment::reconcile::run_round_ahead;
 use rowlock_client::types::{BookingId, BookingState};
 use serde_json::{Value, json};
 
-use crate::harness::{PATIENCE, Reply, Server};
+use crate::harness::{Reply, Server, TIMEOUT};
 use crate::psp::{Fault, Psp};
 
 /// Longer than any hold or payment lasts.
@@ -17,7 +17,7 @@ async fn booked() -> (Psp, Server, String, BookingId) {
     let psp = Psp::start().await.unwrap();
     let server = Server::with_provider(Arc::new(psp.client(false)));
     let event = server.event().await;
-    let booking = server.book(&event, "alice").await.word("/bookingId").parse().unwrap();
+    let booking = server.book(&event, "alice").await.text_at("/bookingId").parse().unwrap();
     (psp, server, event, booking)
 }
 
@@ -29,11 +29,11 @@ async fn looked_after(server: &Server, done: impl AsyncFn() -> bool) {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, looking).await.expect("the payment's end");
+    tokio::time::timeout(TIMEOUT, looking).await.expect("the payment's end");
 }
 
 #[tokio::test]
-async fn p6_a_payment_that_is_heard_of_after_its_time_has_its_seats() {
+async fn p6_payment_reported_after_deadline_gets_its_seats() {
     let (psp, server, event, booking) = booked().await;
     psp.fail_next("confirm", Fault::DoneUnanswered);
     let body = json!({"paymentMethodId": "pm_card_visa", "amount": 160.0});
@@ -47,33 +47,36 @@ async fn p6_a_payment_that_is_heard_of_after_its_time_has_its_seats() {
     })
     .await;
     let read = server.get(&format!("/bookings/{booking}"), "alice").await;
-    assert_eq!((read.word("/status"), read.word("/tickets/1/status")), ("CONFIRMED", "VALID"));
+    assert_eq!(
+        (read.text_at("/status"), read.text_at("/tickets/1/status")),
+        ("CONFIRMED", "VALID")
+    );
     let account = psp.account(&booking.to_string());
     assert_eq!((account.charged, account.refunded), (16_000, 0));
 }
 
 #[tokio::test]
-async fn p6_money_that_comes_for_seats_of_somebody_else_goes_back_by_itself() {
+async fn p6_payment_for_resold_seats_is_refunded_automatically() {
     let (psp, server, event, booking) = booked().await;
     server.cluster.advance(LATER_MS);
     let path = format!("/bookings/{booking}");
-    assert_eq!(server.get(&path, "alice").await.word("/status"), "EXPIRED");
+    assert_eq!(server.get(&path, "alice").await.text_at("/status"), "EXPIRED");
     let late = json!({"paymentMethodId": "pm_card_visa", "amount": 160.0});
     server.post(&format!("{path}/payment"), "alice", late).await.problem(409, "booking-expired");
     let other = server.book(&event, "bob").await;
-    assert_eq!(server.pay(&other, "bob").await.word("/status"), "CONFIRMED");
+    assert_eq!(server.pay(&other, "bob").await.text_at("/status"), "CONFIRMED");
     // A late charge is refunded, however it was made.
     psp.charge_manually(&booking.to_string(), 16_000);
     let told = crate::webhooks::tell(&server, &psp.events().pop().unwrap()).await;
     assert_eq!(told.status, 200, "{}", told.text);
     looked_after(&server, async || psp.account(&booking.to_string()).refunded == 16_000).await;
-    assert_eq!(server.get(&path, "alice").await.word("/status"), "EXPIRED");
-    let bobs = server.get(&format!("/bookings/{}", other.word("/bookingId")), "bob").await;
-    assert_eq!(bobs.word("/status"), "CONFIRMED");
+    assert_eq!(server.get(&path, "alice").await.text_at("/status"), "EXPIRED");
+    let bobs = server.get(&format!("/bookings/{}", other.text_at("/bookingId")), "bob").await;
+    assert_eq!(bobs.text_at("/status"), "CONFIRMED");
 }
 
 #[tokio::test]
-async fn p6_a_charge_that_comes_after_all_has_its_seats_if_they_are_free_and_else_goes_back() {
+async fn p6_late_charge_gets_free_seats_or_is_refunded() {
     for resold in [false, true] {
         let (psp, server, event, booking) = booked().await;
         psp.fail_next("confirm", Fault::Lost);
@@ -84,7 +87,7 @@ async fn p6_a_charge_that_comes_after_all_has_its_seats_if_they_are_free_and_els
         let now = async || server.cluster.booking_now(booking).await;
         looked_after(&server, async || now().await.state == BookingState::Held).await;
         server.cluster.advance(LATER_MS);
-        assert_eq!(server.get(&path, "alice").await.word("/status"), "EXPIRED");
+        assert_eq!(server.get(&path, "alice").await.text_at("/status"), "EXPIRED");
         if resold {
             let other = server.book(&event, "bob").await;
             server.pay(&other, "bob").await;
@@ -96,12 +99,12 @@ async fn p6_a_charge_that_comes_after_all_has_its_seats_if_they_are_free_and_els
         let read = server.get(&path, "alice").await;
         let account = psp.account(&booking.to_string());
         if resold {
-            assert_eq!((read.word("/status"), read.at("/tickets")), ("REFUNDED", &Value::Null));
+            assert_eq!((read.text_at("/status"), read.at("/tickets")), ("REFUNDED", &Value::Null));
             assert_eq!((account.charged, account.refunded), (16_000, 16_000));
             let again = server.post(&format!("{path}/payment"), "alice", pay()).await;
             again.problem(409, "booking-state-conflict");
         } else {
-            let valid = (read.word("/status"), read.word("/tickets/1/status"));
+            let valid = (read.text_at("/status"), read.text_at("/tickets/1/status"));
             assert_eq!(valid, ("CONFIRMED", "VALID"), "{}", read.text);
             assert_eq!((account.charged, account.refunded), (16_000, 0));
             server.book(&event, "bob").await.problem(409, "seat-taken");
@@ -110,7 +113,7 @@ async fn p6_a_charge_that_comes_after_all_has_its_seats_if_they_are_free_and_els
 }
 
 #[tokio::test]
-async fn a_cart_that_is_left_gives_everything_back() {
+async fn abandoned_cart_releases_everything() {
     let server = Server::new();
     let (event, floor) = server.event_with_floor().await;
     let seats = server.seats(&event).await;
@@ -118,7 +121,7 @@ async fn a_cart_that_is_left_gives_everything_back() {
         "areas": [{"areaId": floor, "quantity": 4}]});
     assert_eq!(server.post("/bookings", "alice", cart.clone()).await.status, 201);
     let full = server.get(&format!("/events/{event}"), "").await;
-    assert_eq!(full.word("/availability"), "SOLD_OUT", "{}", full.text);
+    assert_eq!(full.text_at("/availability"), "SOLD_OUT", "{}", full.text);
     server.post("/bookings", "bob", cart.clone()).await.problem(409, "seat-taken");
     server.cluster.advance(LATER_MS);
     let bobs = server.post("/bookings", "bob", cart).await;
@@ -139,7 +142,7 @@ async fn one_full_category_blocks_no_other() {
 }
 
 #[tokio::test]
-async fn p1_many_at_once_for_the_same_seats_are_one_booking_and_all_others_are_told_which() {
+async fn p1_concurrent_holds_of_same_seats_make_one_booking_and_name_taken_seats() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;
@@ -155,14 +158,14 @@ async fn p1_many_at_once_for_the_same_seats_are_one_booking_and_all_others_are_t
 }
 
 #[tokio::test]
-async fn no_route_says_whether_seats_could_be_booked_without_booking_them() {
+async fn no_route_checks_availability_without_holding() {
     // Clients that check first and book then lose a race between the two: a booking fails by itself, and names the
     // seats that were taken. States of seats are there to be looked at, and no route takes seats to check.
     let document = api_routes::openapi();
     for (path, item) in document["paths"].as_object().unwrap() {
         for word in path.split(|it: char| !it.is_ascii_alphabetic()) {
-            let asks = ["check", "available", "validate", "reserve", "lock"];
-            assert!(!asks.iter().any(|it| word.starts_with(it)), "{path}");
+            let cases = ["check", "available", "validate", "reserve", "lock"];
+            assert!(!cases.iter().any(|it| word.starts_with(it)), "{path}");
         }
         let get: Option<&Value> = item.get("get");
         assert!(get.is_none_or(|get| get.get("requestBody").is_none()), "{path}");

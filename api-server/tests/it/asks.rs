@@ -10,7 +10,7 @@ use crate::world::{NOBODY, PASSWORD, World, wish};
 /// Callers that a route is for. Everybody else gets 401 without a token, and with one 403 or, if the existence of the
 /// resource is secret, 404.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum For {
+pub(crate) enum Audience {
     /// All, signed in or not.
     All,
     /// Callers with a token: the route works on their own data.
@@ -19,7 +19,7 @@ pub(crate) enum For {
     Owner,
     /// Owner of such a thing: an entry on the waitlist, a key. The resource above it is no secret.
     Holder,
-    /// The user to whom the letter was sent.
+    /// The user to whom the email was sent.
     Addressee,
     /// Owner of the booking or ticket, and organisers.
     OwnerOrOrganiser,
@@ -41,9 +41,9 @@ pub(crate) enum For {
     Manager,
 }
 
-impl For {
+impl Audience {
     /// Returns a caller whom the route is for, by the name that `Server::call` takes.
-    pub(crate) const fn somebody(self) -> &'static str {
+    pub(crate) const fn sample_caller(self) -> &'static str {
         match self {
             Self::All
             | Self::SignedIn
@@ -58,19 +58,19 @@ impl For {
 }
 
 /// A valid request; only its sender may be wrong.
-pub(crate) struct Ask {
+pub(crate) struct RouteCase {
     pub(crate) method: Method,
     /// As the OpenAPI document names it.
     pub(crate) path: &'static str,
-    pub(crate) whom: For,
+    pub(crate) audience: Audience,
     body: fn(&World) -> Value,
     /// Expected statuses for permitted callers.
     pub(crate) ends: &'static [u16],
 }
 
-impl Ask {
+impl RouteCase {
     /// Receipts are issued when they are first asked for, with numbers that the organisation counts.
-    pub(crate) fn issues_papers(&self) -> bool {
+    pub(crate) fn issues_receipts(&self) -> bool {
         self.path.starts_with("/bookings/{bookingId}/receipt")
     }
 
@@ -132,8 +132,8 @@ fn account(email: &str) -> Value {
 }
 
 /// Returns the requests of all routes that the OpenAPI document lists.
-pub(crate) fn asks() -> Vec<Ask> {
-    use For::{
+pub(crate) fn route_cases() -> Vec<RouteCase> {
+    use Audience::{
         Addressee, Admin, All, Door, Founder, Holder, Leader, Manager, Member, Organiser, Owner,
         OwnerOrOrganiser, Seller, SignedIn,
     };
@@ -142,268 +142,281 @@ pub(crate) fn asks() -> Vec<Ask> {
     const PUT: Method = Method::PUT;
     const PATCH: Method = Method::PATCH;
     const DELETE: Method = Method::DELETE;
-    let ask = |method, path, whom, ends, body| Ask { method, path, whom, body, ends };
+    let case =
+        |method, path, audience, ends, body| RouteCase { method, path, audience, body, ends };
     let none: fn(&World) -> Value = |_| Value::Null;
     let free_seat: fn(&World) -> Value = |world| json!({"seatIds": [world.seats[2]]});
     vec![
-        ask(GET, "/openapi.json", All, &[200], none),
-        ask(POST, "/auth/register", All, &[201], |_| account("ann@example.org")),
-        ask(POST, "/auth/login", All, &[200], |_| account("alice@example.org")),
-        ask(
+        case(GET, "/openapi.json", All, &[200], none),
+        case(POST, "/auth/register", All, &[201], |_| account("ann@example.org")),
+        case(POST, "/auth/login", All, &[200], |_| account("alice@example.org")),
+        case(
             POST,
             "/auth/refresh",
             All,
             &[200],
             |world| json!({"refreshToken": world.refresh_token}),
         ),
-        ask(POST, "/auth/logout", SignedIn, &[204], none),
-        ask(
+        case(POST, "/auth/logout", SignedIn, &[204], none),
+        case(
             POST,
             "/auth/verify-email",
             All,
             &[204],
-            |world| json!({"token": world.letters.verification}),
+            |world| json!({"token": world.emails.verification}),
         ),
-        ask(POST, "/auth/password-reset", All, &[202], |_| json!({"email": "ann@example.org"})),
-        ask(
+        case(POST, "/auth/password-reset", All, &[202], |_| json!({"email": "ann@example.org"})),
+        case(
             POST,
             "/auth/password-reset/confirm",
             All,
             &[204],
-            |world| json!({"token": world.letters.reset, "password": "battery staple"}),
+            |world| json!({"token": world.emails.reset, "password": "battery staple"}),
         ),
-        ask(POST, "/auth/booking-links", All, &[202], |_| json!({"email": "ann@example.org"})),
-        ask(GET, "/users/me", SignedIn, &[200], none),
-        ask(PATCH, "/users/me", SignedIn, &[200], |_| json!({"firstName": "Ann"})),
-        ask(DELETE, "/users/me", SignedIn, &[204], |_| json!({"password": PASSWORD})),
-        ask(
+        case(POST, "/auth/booking-links", All, &[202], |_| json!({"email": "ann@example.org"})),
+        case(GET, "/users/me", SignedIn, &[200], none),
+        case(PATCH, "/users/me", SignedIn, &[200], |_| json!({"firstName": "Ann"})),
+        case(DELETE, "/users/me", SignedIn, &[204], |_| json!({"password": PASSWORD})),
+        case(
             POST,
             "/users/me/password",
             SignedIn,
             &[200],
             |_| json!({"currentPassword": PASSWORD, "password": "battery staple"}),
         ),
-        ask(POST, "/users/me/verification", SignedIn, &[202], none),
+        case(POST, "/users/me/verification", SignedIn, &[202], none),
         // The server has no carrier for text messages.
-        ask(POST, "/users/me/phone-code", SignedIn, &[404], none),
-        ask(GET, "/users/me/api-keys", SignedIn, &[200], none),
-        ask(
+        case(POST, "/users/me/phone-code", SignedIn, &[404], none),
+        case(GET, "/users/me/api-keys", SignedIn, &[200], none),
+        case(
             POST,
             "/users/me/api-keys",
             SignedIn,
             &[201],
             |_| json!({"name": "till", "scopes": ["bookings:read"]}),
         ),
-        ask(DELETE, "/users/me/api-keys/{keyId}", Holder, &[204], none),
-        ask(GET, "/users/{userId}/api-keys", Admin, &[200], none),
-        ask(DELETE, "/users/{userId}/api-keys/{keyId}", Admin, &[204], none),
-        ask(GET, "/users/me/bookings", SignedIn, &[200], none),
-        ask(GET, "/users/me/guest-bookings", SignedIn, &[200], none),
-        ask(GET, "/users/me/organisations", SignedIn, &[200], none),
-        ask(GET, "/organisations", Admin, &[200], none),
-        ask(POST, "/organisations", Founder, &[201], |_| json!({"name": "Apex"})),
-        ask(GET, "/organisations/{organisationId}", Member, &[200], none),
-        ask(PATCH, "/organisations/{organisationId}", Leader, &[200], |_| json!({"name": "Apex"})),
-        ask(GET, "/organisations/{organisationId}/members", Leader, &[200], none),
-        ask(
+        case(DELETE, "/users/me/api-keys/{keyId}", Holder, &[204], none),
+        case(GET, "/users/{userId}/api-keys", Admin, &[200], none),
+        case(DELETE, "/users/{userId}/api-keys/{keyId}", Admin, &[204], none),
+        case(GET, "/users/me/bookings", SignedIn, &[200], none),
+        case(GET, "/users/me/guest-bookings", SignedIn, &[200], none),
+        case(GET, "/users/me/organisations", SignedIn, &[200], none),
+        case(GET, "/organisations", Admin, &[200], none),
+        case(POST, "/organisations", Founder, &[201], |_| json!({"name": "Apex"})),
+        case(GET, "/organisations/{organisationId}", Member, &[200], none),
+        case(PATCH, "/organisations/{organisationId}", Leader, &[200], |_| json!({"name": "Apex"})),
+        case(GET, "/organisations/{organisationId}/members", Leader, &[200], none),
+        case(
             PUT,
             "/organisations/{organisationId}/members/{userId}",
             Leader,
             &[200],
             |_| json!({"role": "manager"}),
         ),
-        ask(DELETE, "/organisations/{organisationId}/members/{userId}", Leader, &[204], none),
-        ask(GET, "/organisations/{organisationId}/invitations", Leader, &[200], none),
-        ask(
+        case(DELETE, "/organisations/{organisationId}/members/{userId}", Leader, &[204], none),
+        case(GET, "/organisations/{organisationId}/invitations", Leader, &[200], none),
+        case(
             POST,
             "/organisations/{organisationId}/invitations",
             Leader,
             &[201],
             |_| json!({"email": "eve@example.org", "role": "seller"}),
         ),
-        ask(
+        case(
             DELETE,
             "/organisations/{organisationId}/invitations/{invitationId}",
             Leader,
             &[204],
             none,
         ),
-        ask(GET, "/organisations/{organisationId}/events", Member, &[200], none),
-        ask(GET, "/organisations/{organisationId}/api-keys", Leader, &[200], none),
-        ask(
+        case(GET, "/organisations/{organisationId}/events", Member, &[200], none),
+        case(GET, "/organisations/{organisationId}/api-keys", Leader, &[200], none),
+        case(
             POST,
             "/organisations/{organisationId}/api-keys",
             Leader,
             &[201],
             |_| json!({"name": "till", "role": "seller", "scopes": ["bookings:write"]}),
         ),
-        ask(DELETE, "/organisations/{organisationId}/api-keys/{keyId}", Leader, &[204], none),
-        ask(GET, "/organisations/{organisationId}/webhooks", Manager, &[200], none),
-        ask(
+        case(DELETE, "/organisations/{organisationId}/api-keys/{keyId}", Leader, &[204], none),
+        case(GET, "/organisations/{organisationId}/webhooks", Manager, &[200], none),
+        case(
             POST,
             "/organisations/{organisationId}/webhooks",
             Manager,
             &[201],
             |_| json!({"url": NOBODY, "types": ["ticket.redeemed"]}),
         ),
-        ask(GET, "/organisations/{organisationId}/webhooks/{webhookId}", Manager, &[200], none),
-        ask(
+        case(GET, "/organisations/{organisationId}/webhooks/{webhookId}", Manager, &[200], none),
+        case(
             PATCH,
             "/organisations/{organisationId}/webhooks/{webhookId}",
             Manager,
             &[200],
             |_| json!({"enabled": false}),
         ),
-        ask(DELETE, "/organisations/{organisationId}/webhooks/{webhookId}", Manager, &[204], none),
-        ask(
+        case(DELETE, "/organisations/{organisationId}/webhooks/{webhookId}", Manager, &[204], none),
+        case(
             POST,
             "/organisations/{organisationId}/webhooks/{webhookId}/rotate-secret",
             Manager,
             &[200],
             none,
         ),
-        ask(
+        case(
             POST,
             "/organisations/{organisationId}/webhooks/{webhookId}/test",
             Manager,
             &[200],
             none,
         ),
-        ask(
+        case(
             POST,
             "/invitations/accept",
             Addressee,
             &[200],
-            |world| json!({"token": world.letters.invitation}),
+            |world| json!({"token": world.emails.invitation}),
         ),
-        ask(GET, "/venues", SignedIn, &[200], none),
-        ask(POST, "/venues", Organiser, &[201], |world| world.owned(venue_body())),
-        ask(GET, "/venues/{venueId}", All, &[200], none),
-        ask(PATCH, "/venues/{venueId}", Organiser, &[200], |_| json!({"address": "2 Main Street"})),
-        ask(GET, "/venues/{venueId}/seat-map", All, &[200], none),
-        ask(GET, "/events/search", All, &[200], none),
+        case(GET, "/venues", SignedIn, &[200], none),
+        case(POST, "/venues", Organiser, &[201], |world| world.owned(venue_body())),
+        case(GET, "/venues/{venueId}", All, &[200], none),
+        case(
+            PATCH,
+            "/venues/{venueId}",
+            Organiser,
+            &[200],
+            |_| json!({"address": "2 Main Street"}),
+        ),
+        case(GET, "/venues/{venueId}/seat-map", All, &[200], none),
+        case(GET, "/events/search", All, &[200], none),
         // Users who work with no events get an empty list.
-        ask(GET, "/events", SignedIn, &[200], none),
-        ask(POST, "/events", Organiser, &[201], World::event_body),
-        ask(
+        case(GET, "/events", SignedIn, &[200], none),
+        case(POST, "/events", Organiser, &[201], World::event_body),
+        case(
             POST,
             "/events/import",
             Organiser,
             &[200],
             |world| json!({"events": [world.event_body()]}),
         ),
-        ask(GET, "/events/{eventId}", All, &[200], none),
-        ask(PATCH, "/events/{eventId}", Organiser, &[200], |_| json!({"name": "Another"})),
-        ask(POST, "/events/{eventId}/publish", Organiser, &[200], none),
-        ask(POST, "/events/{eventId}/cancel", Organiser, &[200], none),
-        ask(POST, "/events/{eventId}/pause", Organiser, &[200], |_| json!({"reason": "storm"})),
+        case(GET, "/events/{eventId}", All, &[200], none),
+        case(PATCH, "/events/{eventId}", Organiser, &[200], |_| json!({"name": "Another"})),
+        case(POST, "/events/{eventId}/publish", Organiser, &[200], none),
+        case(POST, "/events/{eventId}/cancel", Organiser, &[200], none),
+        case(POST, "/events/{eventId}/pause", Organiser, &[200], |_| json!({"reason": "storm"})),
         // The event is not paused. One that is neither a draft nor over is on sale already.
-        ask(POST, "/events/{eventId}/resume", Organiser, &[200], none),
-        ask(POST, "/events/{eventId}/end", Organiser, &[200], none),
-        ask(PUT, "/events/{eventId}/sale-end", Organiser, &[200], |_| json!({"saleEndDate": null})),
-        ask(PUT, "/events/{eventId}/times", Organiser, &[200], |_| json!({"endDate": null})),
-        ask(GET, "/events/{eventId}/bookings", Seller, &[200], none),
-        ask(POST, "/events/{eventId}/bookings", Seller, &[201], free_seat),
-        ask(GET, "/events/{eventId}/refunds", Organiser, &[200], none),
-        ask(GET, "/events/{eventId}/seats", All, &[200], none),
-        ask(GET, "/events/{eventId}/seats/state", All, &[200], none),
-        ask(GET, "/events/{eventId}/seats/stream", All, &[200], none),
+        case(POST, "/events/{eventId}/resume", Organiser, &[200], none),
+        case(POST, "/events/{eventId}/end", Organiser, &[200], none),
+        case(
+            PUT,
+            "/events/{eventId}/sale-end",
+            Organiser,
+            &[200],
+            |_| json!({"saleEndDate": null}),
+        ),
+        case(PUT, "/events/{eventId}/times", Organiser, &[200], |_| json!({"endDate": null})),
+        case(GET, "/events/{eventId}/bookings", Seller, &[200], none),
+        case(POST, "/events/{eventId}/bookings", Seller, &[201], free_seat),
+        case(GET, "/events/{eventId}/refunds", Organiser, &[200], none),
+        case(GET, "/events/{eventId}/seats", All, &[200], none),
+        case(GET, "/events/{eventId}/seats/state", All, &[200], none),
+        case(GET, "/events/{eventId}/seats/stream", All, &[200], none),
         // This request is no WebSocket handshake.
-        ask(GET, "/events/{eventId}/seats/socket", All, &[400], none),
-        ask(GET, "/events/{eventId}/money", Organiser, &[200], none),
-        ask(GET, "/events/{eventId}/admissions", Door, &[200], none),
-        ask(GET, "/events/{eventId}/door-list", Door, &[200], none),
-        ask(
+        case(GET, "/events/{eventId}/seats/socket", All, &[400], none),
+        case(GET, "/events/{eventId}/money", Organiser, &[200], none),
+        case(GET, "/events/{eventId}/admissions", Door, &[200], none),
+        case(GET, "/events/{eventId}/door-list", Door, &[200], none),
+        case(
             POST,
             "/events/{eventId}/messages",
             Organiser,
             &[200],
             |_| json!({"subject": "Rain", "text": "Bring a coat.", "dryRun": true}),
         ),
-        ask(POST, "/events/{eventId}/scans", Door, &[200], |world| {
+        case(POST, "/events/{eventId}/scans", Door, &[200], |world| {
             json!({"scans": [{"scanId": "s-1", "code": world.code, "door": "North",
                     "scannedAt": "2026-11-01T18:00:00Z"}]})
         }),
-        ask(GET, "/events/{eventId}/terms", Organiser, &[200], none),
-        ask(PUT, "/events/{eventId}/limits", Organiser, &[200], |_| json!({})),
-        ask(PUT, "/events/{eventId}/fees", Organiser, &[200], |_| json!({"fees": []})),
-        ask(PUT, "/events/{eventId}/taxes", Organiser, &[200], |_| json!({"taxes": []})),
-        ask(
+        case(GET, "/events/{eventId}/terms", Organiser, &[200], none),
+        case(PUT, "/events/{eventId}/limits", Organiser, &[200], |_| json!({})),
+        case(PUT, "/events/{eventId}/fees", Organiser, &[200], |_| json!({"fees": []})),
+        case(PUT, "/events/{eventId}/taxes", Organiser, &[200], |_| json!({"taxes": []})),
+        case(
             PUT,
             "/events/{eventId}/ticket-types",
             Organiser,
             &[200],
             |_| json!({"ticketTypes": []}),
         ),
-        ask(PUT, "/events/{eventId}/capacities", Organiser, &[200], |_| json!({"capacities": []})),
-        ask(GET, "/events/{eventId}/prices", All, &[200], none),
-        ask(
+        case(PUT, "/events/{eventId}/capacities", Organiser, &[200], |_| json!({"capacities": []})),
+        case(GET, "/events/{eventId}/prices", All, &[200], none),
+        case(
             PUT,
             "/events/{eventId}/refund-policy",
             Organiser,
             &[200],
             |_| json!({"hoursBefore": 48}),
         ),
-        ask(DELETE, "/events/{eventId}/refund-policy", Organiser, &[204], none),
-        ask(
+        case(DELETE, "/events/{eventId}/refund-policy", Organiser, &[204], none),
+        case(
             PUT,
             "/events/{eventId}/prices",
             Organiser,
             &[200],
             |_| json!({"prices": {"Balcony": 1, "Floor": 2}}),
         ),
-        ask(
+        case(
             POST,
             "/events/{eventId}/promotions",
             Organiser,
             &[201],
             |_| json!({"code": "TENTH", "percent": 10}),
         ),
-        ask(DELETE, "/events/{eventId}/promotions/{code}", Organiser, &[204], none),
-        ask(PUT, "/events/{eventId}/channels/{channel}", Organiser, &[200], |_| json!({})),
-        ask(DELETE, "/events/{eventId}/channels/{channel}", Organiser, &[204], none),
-        ask(POST, "/events/{eventId}/channels/{channel}/seats", Organiser, &[204], free_seat),
-        ask(
+        case(DELETE, "/events/{eventId}/promotions/{code}", Organiser, &[204], none),
+        case(PUT, "/events/{eventId}/channels/{channel}", Organiser, &[200], |_| json!({})),
+        case(DELETE, "/events/{eventId}/channels/{channel}", Organiser, &[204], none),
+        case(POST, "/events/{eventId}/channels/{channel}/seats", Organiser, &[204], free_seat),
+        case(
             POST,
             "/events/{eventId}/channels/{channel}/codes",
             Organiser,
             &[204],
             |_| json!({"codes": ["fan-2"]}),
         ),
-        ask(POST, "/events/{eventId}/free-seats", Organiser, &[204], free_seat),
-        ask(GET, "/events/{eventId}/blocked", Organiser, &[200], none),
-        ask(
+        case(POST, "/events/{eventId}/free-seats", Organiser, &[204], free_seat),
+        case(GET, "/events/{eventId}/blocked", Organiser, &[200], none),
+        case(
             POST,
             "/events/{eventId}/block-seats",
             Organiser,
             &[204],
             |world| json!({"seatIds": [world.seats[2]], "reason": "camera"}),
         ),
-        ask(POST, "/events/{eventId}/unblock-seats", Organiser, &[204], free_seat),
+        case(POST, "/events/{eventId}/unblock-seats", Organiser, &[204], free_seat),
         // The hall has no areas.
-        ask(
+        case(
             PUT,
             "/events/{eventId}/blocked-places",
             Organiser,
             &[422],
             |_| json!({"areaId": "area-x", "quantity": 1, "reason": "stage"}),
         ),
-        ask(
+        case(
             POST,
             "/events/{eventId}/revoke-codes",
             Organiser,
             &[204],
             |_| json!({"codes": ["fan-1"]}),
         ),
-        ask(GET, "/events/{eventId}/risk", Organiser, &[200], none),
-        ask(PUT, "/events/{eventId}/risk", Organiser, &[200], |_| json!({"lookFrom": 50})),
-        ask(GET, "/events/{eventId}/risk/orders", Organiser, &[200], none),
-        // The booking has no signs of fraud to judge.
-        ask(POST, "/bookings/{bookingId}/judgement", Organiser, &[409], |_| json!({"fine": true})),
-        ask(POST, "/events/{eventId}/queue", Organiser, &[201], |_| json!({})),
-        ask(GET, "/events/{eventId}/queue", All, &[200], none),
-        ask(DELETE, "/events/{eventId}/queue", Organiser, &[204], none),
-        ask(
+        case(GET, "/events/{eventId}/risk", Organiser, &[200], none),
+        case(PUT, "/events/{eventId}/risk", Organiser, &[200], |_| json!({"lookFrom": 50})),
+        case(GET, "/events/{eventId}/risk/orders", Organiser, &[200], none),
+        // The booking has no signs of fraud to review.
+        case(POST, "/bookings/{bookingId}/judgement", Organiser, &[409], |_| json!({"fine": true})),
+        case(POST, "/events/{eventId}/queue", Organiser, &[201], |_| json!({})),
+        case(GET, "/events/{eventId}/queue", All, &[200], none),
+        case(DELETE, "/events/{eventId}/queue", Organiser, &[204], none),
+        case(
             PUT,
             "/events/{eventId}/queue/admission",
             Organiser,
@@ -411,139 +424,145 @@ pub(crate) fn asks() -> Vec<Ask> {
             |_| json!({"maxShopping": 9}),
         ),
         // There is no draw.
-        ask(
+        case(
             PUT,
             "/events/{eventId}/queue/public-value",
             Organiser,
             &[409],
             |_| json!({"publicValue": "00ff"}),
         ),
-        ask(
+        case(
             POST,
             "/events/{eventId}/queue/reveal",
             Organiser,
             &[409],
             |_| json!({"secret": "00".repeat(32)}),
         ),
-        ask(POST, "/events/{eventId}/queue/place", SignedIn, &[201], none),
-        ask(GET, "/events/{eventId}/queue/place", Holder, &[200], none),
-        ask(DELETE, "/events/{eventId}/queue/place", Holder, &[204], none),
-        ask(GET, "/events/{eventId}/queue/stream", Holder, &[200], none),
+        case(POST, "/events/{eventId}/queue/place", SignedIn, &[201], none),
+        case(GET, "/events/{eventId}/queue/place", Holder, &[200], none),
+        case(DELETE, "/events/{eventId}/queue/place", Holder, &[204], none),
+        case(GET, "/events/{eventId}/queue/stream", Holder, &[200], none),
         // This request is no WebSocket handshake.
-        ask(GET, "/events/{eventId}/queue/socket", SignedIn, &[400], none),
-        ask(POST, "/events/{eventId}/waitlist", SignedIn, &[201], |_| wish()),
-        ask(GET, "/events/{eventId}/waitlist", Holder, &[200], none),
-        ask(DELETE, "/events/{eventId}/waitlist", Holder, &[204], none),
-        ask(
+        case(GET, "/events/{eventId}/queue/socket", SignedIn, &[400], none),
+        case(POST, "/events/{eventId}/waitlist", SignedIn, &[201], |_| wish()),
+        case(GET, "/events/{eventId}/waitlist", Holder, &[200], none),
+        case(DELETE, "/events/{eventId}/waitlist", Holder, &[204], none),
+        case(
             PUT,
             "/events/{eventId}/waitlist",
             Organiser,
             &[200],
             |_| json!({"open": true, "offerSeconds": 60}),
         ),
-        ask(POST, "/events/{eventId}/waitlist/accept", Holder, &[200], none),
-        ask(GET, "/events/{eventId}/waitlist/entries", Organiser, &[200], none),
-        ask(
+        case(POST, "/events/{eventId}/waitlist/accept", Holder, &[200], none),
+        case(GET, "/events/{eventId}/waitlist/entries", Organiser, &[200], none),
+        case(
             POST,
             "/bookings",
             SignedIn,
             &[201],
             |world| json!({"eventId": world.event, "seatIds": [world.seats[2]]}),
         ),
-        ask(GET, "/bookings/{bookingId}", OwnerOrOrganiser, &[200], none),
-        ask(DELETE, "/bookings/{bookingId}", Owner, &[204], none),
-        ask(
+        case(GET, "/bookings/{bookingId}", OwnerOrOrganiser, &[200], none),
+        case(DELETE, "/bookings/{bookingId}", Owner, &[204], none),
+        case(
             PUT,
             "/bookings/{bookingId}/buyer",
             OwnerOrOrganiser,
             &[200],
             |_| json!({"name": "Bea Berg", "phone": "+46 70 123 45 67"}),
         ),
-        ask(POST, "/bookings/{bookingId}/resend", OwnerOrOrganiser, &[202, 409], none),
-        ask(DELETE, "/bookings/{bookingId}/buyer", OwnerOrOrganiser, &[204], none),
-        ask(
+        case(POST, "/bookings/{bookingId}/resend", OwnerOrOrganiser, &[202, 409], none),
+        case(DELETE, "/bookings/{bookingId}/buyer", OwnerOrOrganiser, &[204], none),
+        case(
             POST,
             "/bookings/{bookingId}/chargebacks",
             Organiser,
             &[200],
             |_| json!({"reference": "arn-7", "amount": 80, "reason": "fraudulent"}),
         ),
-        ask(POST, "/bookings/{bookingId}/chargebacks/{reference}/reverse", Organiser, &[200], none),
-        ask(
+        case(
+            POST,
+            "/bookings/{bookingId}/chargebacks/{reference}/reverse",
+            Organiser,
+            &[200],
+            none,
+        ),
+        case(
             POST,
             "/bookings/{bookingId}/confirm-direct",
             OwnerOrOrganiser,
             &[200],
             |_| json!({"tender": "free"}),
         ),
-        ask(GET, "/bookings/{bookingId}/download", Owner, &[200], none),
-        ask(GET, "/bookings/{bookingId}/receipt.pdf", OwnerOrOrganiser, &[200], none),
-        ask(GET, "/bookings/{bookingId}/receipts", OwnerOrOrganiser, &[200], none),
-        ask(POST, "/bookings/{bookingId}/exchange", OwnerOrOrganiser, &[200], free_seat),
-        ask(POST, "/bookings/{bookingId}/extend", Owner, &[200], none),
-        ask(POST, "/bookings/{bookingId}/release", Owner, &[200], |_| json!({"places": [0]})),
-        ask(
+        case(GET, "/bookings/{bookingId}/download", Owner, &[200], none),
+        case(GET, "/bookings/{bookingId}/receipt.pdf", OwnerOrOrganiser, &[200], none),
+        case(GET, "/bookings/{bookingId}/receipts", OwnerOrOrganiser, &[200], none),
+        case(POST, "/bookings/{bookingId}/exchange", OwnerOrOrganiser, &[200], free_seat),
+        case(POST, "/bookings/{bookingId}/extend", Owner, &[200], none),
+        case(POST, "/bookings/{bookingId}/release", Owner, &[200], |_| json!({"places": [0]})),
+        case(
             POST,
             "/bookings/{bookingId}/payment",
             Owner,
             &[200],
             |_| json!({"paymentMethodId": "pm_card_visa", "amount": 160}),
         ),
-        ask(POST, "/bookings/{bookingId}/promotion", Owner, &[200], |_| json!({"code": "HALF"})),
-        ask(DELETE, "/bookings/{bookingId}/promotion", Owner, &[200], none),
-        ask(
+        case(POST, "/bookings/{bookingId}/promotion", Owner, &[200], |_| json!({"code": "HALF"})),
+        case(DELETE, "/bookings/{bookingId}/promotion", Owner, &[200], none),
+        case(
             POST,
             "/bookings/{bookingId}/refund",
             OwnerOrOrganiser,
             &[200],
             |_| json!({"reason": "rain"}),
         ),
-        ask(
+        case(
             POST,
             "/bookings/{bookingId}/refunds/{number}/settle",
             Organiser,
             &[200],
             |_| json!({"reference": "till-7"}),
         ),
-        ask(
+        case(
             POST,
             "/tickets/redeem",
             Door,
             &[200],
             |world| json!({"code": world.code, "door": "North"}),
         ),
-        ask(
+        case(
             POST,
             "/tickets/leave",
             Door,
             &[200],
             |world| json!({"ticketId": world.used_ticket, "door": "North"}),
         ),
-        ask(GET, "/tickets/{ticketId}", Owner, &[200], none),
-        ask(POST, "/tickets/{ticketId}/void", Organiser, &[200], |_| json!({"reason": "stolen"})),
-        ask(GET, "/tickets/{ticketId}/download", Owner, &[200], none),
-        ask(POST, "/tickets/{ticketId}/transfer", Owner, &[200], |_| json!({"userId": "zoe"})),
-        ask(POST, "/tickets/{ticketId}/unredeem", Door, &[200], none),
+        case(GET, "/tickets/{ticketId}", Owner, &[200], none),
+        case(POST, "/tickets/{ticketId}/void", Organiser, &[200], |_| json!({"reason": "stolen"})),
+        case(GET, "/tickets/{ticketId}/download", Owner, &[200], none),
+        case(POST, "/tickets/{ticketId}/transfer", Owner, &[200], |_| json!({"userId": "zoe"})),
+        case(POST, "/tickets/{ticketId}/unredeem", Door, &[200], none),
         // Any caller with the secret can answer for the bank.
-        ask(
+        case(
             POST,
             "/payments/{paymentId}/authenticate",
             SignedIn,
             &[200],
             |world| json!({"clientSecret": world.payment_secret, "success": true}),
         ),
-        ask(GET, "/reports/sales", Organiser, &[200], none),
-        ask(GET, "/shifts", Seller, &[200], none),
-        ask(POST, "/shifts", Seller, &[201], |world| {
+        case(GET, "/reports/sales", Organiser, &[200], none),
+        case(GET, "/shifts", Seller, &[200], none),
+        case(POST, "/shifts", Seller, &[201], |world| {
             world.owned(json!({"currency": "USD", "cashFloat": 100}))
         }),
         // There is no shift to close.
-        ask(POST, "/shifts/close", Seller, &[409], |world| {
+        case(POST, "/shifts/close", Seller, &[409], |world| {
             world.owned(json!({"currency": "USD", "counted": 100}))
         }),
         // The sandbox sends no webhooks.
-        ask(POST, "/webhooks/paypal", All, &[404], |_| json!({"event_type": "x"})),
+        case(POST, "/webhooks/paypal", All, &[404], |_| json!({"event_type": "x"})),
         // The provider's signature is missing.
-        ask(POST, "/webhooks/stripe", All, &[400], |_| json!({"type": "x"})),
+        case(POST, "/webhooks/stripe", All, &[400], |_| json!({"type": "x"})),
     ]
 }

@@ -10,7 +10,7 @@ use axum::http::{Method, Request};
 use rowlock_client::types::{BookingId, BookingState};
 use serde_json::json;
 
-use crate::harness::{PATIENCE, Reply, Server};
+use crate::harness::{Reply, Server, TIMEOUT};
 
 const CHALLENGED: &str = "pm_card_threeDSecure2Required";
 
@@ -23,33 +23,33 @@ async fn pay(server: &Server, booking: &str, method: &str, key: &str) -> Reply {
 /// A booking of alice whose payment waits for her.
 async fn waiting(server: &Server, key: &str) -> (String, Reply) {
     let event = server.event().await;
-    let booking = server.book(&event, "alice").await.word("/bookingId").to_owned();
+    let booking = server.book(&event, "alice").await.text_at("/bookingId").to_owned();
     let asked = pay(server, &booking, CHALLENGED, key).await;
     assert_eq!(asked.status, 202, "{}", asked.text);
     (booking, asked)
 }
 
 async fn answer(server: &Server, asked: &Reply, success: bool) -> Reply {
-    let path = format!("/payments/{}/authenticate", asked.word("/paymentId"));
-    let body = json!({"clientSecret": asked.word("/action/clientSecret"), "success": success});
+    let path = format!("/payments/{}/authenticate", asked.text_at("/paymentId"));
+    let body = json!({"clientSecret": asked.text_at("/action/clientSecret"), "success": success});
     server.post(&path, "alice", body).await
 }
 
 #[tokio::test]
-async fn a_payment_that_was_authenticated_is_done() {
+async fn authenticated_payment_is_confirmed() {
     let server = Server::new();
     let (booking, asked) = waiting(&server, "k").await;
-    assert_eq!((asked.word("/status"), asked.word("/action/type")), ("PENDING", "redirect"));
-    assert!(asked.word("/action/redirectUrl").starts_with("/sandbox/challenges/"));
+    assert_eq!((asked.text_at("/status"), asked.text_at("/action/type")), ("PENDING", "redirect"));
+    assert!(asked.text_at("/action/redirectUrl").starts_with("/sandbox/challenges/"));
     assert_eq!(server.ledger_lines("succeed"), 0);
     // The same request again gets the same challenge.
     let again = pay(&server, &booking, CHALLENGED, "k").await;
     assert_eq!((again.status, &again.json), (asked.status, &asked.json));
     let told = answer(&server, &asked, true).await;
-    assert_eq!((told.status.as_u16(), told.word("/status")), (200, "SUCCEEDED"));
+    assert_eq!((told.status.as_u16(), told.text_at("/status")), (200, "SUCCEEDED"));
     // The booking is confirmed without another request from its customer.
     let read = server.get(&format!("/bookings/{booking}"), "alice").await;
-    assert_eq!(read.word("/status"), "CONFIRMED");
+    assert_eq!(read.text_at("/status"), "CONFIRMED");
     let paid = pay(&server, &booking, CHALLENGED, "k").await;
     assert_eq!(paid.status, 200, "{}", paid.text);
     assert_eq!(paid.at("/tickets").as_array().unwrap().len(), 2);
@@ -61,30 +61,30 @@ async fn a_payment_whose_customer_refuses_is_declined() {
     let server = Server::new();
     let (booking, asked) = waiting(&server, "k").await;
     let told = answer(&server, &asked, false).await;
-    assert_eq!(told.word("/status"), "DECLINED");
+    assert_eq!(told.text_at("/status"), "DECLINED");
     let declined = pay(&server, &booking, CHALLENGED, "k").await;
     declined.problem(402, "card-declined");
-    assert_eq!(declined.word("/declineCode"), "authentication_failed");
+    assert_eq!(declined.text_at("/declineCode"), "authentication_failed");
     assert_eq!(pay(&server, &booking, "pm_card_visa", "k2").await.status, 200);
     assert_eq!(server.ledger_lines("succeed"), 1);
 }
 
 #[tokio::test]
-async fn another_card_gives_the_one_that_waits_up() {
+async fn paying_with_another_card_cancels_pending_authentication() {
     let server = Server::new();
     let (booking, asked) = waiting(&server, "k").await;
     assert_eq!(pay(&server, &booking, "pm_card_visa", "k2").await.status, 200);
     assert_eq!((server.ledger_lines("cancel"), server.ledger_lines("succeed")), (1, 1));
     // The customer's answer comes too late now.
-    assert_eq!(answer(&server, &asked, true).await.word("/status"), "CANCELED");
+    assert_eq!(answer(&server, &asked, true).await.text_at("/status"), "CANCELED");
     assert_eq!(server.ledger_lines("succeed"), 1);
 }
 
 #[tokio::test]
-async fn only_who_has_the_secret_answers_for_the_bank() {
+async fn authentication_requires_client_secret() {
     let server = Server::new();
     let (_, asked) = waiting(&server, "").await;
-    let path = format!("/payments/{}/authenticate", asked.word("/paymentId"));
+    let path = format!("/payments/{}/authenticate", asked.text_at("/paymentId"));
     let guess = json!({"clientSecret": "guess", "success": true});
     server.post(&path, "alice", guess.clone()).await.problem(404, "not-found");
     server.post(&path, "", guess.clone()).await.problem(401, "not-signed-in");
@@ -93,7 +93,7 @@ async fn only_who_has_the_secret_answers_for_the_bank() {
 }
 
 #[tokio::test]
-async fn p6_a_payment_that_is_never_authenticated_is_cancelled_before_its_seats_go() {
+async fn p6_unauthenticated_payment_is_cancelled_before_seats_are_released() {
     let server = Server::new();
     let (booking, _) = waiting(&server, "k").await;
     let id: BookingId = booking.parse().unwrap();
@@ -111,7 +111,7 @@ async fn p6_a_payment_that_is_never_authenticated_is_cancelled_before_its_seats_
             round(1_600).await;
         }
     };
-    tokio::time::timeout(PATIENCE, ended).await.expect("the payment's end");
+    tokio::time::timeout(TIMEOUT, ended).await.expect("the payment's end");
     assert_eq!((server.ledger_lines("cancel"), server.ledger_lines("succeed")), (1, 0));
     pay(&server, &booking, CHALLENGED, "k").await;
     let read = server.cluster.booking_now(id).await;
@@ -170,7 +170,7 @@ impl Provider for Live {
 }
 
 #[tokio::test]
-async fn where_there_is_money_nobody_learns_whose_a_payment_is() {
+async fn challenge_page_reveals_no_booking_in_live_mode() {
     let server = Server::with_provider(Arc::new(Live));
     let request = Request::get("/sandbox/challenges/pi_1").body(Body::empty()).unwrap();
     server.raw(request).await.problem(404, "not-found");

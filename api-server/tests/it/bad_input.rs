@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::harness::{Reply, Server};
 
 #[tokio::test]
-async fn seats_that_can_not_be_booked_are_told_apart() {
+async fn invalid_seats_get_specific_errors() {
     let server = Server::new();
     let venue = server.venue().await;
     let event = server.event_with(&venue, json!({})).await;
@@ -33,14 +33,14 @@ async fn seats_that_can_not_be_booked_are_told_apart() {
         let shown: String = ids.to_string().chars().take(60).collect();
         let reply =
             server.post("/bookings", "alice", json!({"eventId": event, "seatIds": ids})).await;
-        assert_eq!((reply.status.as_u16(), reply.word("/code")), (status, code), "{shown}");
+        assert_eq!((reply.status.as_u16(), reply.text_at("/code")), (status, code), "{shown}");
         reply.problem(status, code);
     }
     let body = json!({"eventId": "evt-nowhere", "seatIds": [seats[0]]});
     server.post("/bookings", "alice", body).await.problem(404, "event-not-found");
     let missing = server.post("/bookings", "alice", json!({"eventId": event})).await;
     missing.problem(400, "malformed");
-    assert!(missing.word("/detail").contains("seatIds"), "{}", missing.text);
+    assert!(missing.text_at("/detail").contains("seatIds"), "{}", missing.text);
     assert_eq!(server.cluster.sizes().await, sizes);
 }
 
@@ -57,7 +57,7 @@ async fn send(server: &Server, path: &str, kind: &str, body: impl Into<Body>) ->
 }
 
 #[tokio::test]
-async fn bodies_that_can_not_be_read_are_told_apart() {
+async fn malformed_bodies_get_specific_errors() {
     let server = Server::new();
     let json = "application/json";
     for (body, code, status) in [
@@ -74,7 +74,7 @@ async fn bodies_that_can_not_be_read_are_told_apart() {
     }
     let typed = send(&server, "/bookings", json, "{\"eventId\":\"x\",\"seatIds\":[\"a\",7]}").await;
     typed.problem(400, "malformed");
-    assert_eq!(typed.word("/field"), "seatIds[1]");
+    assert_eq!(typed.text_at("/field"), "seatIds[1]");
     let binary = send(&server, "/bookings", json, vec![b'{', 0xff, b'}']).await;
     binary.problem(400, "malformed");
     send(&server, "/bookings", "text/plain", "{}").await.problem(415, "unsupported-media-type");
@@ -89,7 +89,7 @@ async fn bodies_that_can_not_be_read_are_told_apart() {
 }
 
 #[tokio::test]
-async fn tokens_that_do_not_hold_are_refused() {
+async fn invalid_tokens_are_refused() {
     let server = Server::new();
     let good = server.token("alice", Role::Customer);
     let (head, rest) = good.split_once('.').unwrap();

@@ -22,7 +22,7 @@ async fn a_blocked_seat_is_sold_to_nobody_until_it_is_unblocked() {
     let done = server.post(&block, "organiser", camera).await;
     assert_eq!(done.status, 204, "{}", done.text);
     let shown = server.get(&format!("/events/{event}/seats"), "").await;
-    let status = ["/seats/0/status", "/seats/2/status"].map(|at| shown.word(at));
+    let status = ["/seats/0/status", "/seats/2/status"].map(|at| shown.text_at(at));
     assert_eq!(status, ["BLOCKED", "AVAILABLE"]);
     let wanted = json!({"eventId": event, "seatIds": [seats[0]]});
     server.post("/bookings", "alice", wanted.clone()).await.problem(409, "seat-taken");
@@ -70,7 +70,7 @@ async fn places_of_an_area_are_blocked_by_number_and_reason() {
 }
 
 #[tokio::test]
-async fn a_reason_is_no_longer_than_the_cluster_keeps() {
+async fn block_reason_over_length_limit_is_refused() {
     let server = Server::new();
     let (event, floor) = server.event_with_floor().await;
     for (length, status) in [(255, 204), (256, 422), (0, 422)] {
@@ -78,7 +78,7 @@ async fn a_reason_is_no_longer_than_the_cluster_keeps() {
         let reply = put(&server, &event, "organiser", body).await;
         assert_eq!(reply.status, status, "{length}: {}", reply.text);
         if status == 422 {
-            assert_eq!(reply.word("/field"), "reason");
+            assert_eq!(reply.text_at("/field"), "reason");
         }
     }
 }

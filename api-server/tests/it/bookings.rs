@@ -11,10 +11,10 @@ async fn a_booking_is_pending_with_its_seats_and_time() {
     let event = server.event().await;
     let booked = server.book(&event, "alice").await;
     assert_eq!(booked.status, 201, "{}", booked.text);
-    assert_eq!(booked.word("/status"), "PENDING");
+    assert_eq!(booked.text_at("/status"), "PENDING");
     assert_eq!(booked.at("/timeRemaining"), 600);
     assert!(booked.text.contains("\"totalAmount\":160.00"), "{}", booked.text);
-    assert!(booked.word("/bookingReference").starts_with("BKG-"));
+    assert!(booked.text_at("/bookingReference").starts_with("BKG-"));
     let seat = booked.at("/seats/0");
     assert_eq!(
         (&seat["section"], &seat["row"], &seat["seatNumber"]),
@@ -23,21 +23,21 @@ async fn a_booking_is_pending_with_its_seats_and_time() {
     for name in ["shard", "term", "index", "revision", "log-time"] {
         assert!(booked.headers.contains_key(format!("rowlock-{name}")), "{name}");
     }
-    for id in [booked.word("/bookingId"), booked.word("/bookingReference")] {
+    for id in [booked.text_at("/bookingId"), booked.text_at("/bookingReference")] {
         let read = server.get(&format!("/bookings/{id}"), "alice").await;
         assert_eq!(read.status, 200);
-        assert_eq!(read.word("/bookingId"), booked.word("/bookingId"));
+        assert_eq!(read.text_at("/bookingId"), booked.text_at("/bookingId"));
         assert!(read.at("/timeRemaining").as_u64().unwrap() <= 600);
         assert!(read.at("/tickets").is_null());
     }
 }
 
 #[tokio::test]
-async fn bookings_of_others_look_like_none() {
+async fn booking_of_another_user_is_not_found() {
     let server = Server::new();
     let event = server.event().await;
     let booked = server.book(&event, "alice").await;
-    let path = format!("/bookings/{}", booked.word("/bookingId"));
+    let path = format!("/bookings/{}", booked.text_at("/bookingId"));
     for who in ["bob", "door"] {
         server.get(&path, who).await.problem(404, "booking-not-found");
     }
@@ -50,21 +50,21 @@ async fn bookings_of_others_look_like_none() {
 }
 
 #[tokio::test]
-async fn who_sells_looks_an_order_up_by_its_reference() {
+async fn seller_finds_booking_by_reference() {
     let server = Server::new();
     let event = server.event().await;
     let ann = json!({"email": "ann@example.org", "password": "correct horse", "firstName": "Ann"});
     let ann = server.post("/auth/register", "", ann).await;
     let body = json!({"eventId": event, "seatIds": server.seats(&event).await[..1]});
-    let token = ann.word("/accessToken");
+    let token = ann.text_at("/accessToken");
     let booked = server.call_with(Method::POST, "/bookings", token, "", Some(body)).await;
-    let path = format!("/bookings/{}", booked.word("/bookingReference"));
+    let path = format!("/bookings/{}", booked.text_at("/bookingReference"));
     for who in ["organiser", "admin"] {
         let found = server.get(&path, who).await;
-        assert_eq!(found.word("/bookingId"), booked.word("/bookingId"), "{}", found.text);
-        assert_eq!(found.word("/buyer/userId"), ann.word("/user/id"));
+        assert_eq!(found.text_at("/bookingId"), booked.text_at("/bookingId"), "{}", found.text);
+        assert_eq!(found.text_at("/buyer/userId"), ann.text_at("/user/id"));
         assert_eq!(
-            (found.word("/buyer/email"), found.word("/buyer/firstName")),
+            (found.text_at("/buyer/email"), found.text_at("/buyer/firstName")),
             ("ann@example.org", "Ann")
         );
     }
@@ -106,7 +106,7 @@ async fn p4_the_same_key_and_body_is_one_booking() {
 }
 
 #[tokio::test]
-async fn a_body_may_name_its_caller_only() {
+async fn user_id_in_body_must_be_the_caller() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;
@@ -120,38 +120,38 @@ async fn released_seats_are_free_again() {
     let server = Server::new();
     let event = server.event().await;
     let booked = server.book(&event, "alice").await;
-    let path = format!("/bookings/{}", booked.word("/bookingId"));
+    let path = format!("/bookings/{}", booked.text_at("/bookingId"));
     for _ in 0..2 {
         let released = server.call(Method::DELETE, &path, "alice", "", None).await;
         assert_eq!((released.status.as_u16(), released.text.as_str()), (204, ""));
     }
-    assert_eq!(server.get(&path, "alice").await.word("/status"), "CANCELLED");
+    assert_eq!(server.get(&path, "alice").await.text_at("/status"), "CANCELLED");
     assert_eq!(server.book(&event, "bob").await.status, 201);
 }
 
 #[tokio::test]
-async fn a_hold_ends_with_its_time() {
+async fn hold_expires_after_its_ttl() {
     let server = Server::new();
     let event = server.event().await;
     let booked = server.book(&event, "alice").await;
     server.cluster.advance(601_000);
-    let path = format!("/bookings/{}", booked.word("/bookingId"));
+    let path = format!("/bookings/{}", booked.text_at("/bookingId"));
     let read = server.get(&path, "alice").await;
-    assert_eq!((read.word("/status"), read.at("/timeRemaining")), ("EXPIRED", &json!(0)));
+    assert_eq!((read.text_at("/status"), read.at("/timeRemaining")), ("EXPIRED", &json!(0)));
     let deleted = server.call(Method::DELETE, &path, "alice", "", None).await;
     deleted.problem(409, "booking-expired");
     assert_eq!(server.book(&event, "bob").await.status, 201);
 }
 
 #[tokio::test]
-async fn sales_and_limits_are_kept() {
+async fn sale_times_and_limits_are_enforced() {
     let server = Server::new();
     let venue = server.venue().await;
     let early = server.event_with(&venue, json!({"saleStartDate": "2098-01-01T00:00:00Z"})).await;
-    assert_eq!(server.get(&format!("/events/{early}"), "").await.word("/status"), "UPCOMING");
+    assert_eq!(server.get(&format!("/events/{early}"), "").await.text_at("/status"), "UPCOMING");
     let refused = server.book(&early, "alice").await;
     refused.problem(409, "sale-not-open");
-    assert_eq!(refused.word("/opensAt"), "2098-01-01T00:00:00Z");
+    assert_eq!(refused.text_at("/opensAt"), "2098-01-01T00:00:00Z");
     let over = json!({"date": "2021-01-01T00:00:00Z"});
     let over = server.event_with(&venue, over).await;
     server.book(&over, "alice").await.problem(409, "sale-closed");
@@ -162,18 +162,18 @@ async fn sales_and_limits_are_kept() {
 }
 
 #[tokio::test]
-async fn drafts_are_not_sold_and_not_told_of() {
+async fn draft_event_is_hidden_and_not_bookable() {
     let server = Server::new();
     let venue = server.venue().await;
     let draft = server.post("/events", "organiser", crate::harness::event_body(&venue)).await;
-    let id = draft.word("/id").to_owned();
+    let id = draft.text_at("/id").to_owned();
     let seats = server.get(&format!("/events/{id}/seats"), "organiser").await;
     let body = json!({"eventId": id, "seatIds": [seats.at("/seats/0")["id"]]});
     server.post("/bookings", "alice", body).await.problem(404, "event-not-found");
 }
 
 #[tokio::test]
-async fn a_cluster_that_is_away_is_a_503_that_says_when_to_come_back() {
+async fn unavailable_cluster_returns_503_with_retry_after() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;

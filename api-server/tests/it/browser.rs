@@ -14,7 +14,7 @@ use tokio::process::{Child, Command};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream};
 
-use crate::harness::PATIENCE;
+use crate::harness::TIMEOUT;
 
 /// Value of a script that ended because the browser went on to another page.
 const LEFT: &str = "left";
@@ -187,7 +187,7 @@ impl Browser {
                 self.complaints.extend(complaint(&told));
             }
         };
-        tokio::time::timeout(PATIENCE, answer).await.expect(method)
+        tokio::time::timeout(TIMEOUT, answer).await.expect(method)
     }
 
     pub(crate) async fn open(&mut self, url: &str) {
@@ -208,7 +208,7 @@ impl Browser {
             "new Promise((done) => {{ const end = Date.now() + {}; const look = () => {{ \
              const page = {FIND}; const found = (() => {script})(); \
              found || Date.now() > end ? done(found || null) : setTimeout(look, 30); }}; look(); }})",
-            PATIENCE.as_millis() / 4
+            TIMEOUT.as_millis() / 4
         );
         let mut found = json!(LEFT);
         while found == LEFT {
@@ -300,12 +300,12 @@ impl Browser {
 
     /// Types wherever the focus is.
     pub(crate) async fn type_keys(&mut self, text: &str) {
-        for letter in text.chars() {
-            let (key, code) = match letter {
+        for message in text.chars() {
+            let (key, code) = match message {
                 '\r' => ("Enter".to_owned(), 13),
-                letter => (letter.to_string(), 0),
+                message => (message.to_string(), 0),
             };
-            self.key(&key, &letter.to_string(), code).await;
+            self.key(&key, &message.to_string(), code).await;
         }
     }
 

@@ -7,7 +7,7 @@ use axum::http::Method;
 use serde_json::json;
 
 use crate::cluster::BEHIND_MS;
-use crate::harness::{PATIENCE, Reply, Server};
+use crate::harness::{Reply, Server, TIMEOUT};
 use crate::pages::{Browser, sign_up};
 
 const AGE: &str = "rowlock-age-ms";
@@ -19,11 +19,11 @@ fn age_ms(reply: &Reply) -> Option<u32> {
 async fn rename(server: &Server, event: &str, name: &str) {
     let (path, change) = (format!("/events/{event}"), json!({"name": name}));
     let renamed = server.call(Method::PATCH, &path, "organiser", "", Some(change)).await;
-    assert_eq!(renamed.word("/name"), name, "{}", renamed.text);
+    assert_eq!(renamed.text_at("/name"), name, "{}", renamed.text);
 }
 
 #[tokio::test]
-async fn p9_strangers_see_a_moment_ago_and_buyers_and_organisers_what_is() {
+async fn p9_anonymous_reads_may_be_stale_but_buyers_and_organisers_read_current_state() {
     let server = Server::new();
     let event = server.event_with(&server.venue().await, json!({"name": "Before"})).await;
     let path = format!("/events/{event}");
@@ -39,18 +39,18 @@ async fn p9_strangers_see_a_moment_ago_and_buyers_and_organisers_what_is() {
     let new = other.event().await;
 
     let before = server.get(&path, "").await;
-    assert!(is_behind(&before) && before.word("/name") == "Before", "{}", before.text);
+    assert!(is_behind(&before) && before.text_at("/name") == "Before", "{}", before.text);
     assert!(is_behind(&server.get(&format!("{path}/prices"), "").await));
     for who in ["bob", "organiser"] {
         let now = server.get(&path, who).await;
-        assert_eq!((now.word("/name"), age_ms(&now)), ("After", None), "{who}");
+        assert_eq!((now.text_at("/name"), age_ms(&now)), ("After", None), "{who}");
     }
     // Programs rely on the list of seats: it is never stale unless they allow it.
     let list = format!("{path}/seats");
     let now = server.get(&list, "").await;
-    assert_eq!((now.word("/seats/0/status"), age_ms(&now)), ("RESERVED", None));
+    assert_eq!((now.text_at("/seats/0/status"), age_ms(&now)), ("RESERVED", None));
     let old = server.get(&format!("{list}?maxAge=5"), "").await;
-    assert_eq!((old.word("/seats/0/status"), age_ms(&old)), ("AVAILABLE", Some(BEHIND_MS)));
+    assert_eq!((old.text_at("/seats/0/status"), age_ms(&old)), ("AVAILABLE", Some(BEHIND_MS)));
     // A follower may not know a new event yet: the leader says if there is none.
     assert_eq!(server.get(&format!("/events/{new}"), "").await.status, 200);
 
@@ -68,7 +68,7 @@ async fn p9_strangers_see_a_moment_ago_and_buyers_and_organisers_what_is() {
 }
 
 #[tokio::test]
-async fn p9_whoever_changed_something_here_sees_it_as_a_stranger_too() {
+async fn p9_anonymous_read_sees_changes_made_through_same_server() {
     let server = Server::new();
     let event = server.event().await;
     let path = format!("/events/{event}");
@@ -82,12 +82,12 @@ async fn p9_whoever_changed_something_here_sees_it_as_a_stranger_too() {
             let found = server.get(&path, "").await;
             // On a slow machine the change may be older by now than what the follower has.
             if began.elapsed() < Duration::from_millis(BEHIND_MS.into()) {
-                assert_eq!(found.word("/name"), name);
+                assert_eq!(found.text_at("/name"), name);
                 return;
             }
         }
     };
-    tokio::time::timeout(PATIENCE, seen).await.expect("a quick answer");
+    tokio::time::timeout(TIMEOUT, seen).await.expect("a quick answer");
 
     // First the follower fails, then the leader too: only then is the event unavailable.
     let follower = server.cluster.faults.follower.lock().unwrap().take();

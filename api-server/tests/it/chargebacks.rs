@@ -9,11 +9,11 @@ fn chargeback(reference: &str, amount: f64) -> Value {
 }
 
 #[tokio::test]
-async fn a_chargeback_is_on_record_once_and_seen_by_organisers_alone() {
+async fn chargeback_is_recorded_once_and_visible_only_to_organisers() {
     let server = Server::new();
     let event = server.event().await;
     let booked = server.book(&event, "alice").await;
-    let booking = booked.word("/bookingId");
+    let booking = booked.text_at("/bookingId");
     let path = format!("/bookings/{booking}/chargebacks");
     let early = server.post(&path, "organiser", chargeback("arn-1", 160.0)).await;
     early.problem(409, "booking-state-conflict");
@@ -36,7 +36,7 @@ async fn a_chargeback_is_on_record_once_and_seen_by_organisers_alone() {
 
     let marked = server.post(&path, "organiser", chargeback("arn-1", 160.0)).await;
     assert_eq!(marked.status, 200, "{}", marked.text);
-    assert_eq!(marked.word("/chargebacks/0/reference"), "arn-1");
+    assert_eq!(marked.text_at("/chargebacks/0/reference"), "arn-1");
     assert_eq!(
         (marked.at("/chargebacks/0/amount"), marked.at("/chargebacks/0/ticketsVoid")),
         (&json!(160.0), &json!(true))

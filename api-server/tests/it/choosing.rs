@@ -1,4 +1,4 @@
-//! Seats that a visitor has chosen stay chosen: over signing in, and over what others take meanwhile.
+//! A visitor's seat selection survives signing in, and other buyers taking some of the seats.
 
 use axum::http::Method;
 use serde_json::json;
@@ -8,11 +8,11 @@ use crate::pages::{Browser, field, location, sign_up};
 
 /// `text` as a field of a form.
 fn encoded(text: &str) -> String {
-    let letter = |byte: u8| match byte {
+    let message = |byte: u8| match byte {
         b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' => char::from(byte).to_string(),
         _ => format!("%{byte:02X}"),
     };
-    text.bytes().map(letter).collect()
+    text.bytes().map(message).collect()
 }
 
 /// Returns the address to which a form or a link leads after signing in.
@@ -43,7 +43,7 @@ fn is_chosen(page: &Reply, seat: &str) -> bool {
 }
 
 #[tokio::test]
-async fn what_was_chosen_is_held_once_its_visitor_has_an_account() {
+async fn selection_is_held_after_visitor_registers() {
     let server = Server::new();
     let (event, floor) = server.event_with_floor().await;
     let (path, seats) = (format!("/events/{event}"), server.seats(&event).await);
@@ -86,9 +86,9 @@ async fn a_forgotten_password_leads_back_to_the_seats() {
     let form = browser.open(&link).await;
     let fields = format!("email=ann%40example.org&next={}", encoded(&next(&form)));
     browser.submit(&form, "/forgotten-password", &fields).await;
-    let letters = server.until_letters(2).await;
+    let emails = server.until_emails(2).await;
     let start = "https://shop.example/reset-password";
-    let link = letters.iter().find_map(|letter| letter.split_once(start)).expect("a letter").1;
+    let link = emails.iter().find_map(|message| message.split_once(start)).expect("a letter").1;
     let form =
         browser.open(&format!("/reset-password{}", link.split_whitespace().next().unwrap())).await;
     let (token, back) = (field(&form.text, "token"), encoded(&next(&form)));
@@ -102,7 +102,7 @@ async fn a_forgotten_password_leads_back_to_the_seats() {
 }
 
 #[tokio::test]
-async fn of_two_buyers_the_slower_one_keeps_what_is_left() {
+async fn slower_buyer_keeps_the_rest_of_their_selection() {
     let server = Server::new();
     let (event, floor) = server.event_with_floor().await;
     let (path, seats) = (format!("/events/{event}"), server.seats(&event).await);
@@ -122,7 +122,7 @@ async fn of_two_buyers_the_slower_one_keeps_what_is_left() {
 }
 
 #[tokio::test]
-async fn the_links_at_the_top_lead_back_to_the_page() {
+async fn header_links_return_to_current_page() {
     let server = Server::new();
     let path = format!("/events/{}?section=BALCONY", server.event().await);
     let mut browser = Browser::new(&server);
@@ -138,7 +138,7 @@ fn page_link(path: &str) -> String {
 }
 
 #[tokio::test]
-async fn visitors_say_whom_the_places_are_for() {
+async fn visitor_chooses_ticket_type_for_each_place() {
     let server = Server::new();
     let event = server.event().await;
     let (path, seats) = (format!("/events/{event}"), server.seats(&event).await);

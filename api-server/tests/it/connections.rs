@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::harness::PATIENCE;
+use crate::harness::TIMEOUT;
 
 struct Served {
     address: SocketAddr,
@@ -56,7 +56,7 @@ async fn rest(stream: &mut TcpStream) -> String {
     let mut text = Vec::new();
     let read = stream.read_to_end(&mut text);
     // A connection that is cut off is closed too.
-    drop(tokio::time::timeout(PATIENCE, read).await.expect("an end"));
+    drop(tokio::time::timeout(TIMEOUT, read).await.expect("an end"));
     String::from_utf8(text).unwrap()
 }
 
@@ -74,7 +74,7 @@ async fn a_request_is_answered_and_its_peer_is_known() {
 }
 
 #[tokio::test]
-async fn who_does_not_say_what_it_wants_in_time_is_let_go() {
+async fn slow_client_is_disconnected_after_timeout() {
     let head_time = Duration::from_millis(100);
     let served = Served::start(Limits { head_time, ..Limits::default() }).await;
     for head in ["", "GET / HT", "GET / HTTP/1.1\r\nhost: x\r\nx-slow: "] {
@@ -84,7 +84,7 @@ async fn who_does_not_say_what_it_wants_in_time_is_let_go() {
 }
 
 #[tokio::test]
-async fn heads_have_their_bounds() {
+async fn oversized_request_head_is_refused() {
     let limits = Limits { headers: 10, head_bytes: 16 << 10, ..Limits::default() };
     let served = Served::start(limits).await;
     let many: String = (0..11).map(|number| format!("x-{number}: y\r\n")).collect();
@@ -97,7 +97,7 @@ async fn heads_have_their_bounds() {
 }
 
 #[tokio::test]
-async fn more_connections_than_there_is_room_for_wait() {
+async fn connections_over_limit_wait() {
     let served = Served::start(Limits { connections: 1, ..Limits::default() }).await;
     let mut first = served.connect().await;
     first.write_all(b"GET / HTTP/1.1\r\nhost: x\r\n\r\n").await.unwrap();
@@ -111,7 +111,7 @@ async fn more_connections_than_there_is_room_for_wait() {
 }
 
 #[tokio::test]
-async fn a_server_that_stops_ends_what_was_begun_and_takes_no_more() {
+async fn shutdown_finishes_open_requests_and_refuses_new_ones() {
     let mut served = Served::start(Limits::default()).await;
     let mut idle = served.connect().await;
     idle.write_all(b"GET / HTTP/1.1\r\nhost: x\r\n\r\n").await.unwrap();
@@ -126,17 +126,17 @@ async fn a_server_that_stops_ends_what_was_begun_and_takes_no_more() {
     served.ends.send(()).await.unwrap();
     let reply = rest(&mut slow).await;
     assert!(reply.starts_with("HTTP/1.1 200") && reply.ends_with("slow"), "{reply}");
-    tokio::time::timeout(PATIENCE, served.task).await.unwrap().unwrap();
+    tokio::time::timeout(TIMEOUT, served.task).await.unwrap().unwrap();
     assert!(TcpStream::connect(served.address).await.is_err());
 }
 
 #[tokio::test]
-async fn what_does_not_end_in_time_is_cut_off() {
+async fn shutdown_aborts_requests_after_grace_period() {
     let limits = Limits { drain_time: Duration::from_millis(50), ..Limits::default() };
     let mut served = Served::start(limits).await;
     let mut slow = served.connect().await;
     slow.write_all(b"GET /slow HTTP/1.1\r\nhost: x\r\n\r\n").await.unwrap();
     served.began.recv().await.unwrap();
     served.stop.cancel();
-    tokio::time::timeout(PATIENCE, served.task).await.unwrap().unwrap();
+    tokio::time::timeout(TIMEOUT, served.task).await.unwrap().unwrap();
 }

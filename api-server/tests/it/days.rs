@@ -38,7 +38,7 @@ impl Festival {
 
     async fn days(&self, places: u32) -> Value {
         let event = self.server.get(&format!("/events/{}", self.event), "").await;
-        let zone = TimeZone::get(event.word("/timeZone")).unwrap();
+        let zone = TimeZone::get(event.text_at("/timeZone")).unwrap();
         let now = i64::try_from(self.server.cluster.clock_ms()).unwrap();
         let now = Timestamp::from_millisecond(now).unwrap().to_zoned_datetime(zone).datetime();
         // A night belongs to the day before.
@@ -66,14 +66,14 @@ impl Festival {
     }
 
     async fn scan(&self, paid: &Reply, ticket: usize) -> Reply {
-        let ticket = paid.word(&format!("/tickets/{ticket}/ticketId"));
+        let ticket = paid.text_at(&format!("/tickets/{ticket}/ticketId"));
         let body = json!({"ticketId": ticket, "door": "North"});
         self.server.post("/tickets/redeem", "door", body).await
     }
 }
 
 #[tokio::test]
-async fn passes_and_tickets_for_a_day_share_the_hall() {
+async fn passes_and_day_tickets_share_capacity() {
     let festival = Festival::new().await;
     let server = &festival.server;
     let passes = festival.hold("anna", 2, "Weekend pass").await;
@@ -82,7 +82,7 @@ async fn passes_and_tickets_for_a_day_share_the_hall() {
     assert_eq!(festival.left().await, [1, 0, 0]);
     let refused = festival.hold("carl", 1, "Saturday").await;
     refused.problem(409, "capacity-reached");
-    assert_eq!((refused.word("/name"), refused.at("/available")), ("Saturday", &json!(0)));
+    assert_eq!((refused.text_at("/name"), refused.at("/available")), ("Saturday", &json!(0)));
 
     // The shop offers what is left.
     let mut browser = Browser::new(server);
@@ -97,13 +97,13 @@ async fn passes_and_tickets_for_a_day_share_the_hall() {
     // Seats are free, but nobody could use them.
     assert_eq!(festival.hold("carl", 1, "Friday").await.status, 201);
     let event = server.get(&path, "").await;
-    assert_eq!(event.word("/status"), "SOLD_OUT", "{}", event.text);
+    assert_eq!(event.text_at("/status"), "SOLD_OUT", "{}", event.text);
     let less = festival.put("capacities", festival.days(2).await).await;
     less.problem(409, "capacity-in-use");
-    assert_eq!((less.word("/name"), less.at("/minPlaces")), ("Friday", &json!(3)));
+    assert_eq!((less.text_at("/name"), less.at("/minPlaces")), ("Friday", &json!(3)));
 
     // A pass that is refunded frees a ticket for each of its days.
-    let refund = format!("/bookings/{}/refund", passes.word("/bookingId"));
+    let refund = format!("/bookings/{}/refund", passes.text_at("/bookingId"));
     let back = server.post(&refund, "organiser", json!({"places": [0], "reason": "ill"})).await;
     assert_eq!(back.status, 200, "{}", back.text);
     assert_eq!(festival.left().await, [1, 1, 1]);
@@ -112,7 +112,7 @@ async fn passes_and_tickets_for_a_day_share_the_hall() {
 }
 
 #[tokio::test]
-async fn a_standing_area_has_its_places_each_day() {
+async fn standing_area_has_full_capacity_each_day() {
     let festival = Festival::new().await;
     let set = festival.put("capacities", festival.days(9).await).await;
     assert_eq!(set.status, 200, "{}", set.text);
@@ -120,7 +120,7 @@ async fn a_standing_area_has_its_places_each_day() {
     for ticket_type in ["Friday", "Weekend pass"] {
         let full = festival.hold("bert", 1, ticket_type).await;
         full.problem(409, "capacity-reached");
-        assert_eq!((full.word("/name"), full.at("/available")), ("Friday", &json!(0)));
+        assert_eq!((full.text_at("/name"), full.at("/available")), ("Friday", &json!(0)));
     }
     assert_eq!(festival.hold("carl", 4, "Saturday").await.status, 201);
     // The tickets that were sold would not fit on one day.
@@ -129,7 +129,7 @@ async fn a_standing_area_has_its_places_each_day() {
 }
 
 #[tokio::test]
-async fn p7_a_pass_lets_in_once_on_each_of_its_days() {
+async fn p7_pass_admits_once_per_day() {
     let festival = Festival::new().await;
     let server = &festival.server;
     let pass = server.pay(&festival.hold("anna", 1, "Weekend pass").await, "anna").await;
@@ -141,7 +141,7 @@ async fn p7_a_pass_lets_in_once_on_each_of_its_days() {
     let list = server.get(&format!("/events/{}/door-list", festival.event), "door").await;
     assert_eq!(list.at("/tickets/1/days/0/from"), early.at("/validFrom"), "{}", list.text);
 
-    let opens: Timestamp = early.word("/validFrom").parse().unwrap();
+    let opens: Timestamp = early.text_at("/validFrom").parse().unwrap();
     let opens_ms = u64::try_from(opens.as_millisecond()).unwrap();
     server.cluster.advance(opens_ms - server.cluster.clock_ms());
     for ticket in [&pass, &saturday] {
@@ -189,7 +189,7 @@ async fn an_organiser_sets_capacities_at_the_desk() {
 }
 
 #[tokio::test]
-async fn a_capacity_that_makes_no_sense_is_refused() {
+async fn invalid_capacity_is_refused() {
     let festival = Festival::new().await;
     let capacity = |changes: Value| {
         let mut one = json!({"name": "Friday", "places": 3, "ticketTypes": ["Friday"]});

@@ -125,7 +125,7 @@ fn expressions(value: &Value, found: &mut Vec<String>) {
 }
 
 #[test]
-fn an_expression_asks_for_its_metrics() {
+fn metric_names_are_extracted_from_expression() {
     let names = |text| asked(text).into_iter().collect::<Vec<_>>();
     let text = "sum by (le) (rate(a_bucket{x=\"b c\"}[5m])) > 0.10 or b offset 30s == 1";
     assert_eq!(names(text), ["a_bucket", "b"]);
@@ -136,7 +136,7 @@ fn an_expression_asks_for_its_metrics() {
 }
 
 #[test]
-fn alerts_and_dashboard_ask_for_what_is_exported() {
+fn alerts_and_dashboard_use_only_exported_metrics() {
     let exported = all_exported();
     assert!(exported.contains("bookings_total") && exported.contains("rowlock_entry_seconds_sum"));
     let alerts = alerts();
@@ -175,7 +175,7 @@ fn alerts_fire_when_they_should() {
 }
 
 #[test]
-fn every_alert_and_metric_of_the_documents_is_there() {
+fn every_documented_alert_and_metric_exists() {
     let runbook = read("docs/ALERTS.md");
     for (name, _) in alerts() {
         assert!(runbook.contains(&format!("`{name}`")), "nobody is told what to do about {name}");

@@ -15,21 +15,21 @@ async fn book(server: &Server, event: &str, who: &str, seat: usize) -> String {
     let body = json!({"eventId": event, "seatIds": [seats[seat]]});
     let booked = server.post("/bookings", who, body).await;
     assert_eq!(booked.status, 201, "{}", booked.text);
-    booked.word("/bookingId").to_owned()
+    booked.text_at("/bookingId").to_owned()
 }
 
 #[tokio::test]
-async fn the_desk_sells_for_money_and_gives_away() {
+async fn desk_sells_paid_and_complimentary_tickets() {
     let server = Server::new();
     let event = server.event().await;
     let id = book(&server, &event, "alice", 0).await;
     let cash = json!({"tender": "cash", "amount": 80, "reference": "till-7"});
     let sold = confirm(&server, &id, "organiser", "k", cash.clone()).await;
     assert_eq!(sold.status, 200, "{}", sold.text);
-    assert_eq!((sold.word("/status"), sold.at("/paymentId")), ("CONFIRMED", &Value::Null));
+    assert_eq!((sold.text_at("/status"), sold.at("/paymentId")), ("CONFIRMED", &Value::Null));
     assert_eq!(sold.at("/tickets").as_array().unwrap().len(), 1);
     assert_eq!(
-        (sold.word("/receipts/0/tender"), sold.word("/receipts/0/reference")),
+        (sold.text_at("/receipts/0/tender"), sold.text_at("/receipts/0/reference")),
         ("cash", "till-7")
     );
     assert_eq!(confirm(&server, &id, "organiser", "k", cash.clone()).await.json, sold.json);
@@ -40,11 +40,11 @@ async fn the_desk_sells_for_money_and_gives_away() {
     let id = book(&server, &event, "bob", 3).await;
     let gift = json!({"tender": "complimentary", "reason": "press"});
     let given = confirm(&server, &id, "organiser", "", gift).await;
-    assert_eq!((given.status.as_u16(), given.word("/receipts/0/reason")), (200, "press"));
+    assert_eq!((given.status.as_u16(), given.text_at("/receipts/0/reason")), (200, "press"));
     // The reason is only for the seller.
     let seen = server.get(&format!("/bookings/{id}"), "bob").await;
     assert_eq!(
-        (seen.word("/receipts/0/tender"), seen.at("/receipts/0/reason")),
+        (seen.text_at("/receipts/0/tender"), seen.at("/receipts/0/reason")),
         ("complimentary", &Value::Null)
     );
     assert_eq!(server.ledger_lines("charge"), 0);
@@ -62,7 +62,7 @@ async fn the_desk_sells_for_money_and_gives_away() {
     assert_eq!(sums.status, 200, "{}", sums.text);
     assert_eq!((sums.at("/cash"), sums.at("/provider")), (&json!(80.0), &json!(80.0)));
     assert_eq!((sums.at("/bookingsSold"), sums.at("/complimentary")), (&json!(3), &json!(1)));
-    assert_eq!((sums.word("/currency"), sums.at("/owed")), ("USD", &json!(0.0)));
+    assert_eq!((sums.text_at("/currency"), sums.at("/owed")), ("USD", &json!(0.0)));
 }
 
 /// An event with twelve seats, of which one user may have four.
@@ -78,7 +78,7 @@ async fn limited(server: &Server) -> String {
     }
     let venue = server.post("/venues", "organiser", hall).await;
     assert_eq!(venue.status, 201, "{}", venue.text);
-    server.event_with(venue.word("/id"), json!({"maxSeatsPerUser": 4})).await
+    server.event_with(venue.text_at("/id"), json!({"maxSeatsPerUser": 4})).await
 }
 
 #[tokio::test]
@@ -101,12 +101,17 @@ async fn the_desk_serves_one_customer_after_the_other() {
     hold("alice", String::new()).await.problem(403, "not-allowed");
     for customer in 0..10 {
         let held = hold("organiser", format!("k{customer}")).await;
-        assert_eq!((held.status.as_u16(), held.word("/status")), (201, "PENDING"), "{}", held.text);
+        assert_eq!(
+            (held.status.as_u16(), held.text_at("/status")),
+            (201, "PENDING"),
+            "{}",
+            held.text
+        );
         assert_eq!(hold("organiser", format!("k{customer}")).await.json, held.json, "P4");
         let paid = json!({"tender": "cash", "amount": held.at("/totalAmount"), "reference": customer.to_string()});
-        let sold = confirm(&server, held.word("/bookingId"), "organiser", "", paid).await;
+        let sold = confirm(&server, held.text_at("/bookingId"), "organiser", "", paid).await;
         assert_eq!(
-            (sold.status.as_u16(), sold.word("/status")),
+            (sold.status.as_u16(), sold.text_at("/status")),
             (200, "CONFIRMED"),
             "{}",
             sold.text
@@ -115,7 +120,7 @@ async fn the_desk_serves_one_customer_after_the_other() {
 }
 
 #[tokio::test]
-async fn what_is_kept_for_a_channel_needs_its_code_at_the_desk_too() {
+async fn desk_needs_access_code_for_allocated_seats() {
     let server = Server::new();
     let event = server.event().await;
     let seat = server.seats(&event).await.remove(0);
@@ -134,11 +139,11 @@ async fn what_is_kept_for_a_channel_needs_its_code_at_the_desk_too() {
     hold(json!({"seatIds": [seat], "accessCode": "x"})).await.problem(403, "access-code-unknown");
     hold(json!({"accessCode": "fan-1"})).await.problem(400, "malformed");
     let held = hold(json!({"seatIds": [seat], "accessCode": "fan-1"})).await;
-    assert_eq!((held.status.as_u16(), held.word("/channel")), (201, "Fans"), "{}", held.text);
+    assert_eq!((held.status.as_u16(), held.text_at("/channel")), (201, "Fans"), "{}", held.text);
 }
 
 #[tokio::test]
-async fn who_holds_it_takes_only_what_costs_nothing() {
+async fn customer_can_confirm_only_free_booking_directly() {
     let server = Server::new();
     let event = server.event().await;
     let id = book(&server, &event, "alice", 0).await;
@@ -161,11 +166,11 @@ async fn who_holds_it_takes_only_what_costs_nothing() {
     let path = format!("/bookings/{id}/promotion");
     assert_eq!(server.post(&path, "alice", json!({"code": "GUEST"})).await.status, 200);
     let taken = confirm(&server, &id, "alice", "", free()).await;
-    assert_eq!((taken.status.as_u16(), taken.word("/status")), (200, "CONFIRMED"));
+    assert_eq!((taken.status.as_u16(), taken.text_at("/status")), (200, "CONFIRMED"));
 }
 
 #[tokio::test]
-async fn a_wrong_sale_changes_nothing() {
+async fn invalid_desk_sale_changes_nothing() {
     let server = Server::new();
     let event = server.event().await;
     let id = book(&server, &event, "alice", 0).await;
@@ -181,7 +186,7 @@ async fn a_wrong_sale_changes_nothing() {
     for (body, field) in wrong {
         let refused = confirm(&server, &id, "organiser", "", body).await;
         refused.problem(422, "invalid");
-        assert_eq!(refused.word("/field"), field, "{}", refused.text);
+        assert_eq!(refused.text_at("/field"), field, "{}", refused.text);
     }
     let less = json!({"tender": "cash", "amount": 79, "reference": "r"});
     confirm(&server, &id, "organiser", "", less.clone()).await.problem(422, "amount-mismatch");
@@ -189,7 +194,7 @@ async fn a_wrong_sale_changes_nothing() {
     confirm(&server, &id, "organiser", "", unknown).await.problem(400, "malformed");
     confirm(&server, "bkg-x", "organiser", "", less).await.problem(404, "booking-not-found");
     let read = server.get(&format!("/bookings/{id}"), "alice").await;
-    assert_eq!((read.word("/status"), read.at("/receipts")), ("PENDING", &Value::Null));
+    assert_eq!((read.text_at("/status"), read.at("/receipts")), ("PENDING", &Value::Null));
     server.cluster.advance(601_000);
     let late = json!({"tender": "cash", "amount": 80, "reference": "r"});
     confirm(&server, &id, "organiser", "", late).await.problem(409, "booking-expired");

@@ -123,7 +123,7 @@ async fn a_link_signs_in_and_shows_the_page_once() {
 async fn a_clerk_counts_a_shift_and_managers_see_it() {
     let world = World::of_organisation().await;
     let server = &world.server;
-    server.settle("sam").await;
+    server.add_user("sam").await;
     let desk = format!("{}/desk/", server.serve().await);
     let enter = |who| format!("{desk}#token={}", server.token(who, Role::Customer));
     let mut page = Browser::start(Screen::Phone).await;
@@ -139,7 +139,7 @@ async fn a_clerk_counts_a_shift_and_managers_see_it() {
     for (seat, tender) in world.seats.iter().zip(["cash", "card"]) {
         let held = format!("/events/{}/bookings", world.event);
         let held = server.post(&held, "sam", json!({"seatIds": [seat]})).await;
-        let sale = format!("/bookings/{}/confirm-direct", held.word("/bookingId"));
+        let sale = format!("/bookings/{}/confirm-direct", held.text_at("/bookingId"));
         let paid = json!({"tender": tender, "amount": 80, "reference": "till-1"});
         assert_eq!(server.post(&sale, "sam", paid).await.status, 200);
     }

@@ -82,7 +82,7 @@ async fn p7_a_door_scans_goes_offline_and_sends_later() {
     let paid = server.pay(&booked, "alice").await;
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("ticket.y4m");
-    film(&path, paid.word("/tickets/1/code"));
+    film(&path, paid.text_at("/tickets/1/code"));
     let network = Network::to(&server.serve().await).await;
     let film = format!("--use-file-for-fake-video-capture={}", path.display());
     let options = ["--use-fake-device-for-media-stream", &film];
@@ -95,7 +95,7 @@ async fn p7_a_door_scans_goes_offline_and_sends_later() {
     phone.see("0 of 2 are in").await;
 
     // One ticket is admitted by the server.
-    phone.type_keys(&format!("{}\r", paid.word("/tickets/0/code"))).await;
+    phone.type_keys(&format!("{}\r", paid.text_at("/tickets/0/code"))).await;
     phone.see("Come in").await;
     phone.check("door-come-in").await;
     let path = format!("/events/{event}/admissions");
@@ -117,16 +117,16 @@ async fn p7_a_door_scans_goes_offline_and_sends_later() {
 
     // The scan is sent once the network is back, and counts once.
     network.works.send_replace(true);
-    let counts = server.until_to(&path, "door", |reply| reply.at("/admitted") == 2).await;
+    let counts = server.until_as(&path, "door", |reply| reply.at("/admitted") == 2).await;
     assert_eq!(counts.at("/doors"), &json!([{"door": "North", "admitted": 2}]), "{}", counts.text);
     phone.see("2 of 2 are in").await;
 }
 
 #[tokio::test]
-async fn a_scanner_that_types_and_a_name_let_in_too() {
+async fn door_admits_by_keyboard_scanner_and_by_name() {
     let server = Server::new();
     let event = server.event().await;
-    server.settle("alice").await;
+    server.add_user("alice").await;
     let booked = server.book(&event, "alice").await;
     let paid = server.pay(&booked, "alice").await;
     let url = server.serve().await;
@@ -139,7 +139,7 @@ async fn a_scanner_that_types_and_a_name_let_in_too() {
     desk.see("0 of 2 are in").await;
     desk.check("door-scanning").await;
     // Typing works wherever the focus is.
-    let code = paid.word("/tickets/0/code");
+    let code = paid.text_at("/tickets/0/code");
     desk.type_keys(&format!("{code}\r")).await;
     desk.see("BALCONY · row A · seat 1").await;
     desk.type_keys(&format!("{code}\r")).await;
@@ -153,10 +153,10 @@ async fn a_scanner_that_types_and_a_name_let_in_too() {
     desk.click("Let in").await;
     desk.see("Come in").await;
     let path = format!("/events/{event}/admissions");
-    server.until_to(&path, "door", |reply| reply.at("/admitted") == 2).await;
+    server.until_as(&path, "door", |reply| reply.at("/admitted") == 2).await;
     // A mistake is taken back.
     desk.click("Undo").await;
-    server.until_to(&path, "door", |reply| reply.at("/admitted") == 1).await;
+    server.until_as(&path, "door", |reply| reply.at("/admitted") == 1).await;
 
     // The browser closes the page's storage. The next scan still has a verdict.
     let close = "new Promise((done) => { \
@@ -200,7 +200,7 @@ async fn of_two_codes_in_the_picture_the_middle_one_is_scanned() {
 }
 
 #[tokio::test]
-async fn a_phone_alone_knows_from_its_list_who_left_by_another_door() {
+async fn offline_door_knows_from_door_list_who_left_by_another_door() {
     let server = Server::new();
     let event = server.event().await;
     let booked = server.book(&event, "alice").await;
@@ -212,7 +212,7 @@ async fn a_phone_alone_knows_from_its_list_who_left_by_another_door() {
     phone.see("Dvořák: New World").await;
     phone.click("Start scanning").await;
     phone.see("0 of 2 are in").await;
-    let code = paid.word("/tickets/0/code");
+    let code = paid.text_at("/tickets/0/code");
     phone.type_keys(&format!("{code}\r")).await;
     phone.see("Come in").await;
     let body = json!({"code": code, "door": "South", "eventId": event});
@@ -229,15 +229,15 @@ async fn a_phone_alone_knows_from_its_list_who_left_by_another_door() {
 }
 
 #[tokio::test]
-async fn a_door_is_told_who_is_to_come() {
+async fn door_page_shows_expected_visitors() {
     let server = Server::new();
     let event = server.event().await;
-    server.settle("alice").await;
+    server.add_user("alice").await;
     let booked = server.book(&event, "alice").await;
     let path = format!("/events/{event}/door-list");
     assert_eq!(server.get(&path, "door").await.at("/tickets"), &json!([]));
     let paid = server.pay(&booked, "alice").await;
-    let body = json!({"ticketId": paid.word("/tickets/0/ticketId"), "door": "North"});
+    let body = json!({"ticketId": paid.text_at("/tickets/0/ticketId"), "door": "North"});
     assert_eq!(server.post("/tickets/redeem", "door", body).await.status, 200);
     let list = server.get(&path, "door").await;
     assert_eq!(list.at("/acceptsTestTickets"), true);

@@ -35,34 +35,34 @@ async fn pass_on(server: &Server, who: &str, key: &str, ticket: &Value, to: Valu
 }
 
 #[tokio::test]
-async fn p7_a_ticket_is_let_in_once() {
+async fn p7_ticket_is_admitted_once() {
     let server = Server::new();
     let tickets = tickets(&server).await;
     assert_eq!(tickets.len(), 3);
     let welcome = scan(&server, "door", "scan-1", &tickets[0]).await;
     assert_eq!(welcome.status, 200, "{}", welcome.text);
-    assert_eq!((welcome.word("/status"), welcome.word("/door")), ("REDEEMED", "North"));
-    assert_eq!(welcome.word("/seat/section"), "BALCONY");
+    assert_eq!((welcome.text_at("/status"), welcome.text_at("/door")), ("REDEEMED", "North"));
+    assert_eq!(welcome.text_at("/seat/section"), "BALCONY");
     // Repeating a scan changes nothing; another scan is told when and where the first was.
     assert_eq!(scan(&server, "door", "scan-1", &tickets[0]).await.status, 200);
     let refused = scan(&server, "door", "scan-2", &tickets[0]).await;
     refused.problem(409, "ticket-redeemed");
-    assert_eq!(refused.word("/door"), "North");
+    assert_eq!(refused.text_at("/door"), "North");
     assert_eq!(refused.at("/redeemedAt"), welcome.at("/redeemedAt"));
     let standing = scan(&server, "organiser", "", &tickets[2]).await;
     assert_eq!(standing.status, 200, "{}", standing.text);
     let label = json!({"section": "Pit", "row": "", "seatNumber": ""});
     assert_eq!(standing.at("/seat"), &label);
     let used = server.get(&format!("/tickets/{}", word(&tickets[0], "ticketId")), "alice").await;
-    assert_eq!(used.word("/status"), "REDEEMED");
+    assert_eq!(used.text_at("/status"), "REDEEMED");
     for name in ["/redeemedAt", "/eventId"] {
-        assert!(!used.word(name).is_empty(), "{}", used.text);
+        assert!(!used.text_at(name).is_empty(), "{}", used.text);
         assert_eq!(used.at(name), welcome.at(name), "{name}");
     }
 }
 
 #[tokio::test]
-async fn a_ticket_for_another_evening_is_refused_and_stays_good() {
+async fn ticket_for_another_event_is_refused_and_stays_valid() {
     let server = Server::new();
     let venue = server.venue().await;
     let tonight = server.event_with(&venue, json!({"name": "Matinee"})).await;
@@ -76,15 +76,18 @@ async fn a_ticket_for_another_evening_is_refused_and_stays_good() {
     };
     let refused = redeem("door", &tonight).await;
     refused.problem(409, "ticket-of-another-event");
-    assert_eq!(refused.word("/eventId"), other);
-    assert_eq!(refused.word("/eventName"), "Dvořák: New World");
-    assert_eq!(refused.word("/eventDate"), "2099-12-16T19:00:00Z");
-    // Only those who let people in are told which event a ticket is for.
+    assert_eq!(refused.text_at("/eventId"), other);
+    assert_eq!(refused.text_at("/eventName"), "Dvořák: New World");
+    assert_eq!(refused.text_at("/eventDate"), "2099-12-16T19:00:00Z");
+    // Only door staff learn which event a ticket is for.
     redeem("alice", &tonight).await.problem(403, "not-allowed");
     redeem("door", "evt-0").await.problem(404, "event-not-found");
     // A door that sends in its offline scans gets the same answer.
     let merged = send_in(&server, &tonight, &[kept("a", &ticket)]).await;
-    assert_eq!((statuses(&merged), merged.word("/results/0/eventId")), (vec!["UNKNOWN"], &*other));
+    assert_eq!(
+        (statuses(&merged), merged.text_at("/results/0/eventId")),
+        (vec!["UNKNOWN"], &*other)
+    );
 
     assert_eq!(redeem("door", &other).await.status, 200);
     let undo = |event: &str| {
@@ -94,11 +97,11 @@ async fn a_ticket_for_another_evening_is_refused_and_stays_good() {
     };
     undo(&tonight).await.problem(409, "ticket-of-another-event");
     redeem("door", &other).await.problem(409, "ticket-redeemed");
-    assert_eq!(undo(&other).await.word("/status"), "VALID");
+    assert_eq!(undo(&other).await.text_at("/status"), "VALID");
 }
 
 #[tokio::test]
-async fn only_those_at_the_door_let_in_and_doors_undo_for_ten_minutes() {
+async fn only_door_staff_admit_and_can_undo_for_ten_minutes() {
     let server = Server::new();
     let tickets = tickets(&server).await;
     scan(&server, "alice", "", &tickets[0]).await.problem(403, "not-allowed");
@@ -110,14 +113,14 @@ async fn only_those_at_the_door_let_in_and_doors_undo_for_ten_minutes() {
         async move { server.call(Method::POST, &path, who, key, None).await }
     };
     undo("alice", "", &tickets[0]).await.problem(403, "not-allowed");
-    assert_eq!(undo("door", "", &tickets[0]).await.word("/status"), "VALID");
+    assert_eq!(undo("door", "", &tickets[0]).await.text_at("/status"), "VALID");
     assert_eq!(scan(&server, "door", "", &tickets[0]).await.status, 200);
     server.cluster.advance(11 * 60_000);
     assert_eq!(scan(&server, "door", "", &tickets[1]).await.status, 200);
     undo("door", "", &tickets[0]).await.problem(403, "not-allowed");
     for _ in 0..2 {
         let undone = undo("admin", "k", &tickets[0]).await;
-        assert_eq!((undone.status.as_u16(), undone.word("/status")), (200, "VALID"));
+        assert_eq!((undone.status.as_u16(), undone.text_at("/status")), (200, "VALID"));
         assert!(undone.at("/redeemedAt").is_null());
     }
     undo("admin", "", &tickets[0]).await.problem(409, "ticket-not-redeemed");
@@ -126,31 +129,31 @@ async fn only_those_at_the_door_let_in_and_doors_undo_for_ten_minutes() {
 }
 
 #[tokio::test]
-async fn somebody_without_a_code_comes_in_by_booking_or_ticket() {
+async fn visitor_without_code_is_admitted_by_reference_or_ticket_id() {
     let server = Server::new();
     let event = server.event().await;
     let booked = server.book(&event, "alice").await;
     let seats = server.seats(&event).await;
     let single = json!({"eventId": event, "seatIds": [seats[4]]});
     let single = server.post("/bookings", "bob", single).await;
-    let reference = single.word("/bookingReference");
+    let reference = single.text_at("/bookingReference");
     let body = json!({"bookingReference": reference, "door": "North", "eventId": event});
     server.post("/tickets/redeem", "door", body.clone()).await.problem(409, "ticket-void");
     server.pay(&single, "bob").await;
     let welcome = server.post("/tickets/redeem", "door", body.clone()).await;
     assert_eq!(welcome.status, 200, "{}", welcome.text);
     assert_eq!(
-        (welcome.word("/status"), welcome.word("/bookingReference")),
+        (welcome.text_at("/status"), welcome.text_at("/bookingReference")),
         ("REDEEMED", reference)
     );
     server.post("/tickets/redeem", "door", body).await.problem(409, "ticket-redeemed");
 
     let paid = server.pay(&booked, "alice").await;
-    let body = json!({"bookingReference": booked.word("/bookingReference"), "door": "North"});
+    let body = json!({"bookingReference": booked.text_at("/bookingReference"), "door": "North"});
     server.post("/tickets/redeem", "alice", body.clone()).await.problem(403, "not-allowed");
     let several = server.post("/tickets/redeem", "door", body).await;
     several.problem(422, "invalid");
-    assert_eq!(several.word("/field"), "ticketId");
+    assert_eq!(several.text_at("/field"), "ticketId");
     let listed = several.at("/tickets").as_array().unwrap();
     assert_eq!(listed.len(), 2);
     assert_eq!(
@@ -171,7 +174,7 @@ async fn somebody_without_a_code_comes_in_by_booking_or_ticket() {
 }
 
 #[tokio::test]
-async fn what_is_no_code_of_ours_is_not_let_in() {
+async fn foreign_or_altered_code_is_refused() {
     let server = Server::new();
     let tickets = tickets(&server).await;
     let code = word(&tickets[0], "code");
@@ -188,23 +191,23 @@ async fn what_is_no_code_of_ours_is_not_let_in() {
 }
 
 #[tokio::test]
-async fn a_ticket_that_is_passed_on_has_a_new_code_for_its_new_holder_only() {
+async fn transferred_ticket_has_new_code_visible_only_to_new_holder() {
     let server = Server::new();
     let tickets = tickets(&server).await;
     let path = format!("/tickets/{}", word(&tickets[0], "ticketId"));
     let to_bob = json!({"userId": "bob"});
-    server.settle("bob").await;
-    server.settle("carol").await;
+    server.add_user("bob").await;
+    server.add_user("carol").await;
     pass_on(&server, "bob", "", &tickets[0], to_bob.clone()).await.problem(404, "ticket-not-found");
     for _ in 0..2 {
         let passed = pass_on(&server, "alice", "k", &tickets[0], to_bob.clone()).await;
-        assert_eq!((passed.status.as_u16(), passed.word("/status")), (200, "TRANSFERRED"));
+        assert_eq!((passed.status.as_u16(), passed.text_at("/status")), (200, "TRANSFERRED"));
     }
     server.get(&path, "alice").await.problem(404, "ticket-not-found");
     server.get(&format!("{path}/download"), "alice").await.problem(404, "ticket-not-found");
     let bobs = server.get(&path, "bob").await;
-    assert_eq!((bobs.status.as_u16(), bobs.word("/status")), (200, "VALID"));
-    assert!(bobs.word("/code").starts_with("RWL2."), "{}", bobs.text);
+    assert_eq!((bobs.status.as_u16(), bobs.text_at("/status")), (200, "VALID"));
+    assert!(bobs.text_at("/code").starts_with("RWL2."), "{}", bobs.text);
     let page = server.get(&format!("{path}/download"), "bob").await;
     assert!(page.text.contains("data:image/png"));
     scan(&server, "door", "", &tickets[0]).await.problem(409, "ticket-replaced");
@@ -215,19 +218,19 @@ async fn a_ticket_that_is_passed_on_has_a_new_code_for_its_new_holder_only() {
 }
 
 #[tokio::test]
-async fn the_buyer_sees_that_a_ticket_is_passed_on_and_not_its_code() {
+async fn buyer_sees_transfer_but_not_new_code() {
     let server = Server::new();
     let (event, _) = server.event_with_floor().await;
     let booked = server.book(&event, "alice").await;
     let tickets = server.pay(&booked, "alice").await;
-    server.settle("bob").await;
+    server.add_user("bob").await;
     let passed =
         pass_on(&server, "alice", "", tickets.at("/tickets/1"), json!({"userId": "bob"})).await;
     assert_eq!(passed.status, 200, "{}", passed.text);
-    let path = format!("/bookings/{}", booked.word("/bookingId"));
+    let path = format!("/bookings/{}", booked.text_at("/bookingId"));
     let seen = server.get(&path, "alice").await;
-    assert_eq!(seen.word("/tickets/0/status"), "VALID");
-    assert_eq!(seen.word("/tickets/1/status"), "TRANSFERRED");
+    assert_eq!(seen.text_at("/tickets/0/status"), "VALID");
+    assert_eq!(seen.text_at("/tickets/1/status"), "TRANSFERRED");
     for hidden in ["code", "qrCode", "downloadUrl"] {
         assert!(seen.at(&format!("/tickets/1/{hidden}")).is_null(), "{hidden}");
     }
@@ -235,10 +238,10 @@ async fn the_buyer_sees_that_a_ticket_is_passed_on_and_not_its_code() {
 
 /// Otherwise anybody could check any address for an account, as often as they like.
 #[tokio::test]
-async fn who_can_pass_nothing_on_learns_of_no_account() {
+async fn non_holder_cannot_probe_accounts_by_transfer() {
     let server = Server::new();
     let tickets = tickets(&server).await;
-    server.settle("bob").await;
+    server.add_user("bob").await;
     let mut told = Vec::new();
     for to in ["bob", "nobody"] {
         let refused = pass_on(&server, "mallory", "", &tickets[0], json!({"userId": to})).await;
@@ -251,12 +254,12 @@ async fn who_can_pass_nothing_on_learns_of_no_account() {
     for to in ["bob", "nobody"] {
         let used = pass_on(&server, "alice", "", &tickets[0], json!({"userId": to})).await;
         used.problem(409, "ticket-redeemed");
-        assert_eq!(used.word("/door"), "North");
+        assert_eq!(used.text_at("/door"), "North");
     }
 }
 
 #[tokio::test]
-async fn a_ticket_goes_to_somebody() {
+async fn transfer_requires_existing_recipient() {
     let server = Server::new();
     let tickets = tickets(&server).await;
     let nobody = json!({"email": "nobody@example.com"});
@@ -273,21 +276,21 @@ async fn a_ticket_goes_to_somebody() {
     // The user is mistyped: nobody could ever use the ticket.
     let lost = pass_on(&server, "alice", "", &tickets[0], json!({"userId": "bbo"})).await;
     lost.problem(404, "user-not-found");
-    assert_eq!(lost.word("/field"), "userId");
+    assert_eq!(lost.text_at("/field"), "userId");
     register_bob(&server).await;
     // The first to register an address need not be its owner.
     let to = json!({"email": "Bob@example.com"});
     let refused = pass_on(&server, "alice", "", &tickets[0], to.clone()).await;
     refused.problem(404, "user-not-found");
-    assert_eq!(refused.word("/field"), "email");
-    let token = letters::token(&server.until_letters(1).await, "verify-email");
+    assert_eq!(refused.text_at("/field"), "email");
+    let token = letters::token(&server.until_emails(1).await, "verify-email");
     let verified = server.post("/auth/verify-email", "", json!({"token": token})).await;
     assert_eq!(verified.status, 204, "{}", verified.text);
     assert_eq!(pass_on(&server, "alice", "", &tickets[0], to).await.status, 200);
 }
 
 #[tokio::test]
-async fn where_no_letters_are_sent_an_address_is_believed() {
+async fn transfer_accepts_unverified_address_if_email_is_disabled() {
     let server = Server::with(|options| options.mailer = Arc::new(NullMailer));
     let tickets = tickets(&server).await;
     register_bob(&server).await;
@@ -317,7 +320,7 @@ fn statuses(merged: &Reply) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn p7_scans_of_a_door_without_a_network_come_in_later_with_every_conflict() {
+async fn p7_offline_scans_are_merged_and_report_every_conflict() {
     let server = Server::new();
     let (event, _) = server.event_with_floor().await;
     let booked = server.book(&event, "alice").await;
@@ -330,8 +333,8 @@ async fn p7_scans_of_a_door_without_a_network_come_in_later_with_every_conflict(
     assert_eq!(merged.status, 200, "{}", merged.text);
     assert_eq!(statuses(&merged), ["REPEATED", "ADMITTED", "CONFLICT"]);
     assert_eq!((merged.at("/admitted"), merged.at("/conflicts")), (&json!(1), &json!(1)));
-    assert_eq!(merged.word("/results/2/door"), "Cellar");
-    assert_eq!(merged.word("/results/2/redeemedAt"), "2026-11-01T18:00:00Z");
+    assert_eq!(merged.text_at("/results/2/door"), "Cellar");
+    assert_eq!(merged.text_at("/results/2/redeemedAt"), "2026-11-01T18:00:00Z");
     // Sent again it changes nothing.
     let again = send_in(&server, &event, &scans).await;
     assert_eq!(statuses(&again), ["REPEATED", "REPEATED", "CONFLICT"]);
@@ -342,7 +345,7 @@ async fn p7_scans_of_a_door_without_a_network_come_in_later_with_every_conflict(
 }
 
 #[tokio::test]
-async fn p7_a_ticket_that_was_voided_meanwhile_is_told_when_its_scan_comes_in() {
+async fn p7_offline_scan_of_voided_ticket_is_reported() {
     let server = Server::new();
     let (event, _) = server.event_with_floor().await;
     let booked = server.book(&event, "alice").await;
@@ -354,13 +357,13 @@ async fn p7_a_ticket_that_was_voided_meanwhile_is_told_when_its_scan_comes_in() 
         server.post(&format!("{path}/void"), who, why.clone()).await.problem(403, "not-allowed");
     }
     let voided = server.post(&format!("{path}/void"), "organiser", why).await;
-    assert_eq!((voided.status.as_u16(), voided.word("/status")), (200, "VOID"));
+    assert_eq!((voided.status.as_u16(), voided.text_at("/status")), (200, "VOID"));
     let seen = server.get(&path, "alice").await;
-    assert_eq!(seen.word("/status"), "VOID");
+    assert_eq!(seen.text_at("/status"), "VOID");
     assert!(seen.at("/code").is_null() && seen.at("/qrCode").is_null(), "{}", seen.text);
     server.get(&format!("{path}/download"), "alice").await.problem(409, "ticket-void");
     scan(&server, "door", "", &stolen).await.problem(409, "ticket-void");
-    server.settle("bob").await;
+    server.add_user("bob").await;
     assert_eq!(pass_on(&server, "alice", "", &passed, json!({"userId": "bob"})).await.status, 200);
     let foreign = json!({"scanId": "d", "code": "RWL1.AAAA.AAAA", "door": "Cellar",
         "scannedAt": "2026-11-01T18:00:00Z"});
@@ -373,12 +376,12 @@ async fn p7_a_ticket_that_was_voided_meanwhile_is_told_when_its_scan_comes_in() 
 }
 
 #[tokio::test]
-async fn p4_a_transfer_comes_again_and_tells_strangers_nothing() {
+async fn p4_transfer_retry_succeeds_and_reveals_nothing_to_others() {
     let server = Server::new();
     let (event, _) = server.event_with_floor().await;
     let booked = server.book(&event, "alice").await;
     let ticket = server.pay(&booked, "alice").await.at("/tickets/0").clone();
-    server.settle("bob").await;
+    server.add_user("bob").await;
     let to_bob = json!({"userId": "bob"});
     let passed = || pass_on(&server, "alice", "k", &ticket, to_bob.clone());
     assert_eq!(passed().await.status, 200);
@@ -388,7 +391,7 @@ async fn p4_a_transfer_comes_again_and_tells_strangers_nothing() {
 }
 
 #[tokio::test]
-async fn a_batch_is_right_in_all_its_scans_or_changes_nothing() {
+async fn scan_batch_with_invalid_scan_changes_nothing() {
     let server = Server::new();
     let (event, _) = server.event_with_floor().await;
     let booked = server.book(&event, "alice").await;

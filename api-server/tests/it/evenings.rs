@@ -32,14 +32,14 @@ impl Evening {
     ) -> Self {
         let venue = server.post("/venues", "organiser", venue_with_floor()).await;
         let changes = json!({"currency": currency, "prices": prices});
-        let event = server.event_with(venue.word("/id"), changes).await;
+        let event = server.event_with(venue.text_at("/id"), changes).await;
         for (name, body) in terms {
             let path = format!("/events/{event}/{name}");
             let set = server.call(Method::PUT, &path, "organiser", "", Some(body.clone())).await;
             assert_eq!(set.status, 200, "{}", set.text);
         }
         let listed = server.get(&format!("/events/{event}/seats"), "").await;
-        let (seats, pit) = (server.seats(&event).await, listed.word("/areas/0/id").to_owned());
+        let (seats, pit) = (server.seats(&event).await, listed.text_at("/areas/0/id").to_owned());
         Self { server, event, seats, pit }
     }
 
@@ -55,7 +55,7 @@ impl Evening {
         }
         let held = self.server.post("/bookings", who, body).await;
         assert_eq!(held.status, 201, "{}", held.text);
-        held.word("/bookingId").to_owned()
+        held.text_at("/bookingId").to_owned()
     }
 
     async fn pay(&self, who: &str, booking: &str) {
@@ -118,7 +118,7 @@ async fn an_evening_in_euros_with_two_rates_adds_up() {
     let shown = server.get(&format!("/events/{}/prices", evening.event), "").await;
     assert_eq!(shown.at("/ticketTypes/1/prices"), &json!({"Balcony": 19.95, "Floor": 29.0}));
     assert_eq!(
-        (shown.word("/ticketTypes/1/condition"), shown.at("/taxes/1/percent")),
+        (shown.text_at("/ticketTypes/1/condition"), shown.at("/taxes/1/percent")),
         ("to 14", &json!(13.0))
     );
 
@@ -130,7 +130,7 @@ async fn an_evening_in_euros_with_two_rates_adds_up() {
     };
     let alone = wants(&[1], &["Carer"]).await;
     alone.problem(409, "ticket-type-limit");
-    assert_eq!((alone.word("/name"), alone.at("/maxPerBooking")), ("Carer", &json!(0)));
+    assert_eq!((alone.text_at("/name"), alone.at("/maxPerBooking")), ("Carer", &json!(0)));
     wants(&[1, 2, 3], &["Child"; 3]).await.problem(409, "ticket-type-limit");
     wants(&[1], &["Senior"]).await.problem(422, "ticket-type-unknown");
     wants(&[1, 2], &["Adult"]).await.problem(422, "invalid");
@@ -155,14 +155,14 @@ async fn an_evening_in_euros_with_two_rates_adds_up() {
     let sale = json!({"tender": "cash", "amount": 30.5, "reference": "till-1"});
     let sold = server.post(&format!("/bookings/{bert}/confirm-direct"), "organiser", sale).await;
     assert_eq!(taxes(&sold.json), [[20.0, 1.5, 0.25], [13.0, 29.0, 3.34]]);
-    let ticket = sold.word("/tickets/0/ticketId");
+    let ticket = sold.text_at("/tickets/0/ticketId");
     assert_eq!(
-        (sold.word("/seats/0/ticketType"), sold.word("/tickets/0/ticketType")),
+        (sold.text_at("/seats/0/ticketType"), sold.text_at("/tickets/0/ticketType")),
         ("Child", "Child")
     );
     let scan = json!({"ticketId": ticket, "door": "North"});
     let let_in = server.post("/tickets/redeem", "door", scan).await;
-    assert_eq!(let_in.word("/ticketType"), "Child", "{}", let_in.text);
+    assert_eq!(let_in.text_at("/ticketType"), "Child", "{}", let_in.text);
 
     let report = evening.report().await;
     let total = report.at("/events/0/total");
@@ -298,7 +298,7 @@ async fn an_evening_in_forints_has_no_halves() {
     let held = evening.server.post("/bookings", "anna", body).await;
     assert_eq!(held.at("/totalAmount"), &json!(18_879.0));
     assert_eq!(taxes(&held.json), [[27.0, 18_879.0, 4_014.0]]);
-    let anna = held.word("/bookingId");
+    let anna = held.text_at("/bookingId");
     evening.pay("anna", anna).await;
     let back = evening.refund(anna, 0).await;
     assert_eq!((&back["amount"], taxes(&back)), (&json!(9_439.0), vec![[27.0, 9_439.0, 2_007.0]]));

@@ -18,12 +18,12 @@ async fn booked(server: &Server) -> String {
     let eve = json!({"email": "eve@example.org", "password": "correct horse",
         "firstName": "=1+1", "lastName": "Ek, \"Evil\""});
     let eve = server.post("/auth/register", "", eve).await;
-    let token = eve.word("/accessToken");
+    let token = eve.text_at("/accessToken");
     let body = json!({"eventId": event, "seatIds": seats[..1],
         "areas": [{"areaId": floor, "quantity": 1}]});
     let held = server.call_with(Method::POST, "/bookings", token, "", Some(body)).await;
     assert_eq!(held.status, 201, "{}", held.text);
-    let path = format!("/bookings/{}/payment", held.word("/bookingId"));
+    let path = format!("/bookings/{}/payment", held.text_at("/bookingId"));
     let card = json!({"paymentMethodId": "pm_card_visa", "amount": held.at("/totalAmount")});
     let paid = server.call_with(Method::POST, &path, token, "", Some(card)).await;
     assert_eq!(paid.status, 200, "{}", paid.text);
@@ -31,7 +31,7 @@ async fn booked(server: &Server) -> String {
         let body = json!({"eventId": event, "seatIds": [seats[seat]]});
         let held = server.post("/bookings", who, body).await;
         if who == "bob" {
-            let path = format!("/bookings/{}", held.word("/bookingId"));
+            let path = format!("/bookings/{}", held.text_at("/bookingId"));
             assert_eq!(server.call(Method::DELETE, &path, who, "", None).await.status, 204);
         }
     }
@@ -45,7 +45,7 @@ fn statuses(reply: &Reply) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn an_order_is_found_by_who_bought_it() {
+async fn booking_is_found_by_buyer() {
     let server = Server::new();
     let event = booked(&server).await;
     let path = format!("/events/{event}/bookings");
@@ -61,7 +61,7 @@ async fn an_order_is_found_by_who_bought_it() {
         (&json!("1"), &json!("Pit"))
     );
     assert_eq!(first["totalAmount"], json!(330.0));
-    let whole = format!("/bookings/{}", all.word("/bookings/0/bookingId"));
+    let whole = format!("/bookings/{}", all.text_at("/bookings/0/bookingId"));
     let whole = server.get(&whole, "organiser").await;
     assert_eq!(whole.at("/seats"), &first["seats"]);
     // Sellers see that there are tickets, but can't get in with them.
@@ -93,7 +93,7 @@ async fn an_order_is_found_by_who_bought_it() {
 }
 
 #[tokio::test]
-async fn a_table_has_all_and_computes_nothing() {
+async fn csv_export_has_all_bookings_and_no_formulas() {
     let server = Server::new();
     let event = booked(&server).await;
     let path = format!("/events/{event}/bookings?format=csv");
@@ -110,7 +110,7 @@ async fn a_table_has_all_and_computes_nothing() {
 }
 
 #[tokio::test]
-async fn a_long_table_is_whole_or_its_transfer_is_broken_off() {
+async fn long_csv_export_is_complete_or_aborted() {
     let server = Server::new();
     let event = booked(&server).await;
     let path = format!("/events/{event}/bookings");
@@ -128,7 +128,7 @@ async fn a_long_table_is_whole_or_its_transfer_is_broken_off() {
         lines.map(|line| line.split(',').next().unwrap().to_owned()).collect::<Vec<_>>()
     };
     let mut references = lines("").await;
-    assert_eq!(references[0], all.word("/bookings/0/bookingReference"));
+    assert_eq!(references[0], all.text_at("/bookings/0/bookingReference"));
     references.sort();
     references.dedup();
     assert_eq!(references.len(), 2_503);

@@ -13,7 +13,7 @@ async fn categories_without_places_have_no_price() {
     let mut venue = venue_body();
     let categories = venue["seatMap"]["categories"].as_array_mut().unwrap();
     categories.insert(1, json!({"name": "Boxes", "color": "#336699"}));
-    let venue = server.post("/venues", "organiser", venue).await.word("/id").to_owned();
+    let venue = server.post("/venues", "organiser", venue).await.text_at("/id").to_owned();
     for prices in [
         json!({"Balcony": 80, "Floor": 250}),
         json!({"Balcony": 80, "Floor": 250, "Boxes": 0}),
@@ -27,7 +27,7 @@ async fn categories_without_places_have_no_price() {
     missing["prices"] = json!({"Balcony": 80});
     let missing = server.post("/events", "organiser", missing).await;
     missing.problem(422, "invalid");
-    assert_eq!(missing.word("/field"), "prices.Floor");
+    assert_eq!(missing.text_at("/field"), "prices.Floor");
 }
 
 #[tokio::test]
@@ -36,22 +36,22 @@ async fn a_venue_is_made_and_read() {
     let made = server.post("/venues", "organiser", venue_body()).await;
     assert_eq!(made.status, 201);
     assert_eq!(made.at("/capacity"), 5);
-    let read = server.get(&format!("/venues/{}", made.word("/id")), "").await;
+    let read = server.get(&format!("/venues/{}", made.text_at("/id")), "").await;
     assert_eq!((read.status.as_u16(), &read.json), (200, &made.json));
-    let map = server.get(&format!("/venues/{}/seat-map", made.word("/id")), "").await;
+    let map = server.get(&format!("/venues/{}/seat-map", made.text_at("/id")), "").await;
     assert_eq!(map.at("/sections/1/name"), "FLOOR");
-    let url = made.word("/seatMapUrl").strip_prefix("/api/v1").unwrap().to_owned();
+    let url = made.text_at("/seatMapUrl").strip_prefix("/api/v1").unwrap().to_owned();
     let drawing = server.get(&url, "").await;
     assert_eq!(drawing.headers["content-type"], "image/svg+xml");
     assert!(drawing.text.starts_with("<svg"));
 }
 
 #[tokio::test]
-async fn a_venue_is_put_right_and_keeps_its_plan_and_its_owner() {
+async fn updated_venue_keeps_its_plan_and_owner() {
     let server = Server::new();
     let make = || server.call(Method::POST, "/venues", "organiser", "k", Some(venue_body()));
     let made = make().await;
-    let path = format!("/venues/{}", made.word("/id"));
+    let path = format!("/venues/{}", made.text_at("/id"));
     let change =
         async |body: Value| server.call(Method::PATCH, &path, "organiser", "", Some(body)).await;
     let moved = json!({"name": "New Hall", "address": "", "latitude": 1.5, "longitude": -2});
@@ -80,7 +80,7 @@ async fn a_venue_is_put_right_and_keeps_its_plan_and_its_owner() {
     ] {
         let refused = change(body).await;
         refused.problem(422, "invalid");
-        assert_eq!(refused.word("/field"), field);
+        assert_eq!(refused.text_at("/field"), field);
     }
     assert_eq!(change(json!({})).await.json, expected);
     let nowhere =
@@ -89,7 +89,7 @@ async fn a_venue_is_put_right_and_keeps_its_plan_and_its_owner() {
 }
 
 #[tokio::test]
-async fn events_say_of_their_venue_what_was_put_right() {
+async fn venue_update_is_applied_to_its_events() {
     let server = Server::new();
     let (venue, found) = (server.venue().await, "/events/search?city=boston");
     let event = server.event_with(&venue, json!({})).await;
@@ -100,16 +100,16 @@ async fn events_say_of_their_venue_what_was_put_right() {
     let venue = format!("/venues/{venue}");
     let changed = server.call(Method::PATCH, &venue, "organiser", "", Some(right)).await;
     assert_eq!(changed.status, 200, "{}", changed.text);
-    assert_eq!(server.get(&format!("/events/{event}"), "").await.word("/city"), "Boston");
-    server.until(found, |reply| reply.word("/events/0/venue") == "Symphony Hall").await;
+    assert_eq!(server.get(&format!("/events/{event}"), "").await.text_at("/city"), "Boston");
+    server.until(found, |reply| reply.text_at("/events/0/venue") == "Symphony Hall").await;
 }
 
 /// Refusals name the sections of an event, which strangers must not learn of a draft.
 #[tokio::test]
-async fn a_draft_tells_strangers_nothing_by_refusing_to_hold_seats() {
+async fn refused_hold_on_draft_reveals_nothing() {
     let server = Server::new();
     let draft = server.post("/events", "organiser", event_body(&server.venue().await)).await;
-    let body = json!({"eventId": draft.word("/id"),
+    let body = json!({"eventId": draft.text_at("/id"),
         "bestAvailable": {"quantity": 1, "sections": ["Nowhere"]}});
     let refused = server.post("/bookings", "alice", body.clone()).await;
     refused.problem(404, "event-not-found");
@@ -127,11 +127,11 @@ async fn events_of_another_organisation_keep_their_place_when_an_organiser_chang
     let founder = server.token("ida", Role::Founder);
     let body = Some(json!({"name": "Club"}));
     let club = server.call_with(Method::POST, "/organisations", &founder, "", body).await;
-    let theirs = json!({"organisationId": club.word("/id")});
+    let theirs = json!({"organisationId": club.text_at("/id")});
     let theirs = server.event_by("ida", &venue, theirs).await;
     server.until("/events/search", |reply| reply.at("/pagination/total") == 2).await;
     let (path, city) = (format!("/venues/{venue}"), async |event: &str| {
-        server.get(&format!("/events/{event}"), "").await.word("/city").to_owned()
+        server.get(&format!("/events/{event}"), "").await.text_at("/city").to_owned()
     });
     let change = async |who: &str, city: &str| {
         let changed = server.call(Method::PATCH, &path, who, "", Some(json!({"city": city}))).await;
@@ -144,22 +144,22 @@ async fn events_of_another_organisation_keep_their_place_when_an_organiser_chang
 }
 
 #[tokio::test]
-async fn people_are_told_when_it_is_by_the_clock_of_the_venue() {
+async fn event_times_use_venue_time_zone() {
     let server = Server::new();
     let mut hall = venue_body();
     hall["timeZone"] = json!("Atlantis/Centre");
     server.post("/venues", "organiser", hall.clone()).await.problem(422, "invalid");
     hall["timeZone"] = json!("europe/stockholm");
     let venue = server.post("/venues", "organiser", hall).await;
-    assert_eq!(venue.word("/timeZone"), "Europe/Stockholm", "{}", venue.text);
+    assert_eq!(venue.text_at("/timeZone"), "Europe/Stockholm", "{}", venue.text);
     let date = json!({"date": "2099-06-15T19:00:00+02:00"});
-    let event = server.event_with(venue.word("/id"), date).await;
+    let event = server.event_with(venue.text_at("/id"), date).await;
     let read = server.get(&format!("/events/{event}"), "").await;
-    assert_eq!(read.word("/date"), "2099-06-15T17:00:00Z");
-    assert_eq!(read.word("/localDate"), "2099-06-15T19:00:00+02:00");
+    assert_eq!(read.text_at("/date"), "2099-06-15T17:00:00Z");
+    assert_eq!(read.text_at("/localDate"), "2099-06-15T19:00:00+02:00");
     let booked = server.book(&event, "alice").await;
     let paid = server.pay(&booked, "alice").await;
-    let ticket = format!("/tickets/{}/download", paid.word("/tickets/0/ticketId"));
+    let ticket = format!("/tickets/{}/download", paid.text_at("/tickets/0/ticketId"));
     let printed = server.get(&ticket, "alice").await;
     assert!(printed.text.contains("15 Jun 2099, 19:00<"), "{}", printed.text);
 }
@@ -173,15 +173,15 @@ async fn organisers_find_their_venues() {
         assert_eq!(server.post("/venues", "organiser", body).await.status, 201);
     }
     let all = server.get("/venues?limit=1", "organiser").await;
-    assert_eq!((all.word("/venues/0/name"), all.at("/total")), ("Arena", &json!(2)));
+    assert_eq!((all.text_at("/venues/0/name"), all.at("/total")), ("Arena", &json!(2)));
     let found = server.get("/venues?q=old", "organiser").await;
-    assert_eq!((found.word("/venues/0/name"), found.at("/total")), ("Old Town Hall", &json!(1)));
+    assert_eq!((found.text_at("/venues/0/name"), found.at("/total")), ("Old Town Hall", &json!(1)));
     server.get("/venues?limit=0", "organiser").await.problem(422, "invalid");
     assert_eq!(server.get("/venues", "alice").await.at("/total"), 0, "they are not hers");
 }
 
 #[tokio::test]
-async fn what_can_not_be_changed_is_refused_and_not_ignored() {
+async fn change_of_immutable_field_is_refused() {
     let server = Server::new();
     let path = format!("/events/{}", server.event().await);
     for wrong in [json!({"venueId": "ven-x"}), json!({"currency": "EUR"}), json!({"nmae": "x"})] {
@@ -195,19 +195,19 @@ async fn an_event_goes_from_draft_to_sale_to_cancelled() {
     let server = Server::new();
     let venue = server.venue().await;
     let made = server.post("/events", "organiser", event_body(&venue)).await;
-    assert_eq!((made.status.as_u16(), made.word("/status")), (201, "DRAFT"));
-    assert!(made.word("/createdAt").ends_with('Z'), "{}", made.text);
-    let path = format!("/events/{}", made.word("/id"));
+    assert_eq!((made.status.as_u16(), made.text_at("/status")), (201, "DRAFT"));
+    assert!(made.text_at("/createdAt").ends_with('Z'), "{}", made.text);
+    let path = format!("/events/{}", made.text_at("/id"));
     server.get(&path, "").await.problem(404, "event-not-found");
     server.get(&format!("{path}/seats"), "alice").await.problem(404, "event-not-found");
     assert_eq!(server.get(&path, "organiser").await.status, 200);
     let change = json!({"name": "Renamed", "prices": {"Balcony": 81.5, "Floor": 250}});
     let changed = server.call(Method::PATCH, &path, "organiser", "", Some(change)).await;
-    assert_eq!(changed.word("/name"), "Renamed");
+    assert_eq!(changed.text_at("/name"), "Renamed");
     assert_eq!(changed.at("/priceRange/min"), 81.5);
     let publish = format!("{path}/publish");
     let published = server.call(Method::POST, &publish, "organiser", "k", None).await;
-    assert_eq!((published.status.as_u16(), published.word("/status")), (200, "ON_SALE"));
+    assert_eq!((published.status.as_u16(), published.text_at("/status")), (200, "ON_SALE"));
     let again = server.call(Method::POST, &publish, "organiser", "k", None).await;
     assert_eq!(again.status, 200);
     let read = server.get(&path, "").await;
@@ -227,7 +227,7 @@ async fn an_event_goes_from_draft_to_sale_to_cancelled() {
     }
     let cancel = format!("{path}/cancel");
     let cancelled = server.call(Method::POST, &cancel, "organiser", "", None).await;
-    assert_eq!((cancelled.status.as_u16(), cancelled.word("/status")), (200, "CANCELLED"));
+    assert_eq!((cancelled.status.as_u16(), cancelled.text_at("/status")), (200, "CANCELLED"));
     let publish = server.call(Method::POST, &publish, "organiser", "", None).await;
     publish.problem(409, "event-state-conflict");
 }
@@ -252,7 +252,7 @@ async fn seats_are_listed_and_filtered() {
 }
 
 #[tokio::test]
-async fn created_things_are_the_same_for_the_same_key() {
+async fn same_idempotency_key_creates_same_venue_and_event() {
     let server = Server::new();
     let create = |path: &'static str, key: &'static str, body: Value| {
         server.call(Method::POST, path, "organiser", key, Some(body))
@@ -263,7 +263,7 @@ async fn created_things_are_the_same_for_the_same_key() {
     let mut other = venue_body();
     other["name"] = json!("Elsewhere");
     create("/venues", "k", other).await.problem(422, "idempotency-key-reused");
-    let venue = one.word("/id");
+    let venue = one.text_at("/id");
     let one = create("/events", "k", event_body(venue)).await;
     let two = create("/events", "k", event_body(venue)).await;
     assert_eq!((two.status.as_u16(), &two.json), (201, &one.json));
@@ -274,7 +274,7 @@ async fn created_things_are_the_same_for_the_same_key() {
 }
 
 #[tokio::test]
-async fn only_organisers_make_things() {
+async fn only_organisers_create_venues_and_events() {
     let server = Server::new();
     let venue = server.venue().await;
     server.post("/venues", "alice", venue_body()).await.problem(403, "not-allowed");
@@ -284,13 +284,13 @@ async fn only_organisers_make_things() {
 }
 
 #[tokio::test]
-async fn bad_plans_and_events_are_named_precisely() {
+async fn invalid_plans_and_events_get_specific_errors() {
     let server = Server::new();
     let mut body = venue_body();
     body["seatMap"]["zones"][0]["rows"][0]["seats"][1]["seat_number"] = json!("1");
     let twice = server.post("/venues", "organiser", body).await;
     twice.problem(422, "seat-map-invalid");
-    assert!(twice.word("/problems/0/what").contains("BALCONY"), "{}", twice.text);
+    assert!(twice.text_at("/problems/0/what").contains("BALCONY"), "{}", twice.text);
     let mut body = venue_body();
     body["seatMap"] = json!("no plan");
     server.post("/venues", "organiser", body).await.problem(400, "malformed");
@@ -314,7 +314,7 @@ async fn bad_plans_and_events_are_named_precisely() {
         }
         let reply = server.post("/events", "organiser", body).await;
         reply.problem(422, "invalid");
-        assert_eq!(reply.word("/field"), field);
+        assert_eq!(reply.text_at("/field"), field);
     }
     let mut body = event_body(&venue);
     body["venueId"] = json!("ven-nowhere");
@@ -323,7 +323,7 @@ async fn bad_plans_and_events_are_named_precisely() {
 }
 
 #[tokio::test]
-async fn p4_a_season_comes_in_at_once_and_each_event_on_its_own() {
+async fn p4_bulk_import_creates_each_event_independently() {
     let server = Server::new();
     let venue = server.venue().await;
     let named = |name: &str| {
@@ -343,10 +343,10 @@ async fn p4_a_season_comes_in_at_once_and_each_event_on_its_own() {
     assert_eq!(made.status, 200, "{}", made.text);
     assert_eq!((made.at("/created"), made.at("/failed")), (&json!(2), &json!(1)));
     assert!(made.at("/results/1/id").is_null());
-    assert_eq!(made.word("/results/1/problem/field"), "currency");
-    let last = format!("/events/{}", made.word("/results/2/id"));
+    assert_eq!(made.text_at("/results/1/problem/field"), "currency");
+    let last = format!("/events/{}", made.text_at("/results/2/id"));
     let shown = server.get(&last, "").await;
-    assert_eq!((shown.word("/name"), shown.word("/status")), ("Last", "ON_SALE"));
+    assert_eq!((shown.text_at("/name"), shown.text_at("/status")), ("Last", "ON_SALE"));
     // Repeating the request creates nothing twice.
     let sizes = server.cluster.sizes().await;
     assert_eq!(send().await.at("/results/0/id"), made.at("/results/0/id"));
@@ -360,7 +360,7 @@ async fn p4_a_season_comes_in_at_once_and_each_event_on_its_own() {
 
 /// A season as venues have it: a table, whose times are by the clock of the hall.
 #[tokio::test]
-async fn a_season_comes_in_as_a_table() {
+async fn events_are_imported_from_csv() {
     let server = Server::new();
     let venue = server.venue().await;
     let send = async |query: &str, table: &str| {
@@ -378,9 +378,10 @@ async fn a_season_comes_in_as_a_table() {
     let made = send(&about, table).await;
     assert_eq!(made.status, 200, "{}", made.text);
     assert_eq!((made.at("/created"), made.at("/failed")), (&json!(1), &json!(1)));
-    let shown = server.get(&format!("/events/{}", made.word("/results/0/id")), "organiser").await;
-    assert_eq!((shown.word("/name"), shown.word("/status")), ("Così fan tutte", "ON_SALE"));
-    assert!(shown.word("/localDate").starts_with("2099-03-12T19:30"), "{}", shown.text);
+    let shown =
+        server.get(&format!("/events/{}", made.text_at("/results/0/id")), "organiser").await;
+    assert_eq!((shown.text_at("/name"), shown.text_at("/status")), ("Così fan tutte", "ON_SALE"));
+    assert!(shown.text_at("/localDate").starts_with("2099-03-12T19:30"), "{}", shown.text);
     assert_eq!(shown.at("/prices"), &json!({"Balcony": 20.5, "Floor": 45.0}));
     assert_eq!(made.at("/results/1/problem/line"), 3);
     send("currency=EUR&category=music", table).await.problem(422, "invalid");

@@ -24,18 +24,18 @@ fn places(reply: &Reply) -> Vec<(String, u64)> {
 }
 
 #[tokio::test]
-async fn a_hold_takes_other_seats() {
+async fn held_seats_can_be_exchanged() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;
     let booked = server.book(&event, "alice").await;
-    let id = booked.word("/bookingId");
-    let first = booked.word("/seats/0/id");
+    let id = booked.text_at("/bookingId");
+    let first = booked.text_at("/seats/0/id");
     let body = json!({"seatIds": [seats[3]], "give": [first]});
     let moved = exchange(&server, id, "alice", "k1", body.clone()).await;
     assert_eq!(moved.status, 200, "{}", moved.text);
     assert_eq!(moved.at("/expiresAt"), booked.at("/expiresAt"));
-    let kept = booked.word("/seats/1/id").to_owned();
+    let kept = booked.text_at("/seats/1/id").to_owned();
     assert_eq!(places(&moved), [(kept, 1), (seats[3].clone(), 2)]);
     // P4: the repeated request names a seat that the booking no longer has, and still gets the same answer.
     let again = exchange(&server, id, "alice", "k1", body).await;
@@ -50,12 +50,12 @@ async fn a_hold_takes_other_seats() {
 }
 
 #[tokio::test]
-async fn what_is_paid_goes_for_less_by_the_refund_policy_and_never_for_more() {
+async fn customer_exchanges_paid_seats_for_cheaper_but_not_dearer_ones() {
     let server = Server::new();
     let event = event_with_policy(&server, "2099-12-15T19:00:00Z").await;
     let seats = server.seats(&event).await;
     let booked = server.book(&event, "alice").await;
-    let id = booked.word("/bookingId");
+    let id = booked.text_at("/bookingId");
     pay(&server, id, 160.0).await;
     let before = server.get(&format!("/bookings/{id}"), "alice").await;
     // Only organisers may exchange the seats of other users.
@@ -64,14 +64,14 @@ async fn what_is_paid_goes_for_less_by_the_refund_policy_and_never_for_more() {
     let moved = exchange(&server, id, "organiser", "", body).await;
     assert_eq!(moved.status, 200, "{}", moved.text);
     assert_eq!(moved.at("/refunds"), &Value::Null);
-    let old = before.word("/tickets/0/ticketId");
-    assert_ne!(moved.word("/tickets/1/ticketId"), old);
+    let old = before.text_at("/tickets/0/ticketId");
+    assert_ne!(moved.text_at("/tickets/1/ticketId"), old);
     server.get(&format!("/tickets/{old}"), "alice").await.problem(404, "ticket-not-found");
     // Fewer seats: the difference is refunded at once, less the fee of the refund policy.
     let less = exchange(&server, id, "alice", "k", json!({"seatIds": [seats[2]]})).await;
     assert_eq!(less.status, 200, "{}", less.text);
     assert_eq!(
-        (less.word("/refunds/0/status"), less.word("/refunds/0/reason")),
+        (less.text_at("/refunds/0/status"), less.text_at("/refunds/0/reason")),
         ("PAID", "exchanged")
     );
     assert_eq!(
@@ -88,11 +88,11 @@ async fn what_is_paid_goes_for_less_by_the_refund_policy_and_never_for_more() {
 }
 
 #[tokio::test]
-async fn what_is_not_taken_back_is_not_paid_back_by_an_exchange() {
+async fn exchange_does_not_refund_non_returnable_tickets() {
     let server = Server::new();
     let event = server.event().await;
     let booked = server.book(&event, "alice").await;
-    let id = booked.word("/bookingId");
+    let id = booked.text_at("/bookingId");
     pay(&server, id, 160.0).await;
     let fewer = json!({"seatIds": [server.seats(&event).await[2]]});
     let refused = exchange(&server, id, "alice", "", fewer.clone()).await;
@@ -105,12 +105,12 @@ async fn what_is_not_taken_back_is_not_paid_back_by_an_exchange() {
 }
 
 #[tokio::test]
-async fn the_desk_takes_the_difference_to_dearer_places() {
+async fn desk_collects_price_difference_of_exchange() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;
     let booked = server.book(&event, "alice").await;
-    let id = booked.word("/bookingId");
+    let id = booked.text_at("/bookingId");
     pay(&server, id, 160.0).await;
     let dearer = json!({"seatIds": [seats[3]], "givePlaces": [0]});
     let asked = exchange(&server, id, "organiser", "", dearer.clone()).await;
@@ -128,7 +128,7 @@ async fn the_desk_takes_the_difference_to_dearer_places() {
     let moved = exchange(&server, id, "organiser", "k", paid("cash", difference)).await;
     assert_eq!(moved.status, 200, "{}", moved.text);
     assert_eq!(
-        (moved.word("/receipts/0/tender"), moved.word("/receipts/0/reference")),
+        (moved.text_at("/receipts/0/tender"), moved.text_at("/receipts/0/reference")),
         ("cash", "till-7")
     );
     assert_eq!(moved.at("/receipts/0/amount"), &json!(difference));
@@ -137,12 +137,12 @@ async fn the_desk_takes_the_difference_to_dearer_places() {
 }
 
 #[tokio::test]
-async fn wrong_exchanges_change_nothing() {
+async fn invalid_exchanges_change_nothing() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;
     let booked = server.book(&event, "alice").await;
-    let id = booked.word("/bookingId");
+    let id = booked.text_at("/bookingId");
     exchange(&server, id, "", "", json!({})).await.problem(401, "not-signed-in");
     exchange(&server, "bkg-x", "alice", "", json!({"seatIds": [seats[4]]}))
         .await

@@ -13,8 +13,8 @@ const IGNORED: &str = "rowlock-ignored-fields";
 #[track_caller]
 fn refuses(reply: &Reply, field: &str, right: &str) {
     reply.problem(400, "malformed");
-    assert_eq!(reply.word("/field"), field, "{}", reply.text);
-    assert!(reply.word("/detail").contains(right), "{}", reply.text);
+    assert_eq!(reply.text_at("/field"), field, "{}", reply.text);
+    assert!(reply.text_at("/detail").contains(right), "{}", reply.text);
 }
 
 fn with(mut body: Value, changes: &Value) -> Value {
@@ -25,7 +25,7 @@ fn with(mut body: Value, changes: &Value) -> Value {
 }
 
 #[tokio::test]
-async fn a_field_that_looks_like_a_mistake_is_refused_with_the_right_name() {
+async fn misspelt_field_is_refused_with_suggestion() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;
@@ -57,7 +57,7 @@ async fn a_field_that_looks_like_a_mistake_is_refused_with_the_right_name() {
     let reply = server.post("/bookings", "alice", json!({"eventID": event})).await;
     refuses(&reply, "eventID", "did you mean eventId?");
 
-    let venue = server.get(&format!("/events/{event}"), "").await.word("/venue/id").to_owned();
+    let venue = server.get(&format!("/events/{event}"), "").await.text_at("/venue/id").to_owned();
     let new = crate::harness::event_body(&venue);
     for (name, right) in [
         ("maxSeatPerUser", "did you mean maxSeatsPerUser?"),
@@ -90,7 +90,7 @@ async fn other_unknown_fields_are_ignored_and_named() {
 
     // Refusals name ignored fields too. Sending the user or the event once more is not a mistake.
     let body = json!({"paymentMethodId": "pm_card_visa", "amount": 1, "userId": "alice", "b\n": 1});
-    let path = format!("/bookings/{}/payment", held.word("/bookingId"));
+    let path = format!("/bookings/{}/payment", held.text_at("/bookingId"));
     let refused = server.post(&path, "alice", body).await;
     refused.problem(422, "amount-mismatch");
     assert_eq!(refused.at("/ignoredFields"), &json!(["userId", "b\n"]));
@@ -103,7 +103,7 @@ async fn other_unknown_fields_are_ignored_and_named() {
 }
 
 #[tokio::test]
-async fn bodies_that_take_no_other_fields_say_what_they_take() {
+async fn strict_bodies_list_their_allowed_fields() {
     let server = Server::new();
     let event = server.event().await;
     let path = format!("/events/{event}");
@@ -116,7 +116,7 @@ async fn bodies_that_take_no_other_fields_say_what_they_take() {
 }
 
 #[tokio::test]
-async fn errors_speak_of_json_and_not_of_rust() {
+async fn body_errors_use_json_terms_not_rust_types() {
     let server = Server::new();
     for (body, detail) in [
         (
@@ -136,18 +136,18 @@ async fn errors_speak_of_json_and_not_of_rust() {
     ] {
         let reply = server.post("/bookings", "alice", body).await;
         reply.problem(400, "malformed");
-        assert_eq!(reply.word("/detail"), detail);
+        assert_eq!(reply.text_at("/detail"), detail);
     }
     let reply = server.post("/bookings", "alice", json!("x")).await;
     reply.problem(400, "malformed");
-    assert!(reply.word("/detail").starts_with("expected an object such as {\"eventId\""));
+    assert!(reply.text_at("/detail").starts_with("expected an object such as {\"eventId\""));
     let listed = server.post("/organisations", "organiser", json!(["Town hall"])).await;
     listed.problem(400, "malformed");
-    assert!(listed.word("/detail").ends_with("not an array"), "{}", listed.text);
+    assert!(listed.text_at("/detail").ends_with("not an array"), "{}", listed.text);
 }
 
 #[tokio::test]
-async fn a_byte_order_mark_is_no_part_of_a_body() {
+async fn byte_order_mark_in_body_is_ignored() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;

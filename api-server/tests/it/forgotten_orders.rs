@@ -8,7 +8,7 @@ use rowlock_client::key::request_key;
 use rowlock_client::subject::user_id;
 use rowlock_client::types::{BookingId, BookingState};
 
-use crate::harness::{PATIENCE, Server};
+use crate::harness::{Server, TIMEOUT};
 use crate::paypal::{self, Fake};
 use crate::psp::Account;
 use crate::saga::Bank;
@@ -24,7 +24,7 @@ async fn asked() -> (Fake, Server, BookingId) {
     let fake = Fake::start().await;
     let server = Server::with_provider(fake.client(true).await);
     let event = server.event().await;
-    let booking = server.book(&event, "alice").await.word("/bookingId").to_owned();
+    let booking = server.book(&event, "alice").await.text_at("/bookingId").to_owned();
     let asked = paypal::pay(&server, &booking, "k").await;
     assert_eq!(asked.status, 202, "{}", asked.text);
     (fake, server, booking.parse().unwrap())
@@ -45,11 +45,11 @@ async fn looked_after(
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, looking).await.expect("what was waited for");
+    tokio::time::timeout(TIMEOUT, looking).await.expect("what was waited for");
 }
 
 #[tokio::test]
-async fn p6_an_order_that_paypal_forgot_gives_its_seats_up_once_its_customer_s_time_is_over() {
+async fn p6_order_unknown_to_paypal_releases_seats_after_payment_deadline() {
     let (fake, server, id) = asked().await;
     fake.forget(true);
     let state = async || server.cluster.booking_now(id).await.state;
@@ -70,7 +70,7 @@ async fn p6_an_order_that_paypal_forgot_gives_its_seats_up_once_its_customer_s_t
 
 /// The order was captured, by a server that died before it could record that.
 #[tokio::test]
-async fn p6_a_charge_is_not_given_up_because_paypal_says_that_it_knows_no_such_order() {
+async fn p6_charge_is_not_abandoned_when_paypal_reports_unknown_order() {
     let (fake, server, id) = asked().await;
     fake.approve_all();
     server.provider().confirm("O0").await.unwrap();

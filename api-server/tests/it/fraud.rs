@@ -1,4 +1,4 @@
-//! Robots and fraud: who is stopped, who is looked at, and who never notices.
+//! Bot and fraud protection: which orders are refused, reviewed or let through.
 
 use axum::http::Method;
 use base64::Engine as _;
@@ -33,7 +33,7 @@ async fn a_robot_that_holds_the_best_seats_again_and_again_is_stopped_and_a_fami
         }
         held += 1;
         assert!(held < 10_000, "nobody stops it");
-        let path = format!("/bookings/{}", booked.word("/bookingId"));
+        let path = format!("/bookings/{}", booked.text_at("/bookingId"));
         assert_eq!(server.call(Method::DELETE, &path, "robot", "", None).await.status, 204);
     };
     refused.problem(403, "order-refused");
@@ -46,30 +46,35 @@ async fn a_robot_that_holds_the_best_seats_again_and_again_is_stopped_and_a_fami
         let booked = hold_best(&server, &event, "family").await;
         assert_eq!(booked.status, 201, "{}", booked.text);
         let paid = server.pay(&booked, "family").await;
-        assert_eq!(paid.word("/tickets/0/status"), "VALID");
+        assert_eq!(paid.text_at("/tickets/0/status"), "VALID");
     }
     let orders = server.get(&format!("/events/{event}/risk/orders"), "organiser").await;
     assert_eq!(orders.at("/orders"), &json!([]), "nothing speaks against them");
 }
 
 #[tokio::test]
-async fn an_order_that_is_looked_at_is_paid_and_its_tickets_wait() {
+async fn order_under_review_is_paid_but_tickets_are_withheld() {
     let server = Server::new();
     let event = server.event().await;
     limits(&server, &event, json!({"lookFrom": 40})).await;
     let buy = async |who: &str| {
-        server.settle(who).await;
+        server.add_user(who).await;
         let booked = server.book(&event, who).await;
-        let path = format!("/bookings/{}", booked.word("/bookingId"));
+        let path = format!("/bookings/{}", booked.text_at("/bookingId"));
         let amount = booked.at("/totalAmount").clone();
         let body = json!({"paymentMethodId": "pm_card_riskLevelElevated", "amount": amount});
         (server.post(&format!("{path}/payment"), who, body).await, path)
     };
     let (paid, path) = buy("alice").await;
-    assert_eq!((paid.status.as_u16(), paid.word("/status")), (200, "CONFIRMED"), "{}", paid.text);
-    assert_eq!(paid.word("/tickets/0/status"), "UNDER_REVIEW");
+    assert_eq!(
+        (paid.status.as_u16(), paid.text_at("/status")),
+        (200, "CONFIRMED"),
+        "{}",
+        paid.text
+    );
+    assert_eq!(paid.text_at("/tickets/0/status"), "UNDER_REVIEW");
     assert_eq!(paid.at("/tickets/0/code"), &Value::Null);
-    let ticket = paid.word("/tickets/0/ticketId");
+    let ticket = paid.text_at("/tickets/0/ticketId");
     let download = server.get(&format!("/tickets/{ticket}/download"), "alice").await;
     download.problem(409, "order-under-review");
     let by_hand = json!({"ticketId": ticket, "door": "North"});
@@ -91,21 +96,21 @@ async fn an_order_that_is_looked_at_is_paid_and_its_tickets_wait() {
         judged
     };
     judge(&path, true).await;
-    assert_eq!(server.until_letters(1).await.len(), 1);
+    assert_eq!(server.until_emails(1).await.len(), 1);
     let good = server.get(&path, "alice").await;
-    assert_eq!(good.word("/tickets/0/status"), "VALID");
-    assert!(good.word("/tickets/0/code").starts_with("RWL1."));
+    assert_eq!(good.text_at("/tickets/0/status"), "VALID");
+    assert!(good.text_at("/tickets/0/code").starts_with("RWL1."));
 
     // P6: a fraudulent payment is refunded, and its seats are free for others again.
     let seats = server.seats(&event).await;
     let rest = json!({"eventId": event, "seatIds": &seats[2..4]});
     let booked = server.post("/bookings", "mallory", rest.clone()).await;
-    let path = format!("/bookings/{}", booked.word("/bookingId"));
+    let path = format!("/bookings/{}", booked.text_at("/bookingId"));
     let amount = booked.at("/totalAmount").clone();
     let body = json!({"paymentMethodId": "pm_card_riskLevelElevated", "amount": amount});
     assert_eq!(server.post(&format!("{path}/payment"), "mallory", body).await.status, 200);
     for _ in 0..2 {
-        assert_eq!(judge(&path, false).await.word("/status"), "REFUNDED");
+        assert_eq!(judge(&path, false).await.text_at("/status"), "REFUNDED");
     }
     assert_eq!(server.ledger_lines("refund"), 1);
     assert_eq!(server.post("/bookings", "carol", rest).await.status, 201);
@@ -126,7 +131,7 @@ async fn at_a_peak_the_waiting_room_asks_for_a_proof_of_work() {
     let asked = enter(&place, "alice").await;
     asked.problem(403, "proof-needed");
     let mut solution = asked.at("/challenge").clone();
-    let (salt, wanted) = (asked.word("/challenge/salt"), asked.word("/challenge/challenge"));
+    let (salt, wanted) = (asked.text_at("/challenge/salt"), asked.text_at("/challenge/challenge"));
     let max = asked.at("/challenge/maxnumber").as_u64().unwrap();
     let is_it = |number: &u64| hex::encode(Sha256::digest(format!("{salt}{number}"))) == wanted;
     solution["number"] = json!((0..=max).find(is_it).unwrap());
@@ -137,7 +142,7 @@ async fn at_a_peak_the_waiting_room_asks_for_a_proof_of_work() {
 }
 
 #[tokio::test]
-async fn p9_who_takes_old_seats_is_told_how_old_they_are() {
+async fn p9_stale_seat_read_reports_its_age() {
     let server = Server::new();
     let event = server.event().await;
     let seats = format!("/events/{event}/seats");

@@ -6,7 +6,7 @@ use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue, Method, Request, header};
 use serde_json::{Value, json};
 
-use crate::asks::{Ask, asks};
+use crate::asks::{RouteCase, route_cases};
 use crate::harness::Reply;
 use crate::world::World;
 
@@ -188,12 +188,12 @@ struct Bad {
 }
 
 impl Bad {
-    fn of(dice: &mut Dice, ask: &Ask, world: &World) -> Self {
+    fn of(dice: &mut Dice, case: &RouteCase, world: &World) -> Self {
         let role = *dice.one(&[Role::Admin, Role::Admin, Role::Customer, Role::Door]);
-        let body = ask.body_in(world);
+        let body = case.body_in(world);
         let mut bad = Self {
-            method: ask.method.clone(),
-            path: ask.path_in(world),
+            method: case.method.clone(),
+            path: case.path_in(world),
             token: world.server.token("alice", role),
             kind: body.is_some().then(|| "application/json".to_owned()),
             body: body.as_ref().map_or_else(Vec::new, |body| body.to_string().into_bytes()),
@@ -280,14 +280,14 @@ fn complaint(bad: &Bad, reply: &Reply, changed: bool) -> Option<&'static str> {
 
 #[tokio::test]
 async fn ten_thousand_bad_requests_break_nothing_and_change_nothing() {
-    let (mut dice, asks) = (Dice(SEED), asks());
+    let (mut dice, cases) = (Dice(SEED), route_cases());
     let (mut sent, mut refused, mut complaints) = (0, 0, Vec::new());
     let mut world = World::new().await;
     while sent < REQUESTS {
-        let ask = dice.one(&asks);
-        let bad = Bad::of(&mut dice, ask, &world);
+        let case = dice.one(&cases);
+        let bad = Bad::of(&mut dice, case, &world);
         let Some(request) = bad.request() else { continue };
-        let before = world.server.cluster.known().await;
+        let before = world.server.cluster.records().await;
         let reply = world.server.raw(request).await;
         let changed = !world.server.cluster.changed_since(&before).await.is_empty();
         (sent, refused) = (sent + 1, refused + usize::from(reply.status.as_u16() >= 400));

@@ -1,5 +1,6 @@
-//! Gate at which a server dies: at the n-th point of its work, before or after any call that changes something. A
-//! server that sleeps there for good is as dead as any; woken again, it is one that was slow.
+//! Crash injection: a server stops at the n-th crash point, before or after a call that changes
+//! something. A server that stays stopped simulates a crash; one that is resumed simulates a long
+//! pause.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -11,14 +12,14 @@ use api_payments::provider::{
 use tokio::sync::Semaphore;
 
 #[derive(Debug)]
-pub(crate) struct Gate {
+pub(crate) struct CrashPoint {
     stop_at: u32,
     passed: AtomicU32,
     stopped: Semaphore,
     opened: Semaphore,
 }
 
-impl Gate {
+impl CrashPoint {
     pub(crate) fn new(stop_at: u32) -> Arc<Self> {
         Arc::new(Self {
             stop_at,
@@ -53,40 +54,40 @@ impl Gate {
 
 /// Outcome of calls to a provider.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Mood {
-    Answers,
+pub(crate) enum ProviderFault {
+    None,
     /// Nothing is done, and there is no answer.
-    Silent,
+    RequestLost,
     /// The call is done, but its answer is lost.
-    Unknown,
+    ResponseLost,
 }
 
-/// The provider as seen by a server that dies at a gate.
+/// The provider as seen by a server that stops at a crash point.
 #[derive(Debug)]
-pub(crate) struct Gated {
+pub(crate) struct CrashingProvider {
     pub(crate) inner: Arc<dyn Provider>,
-    pub(crate) gate: Arc<Gate>,
+    pub(crate) gate: Arc<CrashPoint>,
     /// Outcome of creating intents. No other call follows unless that is answered.
-    pub(crate) create: Mood,
+    pub(crate) create: ProviderFault,
     /// Outcome of all calls that move money.
-    pub(crate) mood: Mood,
+    pub(crate) fault: ProviderFault,
 }
 
-impl Gated {
-    async fn through<T>(&self, mood: Mood, call: Answer<'_, T>) -> Result<T, Error> {
+impl CrashingProvider {
+    async fn through<T>(&self, fault: ProviderFault, call: Answer<'_, T>) -> Result<T, Error> {
         self.gate.pass().await;
         let silent = || Err(Error::NoResponse("as the test wants it".to_owned()));
-        let answer = match mood {
-            Mood::Answers => call.await,
-            Mood::Silent => silent(),
-            Mood::Unknown => call.await.and_then(|_| silent()),
+        let answer = match fault {
+            ProviderFault::None => call.await,
+            ProviderFault::RequestLost => silent(),
+            ProviderFault::ResponseLost => call.await.and_then(|_| silent()),
         };
         self.gate.pass().await;
         answer
     }
 }
 
-impl Provider for Gated {
+impl Provider for CrashingProvider {
     fn name(&self) -> &'static str {
         self.inner.name()
     }
@@ -112,13 +113,13 @@ impl Provider for Gated {
         Box::pin(self.through(self.create, self.inner.create(new)))
     }
     fn confirm<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        Box::pin(self.through(self.mood, self.inner.confirm(intent)))
+        Box::pin(self.through(self.fault, self.inner.confirm(intent)))
     }
     fn capture<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        Box::pin(self.through(self.mood, self.inner.capture(intent)))
+        Box::pin(self.through(self.fault, self.inner.capture(intent)))
     }
     fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        Box::pin(self.through(self.mood, self.inner.cancel(intent)))
+        Box::pin(self.through(self.fault, self.inner.cancel(intent)))
     }
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         self.inner.retrieve(intent)
@@ -127,7 +128,7 @@ impl Provider for Gated {
         self.inner.find(request, last)
     }
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
-        Box::pin(self.through(self.mood, self.inner.refund(new)))
+        Box::pin(self.through(self.fault, self.inner.refund(new)))
     }
     fn dispute<'a>(&'a self, dispute: &'a str) -> Answer<'a, Dispute> {
         self.inner.dispute(dispute)

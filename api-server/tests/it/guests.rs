@@ -19,34 +19,34 @@ async fn holds(server: &Server, event: &str, seats: &[&String], email: &str, key
 }
 
 async fn pays(server: &Server, held: &Reply) -> Reply {
-    let path = format!("/bookings/{}/payment", held.word("/bookingId"));
+    let path = format!("/bookings/{}/payment", held.text_at("/bookingId"));
     let body = json!({"paymentMethodId": "pm_card_visa", "amount": held.at("/totalAmount")});
     let paid =
-        server.call_with(Method::POST, &path, held.word("/orderToken"), "", Some(body)).await;
+        server.call_with(Method::POST, &path, held.text_at("/orderToken"), "", Some(body)).await;
     assert_eq!(paid.status, 200, "{}", paid.text);
     paid
 }
 
-/// Does the background work of API servers: sends letters, and updates the lists of what somebody has.
+/// Does the background work of API servers: sends emails, and updates the lists of what somebody has.
 async fn settle(server: &Server) {
     let changes = server.cluster.changes(0).await;
-    let mut teller = Notifier::new(server.app.clone(), Transport::Email);
-    teller.changes(ShardId(0), &changes).await.unwrap();
+    let mut notifier = Notifier::new(server.app.clone(), Transport::Email);
+    notifier.changes(ShardId(0), &changes).await.unwrap();
     let mut lists = UserLists::new(server.app.inventory.clone());
     lists.changes(ShardId(0), &changes).await.unwrap();
 }
 
-/// The path of the secret link in the last letter to somebody.
+/// The path of the secret link in the last email to somebody.
 fn link_to(server: &Server, email: &str) -> String {
     let start = "https://shop.example/orders/";
-    let letters = server.letters();
-    let its = letters.iter().filter(|letter| letter.contains(&format!("To: <{email}>")));
-    let link = its.rev().find_map(|letter| letter.split_once(start)).expect("a link").1;
+    let emails = server.emails();
+    let its = emails.iter().filter(|message| message.contains(&format!("To: <{email}>")));
+    let link = its.rev().find_map(|message| message.split_once(start)).expect("a link").1;
     format!("/orders/{}", link.split_whitespace().next().unwrap())
 }
 
 #[tokio::test]
-async fn an_address_is_enough_to_buy_and_its_link_leads_to_one_booking() {
+async fn guest_buys_with_email_and_link_opens_only_that_booking() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;
@@ -62,21 +62,21 @@ async fn an_address_is_enough_to_buy_and_its_link_leads_to_one_booking() {
     assert_eq!(paid.at("/tickets").as_array().unwrap().len(), 2);
 
     // The token opens only this booking and its tickets.
-    let (token, id) = (held.word("/orderToken"), held.word("/bookingId"));
+    let (token, id) = (held.text_at("/orderToken"), held.text_at("/bookingId"));
     let get = async |path: &str| server.call_with(Method::GET, path, token, "", None).await;
-    assert_eq!(get(&format!("/bookings/{id}")).await.word("/buyer/name"), "Bea Berg");
-    let ticket = paid.word("/tickets/0/ticketId");
+    assert_eq!(get(&format!("/bookings/{id}")).await.text_at("/buyer/name"), "Bea Berg");
+    let ticket = paid.text_at("/tickets/0/ticketId");
     assert_eq!(get(&format!("/tickets/{ticket}/download?format=pdf")).await.status, 200);
     let other = holds(&server, &event, &[&seats[2]], "bea@example.org", "").await;
     for path in [
-        format!("/bookings/{}", other.word("/bookingId")),
+        format!("/bookings/{}", other.text_at("/bookingId")),
         "/users/me/bookings".to_owned(),
         format!("/events/{event}/bookings"),
     ] {
         get(&path).await.problem(403, "not-allowed");
     }
 
-    // The letter has the token in a link, which opens the tickets in any browser.
+    // The email has the token in a link, which opens the tickets in any browser.
     settle(&server).await;
     let link = link_to(&server, "bea@example.org");
     let mut browser = Browser::new(&server);
@@ -91,7 +91,7 @@ async fn an_address_is_enough_to_buy_and_its_link_leads_to_one_booking() {
 }
 
 #[tokio::test]
-async fn what_guests_bought_is_found_by_whose_address_it_is_and_by_nobody_else() {
+async fn guest_bookings_are_visible_only_to_owner_of_address() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;
@@ -106,36 +106,36 @@ async fn what_guests_bought_is_found_by_whose_address_it_is_and_by_nobody_else()
     let body = json!({"email": "bea@example.org", "password": "correct horse"});
     let account = server.post("/auth/register", "", body).await;
     assert_eq!(account.status, 201, "{}", account.text);
-    let token = account.word("/accessToken");
+    let token = account.text_at("/accessToken");
     assert_eq!(found(token).await.at("/bookings"), &json!([]));
 
-    // Once the link in the letter was opened, the account is Bea's and has her bookings.
-    let letters = server.until_letters(2).await;
+    // Once the link in the email was opened, the account is Bea's and has her bookings.
+    let emails = server.until_emails(2).await;
     let start = "verify-email?token=";
-    let letter = letters.iter().find_map(|letter| letter.split_once(start)).expect("a letter").1;
-    let secret = json!({"token": letter.split_whitespace().next().unwrap()});
+    let message = emails.iter().find_map(|message| message.split_once(start)).expect("a letter").1;
+    let secret = json!({"token": message.split_whitespace().next().unwrap()});
     assert_eq!(server.post("/auth/verify-email", "", secret).await.status, 204);
     let bookings = found(token).await;
-    assert_eq!(bookings.word("/bookings/0/bookingId"), held.word("/bookingId"));
-    let order = bookings.word("/bookings/0/orderToken");
-    let path = format!("/bookings/{}", held.word("/bookingId"));
+    assert_eq!(bookings.text_at("/bookings/0/bookingId"), held.text_at("/bookingId"));
+    let order = bookings.text_at("/bookings/0/orderToken");
+    let path = format!("/bookings/{}", held.text_at("/bookingId"));
     let booking = server.call_with(Method::GET, &path, order, "", None).await;
-    assert_eq!(booking.word("/status"), "CONFIRMED");
+    assert_eq!(booking.text_at("/status"), "CONFIRMED");
 
-    // Buyers who lost the letter have the links sent again, and strangers learn nothing by asking.
+    // Buyers who lost the email have the links sent again, and strangers learn nothing by asking.
     let ask = async |email: &str| {
         let body = json!({"email": email});
         assert_eq!(server.post("/auth/booking-links", "", body).await.status, 202);
     };
     ask("nobody@example.org").await;
     ask("bea@example.org").await;
-    server.until_letters(letters.len() + 1).await;
-    assert!(server.letters().iter().any(|letter| letter.contains("Subject: Your bookings")));
-    assert!(!server.letters().iter().any(|letter| letter.contains("nobody@example.org")));
+    server.until_emails(emails.len() + 1).await;
+    assert!(server.emails().iter().any(|message| message.contains("Subject: Your bookings")));
+    assert!(!server.emails().iter().any(|message| message.contains("nobody@example.org")));
 }
 
 #[tokio::test]
-async fn a_limit_per_person_counts_what_an_address_has_bought() {
+async fn per_person_limit_counts_guest_purchases_by_address() {
     let server = Server::new();
     let venue = server.venue().await;
     let event = server.event_with(&venue, json!({"maxSeatsPerUser": 2})).await;
@@ -166,7 +166,7 @@ async fn a_limit_per_person_counts_what_an_address_has_bought() {
 }
 
 #[tokio::test]
-async fn who_asks_too_often_keeps_what_is_held() {
+async fn rate_limited_guest_keeps_existing_hold() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;
@@ -183,13 +183,13 @@ async fn who_asks_too_often_keeps_what_is_held() {
         last = ask().await;
     }
     last.problem(429, "rate-limited");
-    let path = format!("/bookings/{}", held.word("/bookingId"));
-    let kept = server.call_with(Method::GET, &path, held.word("/orderToken"), "", None).await;
-    assert_eq!(kept.word("/status"), "PENDING", "{}", kept.text);
+    let path = format!("/bookings/{}", held.text_at("/bookingId"));
+    let kept = server.call_with(Method::GET, &path, held.text_at("/orderToken"), "", None).await;
+    assert_eq!(kept.text_at("/status"), "PENDING", "{}", kept.text);
 }
 
 #[tokio::test]
-async fn in_the_shop_seats_are_held_before_anybody_is_asked_who_they_are() {
+async fn shop_holds_seats_before_asking_for_buyer() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;
@@ -252,7 +252,7 @@ async fn a_guest_who_holds_places_of_two_events_can_buy_both() {
 }
 
 #[tokio::test]
-async fn the_desk_sells_to_people_with_names_and_forgets_them_when_asked() {
+async fn desk_records_buyer_and_deletes_it_on_request() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;
@@ -262,15 +262,15 @@ async fn the_desk_sells_to_people_with_names_and_forgets_them_when_asked() {
     let sale = json!({"seatIds": [seats[0]], "buyer": buyer});
     let held = server.post(&base, "organiser", sale).await;
     assert_eq!(held.status, 201, "{}", held.text);
-    let path = format!("/bookings/{}", held.word("/bookingId"));
+    let path = format!("/bookings/{}", held.text_at("/bookingId"));
     let cash = json!({"tender": "cash", "amount": held.at("/totalAmount"), "reference": "till-1"});
     let sold = server.post(&format!("{path}/confirm-direct"), "organiser", cash).await;
-    assert_eq!(sold.word("/buyer/address"), "Storgatan 1\n111 22 Stockholm", "{}", sold.text);
+    assert_eq!(sold.text_at("/buyer/address"), "Storgatan 1\n111 22 Stockholm", "{}", sold.text);
     settle(&server).await;
     let link = link_to(&server, "carl@example.org");
     let token = link.trim_start_matches("/orders/").to_owned();
     let mine = server.call_with(Method::GET, &path, &token, "", None).await;
-    assert_eq!(mine.word("/status"), "CONFIRMED", "{}", mine.text);
+    assert_eq!(mine.text_at("/status"), "CONFIRMED", "{}", mine.text);
     // The booking belongs to the clerk. Its link has none of the clerk's rights, and changes nothing.
     let refund = json!({"reason": "ill"});
     let refused =
@@ -288,17 +288,17 @@ async fn the_desk_sells_to_people_with_names_and_forgets_them_when_asked() {
     let put = async |who: &str, buyer: Value| {
         server.call(Method::PUT, &format!("{path}/buyer"), who, "", Some(buyer)).await
     };
-    let letters = server.letters().len();
+    let emails = server.emails().len();
     let corrected = json!({"name": "Carl Öst", "email": "carl@example.net"});
     assert_eq!(put("organiser", corrected).await.status, 200);
-    server.until_letters(letters + 2).await;
+    server.until_emails(emails + 2).await;
     assert_eq!(server.call_with(Method::GET, &path, &token, "", None).await.status, 401);
     let new = link_to(&server, "carl@example.net").trim_start_matches("/orders/").to_owned();
     assert_eq!(server.call_with(Method::GET, &path, &new, "", None).await.status, 200);
     // Whoever has the new address finds the booking with it.
     let lost = json!({"email": "carl@example.net"});
     assert_eq!(server.post("/auth/booking-links", "", lost).await.status, 202);
-    server.until_letters(letters + 3).await;
+    server.until_emails(emails + 3).await;
 
     // Once the buyer is deleted, nothing is known of him any more: no change of the feed ever had his name.
     let gone = server.call(Method::DELETE, &format!("{path}/buyer"), "organiser", "", None).await;
@@ -310,14 +310,14 @@ async fn the_desk_sells_to_people_with_names_and_forgets_them_when_asked() {
     // Staff can't have a customer's own tickets sent to themselves.
     let body = json!({"eventId": event, "seatIds": [seats[1]]});
     let anns = server.pay(&server.post("/bookings", "ann", body).await, "ann").await;
-    let path = format!("/bookings/{}/buyer", anns.word("/bookingId"));
+    let path = format!("/bookings/{}/buyer", anns.text_at("/bookingId"));
     let thief = json!({"email": "thief@example.org"});
     let refused = server.call(Method::PUT, &path, "organiser", "", Some(thief)).await;
     refused.problem(403, "not-allowed");
 }
 
 #[tokio::test]
-async fn who_signs_out_leaves_no_tickets_open_to_the_next_at_the_computer() {
+async fn sign_out_clears_guest_bookings_from_browser() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;
@@ -325,7 +325,8 @@ async fn who_signs_out_leaves_no_tickets_open_to_the_next_at_the_computer() {
     pays(&server, &held).await;
     let mut browser = Browser::new(&server);
     sign_up(&mut browser, "ann", "/").await;
-    let booking = location(&browser.open(&format!("/orders/{}", held.word("/orderToken"))).await);
+    let booking =
+        location(&browser.open(&format!("/orders/{}", held.text_at("/orderToken"))).await);
     let tickets = browser.open(&booking).await;
     assert_eq!(tickets.status, 200, "{}", tickets.text);
     assert_eq!(location(&browser.submit(&tickets, "/sign-out", "").await), "/");
@@ -334,14 +335,14 @@ async fn who_signs_out_leaves_no_tickets_open_to_the_next_at_the_computer() {
 
 /// Otherwise whoever has a booking could fill any mailbox.
 #[tokio::test]
-async fn buyers_have_their_tickets_sent_only_so_often_and_sellers_as_often_as_it_takes() {
+async fn resending_tickets_is_rate_limited_for_buyers_but_not_sellers() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;
     let held = holds(&server, &event, &[&seats[0]], "bea@example.org", "").await;
     pays(&server, &held).await;
-    let resend = format!("/bookings/{}/resend", held.word("/bookingId"));
-    let ask = || server.call_with(Method::POST, &resend, held.word("/orderToken"), "", None);
+    let resend = format!("/bookings/{}/resend", held.text_at("/bookingId"));
+    let ask = || server.call_with(Method::POST, &resend, held.text_at("/orderToken"), "", None);
     for _ in 0..5 {
         assert_eq!(ask().await.status, 202);
     }
@@ -351,7 +352,7 @@ async fn buyers_have_their_tickets_sent_only_so_often_and_sellers_as_often_as_it
 
     let body = json!({"eventId": event, "seatIds": [seats[1]]});
     let anns = server.pay(&server.post("/bookings", "ann", body).await, "ann").await;
-    let path = format!("/bookings/{}/buyer", anns.word("/bookingId"));
+    let path = format!("/bookings/{}/buyer", anns.text_at("/bookingId"));
     let send_to = async |number: u32| {
         let buyer = json!({"email": format!("ann-{number}@example.org")});
         server.call(Method::PUT, &path, "ann", "", Some(buyer)).await

@@ -36,7 +36,7 @@ const WEBHOOK_SEED: [u8; 32] = [3; 32];
 const LEDGER: &str = "ledger.jsonl";
 /// Timeout for everything that must happen. It is only reached if something is broken, even on a slow and busy
 /// machine.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(crate) struct Server {
     pub(crate) cluster: Cluster,
@@ -47,7 +47,7 @@ pub(crate) struct Server {
     tokens: Tokens,
     dir: tempfile::TempDir,
     stop: CancellationToken,
-    keeper: JoinHandle<()>,
+    committer: JoinHandle<()>,
 }
 
 /// Response to a request.
@@ -63,7 +63,7 @@ impl Reply {
     pub(crate) fn at(&self, pointer: &str) -> &Value {
         self.json.pointer(pointer).unwrap_or(&Value::Null)
     }
-    pub(crate) fn word(&self, pointer: &str) -> &str {
+    pub(crate) fn text_at(&self, pointer: &str) -> &str {
         self.at(pointer).as_str().unwrap_or("")
     }
     /// Asserts a problem document of this status and code.
@@ -71,10 +71,10 @@ impl Reply {
     pub(crate) fn problem(&self, status: u16, code: &str) {
         assert_eq!(self.status, status, "{}", self.text);
         assert_eq!(self.headers[header::CONTENT_TYPE], "application/problem+json");
-        assert_eq!(self.word("/code"), code, "{}", self.text);
+        assert_eq!(self.text_at("/code"), code, "{}", self.text);
         assert_eq!(self.at("/status"), status);
         for member in ["/type", "/title", "/detail"] {
-            assert!(!self.word(member).is_empty(), "{member} of {}", self.text);
+            assert!(!self.text_at(member).is_empty(), "{member} of {}", self.text);
         }
     }
 }
@@ -91,14 +91,14 @@ impl Server {
 
     /// Stops the commits to the search index, whose threads cost more than the rest of a server that never searches.
     pub(crate) fn without_search(self) -> Self {
-        self.keeper.abort();
+        self.committer.abort();
         self
     }
 
     /// Ends the server as a signal does.
     pub(crate) async fn end(mut self) {
         self.stop.cancel();
-        (&mut self.keeper).await.unwrap();
+        (&mut self.committer).await.unwrap();
     }
 
     pub(crate) fn rate_limited() -> Self {
@@ -137,9 +137,9 @@ impl Server {
     }
 
     /// A server that begins with this inventory, and with this ledger of its payment provider.
-    pub(crate) fn resumed(cluster: Cluster, books: &str) -> Self {
+    pub(crate) fn resumed(cluster: Cluster, ledger: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        std::fs::write(dir.path().join(LEDGER), books).unwrap();
+        std::fs::write(dir.path().join(LEDGER), ledger).unwrap();
         Self::beside(dir, cluster, Index::in_memory(IDENTITY).unwrap(), |_| {})
     }
 
@@ -180,7 +180,7 @@ impl Server {
         change(&mut options);
         let key = SigningKey::from_bytes(&TOKEN_SEED);
         let app = App::new(
-            cluster.served(),
+            cluster.server_client(),
             provider,
             index,
             Tokens::new(&key),
@@ -188,7 +188,7 @@ impl Server {
             options,
         );
         let (stop, reconciler) = (CancellationToken::new(), Reconciler::default());
-        let keeper = api_app::indexer::start(&app, &reconciler, &stop);
+        let committer = api_app::indexer::start(&app, &reconciler, &stop);
         Self {
             router: OnceLock::new(),
             tokens: Tokens::new(&key),
@@ -197,7 +197,7 @@ impl Server {
             reconciler,
             dir,
             stop,
-            keeper,
+            committer,
         }
     }
 
@@ -225,26 +225,26 @@ impl Server {
         self.dir.path().join(LEDGER)
     }
 
-    /// Letters that were handed over, in no order.
-    pub(crate) fn letters(&self) -> Vec<String> {
+    /// Emails that were sent, in no order.
+    pub(crate) fn emails(&self) -> Vec<String> {
         let files = std::fs::read_dir(self.dir.path().join("mail")).unwrap();
         let paths = files.map(|file| file.unwrap().path());
         let whole = paths.filter(|path| path.extension().is_some_and(|it| it == "eml"));
         whole.map(|path| std::fs::read_to_string(path).unwrap()).collect()
     }
 
-    /// Waits until there are `count` letters.
-    pub(crate) async fn until_letters(&self, count: usize) -> Vec<String> {
+    /// Waits until there are `count` emails.
+    pub(crate) async fn until_emails(&self, count: usize) -> Vec<String> {
         let waiting = async {
             loop {
-                let letters = self.letters();
-                if letters.len() >= count {
-                    return letters;
+                let emails = self.emails();
+                if emails.len() >= count {
+                    return emails;
                 }
                 tokio::task::yield_now().await;
             }
         };
-        tokio::time::timeout(PATIENCE, waiting).await.expect("letters")
+        tokio::time::timeout(TIMEOUT, waiting).await.expect("letters")
     }
 
     /// Lines of the ledger that are of this kind.
@@ -298,11 +298,11 @@ impl Server {
         key: &str,
         body: Option<Value>,
     ) -> Reply {
-        self.call_in_words(method, path, token, key, body.map(|body| body.to_string())).await
+        self.call_with_text(method, path, token, key, body.map(|body| body.to_string())).await
     }
 
     /// The same, with a body that is text already.
-    pub(crate) async fn call_in_words(
+    pub(crate) async fn call_with_text(
         &self,
         method: Method,
         path: &str,
@@ -336,7 +336,7 @@ impl Server {
     }
 
     /// Creates an account for `who`: tokens that are made by the tests have none.
-    pub(crate) async fn settle(&self, who: &str) -> UserId {
+    pub(crate) async fn add_user(&self, who: &str) -> UserId {
         let id = subject::user_id(who);
         let doc = User {
             email: format!("{who}@example.com"),
@@ -353,21 +353,21 @@ impl Server {
     pub(crate) async fn venue(&self) -> String {
         let reply = self.post("/venues", "organiser", venue_body()).await;
         assert_eq!(reply.status, 201, "{}", reply.text);
-        reply.word("/id").to_owned()
+        reply.text_at("/id").to_owned()
     }
 
     /// A published event on sale, in a hall with a floor to stand on; and the floor's id.
     pub(crate) async fn event_with_floor(&self) -> (String, String) {
         let venue = self.post("/venues", "organiser", venue_with_floor()).await;
         assert_eq!(venue.status, 201, "{}", venue.text);
-        let event = self.event_with(venue.word("/id"), json!({})).await;
+        let event = self.event_with(venue.text_at("/id"), json!({})).await;
         let seats = self.get(&format!("/events/{event}/seats"), "").await;
-        (event, seats.word("/areas/0/id").to_owned())
+        (event, seats.text_at("/areas/0/id").to_owned())
     }
 
     /// Pays for a booking in full.
     pub(crate) async fn pay(&self, booked: &Reply, who: &str) -> Reply {
-        let path = format!("/bookings/{}/payment", booked.word("/bookingId"));
+        let path = format!("/bookings/{}/payment", booked.text_at("/bookingId"));
         let amount = booked.at("/totalAmount").clone();
         let body = json!({"paymentMethodId": "pm_card_visa", "amount": amount});
         let paid = self.post(&path, who, body).await;
@@ -394,7 +394,7 @@ impl Server {
         }
         let made = self.post("/events", who, body).await;
         assert_eq!(made.status, 201, "{}", made.text);
-        let id = made.word("/id").to_owned();
+        let id = made.text_at("/id").to_owned();
         let path = format!("/events/{id}/publish");
         let published = self.call(Method::POST, &path, who, "", None).await;
         assert_eq!(published.status, 200, "{}", published.text);
@@ -434,7 +434,7 @@ impl Server {
                 tokio::task::yield_now().await;
             }
         };
-        tokio::time::timeout(PATIENCE, waiting).await.expect(line)
+        tokio::time::timeout(TIMEOUT, waiting).await.expect(line)
     }
 
     pub(crate) async fn until_ready(&self) {
@@ -447,16 +447,16 @@ impl Server {
                 tokio::task::yield_now().await;
             }
         };
-        tokio::time::timeout(PATIENCE, waiting).await.expect("a server that is ready");
+        tokio::time::timeout(TIMEOUT, waiting).await.expect("a server that is ready");
     }
 
     /// Waits until `done` is true of what `path` answers.
     pub(crate) async fn until(&self, path: &str, done: impl Fn(&Reply) -> bool) -> Reply {
-        self.until_to(path, "", done).await
+        self.until_as(path, "", done).await
     }
 
     /// Waits until `done` is true of what `path` answers to `who`.
-    pub(crate) async fn until_to(
+    pub(crate) async fn until_as(
         &self,
         path: &str,
         who: &str,
@@ -471,7 +471,7 @@ impl Server {
                 tokio::task::yield_now().await;
             }
         };
-        tokio::time::timeout(PATIENCE, waiting).await.expect("what was waited for")
+        tokio::time::timeout(TIMEOUT, waiting).await.expect("what was waited for")
     }
 }
 

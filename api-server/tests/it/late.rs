@@ -1,16 +1,16 @@
-//! P6 for money that comes when nobody waits for it any more: a charge that was given up comes through after all, or
-//! somebody charges the booking manually. The server that hears of it dies at each point of its work, with a provider
-//! of every mood; the others finish the work, and the dead servers wake.
+//! P6 for late charges: an abandoned charge succeeds after all, or somebody charges the booking
+//! manually. The server that learns of it crashes at each point, under every provider fault. Other
+//! servers finish the work, and then the crashed ones resume.
 //!
 //! If the seats are still free, the charge buys them again; otherwise all of it is refunded.
 
 use rowlock_client::types::BookingState;
 use serde_json::{Value, json};
 
-use crate::gate::Mood;
-use crate::harness::PATIENCE;
+use crate::gate::ProviderFault;
+use crate::harness::TIMEOUT;
 use crate::psp::{Fault, Psp};
-use crate::saga::{Meanwhile, PAST_ALL_MS, POINTS_MAX, Scene, until_dead, wake};
+use crate::saga::{Meanwhile, PAST_ALL_MS, POINTS_MAX, PaymentFixture, until_dead, wake};
 use crate::webhooks::tell;
 
 /// Source of the money.
@@ -37,9 +37,15 @@ const fn wanted(charge: Charge, meanwhile: Meanwhile) -> BookingState {
 }
 
 /// Returns true if the server that heard of the charge came to the point at which it dies.
-async fn comes(psp: &Psp, charge: Charge, mood: Mood, meanwhile: Meanwhile, dies_at: u32) -> bool {
-    let what = format!("{charge:?} {mood:?} {meanwhile:?} dies at {dies_at}");
-    let scene = Scene::new(psp, false, None, what.clone()).await;
+async fn comes(
+    psp: &Psp,
+    charge: Charge,
+    fault: ProviderFault,
+    meanwhile: Meanwhile,
+    dies_at: u32,
+) -> bool {
+    let what = format!("{charge:?} {fault:?} {meanwhile:?} dies at {dies_at}");
+    let scene = PaymentFixture::new(psp, false, None, what.clone()).await;
     // The first attempt is lost on its way to the provider, and given up.
     psp.fail_next("confirm", Fault::Lost);
     let path = format!("/bookings/{}/payment", scene.booking);
@@ -64,15 +70,15 @@ async fn comes(psp: &Psp, charge: Charge, mood: Mood, meanwhile: Meanwhile, dies
     };
 
     let event = succeeded(&intent);
-    let (gate, server) = scene.doomed((Mood::Answers, mood), dies_at);
+    let (gate, server) = scene.crashing_server((ProviderFault::None, fault), dies_at);
     let sleeper = until_dead(&what, &gate, Box::pin(tell(&server, &event))).await;
     let died = sleeper.is_some();
     let settled = async {
-        // A notice without an answer is sent again.
+        // A webhook without an answer is sent again.
         while tell(&scene.alive, &event).await.status != 200 {}
         scene.settle().await;
     };
-    assert!(tokio::time::timeout(PATIENCE, settled).await.is_ok(), "{what}: open");
+    assert!(tokio::time::timeout(TIMEOUT, settled).await.is_ok(), "{what}: open");
     let judge = async |when: &str| {
         let (state, account) = (scene.state().await, psp.account(&scene.booking));
         assert_eq!(state, wanted(charge, meanwhile), "{what}, {when}");
@@ -91,11 +97,12 @@ async fn over_all(charge: Charge) {
     let psp = Psp::start().await.unwrap();
     let mut runs = 0;
     for meanwhile in [Meanwhile::Nothing, Meanwhile::Cancelled, Meanwhile::Resold] {
-        for mood in [Mood::Answers, Mood::Silent, Mood::Unknown] {
+        for fault in [ProviderFault::None, ProviderFault::RequestLost, ProviderFault::ResponseLost]
+        {
             for dies_at in 0.. {
                 assert!(dies_at < POINTS_MAX, "a notice without an end");
                 runs += 1;
-                if !comes(&psp, charge, mood, meanwhile, dies_at).await {
+                if !comes(&psp, charge, fault, meanwhile, dies_at).await {
                     break;
                 }
             }
@@ -106,11 +113,11 @@ async fn over_all(charge: Charge) {
 }
 
 #[tokio::test]
-async fn p6_a_charge_that_was_given_up_and_comes_through_has_its_seats_or_goes_back() {
+async fn p6_abandoned_charge_that_succeeds_gets_seats_or_is_refunded() {
     over_all(Charge::GivenUp).await;
 }
 
 #[tokio::test]
-async fn p6_a_charge_that_nobody_asked_for_goes_back() {
+async fn p6_unsolicited_charge_is_refunded() {
     over_all(Charge::ByHand).await;
 }

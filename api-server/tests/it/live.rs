@@ -61,12 +61,12 @@ impl Stream {
 
 /// Applies `change` to `state`.
 fn apply(state: &mut Value, change: &Value) {
-    let mut letters: Vec<char> = state["seats"].as_str().unwrap().chars().collect();
+    let mut chars: Vec<char> = state["seats"].as_str().unwrap().chars().collect();
     for pair in change["seats"].as_array().unwrap() {
         let place = usize::try_from(pair[0].as_u64().unwrap()).unwrap();
-        letters[place] = pair[1].as_str().unwrap().chars().next().unwrap();
+        chars[place] = pair[1].as_str().unwrap().chars().next().unwrap();
     }
-    state["seats"] = json!(letters.into_iter().collect::<String>());
+    state["seats"] = json!(chars.into_iter().collect::<String>());
     state["revision"] = change["revision"].clone();
     if let Some(status) = change.get("status") {
         state["status"] = status.clone();
@@ -78,7 +78,7 @@ fn apply(state: &mut Value, change: &Value) {
 }
 
 #[tokio::test]
-async fn who_looks_sees_each_change_and_ends_with_what_is_there() {
+async fn viewer_gets_every_change_and_ends_with_current_state() {
     let server = Server::new();
     let url = server.serve().await;
     let (event, floor) = server.event_with_floor().await;
@@ -86,7 +86,7 @@ async fn who_looks_sees_each_change_and_ends_with_what_is_there() {
     let (kind, _, mut state) = stream.message().await;
     assert_eq!((kind.as_str(), state["type"].as_str()), ("state", Some("state")));
     assert_eq!(state["status"], "ON_SALE");
-    assert!(state["seats"].as_str().unwrap().chars().all(|letter| letter == 'A'), "{state}");
+    assert!(state["seats"].as_str().unwrap().chars().all(|message| message == 'A'), "{state}");
 
     let seats = server.seats(&event).await;
     let body = json!({"eventId": event, "seatIds": seats[..2],
@@ -111,7 +111,7 @@ async fn who_looks_sees_each_change_and_ends_with_what_is_there() {
     follow(&mut state).await;
     assert!(state["seats"].as_str().unwrap().starts_with("SSA"), "{state}");
     let other = server.post("/bookings", "bob", json!({"eventId": event, "seatIds": [seats[2]]}));
-    let path = format!("/bookings/{}", other.await.word("/bookingId"));
+    let path = format!("/bookings/{}", other.await.text_at("/bookingId"));
     follow(&mut state).await;
     assert_eq!(server.call(Method::DELETE, &path, "bob", "", None).await.status, 204);
     follow(&mut state).await;
@@ -119,7 +119,7 @@ async fn who_looks_sees_each_change_and_ends_with_what_is_there() {
 }
 
 #[tokio::test]
-async fn who_comes_back_goes_on_where_it_was() {
+async fn reconnecting_viewer_resumes_from_last_revision() {
     let server = Server::new();
     let url = server.serve().await;
     let event = server.event().await;
@@ -142,12 +142,12 @@ async fn who_comes_back_goes_on_where_it_was() {
 }
 
 #[tokio::test]
-async fn an_event_that_is_hidden_shows_nothing() {
+async fn hidden_event_has_no_stream() {
     let server = Server::new();
     let venue = server.venue().await;
     let draft = server.post("/events", "organiser", crate::harness::event_body(&venue)).await;
     for path in ["state", "stream", "socket"] {
-        let path = format!("/events/{}/seats/{path}", draft.word("/id"));
+        let path = format!("/events/{}/seats/{path}", draft.text_at("/id"));
         server.get(&path, "").await.problem(404, "event-not-found");
         server.get(&path, "alice").await.problem(404, "event-not-found");
         server.get("/events/evt-1/seats/stream", "").await.problem(404, "event-not-found");
@@ -172,7 +172,7 @@ async fn said(socket: &mut Socket) -> Value {
 }
 
 #[tokio::test]
-async fn a_socket_says_the_same_and_ends_when_the_server_stops() {
+async fn websocket_sends_same_messages_and_closes_on_shutdown() {
     let server = Server::new();
     let url = server.serve().await;
     let event = server.event().await;

@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
 
-use crate::harness::{PATIENCE, Server};
+use crate::harness::{Server, TIMEOUT};
 use crate::psp::{API_KEY, Account, WEBHOOK_SECRET, stripe_at};
-use crate::saga::{Bank, Story, Trouble, over_all};
+use crate::saga::{Bank, FaultCount, Scenario, over_all};
 
 /// Includes the time to install localstripe.
 const START_TIME_MAX: Duration = Duration::from_secs(600);
@@ -41,7 +41,7 @@ impl Local {
         let port = tokio::time::timeout(START_TIME_MAX, lines.next_line()).await;
         let port = port.expect("localstripe in time").unwrap();
         let port = port.expect("localstripe could not be installed; is PyPI reachable?");
-        let http = reqwest::Client::builder().timeout(PATIENCE).build().unwrap();
+        let http = reqwest::Client::builder().timeout(TIMEOUT).build().unwrap();
         let url = format!("http://127.0.0.1:{port}");
         Self { url, http, _process: process, _input: input }
     }
@@ -94,11 +94,13 @@ impl Bank for Local {
         Arc::new(stripe_at(&self.url, apart))
     }
 
-    async fn method(&self, story: Story) -> String {
-        match story {
-            Story::Pays => "pm_card_visa".to_owned(),
-            Story::Declines => self.card("4000000000000341").await,
-            Story::Asks(_) | Story::AsksInVain => self.card("4000002760003184").await,
+    async fn method(&self, scenario: Scenario) -> String {
+        match scenario {
+            Scenario::Pays => "pm_card_visa".to_owned(),
+            Scenario::Declines => self.card("4000000000000341").await,
+            Scenario::Challenged(_) | Scenario::IgnoresChallenge => {
+                self.card("4000002760003184").await
+            }
         }
     }
 
@@ -140,23 +142,28 @@ impl Bank for Local {
 }
 
 #[tokio::test]
-async fn p6_wherever_a_server_dies_also_a_foreign_provider_s_books_are_right() {
+async fn p6_localstripe_ledger_is_correct_after_crash_at_any_point() {
     let local = Local::start().await;
-    let all =
-        [Story::Pays, Story::Declines, Story::Asks(true), Story::Asks(false), Story::AsksInVain];
-    let combinations = over_all(&local, &all, Trouble::OneDeath).await;
+    let all = [
+        Scenario::Pays,
+        Scenario::Declines,
+        Scenario::Challenged(true),
+        Scenario::Challenged(false),
+        Scenario::IgnoresChallenge,
+    ];
+    let combinations = over_all(&local, &all, FaultCount::OneCrash).await;
     assert!(combinations > 250, "only {combinations} combinations");
 }
 
 #[tokio::test]
-async fn a_foreign_provider_tells_of_what_it_did_and_its_signature_is_ours() {
+async fn localstripe_webhook_signature_is_accepted() {
     let local = Local::start().await;
     let server = Server::with_provider(local.client(false).await);
     let url = server.serve().await;
     local.register(&format!("{url}/api/v1/webhooks/stripe")).await;
     let event = server.event().await;
-    let booking = server.book(&event, "alice").await.word("/bookingId").to_owned();
-    let method = local.method(Story::Asks(true)).await;
+    let booking = server.book(&event, "alice").await.text_at("/bookingId").to_owned();
+    let method = local.method(Scenario::Challenged(true)).await;
     let body = json!({"paymentMethodId": method, "amount": 160.0});
     let asked = server.post(&format!("/bookings/{booking}/payment"), "alice", body).await;
     assert_eq!(asked.status, 202, "{}", asked.text);
@@ -168,21 +175,21 @@ async fn a_foreign_provider_tells_of_what_it_did_and_its_signature_is_ours() {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, told).await.expect("the event");
+    tokio::time::timeout(TIMEOUT, told).await.expect("the event");
 }
 
 /// localstripe ignores idempotency keys: a refund that is requested twice must be paid only once all the same.
 #[tokio::test]
-async fn p6_a_refund_is_paid_once_also_where_keys_mean_nothing() {
+async fn p6_refund_is_paid_once_if_provider_ignores_idempotency_keys() {
     let local = Local::start().await;
     let server = Server::with_provider(local.client(true).await);
     let event = server.event().await;
     let booked = server.book(&event, "alice").await;
     let paid = server.pay(&booked, "alice").await;
-    let booking = booked.word("/bookingId");
+    let booking = booked.text_at("/bookingId");
     let new = NewRefund {
         key: format!("{booking}:refund:0"),
-        intent: paid.word("/paymentId").to_owned(),
+        intent: paid.text_at("/paymentId").to_owned(),
         amount: Some(8_000),
         before: PriorRefunds::default(),
     };
@@ -191,6 +198,6 @@ async fn p6_a_refund_is_paid_once_also_where_keys_mean_nothing() {
     assert_eq!(local.account(booking).await.refunded, 8_000);
     let unknown = json!({"paymentMethodId": "pm_unknown", "amount": 160.0});
     let other = server.book(&server.event().await, "alice").await;
-    let path = format!("/bookings/{}/payment", other.word("/bookingId"));
+    let path = format!("/bookings/{}/payment", other.text_at("/bookingId"));
     server.post(&path, "alice", unknown).await.problem(422, "payment-method-unknown");
 }

@@ -10,7 +10,7 @@ use axum::http::{Method, Request, header};
 use serde_json::Value;
 use tracing_subscriber::fmt::MakeWriter;
 
-use crate::asks::asks;
+use crate::asks::route_cases;
 use crate::harness::Server;
 use crate::world::World;
 
@@ -120,7 +120,7 @@ async fn no_secret_and_no_card_number_is_ever_logged() {
     let server = &world.server;
     let tokens = [server.token("alice", Role::Customer), server.token("admin", Role::Admin)];
     let secrets = || CARDS.into_iter().chain([PASSWORD]);
-    for ask in asks() {
+    for ask in route_cases() {
         let path = ask.path_in(&world);
         for token in &tokens {
             for secret in secrets() {
@@ -145,7 +145,7 @@ async fn no_secret_and_no_card_number_is_ever_logged() {
         send(server, ask.method.clone(), &path, &tokens[1], ask.body_in(&world)).await;
     }
     server.cluster.faults.down.store(true, Ordering::SeqCst);
-    for ask in asks() {
+    for ask in route_cases() {
         let path = ask.path_in(&world);
         send(server, ask.method.clone(), &path, &tokens[1], ask.body_in(&world)).await;
     }

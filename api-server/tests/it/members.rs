@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tokio::sync::oneshot;
 
 use crate::access::send;
-use crate::asks::{Ask, For, asks};
+use crate::asks::{Audience, RouteCase, route_cases};
 use crate::harness::{Server, event_body, pass, venue_body};
 use crate::world::{MEMBERS, World};
 
@@ -34,64 +34,69 @@ const CALLERS: [(&str, Role); 11] = [
 const FRESH: Duration = Duration::from_secs(5);
 
 /// The status with which a caller is refused, if they are.
-fn refusal(ask: &Ask, subject: &str, token: Role) -> Option<u16> {
+fn refusal(case: &RouteCase, subject: &str, token: Role) -> Option<u16> {
     use MemberRole::{Door, Manager, Owner, Seller};
     let role = MEMBERS.iter().find(|(name, _)| *name == subject).map(|(_, role)| *role);
     let is = |roles: &[MemberRole]| role.is_some_and(|role| roles.contains(&role));
     let organises = matches!(token, Role::Organiser | Role::Admin);
     // Sellers sell and exchange; only managers refund.
-    let sells = is(&[Seller]) && !ask.path.ends_with("/refund");
+    let sells = is(&[Seller]) && !case.path.ends_with("/refund");
     let passes = token == Role::Admin
-        || match ask.whom {
-            For::All | For::SignedIn => true,
-            For::Owner | For::Holder | For::Addressee => subject == "alice",
-            For::OwnerOrOrganiser => subject == "alice" || is(&[Owner, Manager]) || sells,
-            For::Organiser => is(&[Owner, Manager]),
-            For::Seller => is(&[Owner, Manager, Seller]),
-            For::Door => is(&[Owner, Manager, Door]),
-            For::Founder => organises,
-            For::Admin => false,
-            For::Member => role.is_some(),
-            For::Leader => is(&[Owner]),
-            For::Manager => is(&[Owner, Manager]),
+        || match case.audience {
+            Audience::All | Audience::SignedIn => true,
+            Audience::Owner | Audience::Holder | Audience::Addressee => subject == "alice",
+            Audience::OwnerOrOrganiser => subject == "alice" || is(&[Owner, Manager]) || sells,
+            Audience::Organiser => is(&[Owner, Manager]),
+            Audience::Seller => is(&[Owner, Manager, Seller]),
+            Audience::Door => is(&[Owner, Manager, Door]),
+            Audience::Founder => organises,
+            Audience::Admin => false,
+            Audience::Member => role.is_some(),
+            Audience::Leader => is(&[Owner]),
+            Audience::Manager => is(&[Owner, Manager]),
         };
-    let is_enough_elsewhere = organises || (ask.whom == For::Door && token == Role::Door);
+    let is_enough_elsewhere = organises || (case.audience == Audience::Door && token == Role::Door);
     let makes = ["/venues", "/events", "/events/import", "/shifts", "/shifts/close"];
-    let makes = makes.contains(&ask.path);
-    match ask.whom {
+    let makes = makes.contains(&case.path);
+    match case.audience {
         // Administrators buy nothing for others.
-        For::Owner | For::Holder if subject != "alice" => Some(404),
-        For::Addressee if subject != "alice" => Some(422),
+        Audience::Owner | Audience::Holder if subject != "alice" => Some(404),
+        Audience::Addressee if subject != "alice" => Some(422),
         _ if passes => None,
-        For::OwnerOrOrganiser | For::Member => Some(404),
-        For::Leader | For::Manager if role.is_none() => Some(404),
+        Audience::OwnerOrOrganiser | Audience::Member => Some(404),
+        Audience::Leader | Audience::Manager if role.is_none() => Some(404),
         // Callers with enough rights elsewhere are answered as if the resource did not exist.
-        For::Organiser | For::Seller | For::Door if is_enough_elsewhere && !makes => Some(404),
+        Audience::Organiser | Audience::Seller | Audience::Door
+            if is_enough_elsewhere && !makes =>
+        {
+            Some(404)
+        }
         _ => Some(403),
     }
 }
 
 #[tokio::test]
-async fn each_role_does_its_part_and_strangers_none() {
+async fn each_member_role_has_only_its_permissions_and_outsiders_none() {
     let shared = World::of_organisation().await;
-    let before = shared.server.cluster.known().await;
-    let of_somebody = |ask: &Ask| !matches!(ask.whom, For::All | For::SignedIn);
-    for ask in asks().into_iter().filter(of_somebody) {
+    let before = shared.server.cluster.records().await;
+    let of_somebody =
+        |case: &RouteCase| !matches!(case.audience, Audience::All | Audience::SignedIn);
+    for case in route_cases().into_iter().filter(of_somebody) {
         for (subject, role) in CALLERS {
-            let what = format!("{} {} as {subject}, {role:?}", ask.method, ask.path);
-            let expected = refusal(&ask, subject, role);
+            let what = format!("{} {} as {subject}, {role:?}", case.method, case.path);
+            let expected = refusal(&case, subject, role);
             let fresh = match expected {
-                None if ask.method != Method::GET || ask.issues_papers() => {
+                None if case.method != Method::GET || case.issues_receipts() => {
                     Some(World::of_organisation().await)
                 }
                 None | Some(_) => None,
             };
             let world = fresh.as_ref().unwrap_or(&shared);
             let bearer = format!("Bearer {}", world.server.token(subject, role));
-            let reply = send(world, &ask, Some(&bearer)).await;
+            let reply = send(world, &case, Some(&bearer)).await;
             let status = reply.status.as_u16();
             match expected {
-                None => assert!(ask.ends.contains(&status), "{what}: {status} {}", reply.text),
+                None => assert!(case.ends.contains(&status), "{what}: {status} {}", reply.text),
                 Some(refused) => assert_eq!(status, refused, "{what}: {}", reply.text),
             }
         }
@@ -104,12 +109,12 @@ async fn each_role_does_its_part_and_strangers_none() {
 }
 
 #[tokio::test]
-async fn sellers_move_a_sale_but_give_up_no_places() {
+async fn seller_can_exchange_but_not_reduce_places() {
     let world = World::of_organisation().await;
     let server = &world.server;
     let body = json!({"eventId": world.event, "seatIds": world.seats[..2]});
     let paid = server.pay(&server.post("/bookings", "alice", body).await, "alice").await;
-    let path = format!("/bookings/{}/exchange", paid.word("/bookingId"));
+    let path = format!("/bookings/{}/exchange", paid.text_at("/bookingId"));
     let fewer = json!({"seatIds": [world.seats[0]]});
     server.post(&path, "sam", fewer.clone()).await.problem(403, "not-allowed");
     let other = json!({"seatIds": [world.seats[2]], "givePlaces": [0]});
@@ -124,7 +129,7 @@ async fn sellers_move_a_sale_but_give_up_no_places() {
 }
 
 #[tokio::test]
-async fn who_is_taken_out_is_out_everywhere_within_seconds() {
+async fn removed_member_loses_access_on_all_servers_within_seconds() {
     let world = World::of_organisation().await;
     let one = &world.server;
     let other = Server::over(one.cluster.clone(), Arc::clone(&one.app.provider));
@@ -148,7 +153,7 @@ async fn forget() {
 }
 
 #[tokio::test]
-async fn who_is_taken_out_is_not_let_in_again_by_an_older_look() {
+async fn stale_read_does_not_restore_access_of_removed_member() {
     let world = World::of_organisation().await;
     let server = &world.server;
     forget().await;
@@ -171,19 +176,19 @@ async fn who_is_taken_out_is_not_let_in_again_by_an_older_look() {
 }
 
 #[tokio::test]
-async fn customers_are_served_while_nobody_can_say_who_is_in_the_organisation() {
-    let needs_no_role = |ask: &Ask| {
-        (ask.whom == For::OwnerOrOrganiser && !ask.issues_papers())
-            || (ask.method == Method::GET && ask.path == "/events/{eventId}")
+async fn customers_are_served_while_membership_is_unreadable() {
+    let needs_no_role = |case: &RouteCase| {
+        (case.audience == Audience::OwnerOrOrganiser && !case.issues_receipts())
+            || (case.method == Method::GET && case.path == "/events/{eventId}")
     };
-    for ask in asks().iter().filter(|ask| needs_no_role(ask)) {
+    for case in route_cases().iter().filter(|case| needs_no_role(case)) {
         let world = World::of_organisation().await;
         forget().await;
-        world.server.cluster.faults.strangers.store(true, Ordering::SeqCst);
+        world.server.cluster.faults.organisations_down.store(true, Ordering::SeqCst);
         let bearer = format!("Bearer {}", world.server.token("alice", Role::Customer));
-        let reply = send(&world, ask, Some(&bearer)).await;
+        let reply = send(&world, case, Some(&bearer)).await;
         let status = reply.status.as_u16();
-        assert!(ask.ends.contains(&status), "{} {}: {}", ask.method, ask.path, reply.text);
+        assert!(case.ends.contains(&status), "{} {}: {}", case.method, case.path, reply.text);
         // Nobody can say now who has the role that this needs.
         let money = format!("/events/{}/money", world.event);
         world.server.get(&money, "olga").await.problem(503, "unavailable");
@@ -191,7 +196,7 @@ async fn customers_are_served_while_nobody_can_say_who_is_in_the_organisation() 
 }
 
 #[tokio::test]
-async fn customers_do_not_wait_for_word_of_who_is_in_the_organisation() {
+async fn customers_do_not_wait_for_membership_lookup() {
     let world = World::of_organisation().await;
     let server = &world.server;
     forget().await;
@@ -207,8 +212,8 @@ async fn a_draft_is_seen_by_those_who_manage_it() {
     let world = World::of_organisation().await;
     let server = &world.server;
     let made = server.post("/events", "max", world.event_body()).await;
-    assert_eq!(made.word("/organisationId"), world.organisation, "{}", made.text);
-    let path = format!("/events/{}", made.word("/id"));
+    assert_eq!(made.text_at("/organisationId"), world.organisation, "{}", made.text);
+    let path = format!("/events/{}", made.text_at("/id"));
     for who in ["olga", "max", "admin"] {
         let seen = server.get(&path, who).await;
         assert!(seen.at("/prices").is_object(), "{who}: {}", seen.text);
@@ -221,14 +226,14 @@ async fn a_draft_is_seen_by_those_who_manage_it() {
 }
 
 #[tokio::test]
-async fn what_is_made_for_an_organisation_is_made_by_its_managers_in_its_venues() {
+async fn only_managers_create_organisation_events_in_its_venues() {
     let world = World::of_organisation().await;
     let server = &world.server;
     let mut foreign = world.event_body();
     foreign["organisationId"] = json!(null);
     let refused = server.post("/events", "organiser", foreign.clone()).await;
     refused.problem(403, "not-allowed");
-    assert_eq!(refused.word("/field"), "venueId");
+    assert_eq!(refused.text_at("/field"), "venueId");
     // Venues without an organisation are open to all.
     let venue = server.venue().await;
     let mut event = event_body(&venue);
@@ -250,19 +255,19 @@ async fn what_is_made_for_an_organisation_is_made_by_its_managers_in_its_venues(
 }
 
 #[tokio::test]
-async fn a_members_own_key_does_not_reach_into_the_organisation() {
+async fn personal_api_key_has_no_access_to_organisation() {
     let world = World::of_organisation().await;
     let server = &world.server;
     let body = json!({"name": "till", "scopes": ["events:read", "events:write"]});
     let key = server.post("/users/me/api-keys", "olga", body).await;
     let path = format!("/events/{}/money", world.event);
-    let asked = server.call_with(Method::GET, &path, key.word("/key"), "", None).await;
+    let asked = server.call_with(Method::GET, &path, key.text_at("/key"), "", None).await;
     asked.problem(403, "not-allowed");
     assert_eq!(server.get(&path, "olga").await.status, 200);
 }
 
 #[tokio::test]
-async fn a_program_of_the_organisation_does_its_part_there_and_nothing_elsewhere() {
+async fn organisation_api_key_works_only_within_its_role_and_organisation() {
     let world = World::of_organisation().await;
     let server = &world.server;
     let path = format!("/organisations/{}/api-keys", world.organisation);
@@ -275,8 +280,8 @@ async fn a_program_of_the_organisation_does_its_part_there_and_nothing_elsewhere
     let leads = json!({"name": "x", "role": "owner", "scopes": scopes});
     make("", leads).await.problem(422, "invalid");
     let listed = server.get(&path, "olga").await;
-    let key = made.word("/key");
-    assert!(listed.text.contains(made.word("/id")) && !listed.text.contains(key));
+    let key = made.text_at("/key");
+    assert!(listed.text.contains(made.text_at("/id")) && !listed.text.contains(key));
 
     // The key can hold and sell at the desk, as sellers can.
     let seat = server.seats(&world.event).await.remove(2);
@@ -285,10 +290,10 @@ async fn a_program_of_the_organisation_does_its_part_there_and_nothing_elsewhere
     let desk = format!("/events/{}/bookings", world.event);
     let held = till(Method::POST, desk, Some(json!({"seatIds": [seat]}))).await;
     assert_eq!(held.status, 201, "{}", held.text);
-    let booking = format!("/bookings/{}", held.word("/bookingId"));
+    let booking = format!("/bookings/{}", held.text_at("/bookingId"));
     let paid = json!({"tender": "cash", "amount": held.at("/totalAmount"), "reference": "till-1"});
     let sold = till(Method::POST, format!("{booking}/confirm-direct"), Some(paid.clone())).await;
-    assert_eq!(sold.word("/status"), "CONFIRMED", "{}", sold.text);
+    assert_eq!(sold.text_at("/status"), "CONFIRMED", "{}", sold.text);
     // It may refund its own purchases as any customer may, and no more than that.
     let refund = Some(json!({"reason": "rain", "block": true}));
     let refund = till(Method::POST, format!("{booking}/refund"), refund).await;
@@ -304,10 +309,10 @@ async fn a_program_of_the_organisation_does_its_part_there_and_nothing_elsewhere
     refused.problem(403, "not-allowed");
     let body = json!({"eventId": elsewhere, "seatIds": [seat]});
     let held = till(Method::POST, "/bookings".to_owned(), Some(body)).await;
-    let path = format!("/bookings/{}/confirm-direct", held.word("/bookingId"));
+    let path = format!("/bookings/{}/confirm-direct", held.text_at("/bookingId"));
     till(Method::POST, path, Some(paid)).await.problem(403, "not-allowed");
 
-    let revoke = format!("/organisations/{}/api-keys/{}", world.organisation, made.word("/id"));
+    let revoke = format!("/organisations/{}/api-keys/{}", world.organisation, made.text_at("/id"));
     assert_eq!(server.call(Method::DELETE, &revoke, "olga", "", None).await.status, 204);
     till(Method::GET, booking, None).await.problem(401, "not-signed-in");
 }

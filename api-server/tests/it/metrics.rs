@@ -14,13 +14,13 @@ use serde_json::json;
 use tower::ServiceExt as _;
 
 use crate::cluster::{Cluster, PANIC};
-use crate::harness::{PATIENCE, Server};
+use crate::harness::{Server, TIMEOUT};
 use crate::logs::Log;
 use crate::psp::Psp;
 
 /// All servers read the same feeds, but only one of them counts.
 #[tokio::test]
-async fn a_hold_that_lapses_is_counted_once_by_the_server_that_made_it() {
+async fn expired_hold_is_counted_once_by_server_that_created_it() {
     let first = Server::new();
     let second = Server::over(first.cluster.clone(), Arc::clone(&first.app.provider));
     // `available_seats` has only events whose changes a server heard in the feed, not those that it read later.
@@ -34,11 +34,11 @@ async fn a_hold_that_lapses_is_counted_once_by_the_server_that_made_it() {
     first.pay(&paid, "alice").await;
     let timed = first.metrics().await;
     assert!(timed.contains("payment_duration_seconds_count 1"), "{timed}");
-    let path = format!("/bookings/{}", released.word("/bookingId"));
+    let path = format!("/bookings/{}", released.text_at("/bookingId"));
     assert_eq!(second.call(Method::DELETE, &path, "alice", "", None).await.status, 204);
     first.cluster.advance(3_600_000);
     // A payment that comes too late does not count the expired booking again.
-    let id: BookingId = lapses.word("/bookingId").parse().unwrap();
+    let id: BookingId = lapses.text_at("/bookingId").parse().unwrap();
     let body = json!({"paymentMethodId": "pm_card_visa", "amount": 80.0});
     let late = first.post(&format!("/bookings/{id}/payment"), "alice", body).await;
     late.problem(409, "booking-expired");
@@ -51,7 +51,7 @@ async fn a_hold_that_lapses_is_counted_once_by_the_server_that_made_it() {
 }
 
 #[tokio::test]
-async fn metrics_with_an_address_of_their_own_are_at_no_other() {
+async fn metrics_are_served_only_on_dedicated_address_if_set() {
     let other = Server::new();
     let server =
         Server::with_options(Arc::clone(&other.app.provider), |it| it.has_metrics_listener = true);
@@ -64,7 +64,7 @@ async fn metrics_with_an_address_of_their_own_are_at_no_other() {
 }
 
 #[tokio::test]
-async fn a_task_that_panics_begins_again_and_is_counted_and_its_words_are_not_logged() {
+async fn panicking_task_is_restarted_and_counted_without_logging_its_message() {
     let log = Log::default();
     let _kept = log.keep();
     let (cluster, other) = (Cluster::new(), Server::new());
@@ -78,7 +78,7 @@ async fn a_task_that_panics_begins_again_and_is_counted_and_its_words_are_not_lo
 }
 
 #[tokio::test]
-async fn bookings_that_money_has_to_go_back_for_are_counted_until_it_is_back() {
+async fn bookings_with_owed_refunds_are_counted_until_refunded() {
     let psp = Psp::start().await.unwrap();
     let server = Server::with_provider(Arc::new(psp.client(false)));
     let event = server.event().await;
@@ -88,13 +88,13 @@ async fn bookings_that_money_has_to_go_back_for_are_counted_until_it_is_back() {
         let body = json!({"eventId": event, "seatIds": [seats[seat]]});
         let booked = server.post("/bookings", who, body).await;
         server.pay(&booked, who).await;
-        paid.push(booked.word("/bookingId").to_owned());
+        paid.push(booked.text_at("/bookingId").to_owned());
     }
     psp.set_down(true);
     for id in &paid[..2] {
         let body = json!({"reason": "ill"});
         let owed = server.post(&format!("/bookings/{id}/refund"), "organiser", body).await;
-        assert_eq!(owed.word("/refunds/0/status"), "OWED", "{}", owed.text);
+        assert_eq!(owed.text_at("/refunds/0/status"), "OWED", "{}", owed.text);
     }
     let until_owed = async |bookings: u32| {
         let line = format!("refunds_owed {bookings}");
@@ -105,7 +105,7 @@ async fn bookings_that_money_has_to_go_back_for_are_counted_until_it_is_back() {
                 tokio::task::yield_now().await;
             }
         };
-        tokio::time::timeout(PATIENCE, looking).await.expect(&line);
+        tokio::time::timeout(TIMEOUT, looking).await.expect(&line);
     };
     until_owed(2).await;
     psp.set_down(false);

@@ -33,9 +33,9 @@ async fn user(server: &Server, name: &str, texts: bool) -> String {
         "phone": "+46 70 123 45 67"});
     let made = server.post("/auth/register", "", body).await;
     assert_eq!(made.status, 201, "{}", made.text);
-    let token = made.word("/accessToken").to_owned();
+    let token = made.text_at("/accessToken").to_owned();
     let me = server.call_with(Method::GET, "/users/me", &token, "", None).await;
-    server.cluster.set_texts(subject::user_id(me.word("/id")), texts).await.unwrap();
+    server.cluster.set_texts(subject::user_id(me.text_at("/id")), texts).await.unwrap();
     token
 }
 
@@ -43,7 +43,7 @@ async fn buys(server: &Server, event: &str, token: &str, seat: usize) -> Reply {
     let seats = server.seats(event).await;
     let body = json!({"eventId": event, "seatIds": [seats[seat]]});
     let booked = server.call_with(Method::POST, "/bookings", token, "", Some(body)).await;
-    let path = format!("/bookings/{}/payment", booked.word("/bookingId"));
+    let path = format!("/bookings/{}/payment", booked.text_at("/bookingId"));
     let body =
         json!({"paymentMethodId": "pm_card_visa", "amount": booked.at("/totalAmount").clone()});
     let paid = server.call_with(Method::POST, &path, token, "", Some(body)).await;
@@ -54,23 +54,23 @@ async fn buys(server: &Server, event: &str, token: &str, seat: usize) -> Reply {
 /// Sends the notifications for the whole feed once more, as another server would.
 async fn tell(server: &Server) {
     let changes = feed(server).await;
-    let mut teller = Notifier::new(server.app.clone(), Transport::Email);
-    teller.changes(ShardId(0), &changes).await.unwrap();
+    let mut notifier = Notifier::new(server.app.clone(), Transport::Email);
+    notifier.changes(ShardId(0), &changes).await.unwrap();
 }
 
-/// Letters with this subject, by recipient.
-fn letters_of(server: &Server, subject: &str) -> BTreeMap<String, String> {
+/// Emails with this subject, by recipient.
+fn emails_with_subject(server: &Server, subject: &str) -> BTreeMap<String, String> {
     let subject = format!("Subject: {subject}: ");
-    let letters = server.letters().into_iter().filter(|letter| letter.contains(&subject));
-    let to = |letter: &String| {
-        let (_, rest) = letter.split_once("To: <").unwrap();
+    let emails = server.emails().into_iter().filter(|message| message.contains(&subject));
+    let to = |message: &String| {
+        let (_, rest) = message.split_once("To: <").unwrap();
         rest.split_once('@').unwrap().0.to_owned()
     };
-    letters.map(|letter| (to(&letter), letter)).collect()
+    emails.map(|message| (to(&message), message)).collect()
 }
 
 #[tokio::test]
-async fn buyers_get_a_letter_and_those_who_want_it_a_text_message_too() {
+async fn buyer_gets_email_and_sms_if_opted_in() {
     let server = Server::new();
     let event = server.event().await;
     let ann = user(&server, "ann", true).await;
@@ -80,7 +80,7 @@ async fn buyers_get_a_letter_and_those_who_want_it_a_text_message_too() {
     let carols = server.book(&event, "carol").await;
     assert_eq!(carols.status, 409);
     let changes = feed(&server).await;
-    let before = server.until_letters(2).await.len();
+    let before = server.until_emails(2).await.len();
 
     let phones = Phones::start().await;
     phones.fail_next(&[Fault::DoneBroken]);
@@ -88,35 +88,38 @@ async fn buyers_get_a_letter_and_those_who_want_it_a_text_message_too() {
     for _ in 0..3 {
         let texts = Transport::Sms(Arc::new(phones.client("+46700000000")));
         for carrier in [Transport::Email, texts] {
-            let mut teller = Notifier::new(server.app.clone(), carrier);
-            teller.changes(ShardId(0), &changes).await.unwrap();
+            let mut notifier = Notifier::new(server.app.clone(), carrier);
+            notifier.changes(ShardId(0), &changes).await.unwrap();
         }
     }
-    let letters = server.letters();
-    assert_eq!(letters.len(), before + 2, "two have tickets, and one letter each");
+    let emails = server.emails();
+    assert_eq!(emails.len(), before + 2, "two have tickets, and one letter each");
     for (to, bought) in [("ann", &anns), ("bob", &bobs)] {
-        let link = format!("https://shop.example/bookings/{}", bought.word("/bookingId"));
-        let letter = letters.iter().find(|letter| letter.contains(&link)).unwrap();
-        assert!(letter.contains(&format!("To: <{to}@example.org>")), "{letter}");
-        assert!(letter.contains("Your tickets: Dvořák: New World"), "{letter}");
-        assert!(letter.contains("BALCONY row A, seat") && letter.contains("$80.00"), "{letter}");
-        assert!(!letter.contains(bought.word("/tickets/0/code")), "what opens doors stays here");
+        let link = format!("https://shop.example/bookings/{}", bought.text_at("/bookingId"));
+        let message = emails.iter().find(|message| message.contains(&link)).unwrap();
+        assert!(message.contains(&format!("To: <{to}@example.org>")), "{message}");
+        assert!(message.contains("Your tickets: Dvořák: New World"), "{message}");
+        assert!(message.contains("BALCONY row A, seat") && message.contains("$80.00"), "{message}");
+        assert!(
+            !message.contains(bought.text_at("/tickets/0/code")),
+            "what opens doors stays here"
+        );
     }
     let sent = phones.sent();
-    let link = format!("https://shop.example/bookings/{}", anns.word("/bookingId"));
+    let link = format!("https://shop.example/bookings/{}", anns.text_at("/bookingId"));
     let words = format!("Your tickets for Dvořák: New World: {link}");
     assert_eq!(sent, [("+46701234567".to_owned(), words)]);
 }
 
 #[tokio::test]
-async fn who_waited_hears_of_places_while_they_are_held() {
+async fn waitlisted_user_is_notified_while_offer_is_held() {
     let server = Server::new();
     let event = server.event().await;
     let ann = user(&server, "ann", true).await;
     let seats = server.seats(&event).await;
     let body = json!({"eventId": event, "seatIds": [seats[0]]});
     let held = server.call_with(Method::POST, "/bookings", &ann, "", Some(body)).await;
-    let booking: BookingId = held.word("/bookingId").parse().unwrap();
+    let booking: BookingId = held.text_at("/bookingId").parse().unwrap();
     let mut change = feed(&server).await.pop().unwrap();
     let user = server.cluster.booking_now(booking).await.user;
     let offered = WaitlistChange::Offered { user, entry: 0, booking, until_ms: 0 };
@@ -125,8 +128,8 @@ async fn who_waited_hears_of_places_while_they_are_held() {
     let phones = Phones::start().await;
     let tell = async || {
         let carrier = Transport::Sms(Arc::new(phones.client("Rowlock")));
-        let mut teller = Notifier::new(server.app.clone(), carrier);
-        teller.changes(ShardId(0), std::slice::from_ref(&change)).await
+        let mut notifier = Notifier::new(server.app.clone(), carrier);
+        notifier.changes(ShardId(0), std::slice::from_ref(&change)).await
     };
     // The carrier is down for longer than the retries last: the change is not done, and comes again.
     phones.fail_next(&[Fault::Busy; 4]);
@@ -140,13 +143,13 @@ async fn who_waited_hears_of_places_while_they_are_held() {
     assert_eq!(gone.status, 204, "{}", gone.text);
     let phones = Phones::start().await;
     let carrier = Transport::Sms(Arc::new(phones.client("Rowlock")));
-    let mut teller = Notifier::new(server.app.clone(), carrier);
-    teller.changes(ShardId(0), std::slice::from_ref(&change)).await.unwrap();
+    let mut notifier = Notifier::new(server.app.clone(), carrier);
+    notifier.changes(ShardId(0), std::slice::from_ref(&change)).await.unwrap();
     assert_eq!(phones.sent().len(), 0, "it is no longer so");
 }
 
 #[tokio::test]
-async fn who_waited_for_what_they_may_not_have_is_told() {
+async fn waitlisted_user_over_limit_is_notified() {
     let server = Server::new();
     let (event, all) = sold_out(&server).await;
     let ann = user(&server, "ann", true).await;
@@ -165,20 +168,20 @@ async fn who_waited_for_what_they_may_not_have_is_told() {
     limit(json!({"maxPlacesPerOrder": 1})).await;
     give_back(&server, &all, &[0, 1]).await;
     tell(&server).await;
-    let letters = letters_of(&server, "Places that you can't have");
+    let emails = emails_with_subject(&server, "Places that you can't have");
     let page = format!("https://shop.example/events/{event}");
-    assert!(letters["ann"].contains(&page), "{letters:?}");
+    assert!(emails["ann"].contains(&page), "{emails:?}");
     // A user who joins the waitlist again has been told already.
     limit(json!({})).await;
     assert_eq!(server.book(&event, "bob").await.status, 201);
     assert_eq!(join().await.status, 201);
-    let before = server.letters().len();
+    let before = server.emails().len();
     tell(&server).await;
-    assert_eq!(server.letters().len(), before);
+    assert_eq!(server.emails().len(), before);
 }
 
 #[tokio::test]
-async fn text_messages_go_to_a_number_that_was_shown() {
+async fn sms_is_sent_only_to_verified_number() {
     let phones = Phones::start().await;
     let server =
         Server::with(|options| options.sms_sender = Some(Arc::new(phones.client("Rowlock"))));
@@ -187,7 +190,7 @@ async fn text_messages_go_to_a_number_that_was_shown() {
     let ask = || server.call_with(Method::POST, "/users/me/phone-code", &token, "", None);
     let refused = |reply: Reply, field: &str| {
         reply.problem(422, "invalid");
-        assert_eq!(reply.word("/field"), field);
+        assert_eq!(reply.text_at("/field"), field);
     };
     assert_eq!(set(json!({"phone": "070 123 45 67"})).await.status, 200);
     refused(set(json!({"textMessages": true})).await, "phone");
@@ -211,7 +214,7 @@ async fn text_messages_go_to_a_number_that_was_shown() {
 }
 
 #[tokio::test]
-async fn codes_are_sent_and_guessed_only_so_often() {
+async fn sending_and_guessing_phone_codes_is_rate_limited() {
     let phones = Phones::start().await;
     let server = Server::with(|options| {
         options.rate_limit = Some(Vec::new());
@@ -230,7 +233,7 @@ async fn codes_are_sent_and_guessed_only_so_often() {
         let body = Some(guess.clone());
         let reply = server.call_with(Method::PATCH, "/users/me", &token, "", body).await;
         if reply.status == 429 {
-            assert_eq!(reply.word("/violatedPolicies/0"), "code-account");
+            assert_eq!(reply.text_at("/violatedPolicies/0"), "code-account");
             break;
         }
         reply.problem(422, "invalid");
@@ -240,7 +243,7 @@ async fn codes_are_sent_and_guessed_only_so_often() {
 }
 
 #[tokio::test]
-async fn all_who_have_tickets_hear_once_that_their_event_is_on_another_date() {
+async fn ticket_holders_are_notified_once_of_date_change() {
     let server = Server::new();
     let event = server.event().await;
     let (ann, bob) = (user(&server, "ann", false).await, user(&server, "bob", false).await);
@@ -256,57 +259,57 @@ async fn all_who_have_tickets_hear_once_that_their_event_is_on_another_date() {
     for _ in 0..2 {
         tell(&server).await;
     }
-    let letters = letters_of(&server, "Another date");
-    assert_eq!(letters.keys().collect::<Vec<_>>(), ["ann", "bob"], "carol knew");
+    let emails = emails_with_subject(&server, "Another date");
+    assert_eq!(emails.keys().collect::<Vec<_>>(), ["ann", "bob"], "carol knew");
     let dates = "was to be on Tuesday, 15 December 2099, 19:00 UTC. It is on Wednesday, 16 December 2099, \
                  20:00 UTC now";
-    assert!(letters["ann"].contains(dates), "{letters:?}");
-    assert_eq!(letters_of(&server, "Your tickets").len(), 3);
+    assert!(emails["ann"].contains(dates), "{emails:?}");
+    assert_eq!(emails_with_subject(&server, "Your tickets").len(), 3);
 }
 
 #[tokio::test]
-async fn who_has_tickets_for_a_cancelled_event_hears_of_it_and_of_the_money() {
+async fn ticket_holders_are_notified_of_cancellation_and_refund() {
     let server = Server::new();
     let event = server.event().await;
     let (ann, bob) = (user(&server, "ann", false).await, user(&server, "bob", false).await);
     let paid = buys(&server, &event, &ann, 0).await;
     let me = server.call_with(Method::GET, "/users/me", &bob, "", None).await;
-    let path = format!("/tickets/{}/transfer", paid.word("/tickets/0/ticketId"));
-    let to_bob = json!({"userId": me.word("/id")});
+    let path = format!("/tickets/{}/transfer", paid.text_at("/tickets/0/ticketId"));
+    let to_bob = json!({"userId": me.text_at("/id")});
     let passed = server.call_with(Method::POST, &path, &ann, "", Some(to_bob)).await;
     assert_eq!(passed.status, 200, "{}", passed.text);
     tell(&server).await;
-    let letters = letters_of(&server, "A ticket for you");
-    let page = format!("https://shop.example/tickets/{}", paid.word("/tickets/0/ticketId"));
-    assert!(letters.len() == 1 && letters["bob"].contains(&page), "{letters:?}");
+    let emails = emails_with_subject(&server, "A ticket for you");
+    let page = format!("https://shop.example/tickets/{}", paid.text_at("/tickets/0/ticketId"));
+    assert!(emails.len() == 1 && emails["bob"].contains(&page), "{emails:?}");
 
     let path = format!("/events/{event}/cancel");
     let off = server.call(Method::POST, &path, "organiser", "", None).await;
     assert_eq!(off.status, 200, "{}", off.text);
-    let booking: BookingId = paid.word("/bookingId").parse().unwrap();
+    let booking: BookingId = paid.text_at("/bookingId").parse().unwrap();
     tell(&server).await;
-    let letters = letters_of(&server, "Cancelled");
-    assert_eq!(letters.keys().collect::<Vec<_>>(), ["ann", "bob"]);
-    assert!(letters["ann"].contains("You get $80.00 back"), "{letters:?}");
-    assert!(!letters["bob"].contains("80.00"), "{letters:?}");
-    assert!(letters_of(&server, "Your money is on its way").is_empty());
+    let emails = emails_with_subject(&server, "Cancelled");
+    assert_eq!(emails.keys().collect::<Vec<_>>(), ["ann", "bob"]);
+    assert!(emails["ann"].contains("You get $80.00 back"), "{emails:?}");
+    assert!(!emails["bob"].contains("80.00"), "{emails:?}");
+    assert!(emails_with_subject(&server, "Your money is on its way").is_empty());
     let settled = server.cluster.settle_refund(booking, 0, "re_1", CLUSTER, key::request_key());
     settled.await.unwrap();
     tell(&server).await;
-    let letters = letters_of(&server, "Your money is on its way");
-    assert!(letters["ann"].contains("$80.00 was paid back"), "{letters:?}");
-    assert_eq!(letters.len(), 1);
+    let emails = emails_with_subject(&server, "Your money is on its way");
+    assert!(emails["ann"].contains("$80.00 was paid back"), "{emails:?}");
+    assert_eq!(emails.len(), 1);
 }
 
 #[tokio::test]
-async fn who_paid_too_late_hears_that_the_money_goes_back() {
+async fn late_payer_is_notified_of_refund() {
     let server = Server::new();
     let event = server.event().await;
     let ann = user(&server, "ann", false).await;
     let seats = server.seats(&event).await;
     let body = json!({"eventId": event, "seatIds": [seats[0]]});
     let held = server.call_with(Method::POST, "/bookings", &ann, "", Some(body)).await;
-    let booking: BookingId = held.word("/bookingId").parse().unwrap();
+    let booking: BookingId = held.text_at("/bookingId").parse().unwrap();
     let (cluster, key) = (&server.cluster, key::request_key);
     let begun = cluster.begin_payment(booking, 8_000, CLUSTER, key()).await.unwrap().value.attempt;
     cluster.attach_intent(booking, begun, "pi_1", CLUSTER, key()).await.unwrap();
@@ -316,19 +319,19 @@ async fn who_paid_too_late_hears_that_the_money_goes_back() {
     assert_eq!(server.post("/bookings", "bob", body).await.status, 201);
     cluster.confirm_payment(booking, begun, "pi_1", CLUSTER, key()).await.unwrap();
     tell(&server).await;
-    let letters = letters_of(&server, "Your payment came too late");
+    let emails = emails_with_subject(&server, "Your payment came too late");
     assert!(
-        letters["ann"].contains("You get all of it back, the way you paid: $80.00"),
-        "{letters:?}"
+        emails["ann"].contains("You get all of it back, the way you paid: $80.00"),
+        "{emails:?}"
     );
     cluster.settle_refund(booking, LATE_REFUND, "re_1", CLUSTER, key()).await.unwrap();
     tell(&server).await;
-    let letters = letters_of(&server, "Your money is on its way");
-    assert!(letters["ann"].contains("$80.00 was paid back"), "{letters:?}");
+    let emails = emails_with_subject(&server, "Your money is on its way");
+    assert!(emails["ann"].contains("$80.00 was paid back"), "{emails:?}");
 }
 
 #[tokio::test]
-async fn one_address_holds_up_no_letter_to_others() {
+async fn failing_address_does_not_delay_other_emails() {
     let (post, smtp) = Post::start(&[]).await;
     let server = Server::with(|options| options.mailer = Arc::new(smtp));
     let event = server.event_with(&server.venue().await, json!({"name": "Tosca"})).await;
@@ -338,13 +341,13 @@ async fn one_address_holds_up_no_letter_to_others() {
         let body = json!({"email": address, "password": "correct horse"});
         let made = server.post("/auth/register", "", body).await;
         assert_eq!(made.status, 201, "{}", made.text);
-        buys(&server, &event, made.word("/accessToken"), seat).await;
+        buys(&server, &event, made.text_at("/accessToken"), seat).await;
     }
     let changes = feed(&server).await;
-    let mut teller = Notifier::new(server.app.clone(), Transport::Email);
-    teller.changes(ShardId(0), &changes).await.unwrap();
+    let mut notifier = Notifier::new(server.app.clone(), Transport::Email);
+    notifier.changes(ShardId(0), &changes).await.unwrap();
     let taken = post.until_taken(2).await;
-    assert!(taken.iter().any(|letter| letter.contains("Your tickets")), "{taken:?}");
+    assert!(taken.iter().any(|message| message.contains("Your tickets")), "{taken:?}");
 }
 
 /// Panics on Bob's first ticket, and accepts everything else.
@@ -355,13 +358,13 @@ struct Odd {
 }
 
 impl Mailer for Odd {
-    fn send(&self, letter: Email) -> BoxFuture<'_, std::io::Result<()>> {
-        if letter.subject.starts_with("Your tickets") {
-            let is_odd = letter.to.starts_with("bob@");
+    fn send(&self, message: Email) -> BoxFuture<'_, std::io::Result<()>> {
+        if message.subject.starts_with("Your tickets") {
+            let is_odd = message.to.starts_with("bob@");
             assert!(!is_odd || self.has_panicked.swap(true, Ordering::SeqCst), "an odd letter");
-            self.taken.lock().unwrap().push(letter.to);
+            self.taken.lock().unwrap().push(message.to);
         }
-        // If the sender is cut off here, the letter is out and nobody knows of it.
+        // If the sender is cut off here, the email is out and nobody knows of it.
         Box::pin(async {
             tokio::task::yield_now().await;
             Ok(())
@@ -370,7 +373,7 @@ impl Mailer for Odd {
 }
 
 #[tokio::test]
-async fn a_panic_over_one_letter_makes_no_other_go_out_twice() {
+async fn panic_on_one_email_does_not_duplicate_others() {
     let post = Arc::new(Odd::default());
     let mailer = Arc::clone(&post);
     let server = Server::with(|options| options.mailer = mailer);

@@ -1,4 +1,4 @@
-//! Organisations: founded, joined by letters, led and left.
+//! Organisations: creation, invitations, roles and leaving.
 
 use api_app::tokens::Role;
 use axum::http::Method;
@@ -19,7 +19,10 @@ async fn register(server: &Server, name: &str) -> Person {
     let body = json!({"email": email, "password": "correct horse", "firstName": name});
     let made = server.post("/auth/register", "", body).await;
     assert_eq!(made.status, 201, "{}", made.text);
-    Person { id: made.word("/user/id").to_owned(), token: made.word("/accessToken").to_owned() }
+    Person {
+        id: made.text_at("/user/id").to_owned(),
+        token: made.text_at("/accessToken").to_owned(),
+    }
 }
 
 async fn ask(server: &Server, method: Method, path: &str, who: &Person, body: Value) -> Reply {
@@ -27,18 +30,18 @@ async fn ask(server: &Server, method: Method, path: &str, who: &Person, body: Va
     server.call_with(method, path, &who.token, "", body).await
 }
 
-/// Returns the token of the link in the newest letter to `name`.
+/// Returns the token of the link in the newest email to `name`.
 async fn token(server: &Server, count: usize, name: &str) -> String {
-    let letters = server.until_letters(count).await;
+    let emails = server.until_emails(count).await;
     let to = format!("To: <{name}@example.org>");
     let start = "https://shop.example/join?token=";
-    let mut its = letters.iter().filter(|letter| letter.contains(&to));
-    let (_, rest) = its.find_map(|letter| letter.split_once(start)).expect("a letter");
+    let mut its = emails.iter().filter(|message| message.contains(&to));
+    let (_, rest) = its.find_map(|message| message.split_once(start)).expect("a letter");
     rest.split_whitespace().next().unwrap().to_owned()
 }
 
 #[tokio::test]
-async fn an_organisation_is_joined_by_the_one_to_whom_the_letter_went() {
+async fn only_invited_address_can_join_organisation() {
     let server = Server::new();
     let (anna, bert) = (register(&server, "anna").await, register(&server, "bert").await);
     let carl = register(&server, "carl").await;
@@ -49,14 +52,14 @@ async fn an_organisation_is_joined_by_the_one_to_whom_the_letter_went() {
     // The organiser's role comes from the issuer of tokens.
     let anna = Person { token: server.token(&anna.id, Role::Organiser), ..anna };
     let made = ask(&server, Method::POST, "/organisations", &anna, name).await;
-    assert_eq!((made.status.as_u16(), made.word("/role")), (201, "owner"), "{}", made.text);
-    let path = format!("/organisations/{}", made.word("/id"));
+    assert_eq!((made.status.as_u16(), made.text_at("/role")), (201, "owner"), "{}", made.text);
+    let path = format!("/organisations/{}", made.text_at("/id"));
     let invitations = format!("{path}/invitations");
     let wanted = json!({"email": "Bert@Example.org", "role": "manager"});
     let invited = ask(&server, Method::POST, &invitations, &anna, wanted).await;
-    assert_eq!(invited.word("/email"), "bert@example.org", "{}", invited.text);
+    assert_eq!(invited.text_at("/email"), "bert@example.org", "{}", invited.text);
     let listed = ask(&server, Method::GET, &invitations, &anna, json!(null)).await;
-    assert_eq!(listed.word("/invitations/0/id"), invited.word("/id"));
+    assert_eq!(listed.text_at("/invitations/0/id"), invited.text_at("/id"));
 
     let token = token(&server, 4, "bert").await;
     assert!(!listed.text.contains(&token));
@@ -67,12 +70,12 @@ async fn an_organisation_is_joined_by_the_one_to_whom_the_letter_went() {
     accept(&carl).await.problem(422, "invitation-unknown");
     for _ in 0..2 {
         let joined = accept(&bert).await;
-        assert_eq!(joined.word("/role"), "manager", "{}", joined.text);
+        assert_eq!(joined.text_at("/role"), "manager", "{}", joined.text);
     }
     accept(&carl).await.problem(422, "invitation-unknown");
     for (who, role) in [(&anna, "owner"), (&bert, "manager")] {
         let mine = ask(&server, Method::GET, "/users/me/organisations", who, json!(null)).await;
-        assert_eq!(mine.word("/organisations/0/role"), role, "{}", mine.text);
+        assert_eq!(mine.text_at("/organisations/0/role"), role, "{}", mine.text);
     }
     let members = ask(&server, Method::GET, &format!("{path}/members"), &anna, json!(null)).await;
     let names = members.at("/members").as_array().unwrap().iter().map(|it| &it["email"]);
@@ -102,10 +105,10 @@ async fn a_founder_creates_one_organisation_and_manages_nothing_besides() {
         ask(&server, Method::POST, "/organisations", &anna, json!({"name": name})).await
     };
     let made = found("Anna's").await;
-    assert_eq!((made.status.as_u16(), made.word("/role")), (201, "owner"), "{}", made.text);
-    assert_eq!(found("Anna's").await.word("/id"), made.word("/id"));
+    assert_eq!((made.status.as_u16(), made.text_at("/role")), (201, "owner"), "{}", made.text);
+    assert_eq!(found("Anna's").await.text_at("/id"), made.text_at("/id"));
     found("Another").await.problem(403, "not-allowed");
-    let own = json!({"organisationId": made.word("/id")});
+    let own = json!({"organisationId": made.text_at("/id")});
     let mut hall = venue_body();
     hall["organisationId"] = own["organisationId"].clone();
     let hall = ask(&server, Method::POST, "/venues", &anna, hall).await;
@@ -113,12 +116,12 @@ async fn a_founder_creates_one_organisation_and_manages_nothing_besides() {
 }
 
 #[tokio::test]
-async fn an_organisation_always_has_an_owner_who_can_not_go() {
+async fn last_owner_cannot_leave_organisation() {
     let server = Server::new();
     let (anna, bert) = (register(&server, "anna").await, register(&server, "bert").await);
     let anna = Person { token: server.token(&anna.id, Role::Organiser), ..anna };
     let made = ask(&server, Method::POST, "/organisations", &anna, json!({"name": "Hall"})).await;
-    let path = format!("/organisations/{}", made.word("/id"));
+    let path = format!("/organisations/{}", made.text_at("/id"));
     let wanted = json!({"email": "bert@example.org", "role": "door"});
     let invited = ask(&server, Method::POST, &format!("{path}/invitations"), &anna, wanted).await;
     assert_eq!(invited.status, 201, "{}", invited.text);
@@ -138,7 +141,12 @@ async fn an_organisation_always_has_an_owner_who_can_not_go() {
     assert_eq!(gone.at("/organisationId"), made.at("/id"));
     ask(&server, Method::PUT, &member(&bert), &anna, role("king")).await.problem(422, "invalid");
     let more = ask(&server, Method::PUT, &member(&bert), &anna, role("owner")).await;
-    assert_eq!((more.word("/role"), more.word("/firstName")), ("owner", "bert"), "{}", more.text);
+    assert_eq!(
+        (more.text_at("/role"), more.text_at("/firstName")),
+        ("owner", "bert"),
+        "{}",
+        more.text
+    );
     let gone = ask(&server, Method::DELETE, "/users/me", &anna, farewell.clone()).await;
     assert_eq!(gone.status, 204, "{}", gone.text);
     let members = ask(&server, Method::GET, &format!("{path}/members"), &bert, json!(null)).await;
@@ -148,33 +156,39 @@ async fn an_organisation_always_has_an_owner_who_can_not_go() {
 }
 
 #[tokio::test]
-async fn who_may_not_go_has_left_nothing() {
+async fn refused_account_deletion_keeps_all_memberships() {
     let server = Server::new();
     let anna = register(&server, "anna").await;
     let (user, bert) = (anna.id.parse().unwrap(), subject::user_id("bert"));
-    server.cluster.found(1, &[(user, MemberRole::Owner)]).await;
-    let led = server.cluster.found(2, &[(user, MemberRole::Owner), (bert, MemberRole::Door)]).await;
-    server.cluster.found(3, &[(bert, MemberRole::Owner), (user, MemberRole::Seller)]).await;
+    server.cluster.add_organisation(1, &[(user, MemberRole::Owner)]).await;
+    let led = server
+        .cluster
+        .add_organisation(2, &[(user, MemberRole::Owner), (bert, MemberRole::Door)])
+        .await;
+    server
+        .cluster
+        .add_organisation(3, &[(bert, MemberRole::Owner), (user, MemberRole::Seller)])
+        .await;
     let farewell = json!({"password": "correct horse"});
     let gone = ask(&server, Method::DELETE, "/users/me", &anna, farewell).await;
     gone.problem(409, "last-owner");
-    assert_eq!(gone.word("/organisationId"), led.to_string());
+    assert_eq!(gone.text_at("/organisationId"), led.to_string());
     let mine = ask(&server, Method::GET, "/users/me/organisations", &anna, json!(null)).await;
     assert_eq!(mine.at("/organisations").as_array().unwrap().len(), 3, "{}", mine.text);
 }
 
 #[tokio::test]
-async fn a_withdrawn_or_old_invitation_lets_nobody_in() {
+async fn withdrawn_or_expired_invitation_is_refused() {
     let server = Server::new();
     let bert = register(&server, "bert").await;
     let made = server.post("/organisations", "organiser", json!({"name": "Hall"})).await;
-    let path = format!("/organisations/{}/invitations", made.word("/id"));
+    let path = format!("/organisations/{}/invitations", made.text_at("/id"));
     let wanted = json!({"email": "bert@example.org", "role": "door"});
     let invite = async |key: &str| {
         let body = Some(wanted.clone());
         let invited = server.call(Method::POST, &path, "organiser", key, body).await;
         assert_eq!(invited.status, 201, "{}", invited.text);
-        invited.word("/id").to_owned()
+        invited.text_at("/id").to_owned()
     };
     let id = invite("k").await;
     assert_eq!(invite("k").await, id, "the same letter again");
@@ -194,8 +208,8 @@ async fn a_withdrawn_or_old_invitation_lets_nobody_in() {
     accept(&first).await.problem(422, "invitation-unknown");
     invite("l").await;
     server.cluster.advance(8 * 24 * 60 * 60 * 1_000);
-    let letters = server.until_letters(4).await;
-    let tokens = letters.iter().filter_map(|it| it.split_once("/join?token="));
+    let emails = server.until_emails(4).await;
+    let tokens = emails.iter().filter_map(|it| it.split_once("/join?token="));
     for (_, rest) in tokens {
         let token = rest.split_whitespace().next().unwrap();
         accept(token).await.problem(422, "invitation-unknown");
@@ -203,7 +217,7 @@ async fn a_withdrawn_or_old_invitation_lets_nobody_in() {
 }
 
 #[tokio::test]
-async fn administrators_see_all_organisations_and_put_them_right() {
+async fn administrators_can_list_and_repair_all_organisations() {
     let server = Server::new();
     for name in ["One", "Two", "Three"] {
         let made = server.post("/organisations", "organiser", json!({"name": name})).await;
@@ -222,8 +236,13 @@ async fn administrators_see_all_organisations_and_put_them_right() {
     seen.sort_unstable();
     assert_eq!(seen, ["One", "Three", "Two"]);
     let first = server.get("/organisations?limit=1", "admin").await;
-    let path = format!("/organisations/{}", first.word("/organisations/0/id"));
+    let path = format!("/organisations/{}", first.text_at("/organisations/0/id"));
     let named = server.call(Method::PATCH, &path, "admin", "", Some(json!({"name": "Four"}))).await;
-    assert_eq!((named.word("/name"), named.at("/role")), ("Four", &json!(null)), "{}", named.text);
+    assert_eq!(
+        (named.text_at("/name"), named.at("/role")),
+        ("Four", &json!(null)),
+        "{}",
+        named.text
+    );
     server.get(&path, "alice").await.problem(404, "organisation-not-found");
 }

@@ -11,7 +11,7 @@ use ed25519_dalek::{Signer as _, SigningKey};
 use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
 
-use crate::asks::{For, asks};
+use crate::asks::{Audience, route_cases};
 use crate::harness::{Server, event_body};
 use crate::world::World;
 
@@ -60,14 +60,14 @@ async fn a_user_of_another_issuer_is_a_customer() {
     let ann = token("ann", &json!({"given_name": "Ann", "email": "ann@id.example"}));
     let me = server.call_with(Method::GET, "/users/me", &ann, "", None).await;
     assert_eq!(me.status, 200, "{}", me.text);
-    assert_eq!((me.word("/id"), me.word("/role")), ("https://id.example#ann", "customer"));
-    assert_eq!((me.word("/firstName"), me.word("/email")), ("Ann", "ann@id.example"));
+    assert_eq!((me.text_at("/id"), me.text_at("/role")), ("https://id.example#ann", "customer"));
+    assert_eq!((me.text_at("/firstName"), me.text_at("/email")), ("Ann", "ann@id.example"));
     let event = server.event().await;
     let seats = server.seats(&event).await;
     let body = json!({"eventId": event, "seatIds": [seats[0]]});
     let booked = server.call_with(Method::POST, "/bookings", &ann, "", Some(body)).await;
     assert_eq!(booked.status, 201, "{}", booked.text);
-    let path = format!("/bookings/{}", booked.word("/bookingId"));
+    let path = format!("/bookings/{}", booked.text_at("/bookingId"));
     assert_eq!(server.call_with(Method::GET, &path, &ann, "", None).await.status, 200);
     // Users of the same name at other issuers are other users.
     server.get(&path, "ann").await.problem(404, "booking-not-found");
@@ -85,7 +85,7 @@ async fn a_user_of_another_issuer_is_a_customer() {
 }
 
 #[tokio::test]
-async fn nobody_from_outside_is_one_of_ours() {
+async fn external_user_cannot_impersonate_local_user() {
     let world = World::new().await;
     let server = &world.server;
     // Not even with the id of one of our users.
@@ -96,11 +96,14 @@ async fn nobody_from_outside_is_one_of_ours() {
         all.at("/bookings").as_array().unwrap().len()
     };
     let before = bookings().await;
-    for subject in ["alice", alice.word("/id"), "#alice"] {
+    for subject in ["alice", alice.text_at("/id"), "#alice"] {
         let token = token(subject, &json!({}));
-        for ask in asks().iter().filter(|ask| [For::Owner, For::Holder].contains(&ask.whom)) {
-            let (path, body) = (ask.path_in(&world), ask.body_in(&world));
-            let reply = server.call_with(ask.method.clone(), &path, &token, "", body).await;
+        for case in route_cases()
+            .iter()
+            .filter(|case| [Audience::Owner, Audience::Holder].contains(&case.audience))
+        {
+            let (path, body) = (case.path_in(&world), case.body_in(&world));
+            let reply = server.call_with(case.method.clone(), &path, &token, "", body).await;
             assert_eq!(reply.status, 404, "{subject} {path}: {}", reply.text);
         }
     }

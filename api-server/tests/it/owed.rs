@@ -11,7 +11,7 @@ use rowlock_client::types::{BookingId, BookingState};
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
-use crate::harness::{PATIENCE, Reply, Server};
+use crate::harness::{Reply, Server, TIMEOUT};
 use crate::psp::{Fault, Psp};
 use crate::saga::PAST_ALL_MS;
 
@@ -23,7 +23,7 @@ async fn looked_after(server: &Server, done: impl AsyncFn() -> bool) {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, looking).await.expect("what was left behind");
+    tokio::time::timeout(TIMEOUT, looking).await.expect("what was left behind");
 }
 
 /// A server whose index is in `data`, or in memory.
@@ -56,25 +56,25 @@ async fn written(dir: &Path, revision: u64) {
         if payload["positions"][0].as_u64() >= Some(revision) {
             return;
         }
-        assert!(began.elapsed() < PATIENCE, "the index is behind: {payload}");
+        assert!(began.elapsed() < TIMEOUT, "the index is behind: {payload}");
         tokio::task::yield_now().await;
     }
 }
 
 async fn refund(server: &Server, booked: &Reply, places: Value) -> Reply {
-    let path = format!("/bookings/{}/refund", booked.word("/bookingId"));
+    let path = format!("/bookings/{}/refund", booked.text_at("/bookingId"));
     server.post(&path, "organiser", json!({"places": places, "reason": "ill"})).await
 }
 
 #[tokio::test]
-async fn p6_what_is_owed_is_paid_by_servers_that_start_later() {
+async fn p6_owed_refund_is_paid_after_restart() {
     let dir = tempfile::tempdir().unwrap();
     for (data, cancelled) in [(None, false), (Some(dir.path()), false), (Some(dir.path()), true)] {
         let psp = Psp::start().await.unwrap();
         let server = start(Cluster::new(), &psp, data);
         let event = server.event().await;
         let booked = server.book(&event, "alice").await;
-        let (id, due) = (booked.word("/bookingId"), if cancelled { 16_000 } else { 8_000 });
+        let (id, due) = (booked.text_at("/bookingId"), if cancelled { 16_000 } else { 8_000 });
         server.pay(&booked, "alice").await;
         psp.set_down(true);
         if cancelled {
@@ -83,13 +83,13 @@ async fn p6_what_is_owed_is_paid_by_servers_that_start_later() {
             assert_eq!(server.post(&path, "organiser", json!({})).await.status, 200);
         } else {
             let owed = refund(&server, &booked, json!([0])).await;
-            assert_eq!(owed.word("/refunds/0/status"), "OWED", "{}", owed.text);
+            assert_eq!(owed.text_at("/refunds/0/status"), "OWED", "{}", owed.text);
         }
         let server = restarted(server, &psp, data).await;
         psp.set_down(false);
         looked_after(&server, async || psp.account(id).refunded == due).await;
         let read = server.get(&format!("/bookings/{id}"), "alice").await;
-        assert_eq!(read.word("/refunds/0/status"), "PAID", "{}", read.text);
+        assert_eq!(read.text_at("/refunds/0/status"), "PAID", "{}", read.text);
         // A refund that was paid raises no alert.
         let text = server.metrics().await;
         assert!(text.contains("\nrefunds_owed 0\n"), "{text}");
@@ -102,7 +102,7 @@ async fn p6_what_is_owed_is_paid_by_servers_that_start_later() {
 /// Alice is charged after Bob has got her seats, and is not refunded yet. Returns the event and her booking.
 async fn charged_late(server: &Server, psp: &Psp) -> (String, BookingId) {
     let event = server.event().await;
-    let id = server.book(&event, "alice").await.word("/bookingId").to_owned();
+    let id = server.book(&event, "alice").await.text_at("/bookingId").to_owned();
     psp.fail_next("confirm", Fault::Lost);
     let body = json!({"paymentMethodId": "pm_card_visa", "amount": 160.0});
     let lost = server.post(&format!("/bookings/{id}/payment"), "alice", body).await;
@@ -128,7 +128,7 @@ async fn owed_for(server: &Server, event: &str) -> u64 {
 }
 
 #[tokio::test]
-async fn p6_a_late_charge_is_paid_back_by_servers_that_start_later_and_is_owed_no_more() {
+async fn p6_late_charge_is_refunded_and_settled_after_restart() {
     let psp = Psp::start().await.unwrap();
     let server = start(Cluster::new(), &psp, None);
     let (event, booking) = charged_late(&server, &psp).await;
@@ -139,11 +139,11 @@ async fn p6_a_late_charge_is_paid_back_by_servers_that_start_later_and_is_owed_n
     // This tells the next server that nothing is owed.
     assert_eq!(owed_for(&server, &event).await, 0);
     let read = server.get(&format!("/bookings/{booking}"), "alice").await;
-    assert_eq!(read.word("/refunds/0/status"), "PAID", "{}", read.text);
+    assert_eq!(read.text_at("/refunds/0/status"), "PAID", "{}", read.text);
 }
 
 #[tokio::test]
-async fn p6_a_late_charge_is_paid_back_once_by_two_servers_at_once() {
+async fn p6_late_charge_is_refunded_once_by_two_concurrent_servers() {
     let psp = Psp::start().await.unwrap();
     let server = start(Cluster::new(), &psp, None);
     let (event, booking) = charged_late(&server, &psp).await;
@@ -155,14 +155,14 @@ async fn p6_a_late_charge_is_paid_back_once_by_two_servers_at_once() {
 }
 
 #[tokio::test]
-async fn p6_a_payment_for_places_without_seats_is_found_by_servers_that_start_later() {
+async fn p6_open_payment_for_standing_places_is_found_after_restart() {
     let psp = Psp::start().await.unwrap();
     let server = start(Cluster::new(), &psp, None);
     let (event, floor) = server.event_with_floor().await;
     let cart = json!({"eventId": event, "areas": [{"areaId": floor, "quantity": 2}]});
     let booked = server.post("/bookings", "alice", cart).await;
     assert_eq!(booked.status, 201, "{}", booked.text);
-    let booking: BookingId = booked.word("/bookingId").parse().unwrap();
+    let booking: BookingId = booked.text_at("/bookingId").parse().unwrap();
     let total = server.cluster.booking_now(booking).await.total;
     server.cluster.begin_payment(booking, total, user_id("alice"), request_key()).await.unwrap();
     let server = restarted(server, &psp, None).await;
@@ -173,12 +173,12 @@ async fn p6_a_payment_for_places_without_seats_is_found_by_servers_that_start_la
 }
 
 #[tokio::test]
-async fn p6_an_exchange_does_not_make_servers_forget_what_is_owed() {
+async fn p6_owed_refund_survives_exchange() {
     let psp = Psp::start().await.unwrap();
     let server = start(Cluster::new(), &psp, None);
     let event = server.event().await;
     let seen = |name: &'static str| {
-        server.until("/events/search", move |reply| reply.word("/events/0/name") == name)
+        server.until("/events/search", move |reply| reply.text_at("/events/0/name") == name)
     };
     seen("Dvořák: New World").await;
     // Asks about everything that is there from the start.
@@ -186,10 +186,10 @@ async fn p6_an_exchange_does_not_make_servers_forget_what_is_owed() {
     let booked = server.book(&event, "alice").await;
     server.pay(&booked, "alice").await;
     psp.set_down(true);
-    assert_eq!(refund(&server, &booked, json!([0])).await.word("/refunds/0/status"), "OWED");
+    assert_eq!(refund(&server, &booked, json!([0])).await.text_at("/refunds/0/status"), "OWED");
     let free = server.seats(&event).await[2].clone();
-    let body = json!({"seatIds": [free], "give": [booked.word("/seats/1/id")]});
-    let id = booked.word("/bookingId");
+    let body = json!({"seatIds": [free], "give": [booked.text_at("/seats/1/id")]});
+    let id = booked.text_at("/bookingId");
     let moved = server.post(&format!("/bookings/{id}/exchange"), "organiser", body).await;
     assert_eq!(moved.status, 200, "{}", moved.text);
     // Once the new name is found, the server has seen all of these changes.
@@ -205,7 +205,7 @@ async fn p6_an_exchange_does_not_make_servers_forget_what_is_owed() {
 
 /// Stripe has accepted a refund. Then that one fails, or another is decided; and Stripe refuses.
 #[tokio::test]
-async fn what_is_refused_raises_the_alert_though_a_refund_was_accepted() {
+async fn refused_refund_raises_alert_even_if_another_was_accepted() {
     for fails in [true, false] {
         let psp = Psp::start().await.unwrap();
         let server = start(Cluster::new(), &psp, None);
@@ -214,7 +214,7 @@ async fn what_is_refused_raises_the_alert_though_a_refund_was_accepted() {
         server.pay(&booked, "alice").await;
         psp.set_insufficient_funds();
         let owed = refund(&server, &booked, json!([0])).await;
-        assert_eq!(owed.word("/refunds/0/status"), "OWED", "{}", owed.text);
+        assert_eq!(owed.text_at("/refunds/0/status"), "OWED", "{}", owed.text);
         let calls = psp.calls();
         looked_after(&server, async || psp.calls() > calls).await;
         assert!(server.metrics().await.contains("\nrefunds_owed 0\n"));

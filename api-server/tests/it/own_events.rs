@@ -38,7 +38,7 @@ async fn season(server: &Server) {
         let event = add(json!({"name": name, "date": day(at)})).await;
         let path = format!("/events/{event}/{verb}");
         let done = server.post(&path, "organiser", json!({"reason": "storm"})).await;
-        assert_eq!(done.word("/status"), name, "{}", done.text);
+        assert_eq!(done.text_at("/status"), name, "{}", done.text);
     }
     add(json!({"name": "ENDED", "date": "2021-01-01T00:00:00Z"})).await;
 }
@@ -47,14 +47,14 @@ const ALL: [&str; 7] = ["ENDED", "DRAFT", "UPCOMING", "ON_SALE", "SOLD_OUT", "PA
 const PUBLIC: [&str; 4] = ["UPCOMING", "ON_SALE", "SOLD_OUT", "PAUSED"];
 
 #[tokio::test]
-async fn an_organiser_finds_events_of_every_status_and_all_others_what_is_public() {
+async fn organiser_finds_events_of_every_status_and_others_only_public_ones() {
     let server = Server::new();
     season(&server).await;
-    server.until_to("/events", "organiser", is_settled).await;
+    server.until_as("/events", "organiser", is_settled).await;
     for status in ALL {
         let found = server.get(&format!("/events?status={status}"), "organiser").await;
         assert_eq!(names(&found), [status], "{}", found.text);
-        assert_eq!(found.word("/events/0/status"), status);
+        assert_eq!(found.text_at("/events/0/status"), status);
     }
     let all = server.get("/events", "admin").await;
     assert_eq!(names(&all), ALL);
@@ -89,7 +89,7 @@ async fn an_organiser_finds_events_of_every_status_and_all_others_what_is_public
 }
 
 #[tokio::test]
-async fn members_find_what_is_of_their_organisation() {
+async fn members_find_events_of_their_organisation() {
     let world = World::of_organisation().await;
     let server = &world.server;
     let mut draft = world.event_body();
@@ -99,12 +99,12 @@ async fn members_find_what_is_of_their_organisation() {
     server.event().await;
     let path = format!("/organisations/{}/events", world.organisation);
     let all = |reply: &Reply| reply.at("/pagination/total") == 4;
-    server.until_to("/events?status=ON_SALE", "admin", |reply| names(reply).len() == 3).await;
-    server.until_to("/events", "admin", all).await;
+    server.until_as("/events?status=ON_SALE", "admin", |reply| names(reply).len() == 3).await;
+    server.until_as("/events", "admin", all).await;
     for (who, count) in [("olga", 3), ("max", 3), ("admin", 3), ("sam", 2), ("dora", 2)] {
         let found = server.get(&path, who).await;
         assert_eq!(names(&found).len(), count, "{who}: {}", found.text);
-        assert_eq!(found.word("/events/0/organisationId"), world.organisation);
+        assert_eq!(found.text_at("/events/0/organisationId"), world.organisation);
         if who != "admin" {
             assert_eq!(server.get("/events", who).await.json, found.json, "{who}");
         }
@@ -128,7 +128,7 @@ async fn members_find_what_is_of_their_organisation() {
     let own =
         server.post("/users/me/api-keys", "olga", json!({"name": "x", "scopes": ["events:read"]}));
     let own = own.await;
-    for (key, status, count) in [(site.word("/key"), 200, 2), (own.word("/key"), 404, 0)] {
+    for (key, status, count) in [(site.text_at("/key"), 200, 2), (own.text_at("/key"), 404, 0)] {
         let found = server.call_with(Method::GET, &path, key, "", None).await;
         assert_eq!(found.status, status, "{}", found.text);
         let all = server.call_with(Method::GET, "/events", key, "", None).await;
@@ -141,7 +141,7 @@ async fn drafts_are_kept_on_disk_and_stay_hidden() {
     let (cluster, dir) = (Cluster::new(), tempfile::tempdir().unwrap());
     let server = Server::on_disk(&cluster, dir.path());
     season(&server).await;
-    server.until_to("/events", "organiser", is_settled).await;
+    server.until_as("/events", "organiser", is_settled).await;
     server.end().await;
     let server = Server::on_disk(&cluster, dir.path());
     assert_eq!(names(&server.get("/events", "organiser").await), ALL);

@@ -68,7 +68,7 @@ pub(crate) fn location(reply: &Reply) -> String {
 }
 
 #[tokio::test]
-async fn one_finds_books_pays_and_gets_tickets() {
+async fn visitor_finds_books_pays_and_gets_tickets() {
     let server = Server::new();
     let event = server.event().await;
     server.until("/events/search", |reply| reply.at("/pagination/total") == 1).await;
@@ -181,7 +181,7 @@ async fn lines_add_up_to_the_total_before_and_after_payment() {
 }
 
 #[tokio::test]
-async fn who_can_not_come_gives_a_ticket_back() {
+async fn buyer_can_return_a_ticket() {
     let server = Server::new();
     let event = server.event().await;
     let policy = json!({"hoursBefore": 24, "perPlace": 5});
@@ -244,7 +244,7 @@ async fn at_the_bank(browser: &mut Browser<'_>) -> (String, Reply) {
 }
 
 #[tokio::test]
-async fn a_bank_that_is_none_asks_what_a_bank_would_ask() {
+async fn sandbox_simulates_three_d_secure_challenge() {
     for (answer, shown) in [("yes", "is confirmed"), ("no", "Pay $160.00")] {
         let server = Server::new();
         let mut browser = Browser::new(&server);
@@ -264,7 +264,7 @@ fn policy(page: &Reply) -> &str {
 }
 
 #[tokio::test]
-async fn cards_are_entered_at_the_provider_and_the_bank_asks_there() {
+async fn card_form_and_challenge_are_hosted_by_provider() {
     const SCRIPT: &str = "src=\"https://js.stripe.com/basil/stripe.js\"";
     for (answer, shown) in [(true, "is confirmed"), (false, "data-card-key")] {
         let psp = Psp::start().await.unwrap();
@@ -298,7 +298,7 @@ async fn cards_are_entered_at_the_provider_and_the_bank_asks_there() {
 }
 
 #[tokio::test]
-async fn what_costs_nothing_needs_no_card() {
+async fn free_booking_needs_no_card() {
     let psp = Psp::start().await.unwrap();
     let server = Server::with_provider(Arc::new(psp.client(true)));
     let free = json!({"prices": {"Balcony": 0, "Floor": 0}});
@@ -319,7 +319,7 @@ async fn what_costs_nothing_needs_no_card() {
 }
 
 #[tokio::test]
-async fn forms_of_others_are_refused() {
+async fn form_without_valid_csrf_token_is_refused() {
     let server = Server::new();
     let mut browser = Browser::new(&server);
     let fields = "form_token=wrong&email=a%40example.org&password=correct+horse".to_owned();
@@ -330,7 +330,7 @@ async fn forms_of_others_are_refused() {
 }
 
 #[tokio::test]
-async fn a_form_has_an_end() {
+async fn oversized_form_is_refused() {
     let server = Server::new();
     let mut browser = Browser::new(&server);
     let page = browser.open("/sign-in").await;
@@ -343,7 +343,7 @@ async fn a_form_has_an_end() {
 }
 
 #[tokio::test]
-async fn signing_in_leads_nowhere_else() {
+async fn sign_in_does_not_redirect_to_other_sites() {
     let server = Server::new();
     let mut browser = Browser::new(&server);
     for next in ["https://evil.example/", "//evil.example", "/\\evil.example"] {
@@ -353,7 +353,7 @@ async fn signing_in_leads_nowhere_else() {
 }
 
 #[tokio::test]
-async fn a_page_that_is_not_there_says_so_as_a_page() {
+async fn unknown_path_returns_html_not_found_page() {
     let server = Server::new();
     let reply = Browser::new(&server).open("/events/evt-nowhere").await;
     assert_eq!(reply.status, 404);
@@ -362,10 +362,10 @@ async fn a_page_that_is_not_there_says_so_as_a_page() {
     assert_eq!(reply.status, 422);
 }
 
-/// The link to `path` that one of the letters has, and its token as a form sends it.
-fn link(letters: &[String], path: &str) -> (String, String) {
+/// The link to `path` that one of the emails has, and its token as a form sends it.
+fn link(emails: &[String], path: &str) -> (String, String) {
     let start = format!("https://shop.example{path}?token=");
-    let found = letters.iter().find_map(|letter| letter.split_once(&start));
+    let found = emails.iter().find_map(|message| message.split_once(&start));
     let token = found.expect("a letter with a link").1.split_whitespace().next().unwrap();
     (format!("{path}?token={token}"), format!("token={token}"))
 }
@@ -377,10 +377,10 @@ async fn an_address_is_verified_only_by_the_holder_of_the_account() {
     let account = json!({"email": "bea@example.org", "password": "correct horse"});
     let made = server.post("/auth/register", "", account).await;
     let is_verified = async || {
-        let me = server.call_with(Method::GET, "/users/me", made.word("/accessToken"), "", None);
+        let me = server.call_with(Method::GET, "/users/me", made.text_at("/accessToken"), "", None);
         me.await.at("/emailVerified") == &json!(true)
     };
-    let (path, token) = link(&server.until_letters(1).await, "/verify-email");
+    let (path, token) = link(&server.until_emails(1).await, "/verify-email");
     let mut bea = Browser::new(&server);
     let page = bea.open(&path).await;
     assert!(page.text.contains("name=\"password\""), "{}", page.text);
@@ -403,14 +403,14 @@ async fn an_address_is_verified_only_by_the_holder_of_the_account() {
 }
 
 #[tokio::test]
-async fn links_in_letters_lead_to_a_new_password() {
+async fn emailed_link_resets_password() {
     let server = Server::new();
     let mut browser = Browser::new(&server);
     let page = browser.open("/register").await;
     let fields = "email=ann%40example.org&password=correct+horse";
     let made = browser.submit(&page, "/register", fields).await;
     assert_eq!(made.status, 303, "{}", made.text);
-    let (path, token) = link(&server.until_letters(1).await, "/verify-email");
+    let (path, token) = link(&server.until_emails(1).await, "/verify-email");
     let page = browser.open(&path).await;
     assert_eq!(page.status, 200);
     let verified = browser.submit(&page, "/verify-email", &token).await;
@@ -419,7 +419,7 @@ async fn links_in_letters_lead_to_a_new_password() {
     let page = browser.open("/forgotten-password").await;
     let sent = browser.submit(&page, "/forgotten-password", "email=ann%40example.org").await;
     assert!(sent.text.contains("on its way"), "{}", sent.text);
-    let (path, token) = link(&server.until_letters(2).await, "/reset-password");
+    let (path, token) = link(&server.until_emails(2).await, "/reset-password");
     let page = browser.open(&path).await;
     let weak = browser.submit(&page, "/reset-password", &format!("{token}&password=short")).await;
     assert_eq!(weak.status, 422, "{}", weak.text);
@@ -437,12 +437,12 @@ async fn links_in_letters_lead_to_a_new_password() {
 async fn an_invitation_is_accepted_by_a_button_after_signing_in() {
     let server = Server::new();
     let made = server.post("/organisations", "organiser", json!({"name": "Town hall"})).await;
-    let path = format!("/organisations/{}/invitations", made.word("/id"));
+    let path = format!("/organisations/{}/invitations", made.text_at("/id"));
     let wanted = json!({"email": "ann@example.org", "role": "seller"});
     let invited = server.post(&path, "organiser", wanted).await;
     assert_eq!(invited.status, 201, "{}", invited.text);
-    let letter = server.until_letters(1).await.remove(0);
-    let (_, link) = letter.split_once("https://shop.example").expect("a link");
+    let message = server.until_emails(1).await.remove(0);
+    let (_, link) = message.split_once("https://shop.example").expect("a link");
     let link = link.split_whitespace().next().unwrap();
 
     let mut browser = Browser::new(&server);
@@ -459,7 +459,7 @@ async fn an_invitation_is_accepted_by_a_button_after_signing_in() {
 }
 
 #[tokio::test]
-async fn cookies_are_kept_to_tls_where_the_shop_is_seen_over_it() {
+async fn cookies_are_secure_if_shop_uses_tls() {
     for (url, is_secure) in [("https://shop.example", true), ("http://localhost:8080", false)] {
         let server = Server::with(|options| options.public_url = url.to_owned());
         let mut browser = Browser::new(&server);
@@ -478,7 +478,7 @@ async fn cookies_are_kept_to_tls_where_the_shop_is_seen_over_it() {
 /// Another host of the domain can set cookies for the whole domain, and can get the form token for such a cookie from
 /// us.
 #[tokio::test]
-async fn a_form_is_not_ours_by_a_cookie_that_another_host_can_set() {
+async fn csrf_cookie_without_host_prefix_is_ignored() {
     let server = Server::new();
     let page = Browser::new(&server).open("/sign-in").await;
     let cookie = page.headers[header::SET_COOKIE].to_str().unwrap();
@@ -506,7 +506,7 @@ async fn a_card_number_in_a_form_is_refused() {
 }
 
 #[tokio::test]
-async fn a_sale_that_is_paused_is_not_said_to_be_over() {
+async fn paused_sale_is_not_shown_as_ended() {
     let server = Server::new();
     let event = server.event().await;
     let path = format!("/events/{event}");
@@ -518,7 +518,7 @@ async fn a_sale_that_is_paused_is_not_said_to_be_over() {
 }
 
 #[tokio::test]
-async fn who_wants_no_seat_buys_places_to_stand() {
+async fn visitor_can_buy_standing_places() {
     let server = Server::new();
     let (event, floor) = server.event_with_floor().await;
     let path = format!("/events/{event}");

@@ -1,4 +1,4 @@
-//! Tickets as documents.
+//! Ticket downloads in every format.
 
 use axum::body::Body;
 use axum::http::{Method, Request, header};
@@ -17,10 +17,10 @@ fn kind(reply: &Reply) -> &str {
 }
 
 #[tokio::test]
-async fn a_ticket_is_had_in_every_format() {
+async fn ticket_downloads_in_every_format() {
     let server = Server::new();
     let paid = paid(&server).await;
-    let base = format!("/tickets/{}/download", paid.word("/tickets/0/ticketId"));
+    let base = format!("/tickets/{}/download", paid.text_at("/tickets/0/ticketId"));
     for (query, of, begins) in [
         ("", "text/html; charset=utf-8", "<!DOCTYPE html>"),
         ("?format=html", "text/html; charset=utf-8", "<!DOCTYPE html>"),
@@ -51,22 +51,22 @@ async fn a_ticket_is_had_in_every_format() {
 }
 
 #[tokio::test]
-async fn a_booking_is_one_document_of_all_tickets_that_one_has() {
+async fn booking_download_contains_all_tickets_of_caller() {
     let server = Server::new();
     let paid = paid(&server).await;
-    let path = format!("/bookings/{}/download", paid.word("/bookingId"));
+    let path = format!("/bookings/{}/download", paid.text_at("/bookingId"));
     let pages = |reply: &Reply| reply.text.matches("/Type /Page\n").count();
     let both = server.get(&path, "alice").await;
     assert_eq!((both.status.as_u16(), pages(&both)), (200, 2), "{}", both.text);
-    server.settle("bob").await;
+    server.add_user("bob").await;
     let to = json!({"userId": "bob"});
-    let transfer = format!("/tickets/{}/transfer", paid.word("/tickets/1/ticketId"));
+    let transfer = format!("/tickets/{}/transfer", paid.text_at("/tickets/1/ticketId"));
     assert_eq!(server.post(&transfer, "alice", to).await.status, 200);
     for who in ["alice", "bob"] {
         assert_eq!(pages(&server.get(&path, who).await), 1, "{who}");
     }
     let entry = server.get(&format!("{path}?format=ics"), "bob").await;
-    assert!(entry.text.contains(paid.word("/bookingReference")), "{}", entry.text);
+    assert!(entry.text.contains(paid.text_at("/bookingReference")), "{}", entry.text);
     server.get(&path, "carol").await.problem(404, "booking-not-found");
     server.get(&format!("{path}?format=svg"), "alice").await.problem(422, "invalid");
 }
@@ -75,11 +75,11 @@ async fn a_booking_is_one_document_of_all_tickets_that_one_has() {
 async fn calendars_follow_an_event_that_is_moved_or_cancelled() {
     let server = Server::new();
     let paid = paid(&server).await;
-    let booking = server.get(&format!("/bookings/{}", paid.word("/bookingId")), "alice").await;
-    let event = booking.word("/eventId");
+    let booking = server.get(&format!("/bookings/{}", paid.text_at("/bookingId")), "alice").await;
+    let event = booking.text_at("/eventId");
     let paths = [
-        format!("/tickets/{}/download?format=ics", paid.word("/tickets/0/ticketId")),
-        format!("/bookings/{}/download?format=ics", paid.word("/bookingId")),
+        format!("/tickets/{}/download?format=ics", paid.text_at("/tickets/0/ticketId")),
+        format!("/bookings/{}/download?format=ics", paid.text_at("/bookingId")),
     ];
     let read = async |path: &str| {
         let entry = server.get(path, "alice").await;
@@ -120,17 +120,17 @@ async fn calendars_follow_an_event_that_is_moved_or_cancelled() {
 }
 
 #[tokio::test]
-async fn what_is_not_paid_has_no_document() {
+async fn unpaid_booking_has_no_download() {
     let server = Server::new();
     let (event, _) = server.event_with_floor().await;
     let booked = server.book(&event, "alice").await;
-    let path = format!("/bookings/{}/download", booked.word("/bookingId"));
+    let path = format!("/bookings/{}/download", booked.text_at("/bookingId"));
     server.get(&path, "alice").await.problem(409, "booking-state-conflict");
     server.get(&path, "bob").await.problem(404, "booking-not-found");
 }
 
 #[tokio::test]
-async fn doors_get_the_keys_that_they_check_tickets_with() {
+async fn doors_can_fetch_ticket_verification_keys() {
     let server = Server::new();
     let request = Request::builder().uri("/.well-known/ticket-keys.json").body(Body::empty());
     let keys = server.raw(request.unwrap()).await;

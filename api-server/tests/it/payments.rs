@@ -8,13 +8,13 @@ use base64::Engine;
 use ed25519_dalek::SigningKey;
 use serde_json::{Value, json};
 
-use crate::gate::{Gate, Gated, Mood};
+use crate::gate::{CrashPoint, CrashingProvider, ProviderFault};
 use crate::harness::{Reply, Server, TICKET_SEED};
 
 async fn booked(server: &Server) -> String {
     let event = server.event().await;
     let booked = server.book(&event, "alice").await;
-    booked.word("/bookingId").to_owned()
+    booked.text_at("/bookingId").to_owned()
 }
 
 async fn pay(server: &Server, booking: &str, method: &str, amount: f64, key: &str) -> Reply {
@@ -29,9 +29,9 @@ async fn a_payment_confirms_with_one_ticket_a_seat() {
     let booking = booked(&server).await;
     let paid = pay(&server, &booking, "pm_card_visa", 160.0, "").await;
     assert_eq!(paid.status, 200, "{}", paid.text);
-    assert_eq!(paid.word("/status"), "CONFIRMED");
-    assert_eq!(paid.word("/bookingId"), booking);
-    assert!(paid.word("/paymentId").starts_with("pi_"));
+    assert_eq!(paid.text_at("/status"), "CONFIRMED");
+    assert_eq!(paid.text_at("/bookingId"), booking);
+    assert!(paid.text_at("/paymentId").starts_with("pi_"));
     let tickets = paid.at("/tickets").as_array().unwrap();
     assert_eq!(tickets.len(), 2);
     assert_eq!(tickets[0]["seat"], json!({"section": "BALCONY", "row": "A", "seatNumber": "1"}));
@@ -40,7 +40,7 @@ async fn a_payment_confirms_with_one_ticket_a_seat() {
     let png = base64::engine::general_purpose::STANDARD.decode(png.unwrap()).unwrap();
     assert!(png.starts_with(b"\x89PNG"));
     let read = server.get(&format!("/bookings/{booking}"), "alice").await;
-    assert_eq!((read.word("/status"), read.at("/tickets")), ("CONFIRMED", paid.at("/tickets")));
+    assert_eq!((read.text_at("/status"), read.at("/tickets")), ("CONFIRMED", paid.at("/tickets")));
     // Repeating the request gives the same answer, and no other charge.
     let again = pay(&server, &booking, "pm_card_visa", 160.0, "").await;
     assert_eq!((again.status.as_u16(), &again.json), (200, &paid.json));
@@ -51,13 +51,18 @@ async fn a_payment_confirms_with_one_ticket_a_seat() {
 }
 
 #[tokio::test]
-async fn what_costs_nothing_is_confirmed_without_the_provider() {
+async fn free_booking_is_confirmed_without_provider() {
     let server = Server::new();
     let free = json!({"prices": {"Balcony": 0, "Floor": 0}});
     let event = server.event_with(&server.venue().await, free).await;
-    let booking = server.book(&event, "alice").await.word("/bookingId").to_owned();
+    let booking = server.book(&event, "alice").await.text_at("/bookingId").to_owned();
     let paid = pay(&server, &booking, "pm_card_visa", 0.0, "k").await;
-    assert_eq!((paid.status.as_u16(), paid.word("/status")), (200, "CONFIRMED"), "{}", paid.text);
+    assert_eq!(
+        (paid.status.as_u16(), paid.text_at("/status")),
+        (200, "CONFIRMED"),
+        "{}",
+        paid.text
+    );
     // No money was taken, of whatever kind.
     assert_eq!(paid.at("/tickets/0/test"), &Value::Null);
     assert_eq!(server.ledger_lines("create"), 0);
@@ -69,7 +74,7 @@ async fn tickets_are_downloaded_by_their_owner() {
     let server = Server::new();
     let booking = booked(&server).await;
     let paid = pay(&server, &booking, "pm_1234567890", 160.0, "").await;
-    let url = paid.word("/tickets/1/downloadUrl").strip_prefix("/api/v1").unwrap().to_owned();
+    let url = paid.text_at("/tickets/1/downloadUrl").strip_prefix("/api/v1").unwrap().to_owned();
     let printed = server.get(&url, "alice").await;
     assert_eq!((printed.status.as_u16(), &printed.text[..5]), (200, "%PDF-"));
     let page = server.get(url.split('?').next().unwrap(), "alice").await;
@@ -93,7 +98,7 @@ fn a_door_can_check_a_ticket_without_a_network() {
 }
 
 #[tokio::test]
-async fn a_declined_card_leaves_the_hold_for_another() {
+async fn declined_card_keeps_hold_for_another_attempt() {
     let server = Server::new();
     let booking = booked(&server).await;
     for (method, code, reason) in [
@@ -103,16 +108,16 @@ async fn a_declined_card_leaves_the_hold_for_another() {
     ] {
         let declined = pay(&server, &booking, method, 160.0, "").await;
         declined.problem(402, code);
-        assert_eq!(declined.word("/declineCode"), reason);
+        assert_eq!(declined.text_at("/declineCode"), reason);
         let read = server.get(&format!("/bookings/{booking}"), "alice").await;
-        assert_eq!(read.word("/status"), "PENDING");
+        assert_eq!(read.text_at("/status"), "PENDING");
     }
     assert_eq!(pay(&server, &booking, "pm_card_visa", 160.0, "").await.status, 200);
     assert_eq!(server.ledger_lines("succeed"), 1);
 }
 
 #[tokio::test]
-async fn wrong_payments_begin_nothing() {
+async fn invalid_payment_request_starts_no_payment() {
     let server = Server::new();
     let booking = booked(&server).await;
     let wrong = pay(&server, &booking, "pm_card_visa", 159.99, "").await;
@@ -128,12 +133,12 @@ async fn wrong_payments_begin_nothing() {
     let body = json!({"paymentMethodId": "pm_card_visa", "amount": "160.00"});
     let typed = server.post(&path, "alice", body).await;
     typed.problem(400, "malformed");
-    assert_eq!(typed.word("/field"), "amount");
+    assert_eq!(typed.text_at("/field"), "amount");
     let body = json!({"paymentMethodId": "pm_card_visa", "amount": 160.00});
     server.post(&path, "bob", body).await.problem(404, "booking-not-found");
     assert_eq!(server.ledger_lines("create"), 0);
     assert_eq!(
-        server.get(&format!("/bookings/{booking}"), "alice").await.word("/status"),
+        server.get(&format!("/bookings/{booking}"), "alice").await.text_at("/status"),
         "PENDING"
     );
 }
@@ -162,7 +167,7 @@ async fn p6_eight_payments_at_once_charge_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn eight_declined_at_once_are_all_told() {
+async fn eight_concurrent_declined_payments_all_report_decline() {
     let server = Server::new();
     let booking = booked(&server).await;
     let all = (0..8).map(|_| pay(&server, &booking, "pm_card_visa_chargeDeclined", 160.0, ""));
@@ -173,7 +178,7 @@ async fn eight_declined_at_once_are_all_told() {
 }
 
 #[tokio::test]
-async fn a_payments_key_names_its_body() {
+async fn payment_key_reused_with_other_body_is_refused() {
     let server = Server::new();
     let booking = booked(&server).await;
     let declined = pay(&server, &booking, "pm_card_visa_chargeDeclined", 160.0, "k").await;
@@ -187,7 +192,7 @@ async fn a_payments_key_names_its_body() {
 }
 
 #[tokio::test]
-async fn who_can_not_be_shown_the_seats_has_not_held_or_paid_them() {
+async fn unreadable_seat_map_fails_before_hold_or_payment() {
     let server = Server::new();
     let booking = booked(&server).await;
     let event = server.cluster.booking_now(booking.parse().unwrap()).await.event.to_string();
@@ -204,15 +209,15 @@ async fn who_can_not_be_shown_the_seats_has_not_held_or_paid_them() {
 }
 
 #[tokio::test]
-async fn p6_a_cluster_that_goes_away_during_a_payment_leaves_its_outcome_unknown() {
+async fn p6_cluster_outage_during_payment_reports_unknown_outcome() {
     let server = Server::new();
     let booking = booked(&server).await;
     // The payment is begun and its intent attached, and the bank wants the customer to confirm.
-    let gate = Gate::new(7);
-    let (create, mood) = (Mood::Answers, Mood::Answers);
+    let gate = CrashPoint::new(7);
+    let (create, fault) = (ProviderFault::None, ProviderFault::None);
     let inner = Arc::clone(&server.app.provider);
-    let gated = Gated { inner, gate: Arc::clone(&gate), create, mood };
-    let other = Server::over(server.cluster.gated(&gate), Arc::new(gated));
+    let gated = CrashingProvider { inner, gate: Arc::clone(&gate), create, fault };
+    let other = Server::over(server.cluster.crashing_at(&gate), Arc::new(gated));
     let meanwhile = async {
         gate.stopped().await;
         server.cluster.faults.down.store(true, Ordering::SeqCst);
@@ -224,7 +229,7 @@ async fn p6_a_cluster_that_goes_away_during_a_payment_leaves_its_outcome_unknown
 }
 
 #[tokio::test]
-async fn p6_a_lost_attachment_is_unknown_and_never_charged() {
+async fn p6_lost_attach_response_reports_unknown_outcome_and_never_charges() {
     let server = Server::new();
     let booking = booked(&server).await;
     server.cluster.faults.lose_attach.store(true, Ordering::SeqCst);

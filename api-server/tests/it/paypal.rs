@@ -17,10 +17,10 @@ use axum::{Json, Router};
 use rowlock_client::types::{BookingId, BookingState};
 use serde_json::{Value, json};
 
-use crate::harness::{PATIENCE, Reply, Server};
+use crate::harness::{Reply, Server, TIMEOUT};
 use crate::pages::{Browser, held, location};
 use crate::psp::Account;
-use crate::saga::{Bank, Story, Trouble, over_all};
+use crate::saga::{Bank, FaultCount, Scenario, over_all};
 
 #[derive(Debug, Default)]
 struct Books {
@@ -344,7 +344,7 @@ impl Bank for Fake {
         Arc::new(PayPal::new(config).unwrap())
     }
 
-    async fn method(&self, _story: Story) -> String {
+    async fn method(&self, _story: Scenario) -> String {
         "paypal".to_owned()
     }
 
@@ -386,33 +386,38 @@ pub(crate) async fn pay(server: &Server, booking: &str, key: &str) -> Reply {
 async fn booked(fake: &Fake) -> (Server, String) {
     let server = Server::with_provider(fake.client(true).await);
     let event = server.event().await;
-    let booking = server.book(&event, "alice").await.word("/bookingId").to_owned();
+    let booking = server.book(&event, "alice").await.text_at("/bookingId").to_owned();
     (server, booking)
 }
 
 #[tokio::test]
-async fn a_customer_agrees_at_paypal_and_comes_back_to_tickets() {
+async fn customer_approves_at_paypal_and_returns_to_tickets() {
     let fake = Fake::start().await;
     let (server, booking) = booked(&fake).await;
     let asked = pay(&server, &booking, "k").await;
     assert_eq!(asked.status, 202, "{}", asked.text);
-    assert_eq!(asked.word("/action/redirectUrl"), "https://paypal.example/O0");
+    assert_eq!(asked.text_at("/action/redirectUrl"), "https://paypal.example/O0");
     assert_eq!(fake.return_url(), format!("https://shop.example/paid?booking={booking}"));
     assert_eq!(pay(&server, &booking, "k").await.json, asked.json);
     fake.approve_all();
     let paid = pay(&server, &booking, "k").await;
-    assert_eq!((paid.status.as_u16(), paid.word("/status")), (200, "CONFIRMED"), "{}", paid.text);
+    assert_eq!(
+        (paid.status.as_u16(), paid.text_at("/status")),
+        (200, "CONFIRMED"),
+        "{}",
+        paid.text
+    );
     let body = json!({"places": [0], "reason": "ill"});
     let path = format!("/bookings/{booking}/refund");
     let back = server.call(Method::POST, &path, "organiser", "r", Some(body)).await;
-    assert_eq!(back.word("/refunds/0/refundId"), "R0", "{}", back.text);
+    assert_eq!(back.text_at("/refunds/0/refundId"), "R0", "{}", back.text);
     let wanted = Account { charges: 1, charged: 16_000, refunded: 8_000, authorised: 0 };
     assert_eq!(fake.account(&booking).await, wanted);
     assert_eq!(fake.books.lock().unwrap().tokens, 1);
 }
 
 #[tokio::test]
-async fn who_does_not_come_back_is_paid_for_all_the_same() {
+async fn approved_order_is_captured_if_customer_never_returns() {
     let fake = Fake::start().await;
     let (server, booking) = booked(&fake).await;
     assert_eq!(pay(&server, &booking, "k").await.status, 202);
@@ -424,12 +429,12 @@ async fn who_does_not_come_back_is_paid_for_all_the_same() {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, working).await.expect("the payment's end");
+    tokio::time::timeout(TIMEOUT, working).await.expect("the payment's end");
     assert_eq!(fake.account(&booking).await.charged, 16_000);
 }
 
 #[tokio::test]
-async fn p6_paypal_may_tell_that_a_customer_agreed_and_nothing_else_is_believed_of_it() {
+async fn p6_paypal_webhook_triggers_lookup_and_its_body_is_not_trusted() {
     let fake = Fake::start().await;
     let (server, booking) = booked(&fake).await;
     assert_eq!(pay(&server, &booking, "k").await.status, 202);
@@ -438,7 +443,7 @@ async fn p6_paypal_may_tell_that_a_customer_agreed_and_nothing_else_is_believed_
         server.post("/webhooks/paypal", "", event).await
     };
     let id: BookingId = booking.parse().unwrap();
-    // Notices of an approval that did not happen, or of an unknown order.
+    // Webhooks of an approval that did not happen, or of an unknown order.
     for order in ["O0", "O99", "../../v1/oauth2/token"] {
         assert_eq!(tell(order).await.status, 200, "{order}");
     }
@@ -455,7 +460,7 @@ async fn p6_paypal_may_tell_that_a_customer_agreed_and_nothing_else_is_believed_
 }
 
 #[tokio::test]
-async fn who_comes_back_to_the_shop_has_the_tickets() {
+async fn return_page_leads_to_tickets() {
     let fake = Fake::start().await;
     let server = Server::with_provider(fake.client(true).await);
     let mut browser = Browser::new(&server);
@@ -480,7 +485,7 @@ async fn who_comes_back_to_the_shop_has_the_tickets() {
 }
 
 #[tokio::test]
-async fn who_comes_back_declined_is_told_so() {
+async fn return_page_shows_decline() {
     let fake = Fake::start().await;
     fake.books.lock().unwrap().declines = true;
     let server = Server::with_provider(fake.client(true).await);
@@ -496,7 +501,7 @@ async fn who_comes_back_declined_is_told_so() {
 }
 
 #[tokio::test]
-async fn disputes_at_paypal_are_on_record_and_reversed_when_they_are_won() {
+async fn paypal_disputes_are_recorded_and_reversed_when_won() {
     let fake = Fake::start().await;
     let (server, booking) = booked(&fake).await;
     assert_eq!(pay(&server, &booking, "k").await.status, 202);
@@ -508,7 +513,7 @@ async fn disputes_at_paypal_are_on_record_and_reversed_when_they_are_won() {
         assert_eq!(server.post("/webhooks/paypal", "", event).await.status, 200, "{kind}");
         server.cluster.booking_now(booking.parse().unwrap()).await.extras.money
     };
-    // A notice of a dispute that does not exist.
+    // A webhook of a dispute that does not exist.
     assert!(tell("CREATED").await.is_none());
     fake.dispute("OPEN", "INQUIRY", "");
     assert!(tell("CREATED").await.is_none());
@@ -532,7 +537,7 @@ async fn disputes_at_paypal_are_on_record_and_reversed_when_they_are_won() {
 }
 
 #[tokio::test]
-async fn a_refund_that_failed_is_asked_for_anew() {
+async fn failed_refund_is_requested_again() {
     let fake = Fake::start().await;
     let (server, booking) = booked(&fake).await;
     assert_eq!(pay(&server, &booking, "k").await.status, 202);
@@ -543,13 +548,13 @@ async fn a_refund_that_failed_is_asked_for_anew() {
         let body = json!({"places": [0], "reason": "ill"});
         let path = format!("/bookings/{booking}/refund");
         let back = server.call(Method::POST, &path, "organiser", "r", Some(body)).await;
-        let told = (back.word("/refunds/0/status"), back.word("/refunds/0/refundId"));
+        let told = (back.text_at("/refunds/0/status"), back.text_at("/refunds/0/refundId"));
         assert_eq!(told, (status, refund), "{}", back.text);
     }
 }
 
 #[tokio::test]
-async fn a_token_that_ended_early_is_replaced() {
+async fn access_token_that_expires_early_is_renewed() {
     let fake = Fake::start().await;
     let (server, booking) = booked(&fake).await;
     assert_eq!(pay(&server, &booking, "k").await.status, 202);
@@ -569,18 +574,18 @@ async fn an_instrument_that_is_declined_stays_declined() {
     for _ in 0..2 {
         let declined = pay(&server, &booking, "k").await;
         declined.problem(402, "card-declined");
-        assert_eq!(declined.word("/declineCode"), "instrument_declined");
+        assert_eq!(declined.text_at("/declineCode"), "instrument_declined");
     }
     assert_eq!(fake.books.lock().unwrap().orders.len(), 1);
 }
 
 #[tokio::test]
-async fn p6_wherever_a_server_dies_paypal_s_books_are_right() {
+async fn p6_paypal_ledger_is_correct_after_crash_at_any_point() {
     for declines in [false, true] {
         let fake = Fake::start().await;
         fake.books.lock().unwrap().declines = declines;
-        let stories = [Story::Asks(true), Story::AsksInVain];
-        let combinations = over_all(&fake, &stories, Trouble::OneDeath).await;
+        let stories = [Scenario::Challenged(true), Scenario::IgnoresChallenge];
+        let combinations = over_all(&fake, &stories, FaultCount::OneCrash).await;
         assert!(combinations > 60, "only {combinations} combinations");
     }
 }

@@ -1,5 +1,5 @@
-//! Authenticity of PayPal's notices, checked by the signature that its documentation describes. The signature here was
-//! made with OpenSSL, of `id|time|webhook|CRC-32 of the body`.
+//! Verification of PayPal's webhook signatures, as its documentation describes it. The signature
+//! here was made with OpenSSL, over `id|time|webhook|CRC-32 of the body`.
 
 use std::sync::Arc;
 
@@ -38,7 +38,7 @@ async fn told(server: &Server, certificate: &str, signature: &str, body: &str) -
 }
 
 #[tokio::test]
-async fn only_what_paypal_has_signed_is_taken_for_its_word() {
+async fn only_webhooks_signed_by_paypal_are_accepted() {
     let url = certificates().await;
     let provider = |webhook_id: &str| {
         let config = Config {

@@ -9,7 +9,7 @@ pub(crate) fn text(file: &str) -> String {
     for line in file.lines() {
         if let Some((name, _)) = line.strip_suffix(" Tf").and_then(|line| line.split_once(' ')) {
             font = name;
-            fonts.entry(name).or_insert_with(|| letters(file, name));
+            fonts.entry(name).or_insert_with(|| emails(file, name));
         } else if let Some(shown) = line.strip_suffix(" TJ") {
             let glyphs = strings(shown);
             out.extend(glyphs.chunks(2).map(|glyph| fonts[font][glyph].as_str()));
@@ -35,7 +35,7 @@ fn reference<'a>(file: &'a str, name: &str) -> &'a str {
 }
 
 /// The text of each glyph of a font.
-fn letters(file: &str, font: &str) -> BTreeMap<Vec<u8>, String> {
+fn emails(file: &str, font: &str) -> BTreeMap<Vec<u8>, String> {
     let map = object(file, reference(object(file, reference(file, font)), "/ToUnicode"));
     let pairs =
         map.lines().filter_map(|it| it.strip_prefix('<')?.strip_suffix('>')?.split_once("> <"));
@@ -52,8 +52,8 @@ fn letters(file: &str, font: &str) -> BTreeMap<Vec<u8>, String> {
 /// Bytes of all strings in an array.
 fn strings(array: &str) -> Vec<u8> {
     let (mut out, mut rest) = (Vec::new(), array.chars());
-    while let Some(letter) = rest.next() {
-        match letter {
+    while let Some(message) = rest.next() {
+        match message {
             '(' => literal(&mut rest, &mut out),
             '<' => {
                 let digits: String = rest.by_ref().take_while(|it| *it != '>').collect();
@@ -67,12 +67,12 @@ fn strings(array: &str) -> Vec<u8> {
 
 fn literal(rest: &mut Chars<'_>, out: &mut Vec<u8>) {
     let mut depth = 0;
-    while let Some(letter) = rest.next() {
-        let letter = match letter {
+    while let Some(message) = rest.next() {
+        let message = match message {
             ')' if depth == 0 => return,
             '(' | ')' => {
-                depth += if letter == '(' { 1 } else { -1 };
-                letter
+                depth += if message == '(' { 1 } else { -1 };
+                message
             }
             '\\' => match rest.next().unwrap() {
                 'n' => '\n',
@@ -88,6 +88,6 @@ fn literal(rest: &mut Chars<'_>, out: &mut Vec<u8>) {
             },
             other => other,
         };
-        out.push(u8::try_from(letter).unwrap());
+        out.push(u8::try_from(message).unwrap());
     }
 }

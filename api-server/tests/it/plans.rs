@@ -16,7 +16,7 @@ fn venue(members: Value) -> Value {
 }
 
 #[tokio::test]
-async fn a_list_of_seats_is_shown_and_then_made_a_venue() {
+async fn seat_list_is_previewed_and_then_creates_venue() {
     let server = Server::new();
     let body = venue(json!({"seatList": LIST}));
     let seen = server.post("/venues?dryRun=true", "organiser", body.clone()).await;
@@ -25,29 +25,29 @@ async fn a_list_of_seats_is_shown_and_then_made_a_venue() {
         seen.at("/columns"),
         &json!({"category": "Kategorie", "row": "Reihe", "seat": "Platz", "section": "Block"})
     );
-    assert_eq!(seen.word("/seatMap/sections/0/name"), "Parkett");
+    assert_eq!(seen.text_at("/seatMap/sections/0/name"), "Parkett");
     assert_eq!(seen.at("/bestRows").as_array().unwrap().len(), 3);
     assert_eq!(server.get("/venues", "organiser").await.at("/total"), 0);
 
     let made = server.post("/venues", "organiser", body).await;
     assert_eq!((made.status.as_u16(), made.at("/capacity")), (201, &json!(4)), "{}", made.text);
-    let map = server.get(&format!("/venues/{}/seat-map", made.word("/id")), "").await;
+    let map = server.get(&format!("/venues/{}/seat-map", made.text_at("/id")), "").await;
     assert_eq!(map.json, *seen.at("/seatMap"));
 }
 
 #[tokio::test]
-async fn a_plan_comes_in_one_form_and_is_refused_by_name() {
+async fn plan_needs_exactly_one_format_and_errors_name_the_field() {
     let server = Server::new();
     let none = server.post("/venues", "organiser", venue(json!({}))).await;
     none.problem(400, "malformed");
-    assert_eq!(none.word("/field"), "seatMap");
+    assert_eq!(none.text_at("/field"), "seatMap");
     let mut both = venue_body();
     both["seatList"] = json!(LIST);
     server.post("/venues", "organiser", both).await.problem(422, "invalid");
     let bad = venue(json!({"seatList": "Block;Reihe;Platz\nParkett;1;1\nParkett;1;1\n"}));
     let refused = server.post("/venues?dryRun=true", "organiser", bad).await;
     refused.problem(422, "seat-map-invalid");
-    assert_eq!(refused.word("/field"), "seatList");
+    assert_eq!(refused.text_at("/field"), "seatList");
     server
         .post("/venues?dryRun=true", "alice", venue(json!({"seatList": LIST})))
         .await

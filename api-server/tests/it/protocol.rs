@@ -1,4 +1,4 @@
-//! Rules for every path: problems, limits, headers, machines' pages.
+//! Rules for every path: problem documents, limits, headers and machine-readable endpoints.
 
 use std::sync::atomic::Ordering;
 
@@ -10,7 +10,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ed25519_dalek::{Signature, VerifyingKey};
 use serde_json::Value;
 
-use crate::harness::{PATIENCE, Reply, Server};
+use crate::harness::{Reply, Server, TIMEOUT};
 
 async fn plain(server: &Server, method: Method, path: &str) -> Reply {
     let request = Request::builder().method(method).uri(path).body(Body::empty()).unwrap();
@@ -59,7 +59,7 @@ async fn every_reply_has_its_headers() {
 }
 
 #[tokio::test]
-async fn scripts_of_any_origin_may_read_what_is_for_programs_also_when_the_server_is_busy() {
+async fn cors_headers_are_sent_on_api_routes_even_under_overload() {
     let server = Server::new();
     let search = "/api/v1/events/search";
     let open = [search, "/.well-known/jwks.json", "/.well-known/ticket-keys.json"];
@@ -86,7 +86,7 @@ async fn scripts_of_any_origin_may_read_what_is_for_programs_also_when_the_serve
 }
 
 #[tokio::test]
-async fn machines_find_what_they_look_for() {
+async fn machine_readable_endpoints_are_served() {
     let server = Server::new();
     assert_eq!(plain(&server, Method::GET, "/healthz").await.status, 200);
     let event = server.event().await;
@@ -121,14 +121,14 @@ async fn a_server_is_ready_while_the_cluster_answers() {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, unready).await.expect("a server that is not ready");
+    tokio::time::timeout(TIMEOUT, unready).await.expect("a server that is not ready");
     plain(&server, Method::GET, "/readyz").await.problem(503, "unavailable");
     server.cluster.faults.down.store(false, Ordering::SeqCst);
     server.until_ready().await;
 }
 
 #[tokio::test]
-async fn the_keys_that_tokens_are_checked_with_are_published() {
+async fn token_verification_keys_are_published() {
     let server = Server::new();
     let jwks = plain(&server, Method::GET, "/.well-known/jwks.json").await;
     assert_eq!(jwks.status, 200);

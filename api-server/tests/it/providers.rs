@@ -47,7 +47,7 @@ async fn customers_choose_between_a_card_and_paypal() {
     }
 
     let event = server.event().await;
-    let booking = server.book(&event, "alice").await.word("/bookingId").to_owned();
+    let booking = server.book(&event, "alice").await.text_at("/bookingId").to_owned();
     let declined = async || {
         let told = by_card(&server, &booking, "pm_card_visa_chargeDeclined", "card").await;
         told.problem(402, "card-declined");
@@ -61,23 +61,23 @@ async fn customers_choose_between_a_card_and_paypal() {
     assert_eq!(paypal::pay(&server, &booking, "again").await.status, 202);
     both.paypal.approve_all();
     let paid = paypal::pay(&server, &booking, "again").await;
-    assert_eq!((paid.status.as_u16(), paid.word("/paymentId")), (200, "O1"), "{}", paid.text);
+    assert_eq!((paid.status.as_u16(), paid.text_at("/paymentId")), (200, "O1"), "{}", paid.text);
     assert_eq!(both.psp.account(&booking).charges, 0);
     assert_eq!(both.paypal.account(&booking).await.charged, 16_000);
 }
 
 #[tokio::test]
-async fn who_comes_back_from_a_bank_has_the_tickets() {
+async fn customer_returning_from_bank_gets_tickets() {
     let both = Both::start().await;
-    // Play money, as all test keys have it.
+    // Test mode, as with all test keys.
     let each = both.each().await.map(wrap_if_test);
     let server = Server::with_provider(Arc::new(Routed::new(each.into(), Vec::new())));
     let psp = &both.psp;
     let mut browser = Browser::new(&server);
     let shown = held(&mut browser, &server.event().await).await;
     let checkout = browser.open(&shown).await;
-    let asks = "method=pm_card_threeDSecure2Required";
-    browser.submit(&checkout, &format!("{shown}/pay"), asks).await;
+    let cases = "method=pm_card_threeDSecure2Required";
+    browser.submit(&checkout, &format!("{shown}/pay"), cases).await;
     psp.authenticate_all(true);
     let back = format!("/paid?payment_intent={}&redirect_status=succeeded", psp.intents()[0].id);
     assert_eq!(location(&browser.open(&back).await), shown);
@@ -90,7 +90,7 @@ async fn p4_a_declined_card_stays_declined_after_a_try_by_paypal() {
     let both = Both::start().await;
     let server = Server::with_provider(Arc::new(Routed::new(both.each().await.into(), Vec::new())));
     let event = server.event().await;
-    let booking = server.book(&event, "alice").await.word("/bookingId").to_owned();
+    let booking = server.book(&event, "alice").await.text_at("/bookingId").to_owned();
     let card = "pm_card_visa_chargeDeclined";
     by_card(&server, &booking, card, "k").await.problem(402, "card-declined");
     both.paypal.decline_all();
@@ -102,12 +102,12 @@ async fn p4_a_declined_card_stays_declined_after_a_try_by_paypal() {
 }
 
 #[tokio::test]
-async fn p6_what_a_former_provider_charged_it_pays_back() {
+async fn p6_charge_is_refunded_through_former_provider() {
     let both = Both::start().await;
     let [stripe, paypal] = both.each().await;
     let before = Server::with_provider(Arc::clone(&paypal));
     let event = before.event().await;
-    let booking = before.book(&event, "alice").await.word("/bookingId").to_owned();
+    let booking = before.book(&event, "alice").await.text_at("/bookingId").to_owned();
     assert_eq!(paypal::pay(&before, &booking, "k").await.status, 202);
     both.paypal.approve_all();
     assert_eq!(paypal::pay(&before, &booking, "k").await.status, 200);
@@ -116,13 +116,13 @@ async fn p6_what_a_former_provider_charged_it_pays_back() {
         Server::over(before.cluster.clone(), Arc::new(Routed::new(vec![stripe], vec![paypal])));
     let body = json!({"places": [0], "reason": "ill"});
     let back = now.post(&format!("/bookings/{booking}/refund"), "organiser", body).await;
-    assert_eq!(back.word("/refunds/0/status"), "PAID", "{}", back.text);
+    assert_eq!(back.text_at("/refunds/0/status"), "PAID", "{}", back.text);
     assert_eq!(both.paypal.account(&booking).await.refunded, 8_000);
     let seats = now.seats(&event).await;
     let wanted = json!({"eventId": event, "seatIds": [seats[2]]});
     let other = now.post("/bookings", "bob", wanted).await;
     let body = json!({"paymentMethodId": "paypal", "amount": 80.0});
-    let path = format!("/bookings/{}/payment", other.word("/bookingId"));
+    let path = format!("/bookings/{}/payment", other.text_at("/bookingId"));
     now.post(&path, "bob", body).await.problem(422, "payment-method-unknown");
-    assert_eq!(now.pay(&other, "bob").await.word("/paymentId"), "pi_0");
+    assert_eq!(now.pay(&other, "bob").await.text_at("/paymentId"), "pi_0");
 }

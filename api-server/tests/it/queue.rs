@@ -1,4 +1,4 @@
-//! On-sales with a waiting room: who is drawn first buys first, and anybody can see why.
+//! Waiting rooms: users are admitted in the order of the draw, which anybody can verify.
 
 use axum::http::Method;
 use jiff::{SignedDuration, Timestamp};
@@ -51,7 +51,7 @@ pub(crate) fn sha256(parts: &[&[u8]]) -> String {
 }
 
 #[tokio::test]
-async fn p8_an_on_sale_from_its_draw_to_the_second_buyer() {
+async fn p8_waiting_room_runs_from_draw_to_second_admission() {
     let server = Server::new();
     let event = server.event().await;
     let path = format!("/events/{event}/queue");
@@ -62,8 +62,8 @@ async fn p8_an_on_sale_from_its_draw_to_the_second_buyer() {
     let opened = open().await;
     assert_eq!(opened.status, 201, "{}", opened.text);
     assert_eq!(open().await.json, opened.json, "P4: the same secret too");
-    let secret = hex::decode(opened.word("/secret")).unwrap();
-    assert_eq!(opened.word("/draw/commitment"), sha256(&[&secret]));
+    let secret = hex::decode(opened.text_at("/secret")).unwrap();
+    assert_eq!(opened.text_at("/draw/commitment"), sha256(&[&secret]));
 
     // Nobody can hold seats without being admitted, and nobody can enter too early.
     let refused = server.book(&event, "alice").await;
@@ -75,7 +75,7 @@ async fn p8_an_on_sale_from_its_draw_to_the_second_buyer() {
     server.cluster.advance(11 * MINUTE_MS);
     for (entry, who) in ["alice", "bob", "carol"].iter().enumerate() {
         let entered = enter(&server, &event, who).await;
-        assert_eq!((entered.status.as_u16(), entered.word("/status")), (201, "IN_DRAW"));
+        assert_eq!((entered.status.as_u16(), entered.text_at("/status")), (201, "IN_DRAW"));
         assert_eq!((entered.at("/entry"), entered.at("/position")), (&json!(entry), &Value::Null));
         assert_eq!(enter(&server, &event, who).await.at("/entry"), entry, "one place a user");
     }
@@ -89,17 +89,22 @@ async fn p8_an_on_sale_from_its_draw_to_the_second_buyer() {
     let reveal = |secret: String| server.post(&reveal_path, "organiser", json!({"secret": secret}));
     reveal(hex::encode(&secret)).await.problem(409, "queue-state-conflict");
     let fixed = fix().await;
-    assert_eq!((fixed.status.as_u16(), fixed.word("/status")), (200, "DRAWING"), "{}", fixed.text);
+    assert_eq!(
+        (fixed.status.as_u16(), fixed.text_at("/status")),
+        (200, "DRAWING"),
+        "{}",
+        fixed.text
+    );
     assert_eq!(fixed.at("/draw/secret"), &Value::Null);
     reveal("00".repeat(32)).await.problem(422, "queue-secret-wrong");
-    assert_eq!(reveal(hex::encode(&secret)).await.word("/status"), "ADMITTING");
+    assert_eq!(reveal(hex::encode(&secret)).await.text_at("/status"), "ADMITTING");
 
     // Everything needed to compute the order again is public.
     let seen = server.get(&path, "").await;
     assert_eq!(seen.at("/draw/entries"), 3);
-    assert_eq!(seen.word("/draw/secret"), hex::encode(&secret));
-    assert_eq!(seen.word("/draw/publicValue"), "00c0ffee");
-    assert_eq!(seen.word("/draw/seed"), sha256(&[&secret, &[0, 0xc0, 0xff, 0xee]]));
+    assert_eq!(seen.text_at("/draw/secret"), hex::encode(&secret));
+    assert_eq!(seen.text_at("/draw/publicValue"), "00c0ffee");
+    assert_eq!(seen.text_at("/draw/seed"), sha256(&[&secret, &[0, 0xc0, 0xff, 0xee]]));
 
     // One shops at a time, and the others know how many are before them.
     let mut line = Vec::new();
@@ -110,7 +115,7 @@ async fn p8_an_on_sale_from_its_draw_to_the_second_buyer() {
     line.sort_by_key(|(position, ..)| *position);
     assert_eq!(line.iter().map(|(position, ..)| *position).collect::<Vec<_>>(), [0, 1, 2]);
     let (first, second, pass) = (line[0].1, line[1].1, &line[0].2);
-    assert_eq!((pass.word("/status"), line[1].2.word("/status")), ("ADMITTED", "WAITING"));
+    assert_eq!((pass.text_at("/status"), line[1].2.text_at("/status")), ("ADMITTED", "WAITING"));
     assert_eq!(pass.at("/expiresIn"), 900);
     server.book(&event, second).await.problem(403, "queue-pass-needed");
 
@@ -120,7 +125,7 @@ async fn p8_an_on_sale_from_its_draw_to_the_second_buyer() {
         let body = json!({"eventId": event, "seatIds": [seats[0]], "sessionToken": token});
         server.post("/bookings", who, body)
     };
-    let token = pass.word("/sessionToken");
+    let token = pass.text_at("/sessionToken");
     with(second, token).await.problem(403, "queue-pass-needed");
     with(first, "x").await.problem(403, "queue-pass-needed");
     let booked = with(first, token).await;
@@ -128,8 +133,8 @@ async fn p8_an_on_sale_from_its_draw_to_the_second_buyer() {
     server.pay(&booked, first).await;
 
     // A user who has bought makes room for the next, who only needs to be signed in.
-    assert_eq!(place(&server, &event, first).await.word("/status"), "OVER");
-    assert_eq!(place(&server, &event, second).await.word("/status"), "ADMITTED");
+    assert_eq!(place(&server, &event, first).await.text_at("/status"), "OVER");
+    assert_eq!(place(&server, &event, second).await.text_at("/status"), "ADMITTED");
     let next = server.post("/bookings", second, json!({"eventId": event, "seatIds": [seats[1]]}));
     assert_eq!(next.await.status, 201);
     server.book(&event, first).await.problem(403, "queue-pass-needed");
@@ -152,7 +157,7 @@ async fn computed_outside(url: &str) -> Vec<(u64, u64)> {
 }
 
 #[tokio::test]
-async fn p8_a_stranger_computes_the_order_of_the_draw_from_what_is_public() {
+async fn p8_draw_order_can_be_recomputed_from_public_values() {
     for is_revealed in [true, false] {
         let server = Server::new();
         let event = server.event().await;
@@ -189,14 +194,14 @@ async fn p8_a_stranger_computes_the_order_of_the_draw_from_what_is_public() {
 }
 
 #[tokio::test]
-async fn who_waits_hears_of_it_and_needs_no_header() {
+async fn position_stream_works_with_queue_token_and_no_header() {
     let server = Server::new();
     let url = server.serve().await;
     server.until_ready().await;
     let event = guarded(&server, json!({"admission": {"maxShopping": 1}})).await;
     let mut tokens = Vec::new();
     for who in ["alice", "bob", "carol"] {
-        tokens.push(enter(&server, &event, who).await.word("/token").to_owned());
+        tokens.push(enter(&server, &event, who).await.text_at("/token").to_owned());
     }
     let path = format!("/events/{event}/queue");
     let address = |token: &str| format!("{url}/api/v1{path}/stream?token={token}");
@@ -218,18 +223,18 @@ async fn who_waits_hears_of_it_and_needs_no_header() {
     assert_eq!(stream.next().await.unwrap().0, "closed");
     assert_eq!(stream.next().await, None);
     assert_eq!(server.book(&event, "dora").await.status, 201);
-    assert_eq!(server.get(&path, "").await.word("/status"), "CLOSED");
+    assert_eq!(server.get(&path, "").await.text_at("/status"), "CLOSED");
 }
 
 #[tokio::test]
-async fn a_queue_token_is_for_one_place_and_nothing_else() {
+async fn queue_token_grants_access_only_to_its_position() {
     let server = Server::new();
     let event = guarded(&server, json!({"tokenSeconds": 600})).await;
     let other = guarded(&server, json!({})).await;
-    let token = enter(&server, &event, "alice").await.word("/token").to_owned();
+    let token = enter(&server, &event, "alice").await.text_at("/token").to_owned();
     // This waiting room admits a number per minute, and nobody at once.
     server.cluster.advance(1_000);
-    assert_eq!(by_token(&server, &event, "place", &token).await.word("/status"), "ADMITTED");
+    assert_eq!(by_token(&server, &event, "place", &token).await.text_at("/status"), "ADMITTED");
     for what in ["place", "stream", "socket"] {
         by_token(&server, &other, what, &token).await.problem(401, "not-signed-in");
         by_token(&server, &event, what, "x").await.problem(401, "not-signed-in");
@@ -239,7 +244,7 @@ async fn a_queue_token_is_for_one_place_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn p4_an_event_is_guarded_again_by_a_new_request_and_not_by_a_late_repeat() {
+async fn p4_waiting_room_is_reopened_by_new_request_but_not_by_late_retry() {
     let server = Server::new();
     let event = server.event().await;
     let path = format!("/events/{event}/queue");
@@ -273,7 +278,7 @@ async fn a_pass_ends_and_admission_can_be_paused() {
     let paused = set(json!({"maxShopping": 1, "paused": true})).await;
     assert_eq!((paused.status.as_u16(), paused.at("/admission/paused")), (200, &json!(true)));
     server.cluster.advance(MINUTE_MS + 1_000);
-    assert_eq!(place(&server, &event, "alice").await.word("/status"), "OVER");
+    assert_eq!(place(&server, &event, "alice").await.text_at("/status"), "OVER");
     server.book(&event, "alice").await.problem(403, "queue-pass-needed");
     assert_eq!(place(&server, &event, "bob").await.at("/position"), 1);
     let goes_on = set(json!({})).await;
@@ -282,11 +287,11 @@ async fn a_pass_ends_and_admission_can_be_paused() {
         &json!({"ratePerMinute": 1_000, "passSeconds": 900, "paused": false})
     );
     server.cluster.advance(1_000);
-    assert_eq!(place(&server, &event, "bob").await.word("/status"), "ADMITTED");
+    assert_eq!(place(&server, &event, "bob").await.text_at("/status"), "ADMITTED");
 }
 
 #[tokio::test]
-async fn wrong_rules_are_told_what_is_wrong() {
+async fn invalid_waiting_room_rules_get_specific_errors() {
     let server = Server::new();
     let event = server.event().await;
     let path = format!("/events/{event}/queue");
@@ -310,13 +315,13 @@ async fn wrong_rules_are_told_what_is_wrong() {
     ] {
         let wrong = server.post(&path, "organiser", rules).await;
         wrong.problem(422, "invalid");
-        assert_eq!(wrong.word("/field"), field);
+        assert_eq!(wrong.text_at("/field"), field);
     }
     // Organisers who bring a commitment keep the secret.
     let commitment = sha256(&[&[7; 32]]);
     let opened = server.post(&path, "organiser", draw(json!({"commitment": commitment}))).await;
     assert_eq!((opened.status.as_u16(), opened.at("/secret")), (201, &Value::Null));
-    assert_eq!(opened.word("/draw/commitment"), commitment);
+    assert_eq!(opened.text_at("/draw/commitment"), commitment);
     server.post(&path, "organiser", json!({})).await.problem(409, "queue-exists");
     let late = server.event().await;
     let rules = draw(json!({"opensAt": at(-1)}));

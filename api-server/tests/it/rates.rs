@@ -40,7 +40,7 @@ async fn exhaust(server: &Server, method: Method, path: &str, from: &str, token:
             let wait: u64 = reply.headers["retry-after"].to_str().unwrap().parse().unwrap();
             assert!((1..=3_600).contains(&wait), "{wait}");
             assert_eq!(reply.at("/violatedPolicies").as_array().unwrap().len(), 1);
-            let policy = reply.word("/violatedPolicies/0");
+            let policy = reply.text_at("/violatedPolicies/0");
             // Nobody is told what is left of an account's limit.
             if !policy.ends_with("-account") {
                 assert_eq!(left(&reply, policy), 0, "{:?}", reply.headers);
@@ -55,7 +55,7 @@ async fn exhaust(server: &Server, method: Method, path: &str, from: &str, token:
 const SEARCH: &str = "/api/v1/events/search";
 
 #[tokio::test]
-async fn replies_say_what_is_left() {
+async fn responses_report_remaining_quota() {
     let server = Server::rate_limited();
     let token = server.token("alice", Role::Customer);
     let first = ask(&server, Method::GET, SEARCH, "198.51.100.1", &token).await;
@@ -81,7 +81,7 @@ fn left(reply: &Reply, policy: &str) -> u64 {
 }
 
 #[tokio::test]
-async fn each_user_and_each_address_has_its_own() {
+async fn each_user_and_ip_address_has_its_own_quota() {
     let server = Server::rate_limited();
     let tokens = ["alice", "bob"].map(|name| server.token(name, Role::Customer));
     let from = "198.51.100.1";
@@ -100,7 +100,7 @@ async fn each_user_and_each_address_has_its_own() {
 
 /// Otherwise they would seem to be offline, and each phone would admit alone.
 #[tokio::test]
-async fn phones_at_the_doors_that_share_a_key_have_more() {
+async fn door_devices_sharing_a_key_get_higher_quota() {
     let server = Server::rate_limited();
     let event = server.event().await;
     let token = server.token_of("door");
@@ -114,7 +114,7 @@ async fn phones_at_the_doors_that_share_a_key_have_more() {
 }
 
 #[tokio::test]
-async fn users_of_one_address_share_more() {
+async fn users_behind_one_ip_address_share_higher_quota() {
     let server = Server::rate_limited();
     // The bucket of an address gets one request back in 60 ms, so a round counts only if the burst had no time to
     // come back.
@@ -137,7 +137,7 @@ async fn users_of_one_address_share_more() {
 }
 
 #[tokio::test]
-async fn passwords_are_guessed_slowly() {
+async fn password_guessing_is_rate_limited() {
     let server = Server::rate_limited();
     let login = "/api/v1/auth/login";
     // Requests that can't be parsed count too, and cost nothing.
@@ -148,11 +148,11 @@ async fn passwords_are_guessed_slowly() {
     // Nor are others.
     let other = ask(&server, Method::POST, login, "198.51.100.3", "").await;
     assert_eq!(left(&other, "sign-in"), 19);
-    let letters = "/api/v1/auth/password-reset";
-    let asked = exhaust(&server, Method::POST, letters, "198.51.100.2", "").await;
+    let emails = "/api/v1/auth/password-reset";
+    let asked = exhaust(&server, Method::POST, emails, "198.51.100.2", "").await;
     // One account gets five, from wherever they are asked for.
     assert_eq!(asked, 5);
-    assert_eq!(exhaust_account(&server, letters).await, 0);
+    assert_eq!(exhaust_account(&server, emails).await, 0);
 }
 
 async fn exhaust_account(server: &Server, path: &str) -> u32 {
@@ -161,7 +161,7 @@ async fn exhaust_account(server: &Server, path: &str) -> u32 {
 }
 
 #[tokio::test]
-async fn behind_our_proxies_the_client_counts() {
+async fn client_address_is_used_behind_trusted_proxies() {
     let server = Server::rate_limited();
     let ask = |client: &str| {
         let (server, client) = (&server, client.to_owned());
@@ -197,7 +197,7 @@ async fn requests_of_an_ended_session_count_too() {
     let server = Server::rate_limited();
     let body = json!({"email": "ann@example.org", "password": "correct horse"});
     let session = server.post("/auth/register", "", body).await;
-    let token = session.word("/accessToken");
+    let token = session.text_at("/accessToken");
     let path = "/auth/logout?everywhere=true";
     assert_eq!(server.call_with(Method::POST, path, token, "", None).await.status, 204);
     let path = "/api/v1/users/me/bookings";
@@ -206,14 +206,14 @@ async fn requests_of_an_ended_session_count_too() {
 }
 
 #[tokio::test]
-async fn codes_are_guessed_slowly_and_right_ones_cost_nothing() {
+async fn code_guessing_is_rate_limited_and_valid_codes_are_not_counted() {
     let server = Server::new();
     let event = server.event().await;
     let promotion = json!({"code": "FAN2027", "percent": 50});
     let made = server.post(&format!("/events/{event}/promotions"), "organiser", promotion).await;
     assert!(made.status.is_success(), "{}", made.text);
     let held = server.book(&event, "alice").await;
-    let path = format!("/bookings/{}/promotion", held.word("/bookingId"));
+    let path = format!("/bookings/{}/promotion", held.text_at("/bookingId"));
     let show = async |code: &str| server.post(&path, "alice", json!({"code": code})).await;
     for _ in 0..25 {
         assert_eq!(show("FAN2027").await.status, 200);
@@ -232,7 +232,7 @@ async fn codes_are_guessed_slowly_and_right_ones_cost_nothing() {
 
 /// Attackers who guess have many addresses.
 #[tokio::test]
-async fn accounts_are_guarded_also_where_nothing_else_is_limited() {
+async fn account_limits_apply_even_if_rate_limiting_is_off() {
     let server = Server::new();
     let guesses = exhaust(&server, Method::POST, "/api/v1/auth/password-reset", "198.51.100.1", "");
     assert_eq!(guesses.await, 5);
@@ -240,7 +240,7 @@ async fn accounts_are_guarded_also_where_nothing_else_is_limited() {
 
 /// All users would seem to come from the proxy's address, and use up one another's limit.
 #[tokio::test]
-async fn a_proxy_that_nobody_has_named_is_not_limited() {
+async fn unconfigured_proxy_is_not_rate_limited() {
     let server = Server::with(|options| options.rate_limit = Some(Vec::new()));
     let ask = async |peer: &str| {
         let request = Request::builder()
@@ -256,9 +256,9 @@ async fn a_proxy_that_nobody_has_named_is_not_limited() {
     assert_eq!(left(&ask("203.0.113.1:80").await, "anonymous"), 99);
 }
 
-/// Each notice makes us call PayPal, which stops answering callers that ask too often: then nobody can pay.
+/// Each webhook makes us call PayPal, which stops answering callers that ask too often: then nobody can pay.
 #[tokio::test]
-async fn notices_that_anybody_can_send_are_limited() {
+async fn unauthenticated_provider_webhooks_are_rate_limited() {
     let server = Server::rate_limited();
     let from = "198.51.100.1";
     let path = "/api/v1/webhooks/paypal";
@@ -266,7 +266,7 @@ async fn notices_that_anybody_can_send_are_limited() {
     assert_eq!(ask(&server, Method::POST, path, "198.51.100.2", "").await.status, 404);
     // Unknown webhook paths are no way around the limits.
     assert!(exhaust(&server, Method::GET, "/api/v1/webhooks/x", from, "").await >= 100);
-    // Notices that are signed are recognised by that, and not limited.
+    // Webhooks that are signed are recognised by that, and not limited.
     for _ in 0..150 {
         let told = ask(&server, Method::POST, "/api/v1/webhooks/stripe", from, "").await;
         told.problem(400, "malformed");
@@ -274,13 +274,13 @@ async fn notices_that_anybody_can_send_are_limited() {
 }
 
 #[tokio::test]
-async fn keys_that_are_made_up_are_not_looked_up_for_ever() {
+async fn lookups_of_unknown_api_keys_are_rate_limited() {
     let server = Server::rate_limited();
     let key = format!("rwk1.{}", "A".repeat(86));
     let mut policies = Vec::new();
     while policies.last().is_none_or(|policy| policy != "key") {
         let reply = ask(&server, Method::GET, SEARCH, "198.51.100.1", &key).await;
-        policies.push(reply.word("/violatedPolicies/0").to_owned());
+        policies.push(reply.text_at("/violatedPolicies/0").to_owned());
         assert!(policies.len() < 20_000, "all are looked up");
     }
     assert!(policies.len() > 1_000, "{}", policies.len());
@@ -289,7 +289,7 @@ async fn keys_that_are_made_up_are_not_looked_up_for_ever() {
 }
 
 #[tokio::test]
-async fn who_guesses_from_one_address_shuts_nobody_out_of_their_account() {
+async fn password_guessing_from_one_address_does_not_lock_out_owner() {
     let server = Server::rate_limited();
     let body = json!({"email": "ann@example.org", "password": "correct horse"});
     assert_eq!(server.post("/auth/register", "", body).await.status, 201);

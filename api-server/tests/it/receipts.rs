@@ -14,7 +14,7 @@ use crate::pdf;
 async fn sold(server: &Server, event: &str, seat: &str, who: &str) -> String {
     let body = json!({"eventId": event, "seatIds": [seat]});
     let booked = server.post("/bookings", who, body).await;
-    server.pay(&booked, who).await.word("/bookingId").to_owned()
+    server.pay(&booked, who).await.text_at("/bookingId").to_owned()
 }
 
 async fn papers(server: &Server, booking: &str, who: &str) -> Reply {
@@ -24,16 +24,16 @@ async fn papers(server: &Server, booking: &str, who: &str) -> Reply {
 }
 
 fn number(reply: &Reply, place: usize) -> u32 {
-    let number = reply.word(&format!("/receipts/{place}/number"));
+    let number = reply.text_at(&format!("/receipts/{place}/number"));
     number.split_once('-').expect("year-number").1.parse().unwrap()
 }
 
 #[tokio::test]
-async fn a_receipt_stays_what_it_was_and_refunds_have_credit_notes() {
+async fn receipt_is_immutable_and_refunds_get_credit_notes() {
     let server = Server::new();
     let event = server.event().await;
     let booked = server.book(&event, "alice").await;
-    let id = booked.word("/bookingId");
+    let id = booked.text_at("/bookingId");
     let path = format!("/bookings/{id}/receipt.pdf");
     server.get(&path, "alice").await.problem(409, "booking-state-conflict");
     server.pay(&booked, "alice").await;
@@ -70,7 +70,7 @@ async fn a_receipt_stays_what_it_was_and_refunds_have_credit_notes() {
 }
 
 #[tokio::test]
-async fn receipts_write_money_as_their_readers_do() {
+async fn receipts_format_amounts_in_their_language() {
     let server = Server::new();
     let venue = server.venue().await;
     for (currency, sum) in [("EUR", "€1,600.00"), ("HUF", "HUF 1,600"), ("KWD", "KWD 1,600.000")]
@@ -78,14 +78,14 @@ async fn receipts_write_money_as_their_readers_do() {
         let changes = json!({"currency": currency, "prices": {"Balcony": 800, "Floor": 900}});
         let event = server.event_with(&venue, changes).await;
         let paid = server.pay(&server.book(&event, "alice").await, "alice").await;
-        let path = format!("/bookings/{}/receipt.pdf", paid.word("/bookingId"));
+        let path = format!("/bookings/{}/receipt.pdf", paid.text_at("/bookingId"));
         let text = pdf::text(&server.get(&path, "alice").await.text);
         assert!(text.lines().any(|line| line == sum), "{text}");
     }
 }
 
 #[tokio::test]
-async fn numbers_have_no_gaps_though_two_servers_issue_the_same_papers_at_once() {
+async fn receipt_numbers_have_no_gaps_when_two_servers_issue_concurrently() {
     let server = Server::new();
     let books = Arc::new(Sandbox::open(&server.ledger()).unwrap());
     let other = Server::over(server.cluster.clone(), books);
@@ -94,25 +94,25 @@ async fn numbers_have_no_gaps_though_two_servers_issue_the_same_papers_at_once()
     for seat in server.seats(&event).await {
         bookings.push(sold(&server, &event, &seat, "alice").await);
     }
-    // A server died after it had stored the first paper, and before that paper had a number.
+    // A server died after it had stored the first receipt, and before that receipt had a number.
     let id: BookingId = bookings[0].parse().unwrap();
     let content = br#"{"issuedMs": 1700000000000, "currency": "USD", "total": 8000}"#.to_vec();
     server.cluster.keep_paper(id, Paper { place: 0, content }).await.unwrap();
-    let asks = bookings.iter().flat_map(|id| [(&server, id), (&other, id), (&server, id)]);
-    let asks = asks.map(|(server, id)| papers(server, id, "alice"));
-    let all = futures_util::future::join_all(asks).await;
+    let cases = bookings.iter().flat_map(|id| [(&server, id), (&other, id), (&server, id)]);
+    let cases = cases.map(|(server, id)| papers(server, id, "alice"));
+    let all = futures_util::future::join_all(cases).await;
     for same in all.chunks(3) {
         assert!(same.iter().all(|reply| reply.json["receipts"] == same[0].json["receipts"]));
     }
-    // That paper is of another year than the rest.
-    assert_eq!(all[0].word("/receipts/0/number"), "2023-00001");
+    // That receipt is of another year than the rest.
+    assert_eq!(all[0].text_at("/receipts/0/number"), "2023-00001");
     let mut numbers: Vec<u32> = all.chunks(3).skip(1).map(|same| number(&same[0], 0)).collect();
     numbers.sort_unstable();
     assert_eq!(numbers, (1..=4).collect::<Vec<u32>>());
 }
 
 #[tokio::test]
-async fn who_sells_says_what_receipts_need() {
+async fn seller_sets_legal_details_for_receipts() {
     let server = Server::with(|options| options.seller = String::new());
     let event = server.event().await;
     let seats = server.seats(&event).await;
@@ -120,7 +120,7 @@ async fn who_sells_says_what_receipts_need() {
     let receipts = format!("/bookings/{id}/receipts");
     server.get(&receipts, "alice").await.problem(409, "booking-state-conflict");
     let made = server.post("/organisations", "organiser", json!({"name": "Apex"})).await;
-    let organisation = made.word("/id");
+    let organisation = made.text_at("/id");
     let path = format!("/organisations/{organisation}");
     let patch = async |body| server.call(Method::PATCH, &path, "organiser", "", Some(body)).await;
     for wrong in [
@@ -133,10 +133,10 @@ async fn who_sells_says_what_receipts_need() {
     }
     let legal = json!({"legalName": "Apex Ltd", "address": "1 Road\nGraz", "taxId": "ATU1"});
     let now = patch(legal).await;
-    assert_eq!((now.word("/name"), now.word("/address")), ("Apex", "1 Road\nGraz"));
+    assert_eq!((now.text_at("/name"), now.text_at("/address")), ("Apex", "1 Road\nGraz"));
     // Fields that are not named stay.
     let now = patch(json!({"name": "Apex & Sons", "taxId": ""})).await;
-    assert_eq!((now.word("/name"), now.word("/legalName")), ("Apex & Sons", "Apex Ltd"));
+    assert_eq!((now.text_at("/name"), now.text_at("/legalName")), ("Apex & Sons", "Apex Ltd"));
     assert_eq!(
         (now.json.get("taxId"), &server.get(&path, "organiser").await.json),
         (None, &now.json)
@@ -155,7 +155,7 @@ async fn who_sells_says_what_receipts_need() {
 /// | one moves to the floor | 170.00 | 15.45 |
 /// | both are given back | 330.00 | 30.00 |
 #[tokio::test]
-async fn receipts_for_dearer_places_have_their_own_taxes() {
+async fn exchange_receipts_have_their_own_taxes() {
     let server = Server::new();
     let event = server.event().await;
     let rates = json!({"taxes": [{"name": "VAT", "percent": 10}]});
@@ -163,7 +163,7 @@ async fn receipts_for_dearer_places_have_their_own_taxes() {
     assert_eq!(server.call(Method::PUT, &path, "organiser", "", Some(rates)).await.status, 200);
     let booked = server.book(&event, "alice").await;
     server.pay(&booked, "alice").await;
-    let id = booked.word("/bookingId");
+    let id = booked.text_at("/bookingId");
     let seats = server.seats(&event).await;
     let paid = json!({"tender": "card", "amount": 170, "reference": "till-7"});
     let other = json!({"seatIds": [seats[3]], "givePlaces": [0], "paid": paid});

@@ -8,7 +8,7 @@ use rowlock_client::key::request_key;
 use rowlock_client::subject::user_id;
 use rowlock_client::types::{BookingId, BookingState};
 
-use crate::harness::{PATIENCE, Server};
+use crate::harness::{Server, TIMEOUT};
 
 /// Longer than a payment may go without progress.
 const LATER: Duration = Duration::from_secs(60);
@@ -17,7 +17,7 @@ const LATER: Duration = Duration::from_secs(60);
 async fn left_behind(server: &Server, steps: u32) -> (BookingId, String) {
     let event = server.event().await;
     let booked = server.book(&event, "alice").await;
-    let id: BookingId = booked.word("/bookingId").parse().unwrap();
+    let id: BookingId = booked.text_at("/bookingId").parse().unwrap();
     let alice = user_id("alice");
     let begun = server.cluster.begin_payment(id, 16_000, alice, request_key()).await.unwrap().value;
     let new = NewIntent {
@@ -52,11 +52,11 @@ async fn reconcile(server: &Server, id: BookingId, wanted: BookingState) {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, working).await.expect("the payment's end");
+    tokio::time::timeout(TIMEOUT, working).await.expect("the payment's end");
 }
 
 #[tokio::test]
-async fn p6_nothing_attached_is_let_go_uncharged() {
+async fn p6_payment_without_intent_is_failed_without_charge() {
     let server = Server::new();
     let (id, _) = left_behind(&server, 0).await;
     reconcile(&server, id, BookingState::Held).await;
@@ -64,7 +64,7 @@ async fn p6_nothing_attached_is_let_go_uncharged() {
 }
 
 #[tokio::test]
-async fn p6_an_unconfirmed_charge_is_cancelled_before_its_seats_go() {
+async fn p6_unconfirmed_charge_is_cancelled_before_seats_are_released() {
     let server = Server::new();
     let (id, intent) = left_behind(&server, 1).await;
     reconcile(&server, id, BookingState::Held).await;
@@ -75,7 +75,7 @@ async fn p6_an_unconfirmed_charge_is_cancelled_before_its_seats_go() {
 }
 
 #[tokio::test]
-async fn p6_a_charge_that_stands_is_confirmed() {
+async fn p6_successful_charge_confirms_booking() {
     let server = Server::new();
     let (id, intent) = left_behind(&server, 2).await;
     reconcile(&server, id, BookingState::Confirmed).await;
@@ -84,7 +84,7 @@ async fn p6_a_charge_that_stands_is_confirmed() {
 }
 
 #[tokio::test]
-async fn who_waits_for_a_payment_left_behind_pays_in_its_place() {
+async fn waiting_payment_proceeds_after_abandoned_one_is_cancelled() {
     let server = Server::new();
     let (id, _) = left_behind(&server, 1).await;
     let body = serde_json::json!({"paymentMethodId": "pm_card_visa", "amount": 160});
@@ -96,7 +96,7 @@ async fn who_waits_for_a_payment_left_behind_pays_in_its_place() {
 }
 
 #[tokio::test]
-async fn a_payment_that_runs_is_left_alone() {
+async fn payment_in_progress_is_not_reconciled() {
     let server = Server::new();
     let (id, _) = left_behind(&server, 1).await;
     run_round_ahead(&server.reconciler, &server.app, Duration::ZERO).await;

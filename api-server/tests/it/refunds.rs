@@ -10,12 +10,12 @@ use rowlock_client::subject::user_id;
 use rowlock_client::types::{BookingId, Named};
 use serde_json::{Value, json};
 
-use crate::harness::{PATIENCE, Reply, Server};
+use crate::harness::{Reply, Server, TIMEOUT};
 
 async fn paid(server: &Server) -> Reply {
     let event = server.event().await;
     let booked = server.book(&event, "alice").await;
-    let path = format!("/bookings/{}/payment", booked.word("/bookingId"));
+    let path = format!("/bookings/{}/payment", booked.text_at("/bookingId"));
     let body = json!({"paymentMethodId": "pm_card_visa", "amount": 160.0});
     assert_eq!(server.post(&path, "alice", body).await.status, 200);
     booked
@@ -27,11 +27,11 @@ async fn refund(server: &Server, booking: &str, who: &str, key: &str, body: Valu
 }
 
 #[tokio::test]
-async fn p4_a_refund_by_seat_is_repeated_after_its_seat_went() {
+async fn p4_refund_by_seat_id_can_be_retried_after_seat_is_released() {
     let server = Server::new();
     let booked = paid(&server).await;
-    let id = booked.word("/bookingId");
-    let body = json!({"seatIds": [booked.word("/seats/0/id")], "reason": "ill"});
+    let id = booked.text_at("/bookingId");
+    let body = json!({"seatIds": [booked.text_at("/seats/0/id")], "reason": "ill"});
     let first = refund(&server, id, "organiser", "k1", body.clone()).await;
     assert_eq!(first.status, 200, "{}", first.text);
     let again = refund(&server, id, "organiser", "k1", body.clone()).await;
@@ -44,30 +44,30 @@ async fn p4_a_refund_by_seat_is_repeated_after_its_seat_went() {
 }
 
 #[tokio::test]
-async fn one_seat_goes_back_and_then_the_rest() {
+async fn one_seat_is_refunded_and_then_the_rest() {
     let server = Server::new();
     let booked = paid(&server).await;
-    let id = booked.word("/bookingId");
+    let id = booked.text_at("/bookingId");
     let body = json!({"places": [0], "reason": "ill"});
     let first = refund(&server, id, "organiser", "k1", body.clone()).await;
     assert_eq!(first.status, 200, "{}", first.text);
-    assert_eq!((first.word("/status"), first.at("/totalAmount")), ("CONFIRMED", &json!(80.0)));
+    assert_eq!((first.text_at("/status"), first.at("/totalAmount")), ("CONFIRMED", &json!(80.0)));
     let money = |reply: &Reply| ["/paidAmount", "/remainingAmount"].map(|it| reply.at(it).as_f64());
     assert_eq!((money(&booked), money(&first)), ([None; 2], [Some(160.0), Some(80.0)]));
     assert_eq!(first.at("/tickets").as_array().unwrap().len(), 1);
     assert_eq!(first.at("/tickets/0/seat/seatNumber"), "2");
     assert_eq!(
-        (first.word("/refunds/0/status"), first.at("/refunds/0/amount")),
+        (first.text_at("/refunds/0/status"), first.at("/refunds/0/amount")),
         ("PAID", &json!(80.0))
     );
     // Repeating the request returns the same refund.
     let again = refund(&server, id, "organiser", "k1", body).await;
     assert_eq!(again.at("/refunds"), first.at("/refunds"));
     let rest = refund(&server, id, "organiser", "", json!({"reason": "house closed"})).await;
-    assert_eq!((rest.word("/status"), rest.at("/tickets")), ("REFUNDED", &Value::Null));
+    assert_eq!((rest.text_at("/status"), rest.at("/tickets")), ("REFUNDED", &Value::Null));
     assert_eq!(money(&rest), [Some(160.0), Some(0.0)]);
     // The payment's id stays known, for asking the bank about the money.
-    assert!(first.word("/paymentId").starts_with("pi_"), "{}", first.text);
+    assert!(first.text_at("/paymentId").starts_with("pi_"), "{}", first.text);
     for name in ["/paymentId", "/confirmedAt"] {
         assert_eq!(rest.at(name), first.at(name), "{name}");
     }
@@ -76,16 +76,16 @@ async fn one_seat_goes_back_and_then_the_rest() {
         .await
         .problem(409, "booking-state-conflict");
     // The seats sell again.
-    let ids = [booked.word("/seats/0/id"), booked.word("/seats/1/id")];
-    let body = json!({"eventId": booked.word("/eventId"), "seatIds": ids});
+    let ids = [booked.text_at("/seats/0/id"), booked.text_at("/seats/1/id")];
+    let body = json!({"eventId": booked.text_at("/eventId"), "seatIds": ids});
     assert_eq!(server.post("/bookings", "bob", body).await.status, 201);
 }
 
 #[tokio::test]
-async fn wrong_refunds_change_nothing() {
+async fn invalid_refunds_change_nothing() {
     let server = Server::new();
     let booked = paid(&server).await;
-    let id = booked.word("/bookingId");
+    let id = booked.text_at("/bookingId");
     let all = || json!({"reason": "x"});
     refund(&server, id, "alice", "", all()).await.problem(409, "not-returnable");
     refund(&server, id, "bob", "", all()).await.problem(404, "booking-not-found");
@@ -103,12 +103,12 @@ async fn wrong_refunds_change_nothing() {
     for (body, code) in wrong {
         refund(&server, id, "organiser", "", body).await.problem(422, code);
     }
-    let other = server.seats(booked.word("/eventId")).await[4].clone();
+    let other = server.seats(booked.text_at("/eventId")).await[4].clone();
     let body = json!({"reason": "x", "seatIds": [other]});
     refund(&server, id, "organiser", "", body).await.problem(422, "seat-unknown");
     assert_eq!(server.ledger_lines("refund"), 0);
     let read = server.get(&format!("/bookings/{id}"), "alice").await;
-    assert_eq!((read.word("/status"), read.at("/refunds")), ("CONFIRMED", &Value::Null));
+    assert_eq!((read.text_at("/status"), read.at("/refunds")), ("CONFIRMED", &Value::Null));
 }
 
 const HOUR_MS: u64 = 60 * 60 * 1_000;
@@ -132,43 +132,43 @@ async fn customers_cancel_one_ticket_of_an_order_by_themselves() {
     assert_eq!(terms.at("/refundPolicy"), &json!({"hoursBefore": 48, "percent": 12.5}));
     let booked = server.book(&event, "alice").await;
     assert_eq!(booked.at("/refundPolicy/hoursBefore"), 48, "{}", booked.text);
-    let id = booked.word("/bookingId");
+    let id = booked.text_at("/bookingId");
     server.pay(&booked, "alice").await;
     // A booking keeps the refund policy that it was made under.
     let path = format!("/events/{event}/refund-policy");
     let gone = server.call(Method::DELETE, &path, "organiser", "", None).await;
     assert_eq!(gone.status, 204, "{}", gone.text);
 
-    let body = json!({"seatIds": [booked.word("/seats/0/id")], "reason": "ill"});
+    let body = json!({"seatIds": [booked.text_at("/seats/0/id")], "reason": "ill"});
     refund(&server, id, "bob", "k1", body.clone()).await.problem(404, "booking-not-found");
     let blocks = json!({"places": [0], "reason": "ill", "block": true});
     refund(&server, id, "alice", "", blocks).await.problem(403, "not-allowed");
     let first = refund(&server, id, "alice", "k1", body.clone()).await;
     assert_eq!(first.status, 200, "{}", first.text);
-    assert_eq!((first.word("/status"), first.at("/returnFees")), ("CONFIRMED", &json!(10.0)));
+    assert_eq!((first.text_at("/status"), first.at("/returnFees")), ("CONFIRMED", &json!(10.0)));
     assert_eq!(
-        (first.word("/refunds/0/status"), first.at("/refunds/0/amount")),
+        (first.text_at("/refunds/0/status"), first.at("/refunds/0/amount")),
         ("PAID", &json!(70.0))
     );
     let again = refund(&server, id, "alice", "k1", body).await;
     assert_eq!(again.at("/refunds"), first.at("/refunds"));
     assert_eq!(server.ledger_lines("refund"), 1);
     // The seat sells again, but can't be given back any more: the new booking has no refund policy.
-    let other = json!({"eventId": event, "seatIds": [booked.word("/seats/0/id")]});
+    let other = json!({"eventId": event, "seatIds": [booked.text_at("/seats/0/id")]});
     let other = server.post("/bookings", "bob", other).await;
     assert_eq!((other.status.as_u16(), other.at("/refundPolicy")), (201, &Value::Null));
 }
 
 #[tokio::test]
-async fn what_can_not_be_given_back_says_why() {
+async fn refused_return_gives_its_reason() {
     let server = Server::new();
     let date = jiff::Timestamp::now() + Duration::from_secs(72 * 3_600);
     let event = event_with_policy(&server, &date.to_string()).await;
     let booked = server.book(&event, "alice").await;
     let paid = server.pay(&booked, "alice").await;
-    let id = booked.word("/bookingId");
-    server.settle("zoe").await;
-    let pass = format!("/tickets/{}/transfer", paid.word("/tickets/1/ticketId"));
+    let id = booked.text_at("/bookingId");
+    server.add_user("zoe").await;
+    let pass = format!("/tickets/{}/transfer", paid.text_at("/tickets/1/ticketId"));
     assert_eq!(server.post(&pass, "alice", json!({"userId": "zoe"})).await.status, 200);
     let all = refund(&server, id, "alice", "", json!({"reason": "ill"})).await;
     all.problem(409, "ticket-passed-on");
@@ -176,7 +176,7 @@ async fn what_can_not_be_given_back_says_why() {
     server.cluster.advance(25 * HOUR_MS);
     let late = refund(&server, id, "alice", "", json!({"places": [0], "reason": "ill"})).await;
     late.problem(409, "return-too-late");
-    assert!(!late.word("/until").is_empty(), "{}", late.text);
+    assert!(!late.text_at("/until").is_empty(), "{}", late.text);
     // An organiser can still refund the seat.
     let kind = refund(&server, id, "organiser", "", json!({"places": [0], "reason": "ill"})).await;
     assert_eq!(kind.at("/refunds/0/amount"), &json!(80.0), "{}", kind.text);
@@ -186,7 +186,7 @@ async fn what_can_not_be_given_back_says_why() {
 async fn left_owed(asked: bool) {
     let server = Server::new();
     let booked = paid(&server).await;
-    let id: BookingId = booked.word("/bookingId").parse().unwrap();
+    let id: BookingId = booked.text_at("/bookingId").parse().unwrap();
     let (all, alice) = (Named::default(), user_id("alice"));
     let decided = server.cluster.refund_places(id, all, "ill", false, alice, request_key()).await;
     let intent = decided.unwrap().value.booking.intent;
@@ -201,12 +201,12 @@ async fn left_owed(asked: bool) {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, working).await.expect("the money back");
+    tokio::time::timeout(TIMEOUT, working).await.expect("the money back");
     assert_eq!(server.ledger_lines("refund"), 1);
 }
 
 #[tokio::test]
-async fn p6_a_refund_that_was_decided_is_paid_whoever_dies() {
+async fn p6_decided_refund_is_paid_despite_crash() {
     left_owed(false).await;
 }
 

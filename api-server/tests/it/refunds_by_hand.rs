@@ -7,7 +7,7 @@ use axum::http::Method;
 use rowlock_client::types::{BookingId, BookingState};
 use serde_json::{Value, json};
 
-use crate::harness::{PATIENCE, Reply, Server};
+use crate::harness::{Reply, Server, TIMEOUT};
 use crate::paypal::{self, Fake};
 use crate::psp::{API_KEY, Fault, Psp};
 use crate::saga::Bank;
@@ -23,7 +23,7 @@ async fn by_card() -> (Psp, Server, String) {
     let event = server.event().await;
     let booked = server.book(&event, "alice").await;
     server.pay(&booked, "alice").await;
-    let booking = booked.word("/bookingId").to_owned();
+    let booking = booked.text_at("/bookingId").to_owned();
     (psp, server, booking)
 }
 
@@ -35,12 +35,12 @@ async fn refund(server: &Server, booking: &str, key: &str, places: Value) -> Rep
 
 /// State and name of a refund.
 fn shown(reply: &Reply, number: usize) -> (&str, &str) {
-    let word = |name: &str| reply.word(&format!("/refunds/{number}/{name}"));
+    let word = |name: &str| reply.text_at(&format!("/refunds/{number}/{name}"));
     (word("status"), word("refundId"))
 }
 
 #[tokio::test]
-async fn p6_a_part_that_went_back_by_hand_is_not_paid_again() {
+async fn p6_manually_refunded_part_is_not_paid_again() {
     let (psp, server, booking) = by_card().await;
     psp.refund_manually("pi_0", 5_000);
     let back = refund(&server, &booking, "k", json!([0, 1])).await;
@@ -56,7 +56,7 @@ async fn p6_a_part_that_went_back_by_hand_is_not_paid_again() {
 }
 
 #[tokio::test]
-async fn p6_seat_by_seat_as_much_goes_back_as_was_decided() {
+async fn p6_seat_by_seat_refunds_total_the_decided_amount() {
     let (psp, server, booking) = by_card().await;
     // More than the first seat cost.
     psp.refund_manually("pi_0", 10_000);
@@ -69,7 +69,7 @@ async fn p6_seat_by_seat_as_much_goes_back_as_was_decided() {
 }
 
 #[tokio::test]
-async fn p6_a_rest_that_was_paid_unheard_is_paid_once() {
+async fn p6_remainder_with_lost_response_is_paid_once() {
     let (psp, server, booking) = by_card().await;
     psp.refund_manually("pi_0", 5_000);
     psp.fail_next("refund", Fault::DoneUnanswered);
@@ -82,7 +82,7 @@ async fn p6_a_rest_that_was_paid_unheard_is_paid_once() {
 
 /// The provider is down, and an organiser pays a part of the refund manually.
 #[tokio::test]
-async fn p6_who_pays_a_part_of_what_is_owed_by_hand_does_not_have_it_paid_twice() {
+async fn p6_manual_partial_payment_of_owed_refund_is_not_paid_twice() {
     let (psp, server, booking) = by_card().await;
     psp.set_down(true);
     let owed = refund(&server, &booking, "", json!([0])).await;
@@ -92,17 +92,17 @@ async fn p6_who_pays_a_part_of_what_is_owed_by_hand_does_not_have_it_paid_twice(
     let id: BookingId = booking.parse().unwrap();
     let working = async {
         while server.cluster.booking_now(id).await.extras.refunds[0].reference.is_empty() {
-            run_round_ahead(&server.reconciler, &server.app, PATIENCE).await;
+            run_round_ahead(&server.reconciler, &server.app, TIMEOUT).await;
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, working).await.expect("the rest of the money");
+    tokio::time::timeout(TIMEOUT, working).await.expect("the rest of the money");
     assert_eq!(psp.account(&booking).refunded, SEAT);
 }
 
 /// The whole refund was requested before, and the provider remembers under that key that it refused.
 #[tokio::test]
-async fn a_refusal_from_before_does_not_keep_the_rest_back() {
+async fn earlier_refusal_does_not_block_remaining_refund() {
     let (psp, server, booking) = by_card().await;
     psp.refund_manually("pi_0", 5_000);
     let http = reqwest::Client::new().post(format!("{}/v1/refunds", psp.url));
@@ -115,11 +115,11 @@ async fn a_refusal_from_before_does_not_keep_the_rest_back() {
 }
 
 #[tokio::test]
-async fn p6_what_went_back_in_paypal_s_own_pages_is_noticed_and_set_off() {
+async fn p6_refund_made_in_paypal_dashboard_is_detected_and_offset() {
     let fake = Fake::start().await;
     let server = Server::with_provider(fake.client(true).await);
     let event = server.event().await;
-    let booking = server.book(&event, "alice").await.word("/bookingId").to_owned();
+    let booking = server.book(&event, "alice").await.text_at("/bookingId").to_owned();
     assert_eq!(paypal::pay(&server, &booking, "k").await.status, 202);
     fake.approve_all();
     assert_eq!(paypal::pay(&server, &booking, "k").await.status, 200);
@@ -144,14 +144,14 @@ async fn p6_what_went_back_in_paypal_s_own_pages_is_noticed_and_set_off() {
 
 /// An event is cancelled after the payout: Stripe accepts the refunds, and has nothing to pay them with.
 #[tokio::test]
-async fn p6_what_stripe_only_accepts_is_owed_until_it_is_paid() {
+async fn p6_pending_stripe_refund_stays_owed_until_paid() {
     let (psp, server, booking) = by_card().await;
     psp.set_insufficient_funds();
     let owed = refund(&server, &booking, "", json!([0])).await;
     assert_eq!(shown(&owed, 0), ("OWED", ""), "{}", owed.text);
     let calls = psp.calls();
-    run_round_ahead(&server.reconciler, &server.app, PATIENCE).await;
-    run_round_ahead(&server.reconciler, &server.app, PATIENCE).await;
+    run_round_ahead(&server.reconciler, &server.app, TIMEOUT).await;
+    run_round_ahead(&server.reconciler, &server.app, TIMEOUT).await;
     // The refund is not requested again and again, and raises no alert: nobody here can do anything about it.
     assert!(psp.calls() <= calls + 4, "{} calls, then {}", calls, psp.calls());
     assert!(server.metrics().await.contains("\nrefunds_owed 0\n"));
@@ -169,7 +169,7 @@ async fn p6_what_stripe_only_accepts_is_owed_until_it_is_paid() {
 }
 
 #[tokio::test]
-async fn p6_what_waited_at_stripe_is_paid_once_it_says_so() {
+async fn p6_pending_stripe_refund_is_settled_when_stripe_reports_success() {
     let (psp, server, booking) = by_card().await;
     psp.set_insufficient_funds();
     refund(&server, &booking, "", json!([0, 1])).await;

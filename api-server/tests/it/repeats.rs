@@ -6,7 +6,7 @@ use axum::body::Body;
 use axum::http::{Method, Request, header};
 use serde_json::{Value, json};
 
-use crate::asks::{Ask, For, asks};
+use crate::asks::{Audience, RouteCase, route_cases};
 use crate::harness::{Reply, Server, event_body};
 use crate::world::World;
 
@@ -20,32 +20,32 @@ async fn post(server: &Server, path: &str, who: &str, key: &str, body: Option<Va
 }
 
 #[tokio::test]
-async fn p4_a_hold_is_extended_by_one_request_wherever_it_comes_again() {
+async fn p4_extend_retry_succeeds_on_any_server() {
     let first = Server::new();
     let second = beside(&first);
     let event = first.event().await;
     let booked = first.book(&event, "alice").await;
     first.cluster.advance(60_000);
-    let path = format!("/bookings/{}/extend", booked.word("/bookingId"));
+    let path = format!("/bookings/{}/extend", booked.text_at("/bookingId"));
     let extended = post(&first, &path, "alice", "more", None).await;
     assert_eq!(extended.status, 200, "{}", extended.text);
     // Servers that were there, and one that was started later.
     for server in [&first, &second, &beside(&first)] {
         let again = post(server, &path, "alice", "more", None).await;
         assert_eq!(again.status, 200, "{}", again.text);
-        assert_eq!(again.word("/expiresAt"), extended.word("/expiresAt"));
+        assert_eq!(again.text_at("/expiresAt"), extended.text_at("/expiresAt"));
         let other = post(server, &path, "alice", "even more", None).await;
         other.problem(409, "hold-already-extended");
     }
     // A repeat of an extension succeeds, whatever became of the hold.
     first.cluster.advance(3_600_000);
     let late = post(&second, &path, "alice", "more", None).await;
-    assert_eq!((late.status.as_u16(), late.word("/status")), (200, "EXPIRED"));
+    assert_eq!((late.status.as_u16(), late.text_at("/status")), (200, "EXPIRED"));
     post(&second, &path, "alice", "other", None).await.problem(409, "booking-expired");
 }
 
 #[tokio::test]
-async fn p4_a_redemption_is_undone_once_though_the_ticket_was_let_in_again() {
+async fn p4_unredeem_retry_does_not_undo_later_admission() {
     let first = Server::new();
     let second = beside(&first);
     let event = first.event().await;
@@ -57,19 +57,19 @@ async fn p4_a_redemption_is_undone_once_though_the_ticket_was_let_in_again() {
     assert_eq!(let_in.status, 200, "{}", let_in.text);
     for server in [&first, &second, &beside(&first)] {
         let undone = post(server, &undo, "admin", "mistake", None).await;
-        assert_eq!((undone.status.as_u16(), undone.word("/status")), (200, "VALID"));
+        assert_eq!((undone.status.as_u16(), undone.text_at("/status")), (200, "VALID"));
         post(server, &undo, "admin", "other", None).await.problem(409, "ticket-not-redeemed");
     }
     let let_in = post(&first, "/tickets/redeem", "door", "two", Some(scan)).await;
     assert_eq!(let_in.status, 200, "{}", let_in.text);
     for server in [&first, &second] {
         let late = post(server, &undo, "admin", "mistake", None).await;
-        assert_eq!((late.status.as_u16(), late.word("/status")), (200, "REDEEMED"));
+        assert_eq!((late.status.as_u16(), late.text_at("/status")), (200, "REDEEMED"));
     }
 }
 
 #[tokio::test]
-async fn p4_an_event_is_made_once_though_it_was_edited_since() {
+async fn p4_create_event_retry_succeeds_after_event_was_edited() {
     let first = Server::new();
     let second = beside(&first);
     let body = event_body(&first.venue().await);
@@ -78,7 +78,7 @@ async fn p4_an_event_is_made_once_though_it_was_edited_since() {
     let season = json!({"events": [body.clone()]});
     let imported = post(&first, "/events/import", "organiser", "gala", Some(season.clone())).await;
     let id = imported.at("/results/0/id").clone();
-    for event in [made.word("/id"), id.as_str().unwrap()] {
+    for event in [made.text_at("/id"), id.as_str().unwrap()] {
         let path = format!("/events/{event}");
         let edit = Some(json!({"name": "Gala"}));
         let edited = first.call(Method::PATCH, &path, "organiser", "", edit).await;
@@ -92,7 +92,7 @@ async fn p4_an_event_is_made_once_though_it_was_edited_since() {
     for server in [&first, &second, &beside(&first)] {
         let again = post(server, "/events", "organiser", "gala", Some(body.clone())).await;
         assert_eq!((again.status.as_u16(), again.at("/id")), (201, made.at("/id")));
-        assert_eq!(again.word("/name"), "Gala");
+        assert_eq!(again.text_at("/name"), "Gala");
         let again = post(server, "/events/import", "organiser", "gala", Some(season.clone())).await;
         assert_eq!(again.at("/results/0/id"), &id, "{}", again.text);
         let reused = post(server, "/events", "organiser", "gala", Some(other.clone())).await;
@@ -101,7 +101,7 @@ async fn p4_an_event_is_made_once_though_it_was_edited_since() {
 }
 
 #[tokio::test]
-async fn p4_a_season_for_another_hall_is_another_request() {
+async fn p4_import_for_another_venue_is_a_different_request() {
     let server = Server::new();
     let (here, there) = (server.venue().await, server.venue().await);
     let send = async |venue: &str, more: &str| {
@@ -124,12 +124,12 @@ async fn p4_a_season_for_another_hall_is_another_request() {
 }
 
 #[tokio::test]
-async fn p4_another_seat_is_not_taken_for_the_one_that_was_refunded() {
+async fn p4_refund_of_another_seat_is_not_mistaken_for_retry() {
     let first = Server::new();
     let event = first.event().await;
     let booked = first.book(&event, "alice").await;
     first.pay(&booked, "alice").await;
-    let path = format!("/bookings/{}/refund", booked.word("/bookingId"));
+    let path = format!("/bookings/{}/refund", booked.text_at("/bookingId"));
     let body = |seat: usize| {
         let id = booked.at(&format!("/seats/{seat}/id"));
         Some(json!({"seatIds": [id], "reason": "ill"}))
@@ -145,13 +145,13 @@ async fn p4_another_seat_is_not_taken_for_the_one_that_was_refunded() {
 }
 
 #[tokio::test]
-async fn p4_a_transfer_is_known_to_every_server() {
+async fn p4_transfer_retry_succeeds_on_any_server() {
     let first = Server::new();
     let event = first.event().await;
     let booked = first.book(&event, "alice").await;
     let paid = first.pay(&booked, "alice").await;
-    first.settle("bob").await;
-    let path = format!("/tickets/{}/transfer", paid.word("/tickets/0/ticketId"));
+    first.add_user("bob").await;
+    let path = format!("/tickets/{}/transfer", paid.text_at("/tickets/0/ticketId"));
     let to_bob = json!({"userId": "bob"});
     for server in [&first, &beside(&first)] {
         let passed = post(server, &path, "alice", "k", Some(to_bob.clone())).await;
@@ -181,20 +181,20 @@ const MOVES: [Other; 6] = [
 ];
 
 #[tokio::test]
-async fn p4_a_key_stands_for_one_order_on_every_server() {
+async fn p4_idempotency_key_is_bound_to_one_order_on_every_server() {
     for (path, other) in MOVES {
         let world = World::new().await;
-        let all = asks();
+        let all = route_cases();
         let ask = all.iter().find(|ask| ask.method == Method::POST && ask.path == path).unwrap();
         let (path, body) = (ask.path_in(&world), ask.body_in(&world));
-        let who = if ask.whom == For::Owner { "alice" } else { "organiser" };
+        let who = if ask.audience == Audience::Owner { "alice" } else { "organiser" };
         let ask =
             async |server: &Server, body: Option<Value>| post(server, &path, who, "k", body).await;
         let first = ask(&world.server, body.clone()).await;
         assert!(first.status.is_success(), "{path}: {}", first.text);
         // Neither of these servers has seen the key before.
         let reused = ask(&beside(&world.server), Some(other(&world))).await;
-        assert_eq!(reused.word("/code"), "idempotency-key-reused", "{path}: {}", reused.text);
+        assert_eq!(reused.text_at("/code"), "idempotency-key-reused", "{path}: {}", reused.text);
         let again = ask(&beside(&world.server), body).await;
         assert_eq!(again.status, first.status, "{path}: {}", again.text);
         assert_eq!(again.at("/bookingId"), first.at("/bookingId"), "{path}");
@@ -205,21 +205,27 @@ async fn p4_a_key_stands_for_one_order_on_every_server() {
 const BY_THEIR_SECRETS: [&str; 2] = ["/auth/login", "/auth/refresh"];
 
 #[tokio::test]
-async fn p4_a_key_stands_for_one_body_on_every_route() {
-    let takes_keys = |ask: &&Ask| {
+async fn p4_idempotency_key_is_bound_to_one_body_on_every_route() {
+    let takes_keys = |ask: &&RouteCase| {
         let is_from_outside = ask.path.starts_with("/webhooks/");
         ask.method == Method::POST && !is_from_outside && !BY_THEIR_SECRETS.contains(&ask.path)
     };
-    for ask in asks().iter().filter(takes_keys) {
+    for ask in route_cases().iter().filter(takes_keys) {
         let world = World::new().await;
         let Some(body) = ask.body_in(&world) else { continue };
-        let (path, who) = (ask.path_in(&world), ask.whom.somebody());
+        let (path, who) = (ask.path_in(&world), ask.audience.sample_caller());
         let first = post(&world.server, &path, who, "k", Some(body.clone())).await;
         assert!(ask.ends.contains(&first.status.as_u16()), "{}: {}", ask.path, first.text);
         // Bodies are compared by their bytes.
         let (other, token) = (format!("{body} "), world.server.token_of(who));
         let reused =
-            world.server.call_in_words(Method::POST, &path, &token, "k", Some(other)).await;
-        assert_eq!(reused.word("/code"), "idempotency-key-reused", "{}: {}", ask.path, reused.text);
+            world.server.call_with_text(Method::POST, &path, &token, "k", Some(other)).await;
+        assert_eq!(
+            reused.text_at("/code"),
+            "idempotency-key-reused",
+            "{}: {}",
+            ask.path,
+            reused.text
+        );
     }
 }

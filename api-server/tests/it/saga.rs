@@ -1,11 +1,12 @@
-//! P6 over all combinations: a server dies at each point of a payment, with a provider that succeeds,
-//! fails, is silent, or does things and says nothing; another goes on with what it left behind, at the
-//! same kind of provider, and dies at each point of that; a third one finishes; then the dead wake and go
-//! on where they were. Or only one dies, and meanwhile the event is cancelled, or somebody else buys the
-//! seats once they are free.
+//! P6 over all combinations of crashes and provider faults.
 //!
-//! The provider's own books decide: a confirmed booking was charged once, with its price; for any other booking no
-//! money is kept, and none stays authorised.
+//! A server crashes at each point of a payment, while the provider succeeds, declines, or loses
+//! requests or responses. A second server takes over and crashes at each point of that. A third
+//! finishes, and then the crashed servers resume. Or only one server crashes, and meanwhile the
+//! event is cancelled or the seats are resold.
+//!
+//! The provider's ledger decides: a confirmed booking was charged its price once. For any other
+//! booking no money is kept, and none stays authorised.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,8 +22,8 @@ use rowlock_client::key::request_key;
 use rowlock_client::types::{BookingId, BookingState, DirectSale, Tender};
 use serde_json::json;
 
-use crate::gate::{Gate, Gated, Mood};
-use crate::harness::{PATIENCE, Server};
+use crate::gate::{CrashPoint, CrashingProvider, ProviderFault};
+use crate::harness::{Server, TIMEOUT};
 use crate::psp::{Account, Psp};
 
 /// More points than any payment has.
@@ -35,23 +36,23 @@ pub(crate) const PAST_ALL_MS: u64 = 24 * 3_600_000;
 const PRICE: u64 = 16_000;
 
 /// Behaviour of the provider while it creates an intent, and after that.
-const MOODS: [(Mood, Mood); 5] = [
-    (Mood::Answers, Mood::Answers),
-    (Mood::Answers, Mood::Silent),
-    (Mood::Answers, Mood::Unknown),
-    (Mood::Silent, Mood::Answers),
-    (Mood::Unknown, Mood::Answers),
+const PROVIDER_FAULTS: [(ProviderFault, ProviderFault); 5] = [
+    (ProviderFault::None, ProviderFault::None),
+    (ProviderFault::None, ProviderFault::RequestLost),
+    (ProviderFault::None, ProviderFault::ResponseLost),
+    (ProviderFault::RequestLost, ProviderFault::None),
+    (ProviderFault::ResponseLost, ProviderFault::None),
 ];
 
 /// Behaviour of the customer's bank and the customer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Story {
+pub(crate) enum Scenario {
     Pays,
     Declines,
     /// The customer is asked, and confirms or refuses.
-    Asks(bool),
+    Challenged(bool),
     /// The customer is asked, and never answers.
-    AsksInVain,
+    IgnoresChallenge,
 }
 
 /// Actions of others while a payment is open.
@@ -66,20 +67,20 @@ pub(crate) enum Meanwhile {
 
 /// Number of faults in one payment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Trouble {
+pub(crate) enum FaultCount {
     /// One server dies.
-    OneDeath,
+    OneCrash,
     /// The server that goes on with the payment dies as well, or others cancel or buy meanwhile.
     More,
 }
 
-/// A provider from outside: how it is reached, what its books say, and how its customers answer.
+/// A provider from outside: how it is reached, what its ledger says, and how its customers answer.
 pub(crate) trait Bank: Sync {
     /// Forgets everything from before.
     fn fresh(&self) -> impl Future<Output = ()> + Send;
     fn client(&self, apart: bool) -> impl Future<Output = Arc<dyn Provider>> + Send;
     /// Returns the provider's name for this story's payment method.
-    fn method(&self, story: Story) -> impl Future<Output = String> + Send;
+    fn method(&self, scenario: Scenario) -> impl Future<Output = String> + Send;
     fn account(&self, booking: &str) -> impl Future<Output = Account> + Send;
     /// Lets all customers who were asked confirm, or refuse if not `done`.
     fn answer(&self, done: bool) -> impl Future<Output = ()> + Send;
@@ -90,11 +91,11 @@ impl Bank for Psp {
     async fn client(&self, apart: bool) -> Arc<dyn Provider> {
         Arc::new(Self::client(self, apart))
     }
-    async fn method(&self, story: Story) -> String {
-        let method = match story {
-            Story::Pays => "pm_card_visa",
-            Story::Declines => "pm_card_visa_chargeDeclined",
-            Story::Asks(_) | Story::AsksInVain => "pm_card_threeDSecure2Required",
+    async fn method(&self, scenario: Scenario) -> String {
+        let method = match scenario {
+            Scenario::Pays => "pm_card_visa",
+            Scenario::Declines => "pm_card_visa_chargeDeclined",
+            Scenario::Challenged(_) | Scenario::IgnoresChallenge => "pm_card_threeDSecure2Required",
         };
         method.to_owned()
     }
@@ -109,9 +110,9 @@ impl Bank for Psp {
 /// One payment, and the servers that die during it.
 #[derive(Clone, Copy, Debug)]
 struct Case {
-    story: Story,
+    scenario: Scenario,
     apart: bool,
-    moods: (Mood, Mood),
+    faults: (ProviderFault, ProviderFault),
     meanwhile: Meanwhile,
     /// The point at which the first server dies.
     dies_at: u32,
@@ -122,7 +123,7 @@ struct Case {
 #[derive(Clone, Copy, Debug)]
 struct Second {
     /// Behaviour of the provider towards this server.
-    mood: Mood,
+    fault: ProviderFault,
     dies_at: u32,
     /// The first server wakes while the second is dead, and not only once a third one is done.
     early: bool,
@@ -137,7 +138,7 @@ struct Ran {
 }
 
 /// A booking of alice, and what must be true of it in the end.
-pub(crate) struct Scene<'a, B> {
+pub(crate) struct PaymentFixture<'a, B> {
     pub(crate) bank: &'a B,
     /// A server that does not die.
     pub(crate) alive: Server,
@@ -148,21 +149,25 @@ pub(crate) struct Scene<'a, B> {
     answers: Option<bool>,
 }
 
-impl<'a, B: Bank> Scene<'a, B> {
+impl<'a, B: Bank> PaymentFixture<'a, B> {
     pub(crate) async fn new(bank: &'a B, apart: bool, answers: Option<bool>, what: String) -> Self {
         bank.fresh().await;
         let alive = Server::with_provider(bank.client(apart).await).without_search();
         let event = alive.event().await;
-        let booking = alive.book(&event, "alice").await.word("/bookingId").to_owned();
+        let booking = alive.book(&event, "alice").await.text_at("/bookingId").to_owned();
         Self { bank, alive, event, booking, what, answers }
     }
 
     /// Another server of the same cluster, which dies at a point.
-    pub(crate) fn doomed(&self, (create, mood): (Mood, Mood), at: u32) -> (Arc<Gate>, Server) {
-        let gate = Gate::new(at);
+    pub(crate) fn crashing_server(
+        &self,
+        (create, fault): (ProviderFault, ProviderFault),
+        at: u32,
+    ) -> (Arc<CrashPoint>, Server) {
+        let gate = CrashPoint::new(at);
         let inner = Arc::clone(&self.alive.app.provider);
-        let gated = Gated { inner, gate: Arc::clone(&gate), create, mood };
-        let server = Server::over(self.alive.cluster.gated(&gate), Arc::new(gated));
+        let gated = CrashingProvider { inner, gate: Arc::clone(&gate), create, fault };
+        let server = Server::over(self.alive.cluster.crashing_at(&gate), Arc::new(gated));
         (gate, server.without_search())
     }
 
@@ -206,7 +211,7 @@ impl<'a, B: Bank> Scene<'a, B> {
     }
 
     /// Lets the customer answer, if asked, and `server` look after what was left behind.
-    pub(crate) async fn look(&self, server: &Server, round: u32) {
+    pub(crate) async fn reconcile(&self, server: &Server, round: u32) {
         if let Some(done) = self.answers {
             self.bank.answer(done).await;
         }
@@ -218,17 +223,17 @@ impl<'a, B: Bank> Scene<'a, B> {
     pub(crate) async fn settle(&self) {
         let settled = async {
             for round in 1.. {
-                self.look(&self.alive, round).await;
+                self.reconcile(&self.alive, round).await;
                 if self.left_open().await.is_none() {
                     break;
                 }
             }
         };
-        let in_time = tokio::time::timeout(PATIENCE, settled).await;
+        let in_time = tokio::time::timeout(TIMEOUT, settled).await;
         assert!(in_time.is_ok(), "{}: open: {:?}", self.what, self.left_open().await);
     }
 
-    pub(crate) async fn judge(&self, when: &str, meanwhile: Meanwhile) {
+    pub(crate) async fn assert_ledger(&self, when: &str, meanwhile: Meanwhile) {
         let (state, account) = (self.state().await, self.bank.account(&self.booking).await);
         let wanted = match state {
             BookingState::Confirmed => {
@@ -262,7 +267,7 @@ impl<'a, B: Bank> Scene<'a, B> {
         self.alive.cluster.advance(PAST_ALL_MS);
         let booked = self.alive.book(&self.event, "bob").await;
         assert_eq!(booked.status, 201, "{}: {}", self.what, booked.text);
-        let bobs: BookingId = booked.word("/bookingId").parse().unwrap();
+        let bobs: BookingId = booked.text_at("/bookingId").parse().unwrap();
         let (reference, reason) = ("till-1".to_owned(), String::new());
         let sale = DirectSale { tender: Tender::Cash, amount: PRICE, reference, reason };
         let sold = self.alive.cluster.confirm_direct(bobs, sale, CLUSTER, request_key());
@@ -271,10 +276,10 @@ impl<'a, B: Bank> Scene<'a, B> {
     }
 }
 
-/// Waits until a server dies at its gate; `None` if its work ends before that.
+/// Waits until a server stops at its crash point; `None` if its work ends before that.
 pub(crate) async fn until_dead<'a, T>(
     what: &str,
-    gate: &Gate,
+    gate: &CrashPoint,
     mut work: LocalBoxFuture<'a, T>,
 ) -> Option<LocalBoxFuture<'a, T>> {
     let died = async {
@@ -283,28 +288,28 @@ pub(crate) async fn until_dead<'a, T>(
             _ = &mut work => false,
         }
     };
-    let died = tokio::time::timeout(PATIENCE, died).await;
+    let died = tokio::time::timeout(TIMEOUT, died).await;
     died.unwrap_or_else(|_| panic!("{what}: it neither ends nor dies")).then_some(work)
 }
 
 /// Wakes a dead server, which goes on where it was and has to finish.
-pub(crate) async fn wake<T>(what: &str, gate: &Gate, sleeper: Option<LocalBoxFuture<'_, T>>) {
+pub(crate) async fn wake<T>(what: &str, gate: &CrashPoint, sleeper: Option<LocalBoxFuture<'_, T>>) {
     if let Some(work) = sleeper {
         gate.open();
-        let woken = tokio::time::timeout(PATIENCE, work).await;
+        let woken = tokio::time::timeout(TIMEOUT, work).await;
         assert!(woken.is_ok(), "{what}: woken, it hangs");
     }
 }
 
 async fn run(bank: &impl Bank, case: Case) -> Ran {
-    let answers = match case.story {
-        Story::Asks(done) => Some(done),
-        Story::Pays | Story::Declines | Story::AsksInVain => None,
+    let answers = match case.scenario {
+        Scenario::Challenged(done) => Some(done),
+        Scenario::Pays | Scenario::Declines | Scenario::IgnoresChallenge => None,
     };
-    let scene = Scene::new(bank, case.apart, answers, format!("{case:?}")).await;
+    let scene = PaymentFixture::new(bank, case.apart, answers, format!("{case:?}")).await;
     let what = scene.what.as_str();
-    let method = bank.method(case.story).await;
-    let (gate, first) = scene.doomed(case.moods, case.dies_at);
+    let method = bank.method(case.scenario).await;
+    let (gate, first) = scene.crashing_server(case.faults, case.dies_at);
     let body = json!({"paymentMethodId": method, "amount": 160.0});
     let path = format!("/bookings/{}/payment", scene.booking);
     let mut sleeper = until_dead(what, &gate, Box::pin(first.post(&path, "alice", body))).await;
@@ -313,13 +318,13 @@ async fn run(bank: &impl Bank, case: Case) -> Ran {
     }
 
     let left = scene.left_open().await;
-    let second = case.second.map(|it| scene.doomed((it.mood, it.mood), it.dies_at));
+    let second = case.second.map(|it| scene.crashing_server((it.fault, it.fault), it.dies_at));
     let mut second_sleeper = None;
     if let Some((gate, server)) = &second {
         let scene = &scene;
         let goes_on = async move {
             for round in 1.. {
-                scene.look(server, round).await;
+                scene.reconcile(server, round).await;
                 // Once the server has found something to do, it has done what it could.
                 if gate.passed() > 0 {
                     break;
@@ -334,7 +339,7 @@ async fn run(bank: &impl Bank, case: Case) -> Ran {
         tokio::join!(wake(what, &gate, sleeper.take()), scene.settle());
     }
     scene.settle().await;
-    scene.judge("left behind", case.meanwhile).await;
+    scene.assert_ledger("left behind", case.meanwhile).await;
     let resells =
         case.meanwhile == Meanwhile::Resold && scene.state().await != BookingState::Confirmed;
     let bobs = if resells { Some(scene.resell().await) } else { None };
@@ -343,7 +348,7 @@ async fn run(bank: &impl Bank, case: Case) -> Ran {
         wake(what, gate, second_sleeper).await;
     }
     scene.settle().await;
-    scene.judge("woken", case.meanwhile).await;
+    scene.assert_ledger("woken", case.meanwhile).await;
     if let Some(bobs) = bobs {
         assert_eq!(
             scene.alive.cluster.booking_now(bobs).await.state,
@@ -356,23 +361,24 @@ async fn run(bank: &impl Bank, case: Case) -> Ran {
 }
 
 /// Runs all combinations with a provider. Returns how many there were.
-pub(crate) async fn over_all(bank: &impl Bank, stories: &[Story], trouble: Trouble) -> u32 {
+pub(crate) async fn over_all(bank: &impl Bank, stories: &[Scenario], trouble: FaultCount) -> u32 {
     let all = [Meanwhile::Nothing, Meanwhile::Cancelled, Meanwhile::Resold];
     let disturbed = match trouble {
-        Trouble::OneDeath => &all[..1],
-        Trouble::More => &all[..],
+        FaultCount::OneCrash => &all[..1],
+        FaultCount::More => &all[..],
     };
     let mut runs = 0;
-    for &story in stories {
+    for &scenario in stories {
         for apart in [true, false] {
             for &meanwhile in disturbed {
-                let goes_on = trouble == Trouble::More && meanwhile == Meanwhile::Nothing;
+                let goes_on = trouble == FaultCount::More && meanwhile == Meanwhile::Nothing;
                 // The next server's work depends on what it finds: it goes on from each find once.
                 let mut finds = BTreeSet::new();
-                for moods in MOODS {
+                for faults in PROVIDER_FAULTS {
                     for dies_at in 0.. {
                         assert!(dies_at < POINTS_MAX, "a payment without an end");
-                        let case = Case { story, apart, moods, meanwhile, dies_at, second: None };
+                        let case =
+                            Case { scenario, apart, faults, meanwhile, dies_at, second: None };
                         let ran = run(bank, case).await;
                         runs += 1;
                         if goes_on && ran.left.is_some_and(|left| finds.insert(left)) {
@@ -389,14 +395,14 @@ pub(crate) async fn over_all(bank: &impl Bank, stories: &[Story], trouble: Troub
     runs
 }
 
-/// The second server dies at each of its points, with a provider of every mood.
+/// The second server dies at each of its points, under every provider fault.
 async fn over_all_seconds(bank: &impl Bank, case: Case) -> u32 {
     let mut runs = 0;
-    for mood in [Mood::Answers, Mood::Silent, Mood::Unknown] {
+    for fault in [ProviderFault::None, ProviderFault::RequestLost, ProviderFault::ResponseLost] {
         for early in [false, true] {
             for dies_at in 0.. {
                 assert!(dies_at < POINTS_MAX, "a recovery without an end");
-                let second = Some(Second { mood, dies_at, early });
+                let second = Some(Second { fault, dies_at, early });
                 runs += 1;
                 if !run(bank, Case { second, ..case }).await.second_died {
                     break;
@@ -407,34 +413,34 @@ async fn over_all_seconds(bank: &impl Bank, case: Case) -> u32 {
     runs
 }
 
-async fn told(story: Story) {
+async fn told(scenario: Scenario) {
     let psp = Psp::start().await.unwrap();
-    let combinations = over_all(&psp, &[story], Trouble::More).await;
+    let combinations = over_all(&psp, &[scenario], FaultCount::More).await;
     // Fewer would mean that servers do not die where they should.
     assert!(combinations > 250, "only {combinations} combinations");
 }
 
 #[tokio::test]
-async fn p6_wherever_a_server_dies_a_good_card_ends_charged_once_or_not_at_all() {
-    told(Story::Pays).await;
+async fn p6_valid_card_is_charged_at_most_once_after_crash_at_any_point() {
+    told(Scenario::Pays).await;
 }
 
 #[tokio::test]
-async fn p6_wherever_a_server_dies_a_bad_card_is_never_charged() {
-    told(Story::Declines).await;
+async fn p6_declined_card_is_never_charged_after_crash_at_any_point() {
+    told(Scenario::Declines).await;
 }
 
 #[tokio::test]
-async fn p6_wherever_a_server_dies_an_authenticated_payment_ends_charged_once_or_not_at_all() {
-    told(Story::Asks(true)).await;
+async fn p6_authenticated_payment_is_charged_at_most_once_after_crash_at_any_point() {
+    told(Scenario::Challenged(true)).await;
 }
 
 #[tokio::test]
-async fn p6_wherever_a_server_dies_a_payment_refused_by_its_customer_is_never_charged() {
-    told(Story::Asks(false)).await;
+async fn p6_failed_authentication_is_never_charged_after_crash_at_any_point() {
+    told(Scenario::Challenged(false)).await;
 }
 
 #[tokio::test]
-async fn p6_wherever_a_server_dies_a_payment_that_waits_in_vain_is_never_charged() {
-    told(Story::AsksInVain).await;
+async fn p6_unanswered_authentication_is_never_charged_after_crash_at_any_point() {
+    told(Scenario::IgnoresChallenge).await;
 }

@@ -15,13 +15,13 @@ async fn sold(server: &Server) -> String {
         "areas": [{"areaId": floor, "quantity": 1}]});
     let booked = server.post("/bookings", "alice", body).await;
     server.pay(&booked, "alice").await;
-    let refund = format!("/bookings/{}/refund", booked.word("/bookingId"));
+    let refund = format!("/bookings/{}/refund", booked.text_at("/bookingId"));
     let back = json!({"seatIds": [seats[1]], "reason": "ill"});
     let refunded = server.post(&refund, "organiser", back).await;
     assert_eq!(refunded.status, 200, "{}", refunded.text);
     let free =
         server.post("/bookings", "bob", json!({"eventId": event, "seatIds": [seats[2]]})).await;
-    let path = format!("/bookings/{}/confirm-direct", free.word("/bookingId"));
+    let path = format!("/bookings/{}/confirm-direct", free.text_at("/bookingId"));
     let gift = json!({"tender": "complimentary", "reason": "press"});
     let given = server.post(&path, "organiser", gift).await;
     assert_eq!(given.status, 200, "{}", given.text);
@@ -31,7 +31,7 @@ async fn sold(server: &Server) -> String {
 }
 
 #[tokio::test]
-async fn what_was_sold_is_added_up_and_agrees_with_the_sums_of_the_event() {
+async fn sales_report_totals_match_event_revenue() {
     let server = Server::new();
     let event = sold(&server).await;
     let money = server.get(&format!("/events/{event}/money"), "organiser").await;
@@ -78,7 +78,7 @@ fn agrees(total: &Value, money: &Value) {
 }
 
 #[tokio::test]
-async fn what_was_kept_exchanged_and_charged_back_is_in_the_sums() {
+async fn sales_report_includes_return_fees_exchanges_and_chargebacks() {
     let server = Server::new();
     let event = event_with_policy(&server, "2099-12-15T19:00:00Z").await;
     let seats = server.seats(&event).await;
@@ -117,7 +117,7 @@ async fn what_was_kept_exchanged_and_charged_back_is_in_the_sums() {
     };
     // Given back by the policy, one place after the other: an eighth of each is kept.
     let alice = book("alice", &seats[..2]).await;
-    let id = alice.word("/bookingId");
+    let id = alice.text_at("/bookingId");
     server.pay(&alice, "alice").await;
     check([160.0, 0.0, 0.0, 160.0, 0.0]).await;
     done(id, "refund", "alice", json!({"places": [0], "reason": "ill"})).await;
@@ -127,14 +127,14 @@ async fn what_was_kept_exchanged_and_charged_back_is_in_the_sums() {
     // Sold at the desk, and refunded in part by the organiser.
     let bob = book("bob", &seats[..2]).await;
     let cash = json!({"tender": "cash", "amount": 160, "reference": "till-1"});
-    done(bob.word("/bookingId"), "confirm-direct", "organiser", cash).await;
-    done(bob.word("/bookingId"), "refund", "organiser", json!({"places": [1], "reason": "x"}))
+    done(bob.text_at("/bookingId"), "confirm-direct", "organiser", cash).await;
+    done(bob.text_at("/bookingId"), "refund", "organiser", json!({"places": [1], "reason": "x"}))
         .await;
     check([320.0, 220.0, 0.0, 100.0, 20.0]).await;
     // Exchanged for something cheaper, and then for something dearer, which is paid at the desk.
     let (balcony, floor) = (&seats[1], seats.last().unwrap());
     let carol = book("carol", std::slice::from_ref(floor)).await;
-    let id = carol.word("/bookingId");
+    let id = carol.text_at("/bookingId");
     server.pay(&carol, "carol").await;
     done(id, "exchange", "organiser", json!({"seatIds": [balcony]})).await;
     check([570.0, 390.0, 0.0, 180.0, 20.0]).await;
@@ -150,7 +150,7 @@ async fn what_was_kept_exchanged_and_charged_back_is_in_the_sums() {
 }
 
 #[tokio::test]
-async fn a_spreadsheet_gets_a_table() {
+async fn sales_report_exports_as_csv() {
     let server = Server::new();
     let event = sold(&server).await;
     let path = format!("/reports/sales?events={event}&format=csv");
@@ -168,7 +168,7 @@ async fn a_spreadsheet_gets_a_table() {
 }
 
 #[tokio::test]
-async fn excel_gets_its_own_separator_and_a_mark_for_its_letters() {
+async fn csv_for_excel_has_chosen_separator_and_byte_order_mark() {
     let server = Server::new();
     let event = sold(&server).await;
     for path in [format!("/reports/sales?events={event}"), format!("/events/{event}/bookings?")] {
@@ -182,26 +182,26 @@ async fn excel_gets_its_own_separator_and_a_mark_for_its_letters() {
 }
 
 #[tokio::test]
-async fn days_are_those_of_the_venue() {
+async fn report_days_use_venue_time_zone() {
     let server = Server::new();
     // These two time zones never have the same date.
     for zone in ["Pacific/Kiritimati", "Pacific/Pago_Pago"] {
         let mut venue = venue_body();
         venue["timeZone"] = json!(zone);
         let venue = server.post("/venues", "organiser", venue).await;
-        let event = server.event_with(venue.word("/id"), json!({})).await;
+        let event = server.event_with(venue.text_at("/id"), json!({})).await;
         let booked = server.book(&event, "alice").await;
         server.pay(&booked, "alice").await;
         let report =
             server.get(&format!("/reports/sales?events={event}&by=day"), "organiser").await;
         let now_ms = i64::try_from(server.cluster.clock_ms()).unwrap();
         let now = jiff::Timestamp::from_millisecond(now_ms).unwrap().in_tz(zone).unwrap();
-        assert_eq!(report.word("/events/0/rows/0/name"), now.date().to_string(), "{zone}");
+        assert_eq!(report.text_at("/events/0/rows/0/name"), now.date().to_string(), "{zone}");
     }
 }
 
 #[tokio::test]
-async fn a_report_is_of_events_that_there_are() {
+async fn report_requires_existing_events() {
     let server = Server::new();
     let event = server.event().await;
     let get = async |query: &str| server.get(&format!("/reports/sales{query}"), "organiser").await;

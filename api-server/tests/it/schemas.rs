@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use crate::asks::Ask;
+use crate::asks::RouteCase;
 use crate::harness::Reply;
 
 const JSON: &str = "application/json";
@@ -142,10 +142,10 @@ fn complaints(content: &Value, value: &Value) -> Vec<String> {
 }
 
 /// Asserts that a request and its answer are as the document says.
-pub(crate) fn check(ask: &Ask, sent: Option<&Value>, reply: &Reply) {
-    let what = format!("{} {}", ask.method, ask.path);
-    let method = ask.method.as_str().to_lowercase();
-    let operation = &api_routes::openapi()["paths"][ask.path][&method];
+pub(crate) fn check(case: &RouteCase, sent: Option<&Value>, reply: &Reply) {
+    let what = format!("{} {}", case.method, case.path);
+    let method = case.method.as_str().to_lowercase();
+    let operation = &api_routes::openapi()["paths"][case.path][&method];
     if let Some(sent) = sent {
         let wrong = complaints(&operation["requestBody"]["content"], sent);
         assert!(wrong.is_empty(), "{what} takes another body: {wrong:?}");
@@ -162,7 +162,7 @@ pub(crate) fn check(ask: &Ask, sent: Option<&Value>, reply: &Reply) {
 }
 
 #[test]
-fn every_body_has_an_example_that_fits() {
+fn every_body_has_an_example_that_matches_its_schema() {
     let document = api_routes::openapi();
     let mut wrong = Vec::new();
     for (path, item) in document["paths"].as_object().unwrap() {
@@ -187,7 +187,7 @@ fn every_body_has_an_example_that_fits() {
 }
 
 #[test]
-fn what_does_not_fit_is_found() {
+fn schema_check_detects_mismatches() {
     let schema = serde_json::json!({"type": "object", "required": ["id"], "properties": {
         "id": {"type": "string"}, "count": {"type": ["integer", "null"], "minimum": 1}}});
     let good = [r#"{"id": "a"}"#, r#"{"id": "a", "count": null}"#, r#"{"id": "a", "count": 1}"#];

@@ -10,7 +10,7 @@ use rowlock_core::ARCHIVE_AFTER_MS;
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
-use crate::harness::{PATIENCE, Reply, Server, event_body, plan, venue_body};
+use crate::harness::{Reply, Server, TIMEOUT, event_body, plan, venue_body};
 use crate::queue::at;
 
 /// Names of the events that `query` finds, in order.
@@ -34,7 +34,7 @@ pub(crate) async fn venue_in(server: &Server, city: &str, place: Option<(f64, f6
     }
     let reply = server.post("/venues", "organiser", body).await;
     assert_eq!(reply.status, 201, "{}", reply.text);
-    reply.word("/id").to_owned()
+    reply.text_at("/id").to_owned()
 }
 
 /// Three events in three cities, a day apart; the last is nowhere on the map.
@@ -60,11 +60,11 @@ pub(crate) const WHALES: &str = "Evening of the Whales";
 pub(crate) const BOTH: &str = "Beethoven's whales";
 
 #[tokio::test]
-async fn days_are_those_of_the_venue() {
+async fn date_filter_uses_venue_time_zone() {
     let server = Server::new();
     let mut hall = venue_body();
     hall["timeZone"] = json!("America/New_York");
-    let hall = server.post("/venues", "organiser", hall).await.word("/id").to_owned();
+    let hall = server.post("/venues", "organiser", hall).await.text_at("/id").to_owned();
     // Half past seven in the evening.
     let late = json!({"name": "Late", "date": "2099-01-08T00:30:00Z"});
     server.event_with(&hall, late).await;
@@ -79,7 +79,7 @@ async fn days_are_those_of_the_venue() {
 }
 
 #[tokio::test]
-async fn one_seat_has_to_cost_what_is_asked_for() {
+async fn price_filter_needs_one_seat_within_range() {
     let server = Server::new();
     let change = json!({"name": "Fair", "prices": {"Balcony": 20.5, "Floor": 50}});
     server.event_with(&server.venue().await, change).await;
@@ -95,7 +95,7 @@ async fn one_seat_has_to_cost_what_is_asked_for() {
 }
 
 #[tokio::test]
-async fn what_was_found_is_counted_by_city_and_category() {
+async fn facets_count_results_by_city_and_category() {
     let server = Server::new();
     three(&server).await;
     let facets = server.get("/events/search?facets=true&limit=1", "").await;
@@ -112,7 +112,7 @@ async fn what_was_found_is_counted_by_city_and_category() {
 }
 
 #[tokio::test]
-async fn what_is_near_is_found_with_its_distance() {
+async fn nearby_events_are_found_with_distance() {
     let server = Server::new();
     three(&server).await;
     // From Philadelphia: New York is 130 km away, Boston 435.
@@ -144,12 +144,12 @@ async fn what_is_near_is_found_with_its_distance() {
     ] {
         let reply = server.get(&format!("/events/search?{bad}"), "").await;
         reply.problem(422, "invalid");
-        assert!(bad.contains(reply.word("/field")), "{bad}: {}", reply.text);
+        assert!(bad.contains(reply.text_at("/field")), "{bad}: {}", reply.text);
     }
 }
 
 #[tokio::test]
-async fn events_are_sorted_by_what_is_asked_for() {
+async fn results_follow_requested_sort_order() {
     let server = Server::new();
     let [_, whales, both] = three(&server).await;
     assert_eq!(names(&server, "sort=date").await, [BEETHOVEN, WHALES, BOTH]);
@@ -164,7 +164,7 @@ async fn events_are_sorted_by_what_is_asked_for() {
 }
 
 #[tokio::test]
-async fn cursors_hold_while_events_are_added() {
+async fn cursors_stay_valid_while_events_are_added() {
     let server = Server::new();
     let venue = server.venue().await;
     let add = async |day: u32| {
@@ -190,7 +190,7 @@ async fn cursors_hold_while_events_are_added() {
         assert_eq!(seen, ["Night 10", "Night 12", "Night 14", "Night 16", "Night 18"], "{sort}");
     }
     let first = server.get("/events/search?sort=date&limit=2", "").await;
-    let cursor = first.word("/pagination/nextCursor").to_owned();
+    let cursor = first.text_at("/pagination/nextCursor").to_owned();
     // One before the page that was seen, one behind it.
     add(11).await;
     add(13).await;
@@ -214,7 +214,7 @@ async fn search_has_every_filter() {
         .await;
     let change = json!({"name": "Beta night", "date": "2099-12-20T23:30:00Z", "category": "sports",
         "prices": {"Balcony": 20, "Floor": 30}});
-    let two = server.event_with(elsewhere.word("/id"), change).await;
+    let two = server.event_with(elsewhere.text_at("/id"), change).await;
     let draft = server.post("/events", "organiser", event_body(&venue)).await;
     assert_eq!(draft.status, 201);
     server.until("/events/search", |reply| reply.at("/pagination/total") == 2).await;
@@ -261,7 +261,7 @@ async fn search_has_every_filter() {
 }
 
 #[tokio::test]
-async fn what_is_over_is_found_by_those_who_ask_for_it() {
+async fn past_events_are_found_only_with_date_filter() {
     let server = Server::new();
     let venue = server.venue().await;
     for (name, date) in [("Over", "2021-05-01T19:00:00Z"), ("To come", "2099-05-01T19:00:00Z")] {
@@ -316,24 +316,24 @@ async fn an_event_that_has_begun_is_found_until_it_is_over() {
 }
 
 #[tokio::test]
-async fn search_follows_what_is_sold() {
+async fn search_availability_follows_sales() {
     let server = Server::new();
     let venue = server.venue().await;
     let event = server.event_with(&venue, json!({})).await;
     let seats = server.seats(&event).await;
     let hit =
-        |word: &'static str| move |reply: &Reply| reply.word("/events/0/availability") == word;
+        |word: &'static str| move |reply: &Reply| reply.text_at("/events/0/availability") == word;
     server.until("/events/search", hit("HIGH")).await;
     let body = |seats: &[String]| json!({"eventId": event, "seatIds": seats});
     assert_eq!(server.post("/bookings", "alice", body(&seats[..3])).await.status, 201);
     server.until("/events/search", hit("MEDIUM")).await;
     assert_eq!(server.post("/bookings", "alice", body(&seats[3..])).await.status, 201);
     server.until("/events/search", hit("SOLD_OUT")).await;
-    assert_eq!(server.get(&format!("/events/{event}"), "").await.word("/status"), "SOLD_OUT");
+    assert_eq!(server.get(&format!("/events/{event}"), "").await.text_at("/status"), "SOLD_OUT");
 }
 
 #[tokio::test]
-async fn an_event_that_is_called_off_or_renamed_is_found_no_more() {
+async fn cancelled_event_and_old_name_are_no_longer_found() {
     let server = Server::new();
     let [one, two, _] = three(&server).await;
     let path = format!("/events/{one}");
@@ -356,7 +356,7 @@ async fn an_event_that_is_called_off_or_renamed_is_found_no_more() {
     server.until("/events/search", |reply| reply.at("/pagination/total") == 1).await;
     let over = server.get(&format!("/events/{one}"), "").await;
     assert_eq!(over.status, 200);
-    assert_eq!(over.word("/status"), "ENDED");
+    assert_eq!(over.text_at("/status"), "ENDED");
 }
 
 fn listed(cluster: &Cluster) -> u64 {
@@ -370,14 +370,14 @@ async fn ended(cluster: &Cluster, dir: &Path) -> [String; 3] {
     let seats = server.seats(&ids[0]).await;
     let body = json!({"eventId": ids[0], "seatIds": &seats[..3]});
     assert_eq!(server.post("/bookings", "alice", body).await.status, 201);
-    let medium = |reply: &Reply| reply.word("/events/0/availability") == "MEDIUM";
+    let medium = |reply: &Reply| reply.text_at("/events/0/availability") == "MEDIUM";
     server.until("/events/search?sort=date", medium).await;
     server.end().await;
     ids
 }
 
 #[tokio::test]
-async fn a_restart_goes_on_from_where_the_index_was() {
+async fn index_resumes_from_its_revision_after_restart() {
     let (cluster, dir) = (Cluster::new(), tempfile::tempdir().unwrap());
     let [one, two, _] = ended(&cluster, dir.path()).await;
     // Meanwhile another server lists the events, sells and renames.
@@ -398,7 +398,7 @@ async fn a_restart_goes_on_from_where_the_index_was() {
     assert_eq!(names(&server, "sort=date").await.len(), 3);
     let renamed = |reply: &Reply| reply.at("/pagination/total") == 1;
     server.until("/events/search?q=dolphins", renamed).await;
-    let sold_out = |reply: &Reply| reply.word("/events/0/availability") == "SOLD_OUT";
+    let sold_out = |reply: &Reply| reply.text_at("/events/0/availability") == "SOLD_OUT";
     server.until("/events/search?sort=date", sold_out).await;
     server.until_ready().await;
     assert_eq!(listed(&cluster), before, "nothing was read anew");
@@ -412,7 +412,7 @@ async fn a_restart_goes_on_from_where_the_index_was() {
 }
 
 #[tokio::test]
-async fn a_damaged_index_is_made_anew() {
+async fn damaged_index_is_rebuilt() {
     let (cluster, dir) = (Cluster::new(), tempfile::tempdir().unwrap());
     ended(&cluster, dir.path()).await;
     let files = |ending: &str| -> Vec<PathBuf> {
@@ -443,7 +443,7 @@ async fn a_damaged_index_is_made_anew() {
 }
 
 #[tokio::test]
-async fn how_far_searches_are_behind_is_measured() {
+async fn index_lag_is_measured() {
     let server = Server::new();
     three(&server).await;
     let text = server.metrics().await;
@@ -457,7 +457,7 @@ async fn how_far_searches_are_behind_is_measured() {
     }
     // In seconds; nothing that was made in this test takes so long to be shown.
     let lag = text.lines().find_map(|line| line.strip_prefix("rowlock_search_lag_seconds "));
-    assert!(lag.unwrap().parse::<f64>().unwrap() < PATIENCE.as_secs_f64());
+    assert!(lag.unwrap().parse::<f64>().unwrap() < TIMEOUT.as_secs_f64());
 }
 
 async fn with_tag(server: &Server, path: &str, tag: &str) -> Reply {
@@ -471,11 +471,11 @@ fn text<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
 }
 
 #[tokio::test]
-async fn lists_details_and_maps_may_be_kept_and_seats_may_not() {
+async fn lists_details_and_maps_are_cacheable_but_seats_are_not() {
     let server = Server::new();
     let [event, ..] = three(&server).await;
     let details = server.get(&format!("/events/{event}"), "").await;
-    let venue = details.word("/venue/id").to_owned();
+    let venue = details.text_at("/venue/id").to_owned();
     for path in [
         "/events/search?q=beethoven".to_owned(),
         format!("/events/{event}"),

@@ -7,7 +7,7 @@ use crate::harness::Server;
 use crate::search::{BEETHOVEN, BOTH, WHALES, names, names_of, three, venue_in};
 
 #[tokio::test]
-async fn typos_are_allowed_when_nothing_is_found_without() {
+async fn typos_are_tolerated_only_without_exact_match() {
     let server = Server::new();
     three(&server).await;
     let found = server.get("/events/search?q=beetohven", "").await;
@@ -26,7 +26,7 @@ async fn typos_are_allowed_when_nothing_is_found_without() {
 }
 
 #[tokio::test]
-async fn people_find_names_as_they_write_them() {
+async fn names_match_common_spelling_variants() {
     let server = Server::new();
     let berlin = venue_in(&server, "Berlin", None).await;
     let muenster = venue_in(&server, "Münster", None).await;
@@ -75,7 +75,7 @@ async fn people_find_names_as_they_write_them() {
 }
 
 #[tokio::test]
-async fn what_is_longer_than_any_word_has_no_typos() {
+async fn overlong_term_gets_no_typo_tolerance() {
     let server = Server::new();
     let (venue, name) = (server.venue().await, "beethoven".repeat(8));
     server.event_with(&venue, json!({"name": name})).await;
@@ -91,7 +91,7 @@ async fn what_is_longer_than_any_word_has_no_typos() {
 }
 
 #[tokio::test]
-async fn words_are_found_by_their_beginnings_and_names_count_most() {
+async fn terms_match_by_prefix_and_names_rank_highest() {
     let server = Server::new();
     three(&server).await;
     assert_eq!(names(&server, "q=bee").await, [BEETHOVEN, BOTH]);
@@ -106,7 +106,7 @@ async fn words_are_found_by_their_beginnings_and_names_count_most() {
 }
 
 #[tokio::test]
-async fn one_word_alone_finds_the_same_as_when_every_document_is_looked_at() {
+async fn single_term_search_matches_full_scan() {
     let server = Server::new();
     let venues = [venue_in(&server, "Whales", None).await, venue_in(&server, "Boston", None).await];
     for number in 0..16 {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::browser::{Browser, Screen};
-use crate::harness::{PATIENCE, Server};
+use crate::harness::{Server, TIMEOUT};
 
 /// A server with an `http` address, so that browsers keep its cookies without TLS.
 pub(crate) fn server() -> Server {
@@ -31,7 +31,7 @@ async fn until(page: &mut Browser, script: &str) {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, looking).await.expect(script);
+    tokio::time::timeout(TIMEOUT, looking).await.expect(script);
 }
 
 async fn press(page: &mut Browser, selector: &str) {
@@ -70,7 +70,7 @@ pub(crate) async fn find(page: &mut Browser, words: &str) -> (f64, f64) {
 }
 
 #[tokio::test]
-async fn one_buys_by_the_map_on_a_phone() {
+async fn visitor_buys_from_seat_map_on_a_phone() {
     let server = server();
     let event = server.event().await;
     let (url, path) = (server.serve().await, format!("/events/{event}"));
@@ -109,7 +109,7 @@ async fn one_buys_by_the_map_on_a_phone() {
 }
 
 #[tokio::test]
-async fn one_buys_by_the_list_without_scripts() {
+async fn visitor_buys_from_seat_list_without_scripts() {
     let server = server();
     let event = server.event().await;
     let (url, path) = (server.serve().await, format!("/events/{event}"));
@@ -126,7 +126,7 @@ async fn one_buys_by_the_list_without_scripts() {
 }
 
 #[tokio::test]
-async fn the_list_is_walked_by_arrows() {
+async fn seat_list_is_navigable_with_arrow_keys() {
     let server = server();
     let event = server.event().await;
     let url = server.serve().await;

@@ -35,18 +35,18 @@ async fn as_signed_in(
     path: &str,
     body: Option<Value>,
 ) -> Reply {
-    server.call_with(method, path, session.word("/accessToken"), "", body).await
+    server.call_with(method, path, session.text_at("/accessToken"), "", body).await
 }
 
 fn token(reply: &Reply) -> &str {
     assert_eq!(reply.status, 200, "{}", reply.text);
-    reply.word("/refreshToken")
+    reply.text_at("/refreshToken")
 }
 
 #[tokio::test]
 async fn a_refresh_token_is_used_once() {
     let server = Server::new();
-    let first = register(&server).await.word("/refreshToken").to_owned();
+    let first = register(&server).await.text_at("/refreshToken").to_owned();
     let second = refresh(&server, &first, "").await;
     // The answer was lost: repeating the request works for a moment.
     let again = refresh(&server, &first, "").await;
@@ -62,7 +62,7 @@ async fn a_refresh_token_is_used_once() {
 
 /// A cache in front of the shop may be set to keep every answer that does not forbid it.
 #[tokio::test]
-async fn no_cache_keeps_what_is_somebodys_own() {
+async fn private_responses_are_not_cacheable() {
     let server = Server::new();
     let session = register(&server).await;
     let me = as_signed_in(&server, &session, Method::GET, "/users/me", None).await;
@@ -72,9 +72,9 @@ async fn no_cache_keeps_what_is_somebodys_own() {
 }
 
 #[tokio::test]
-async fn who_asks_again_with_a_key_may_do_so_later() {
+async fn refresh_with_idempotency_key_can_be_retried_later() {
     let server = Server::new();
-    let first = register(&server).await.word("/refreshToken").to_owned();
+    let first = register(&server).await.text_at("/refreshToken").to_owned();
     let second = refresh(&server, &first, "k").await;
     server.cluster.advance(60_000);
     let again = refresh(&server, &first, "k").await;
@@ -85,9 +85,9 @@ async fn who_asks_again_with_a_key_may_do_so_later() {
 }
 
 #[tokio::test]
-async fn without_a_key_asking_again_is_over_soon() {
+async fn refresh_without_idempotency_key_can_be_retried_only_briefly() {
     let server = Server::new();
-    let first = register(&server).await.word("/refreshToken").to_owned();
+    let first = register(&server).await.text_at("/refreshToken").to_owned();
     let second = refresh(&server, &first, "").await;
     server.cluster.advance(10_001);
     refresh(&server, &first, "").await.problem(401, "session-ended");
@@ -95,7 +95,7 @@ async fn without_a_key_asking_again_is_over_soon() {
 }
 
 #[tokio::test]
-async fn who_signs_out_is_out() {
+async fn sign_out_ends_session() {
     let server = Server::new();
     register(&server).await;
     let (one, two, three) = (
@@ -122,29 +122,29 @@ async fn who_signs_out_is_out() {
 /// An access token is valid for up to an hour after its session has ended: a thief must not get anything with it that
 /// lasts longer.
 #[tokio::test]
-async fn who_is_out_gives_nothing_away_that_lasts() {
+async fn signed_out_session_cannot_create_api_key() {
     let server = Server::new();
     let session = register(&server).await;
-    let organiser = server.token(session.word("/user/id"), Role::Organiser);
+    let organiser = server.token(session.text_at("/user/id"), Role::Organiser);
     let body = Some(json!({"name": "Opera"}));
     let founded = server.call_with(Method::POST, "/organisations", &organiser, "", body).await;
     assert_eq!(founded.status, 201, "{}", founded.text);
-    let organisation = format!("/organisations/{}", founded.word("/id"));
+    let organisation = format!("/organisations/{}", founded.text_at("/id"));
     let (keys, guests) =
         (format!("{organisation}/api-keys"), format!("{organisation}/invitations"));
     let key = |role: &str| json!({"name": "till", "scopes": ["events:read"], "role": role});
-    let asks = [
+    let cases = [
         ("/users/me/api-keys", key("customer")),
         (keys.as_str(), key("manager")),
         (guests.as_str(), json!({"email": "eve@example.org", "role": "owner"})),
     ];
-    for (path, body) in &asks {
+    for (path, body) in &cases {
         let done = as_signed_in(&server, &session, Method::POST, path, Some(body.clone())).await;
         assert_eq!(done.status, 201, "{path}: {}", done.text);
     }
     let out = as_signed_in(&server, &session, Method::POST, "/auth/logout", None).await;
     assert_eq!(out.status, 204, "{}", out.text);
-    for (path, body) in &asks {
+    for (path, body) in &cases {
         let late = as_signed_in(&server, &session, Method::POST, path, Some(body.clone())).await;
         late.problem(401, "session-ended");
     }
@@ -152,7 +152,7 @@ async fn who_is_out_gives_nothing_away_that_lasts() {
 
 /// API keys last longer than sessions, and somebody else may be at the screen by then.
 #[tokio::test]
-async fn a_new_key_takes_the_password_again() {
+async fn creating_api_key_requires_password_after_ten_minutes() {
     let server = Server::new();
     let session = register(&server).await;
     let make = async |password: Option<&str>| {
@@ -163,24 +163,24 @@ async fn a_new_key_takes_the_password_again() {
     assert_eq!(make(None).await.status, 201);
     server.cluster.advance(11 * 60 * 1_000);
     // The cluster's time only moves with a command, such as this one.
-    server.settle("bob").await;
+    server.add_user("bob").await;
     for wrong in [None, Some("wrong horse")] {
         let refused = make(wrong).await;
         refused.problem(403, "not-allowed");
-        assert_eq!(refused.word("/field"), "password");
+        assert_eq!(refused.text_at("/field"), "password");
     }
     assert_eq!(make(Some(PASSWORD)).await.status, 201);
 }
 
 /// Anybody who has seen the code of a ticket gets in with it.
 #[tokio::test]
-async fn who_is_out_sees_no_codes_of_tickets() {
+async fn signed_out_session_cannot_see_ticket_codes() {
     let server = Server::new();
     let (session, event) = (register(&server).await, server.event().await);
-    let user = session.word("/user/id");
+    let user = session.text_at("/user/id");
     let booked = server.book(&event, user).await;
     let paid = server.pay(&booked, user).await;
-    let (booking, ticket) = (booked.word("/bookingId"), paid.word("/tickets/0/ticketId"));
+    let (booking, ticket) = (booked.text_at("/bookingId"), paid.text_at("/tickets/0/ticketId"));
     let look = async |path: &str| as_signed_in(&server, &session, Method::GET, path, None).await;
     let paths = [
         format!("/bookings/{booking}"),
@@ -193,7 +193,7 @@ async fn who_is_out_sees_no_codes_of_tickets() {
         assert_eq!(look(path).await.status, 200, "{path}");
     }
     let page = async |path: &str| {
-        let cookie = format!("__Host-rowlock_session={}", session.word("/accessToken"));
+        let cookie = format!("__Host-rowlock_session={}", session.text_at("/accessToken"));
         let request = Request::get(path).header(header::COOKIE, cookie).body(Body::empty());
         server.raw(request.unwrap()).await
     };
@@ -221,7 +221,7 @@ async fn who_is_out_sees_no_codes_of_tickets() {
 }
 
 #[tokio::test]
-async fn a_login_that_is_sent_again_is_one() {
+async fn login_retry_creates_one_session() {
     let server = Server::new();
     register(&server).await;
     let body = json!({"email": "ann@example.org", "password": PASSWORD});
@@ -245,7 +245,7 @@ async fn a_new_password_ends_all_sessions() {
     weak["password"] = json!("short");
     let weak = as_signed_in(&server, &here, Method::POST, path, Some(weak)).await;
     weak.problem(422, "invalid");
-    let bearer = here.word("/accessToken");
+    let bearer = here.text_at("/accessToken");
     let ask = || server.call_with(Method::POST, path, bearer, "k", Some(change(PASSWORD)));
     let changed = ask().await;
     assert_eq!(token(&ask().await), token(&changed), "P4: the same request again");
@@ -271,15 +271,15 @@ async fn a_new_password_revokes_keys_that_are_made_meanwhile() {
     let both = (post("/users/me/password", change), post("/users/me/api-keys", key));
     let (changed, _) = futures_util::future::join(both.0, both.1).await;
     assert_eq!(changed.status, 200, "{}", changed.text);
-    let left = server.get("/users/me/api-keys", session.word("/user/id")).await;
+    let left = server.get("/users/me/api-keys", session.text_at("/user/id")).await;
     assert_eq!(left.at("/apiKeys"), &json!([]), "{}", left.text);
 }
 
 #[tokio::test]
-async fn who_leaves_is_forgotten_and_what_they_bought_stays() {
+async fn account_deletion_erases_personal_data_and_keeps_bookings() {
     let server = Server::new();
     let made = register(&server).await;
-    let id = made.word("/user/id").to_owned();
+    let id = made.text_at("/user/id").to_owned();
     let session = login(&server, PASSWORD).await;
     let event = server.event().await;
     let booked = server.book(&event, &id).await;
@@ -299,9 +299,9 @@ async fn who_leaves_is_forgotten_and_what_they_bought_stays() {
     login(&server, PASSWORD).await.problem(401, "wrong-credentials");
     refresh(&server, token(&session), "").await.problem(401, "session-ended");
     // Nobody is told their list any more.
-    let list = server.cluster.served().user_list(id.parse().unwrap(), None, 0, 1).await;
+    let list = server.cluster.server_client().user_list(id.parse().unwrap(), None, 0, 1).await;
     assert_eq!(list.unwrap().value, UserList::default());
-    let known: Vec<u8> = server.cluster.known().await.into_values().flatten().collect();
+    let known: Vec<u8> = server.cluster.records().await.into_values().flatten().collect();
     let known = String::from_utf8_lossy(&known);
     for personal in ["ann@example.org", "Ann", "Doe", "+49 30 1234567", "argon2"] {
         assert!(!known.contains(personal), "{personal} is still known");
@@ -309,5 +309,5 @@ async fn who_leaves_is_forgotten_and_what_they_bought_stays() {
     // The seats stay sold, and somebody else may register the address.
     let seats = server.get(&format!("/events/{event}/seats?status=SOLD"), "").await;
     assert_eq!(seats.at("/seats").as_array().unwrap().len(), 2);
-    assert_ne!(register(&server).await.word("/user/id"), id);
+    assert_ne!(register(&server).await.text_at("/user/id"), id);
 }

@@ -19,7 +19,7 @@ impl Desk {
     async fn sell(&self, seat: usize, tender: &str, amount: u32) -> String {
         let held = format!("/events/{}/bookings", self.event);
         let held = self.ask(&held, "", json!({"seatIds": [self.seats[seat]]})).await;
-        let booking = format!("/bookings/{}", held.word("/bookingId"));
+        let booking = format!("/bookings/{}", held.text_at("/bookingId"));
         let sale = json!({"tender": tender, "amount": amount, "reference": "till-1"});
         let sold = self.ask(&format!("{booking}/confirm-direct"), "", sale).await;
         assert_eq!(sold.status, 200, "{}", sold.text);
@@ -40,7 +40,7 @@ fn sums(shift: &Value) -> [Option<f64>; 7] {
 /// | the first moves to the floor | 170 | | | | 350 |
 /// | and is given back | | | | 250 | 100 |
 #[tokio::test]
-async fn a_clerk_counts_what_must_be_in_the_drawer() {
+async fn closing_shift_compares_counted_with_expected_cash() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;
@@ -98,7 +98,7 @@ async fn a_clerk_counts_what_must_be_in_the_drawer() {
 
 /// 80 by card, then 170 in cash for a dearer seat. Of the 250, the cash goes back first.
 #[tokio::test]
-async fn refunds_are_paid_as_the_money_came() {
+async fn refunds_use_original_tender() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;
@@ -141,7 +141,7 @@ async fn sellers_see_their_own_shifts_and_managers_all() {
         assert_eq!(shifts.iter().filter(|shift| shift["mine"] == true).count(), 1);
     }
     // A clerk went home without closing the shift.
-    let sam = server.get(&path, "sam").await.word("/shifts/0/clerk/userId").to_owned();
+    let sam = server.get(&path, "sam").await.text_at("/shifts/0/clerk/userId").to_owned();
     let mut count = world.owned(json!({"currency": "USD", "counted": 50, "userId": sam}));
     let closed = server.post("/shifts/close", "max", count.clone()).await;
     assert_eq!((closed.status.as_u16(), closed.at("/difference")), (200, &json!(0.0)));

@@ -82,7 +82,7 @@ async fn a_guest_picks_two_seats_by_hand_and_pays() {
 }
 
 #[tokio::test]
-async fn two_want_one_seat_and_the_quicker_one_forgets_to_pay() {
+async fn two_buyers_race_for_seat_and_winner_lets_hold_expire() {
     let server = server();
     let event = server.event_with(&server.venue().await, json!({"holdSeconds": 5})).await;
     let url = server.serve().await;
@@ -106,7 +106,7 @@ async fn two_want_one_seat_and_the_quicker_one_forgets_to_pay() {
 }
 
 #[tokio::test]
-async fn one_waits_signs_in_in_the_middle_and_buys() {
+async fn visitor_signs_in_while_in_waiting_room_and_buys() {
     let server = server();
     let event = guarded(&server, json!({"admission": {"maxShopping": 5}})).await;
     let (url, path) = (server.serve().await, format!("/events/{event}"));
@@ -134,7 +134,7 @@ const SLOW_FORMS: &str = "HTMLFormElement.prototype.submit = function () {
 }";
 
 #[tokio::test]
-async fn at_a_peak_one_gets_in_by_keyboard_after_a_calculation_that_can_be_heard() {
+async fn proof_of_work_is_accessible_by_keyboard_and_screen_reader() {
     let server = Server::with(|options| {
         options.public_url = "http://localhost".to_owned();
         options.proof_of_work_from = Some(0);
@@ -206,13 +206,13 @@ const BYTES: &str = "performance.getEntries().filter(({ encodedBodySize }) => en
     ? [map + encodedBodySize, page] : [map, page + encodedBodySize], [0, 0])";
 
 #[tokio::test]
-async fn a_hall_of_20000_seats_is_light() {
+async fn page_for_20000_seats_is_small() {
     let server = Server::new();
     let mut hall = venue_body();
     hall["seatMap"] = large_plan();
     let made = server.post("/venues", "organiser", hall).await;
     assert_eq!(made.status, 201, "{}", made.text);
-    let event = server.event_with(made.word("/id"), json!({})).await;
+    let event = server.event_with(made.text_at("/id"), json!({})).await;
     let mut page = Browser::start(Screen::Desktop).await;
     page.open(&format!("{}/events/{event}", server.serve().await)).await;
     page.see("Best seats").await;

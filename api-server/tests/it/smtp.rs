@@ -1,4 +1,4 @@
-//! Letters by SMTP, against a mail server of our own.
+//! Email by SMTP, against a fake mail server.
 
 use std::sync::{Arc, Mutex};
 
@@ -7,9 +7,9 @@ use api_base::email::{self, Email, Mailer};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::harness::PATIENCE;
+use crate::harness::TIMEOUT;
 
-/// Mail server with its replies to letters, one after the other; then it accepts all.
+/// Mail server with its replies to emails, one after the other; then it accepts all.
 #[derive(Clone, Default)]
 pub(crate) struct Post {
     answers: Arc<Mutex<Vec<&'static str>>>,
@@ -46,17 +46,17 @@ impl Post {
                 "EHLO" => "250 post",
                 "DATA" => {
                     write.write_all(b"354 go on\r\n").await?;
-                    let mut letter = String::new();
+                    let mut message = String::new();
                     while let Some(line) = lines.next_line().await? {
                         if line == "." {
                             break;
                         }
-                        letter.push_str(&line);
-                        letter.push('\n');
+                        message.push_str(&line);
+                        message.push('\n');
                     }
                     let answer = self.answers.lock().unwrap().pop().unwrap_or("250 taken");
                     if answer.starts_with("250") {
-                        self.taken.lock().unwrap().push(letter);
+                        self.taken.lock().unwrap().push(message);
                     }
                     answer
                 }
@@ -69,7 +69,7 @@ impl Post {
         Ok(())
     }
 
-    /// Waits until there are `count` letters.
+    /// Waits until there are `count` emails.
     pub(crate) async fn until_taken(&self, count: usize) -> Vec<String> {
         let waiting = async {
             loop {
@@ -80,11 +80,11 @@ impl Post {
                 tokio::task::yield_now().await;
             }
         };
-        tokio::time::timeout(PATIENCE, waiting).await.expect("letters")
+        tokio::time::timeout(TIMEOUT, waiting).await.expect("letters")
     }
 }
 
-fn letter(to: &str) -> Email {
+fn message(to: &str) -> Email {
     Email {
         dedup_key: None,
         to: to.to_owned(),
@@ -94,9 +94,9 @@ fn letter(to: &str) -> Email {
 }
 
 #[tokio::test]
-async fn a_letter_arrives_whole_and_with_its_own_headers() {
+async fn email_arrives_intact_with_its_headers() {
     let (post, smtp) = Post::start(&[]).await;
-    smtp.send(letter("ann@example.org")).await.unwrap();
+    smtp.send(message("ann@example.org")).await.unwrap();
     let taken = post.taken.lock().unwrap().concat();
     let (head, body) = taken.split_once("\n\n").unwrap();
     assert!(head.contains("To: ann@example.org"), "{head}");
@@ -106,32 +106,32 @@ async fn a_letter_arrives_whole_and_with_its_own_headers() {
 }
 
 #[tokio::test]
-async fn not_now_is_tried_again_and_never_is_not() {
+async fn temporary_failure_is_retried_and_permanent_one_is_not() {
     let (post, smtp) = Post::start(&["451 not now", "451 not now"]).await;
-    smtp.send(letter("ann@example.org")).await.unwrap();
+    smtp.send(message("ann@example.org")).await.unwrap();
     assert_eq!(post.until_taken(1).await.len(), 1);
     let (post, smtp) = Post::start(&["550 never"]).await;
-    assert!(email::is_permanent(&smtp.send(letter("ann@example.org")).await.unwrap_err()));
+    assert!(email::is_permanent(&smtp.send(message("ann@example.org")).await.unwrap_err()));
     assert_eq!(post.taken.lock().unwrap().len(), 0);
     let (post, smtp) = Post::start(&[FULL; 9]).await;
-    assert!(!email::is_permanent(&smtp.send(letter("ann@example.org")).await.unwrap_err()));
+    assert!(!email::is_permanent(&smtp.send(message("ann@example.org")).await.unwrap_err()));
     assert_eq!(post.answers.lock().unwrap().len(), 4, "five tries");
 }
 
 #[tokio::test]
-async fn an_address_that_is_not_served_holds_up_nobody() {
+async fn failing_recipient_does_not_delay_others() {
     let (post, smtp) = Post::start(&[]).await;
     // The second needs what this server lacks (SMTPUTF8).
     for odd in ["x@no-such-domain.example", "jörg@example.org"] {
-        let sent = smtp.send(letter(odd)).await;
+        let sent = smtp.send(message(odd)).await;
         assert!(sent.as_ref().err().is_none_or(email::is_permanent), "{sent:?}");
     }
-    smtp.send(letter("ann@example.org")).await.unwrap();
+    smtp.send(message("ann@example.org")).await.unwrap();
     assert_eq!(post.until_taken(1).await.len(), 1);
 }
 
 #[tokio::test]
-async fn a_wrong_password_or_sender_loses_no_letter() {
+async fn wrong_password_or_sender_loses_no_email() {
     for refusal in [
         "535 5.7.8 Error: authentication failed",
         "530 5.7.0 Authentication required",
@@ -139,31 +139,31 @@ async fn a_wrong_password_or_sender_loses_no_letter() {
         "553 5.1.8 <shop@example.org>: Domain of sender address does not exist",
     ] {
         let (_, smtp) = Post::start(&[refusal; 5]).await;
-        let error = smtp.send(letter("ann@example.org")).await.unwrap_err();
+        let error = smtp.send(message("ann@example.org")).await.unwrap_err();
         assert!(!email::is_permanent(&error), "{error}");
-        smtp.send(letter("ann@example.org")).await.unwrap();
+        smtp.send(message("ann@example.org")).await.unwrap();
     }
 }
 
 /// Errors are logged, so they must not contain addresses.
 #[tokio::test]
-async fn an_error_does_not_say_to_whom() {
+async fn error_does_not_reveal_recipient() {
     for answer in [
         "550 5.1.1 <ann@example.org>: unknown",
         "452 4.3.1 <ann@example.org>: full",
         "535 5.7.8 ann@example.org: authentication failed",
     ] {
         let (_, smtp) = Post::start(&[answer; 5]).await;
-        let error = smtp.send(letter("ann@example.org")).await.unwrap_err();
+        let error = smtp.send(message("ann@example.org")).await.unwrap_err();
         let shown = format!("{error} {error:?}");
         assert!(shown.contains(&answer[..3]) && !shown.contains("ann"), "{shown}");
     }
 }
 
 #[tokio::test]
-async fn an_address_can_not_add_another() {
+async fn address_cannot_inject_another_recipient() {
     let (post, smtp) = Post::start(&[]).await;
     let odd = "ann@example.org>\r\nBcc: <all@example.org";
-    smtp.send(letter(odd)).await.unwrap_err();
+    smtp.send(message(odd)).await.unwrap_err();
     assert_eq!(post.taken.lock().unwrap().len(), 0);
 }

@@ -9,7 +9,7 @@ use axum::http::Method;
 use rowlock_client::types::{BookingId, BookingState};
 use serde_json::json;
 
-use crate::harness::{PATIENCE, Reply, Server};
+use crate::harness::{Reply, Server, TIMEOUT};
 use crate::psp::{Account, Fault, Psp, Status};
 
 const PAID: Account = Account { charges: 1, charged: 16_000, refunded: 0, authorised: 0 };
@@ -18,7 +18,7 @@ async fn booked(apart: bool) -> (Psp, Server, String) {
     let psp = Psp::start().await.unwrap();
     let server = Server::with_provider(wrap_if_test(Arc::new(psp.client(apart))));
     let event = server.event().await;
-    let booking = server.book(&event, "alice").await.word("/bookingId").to_owned();
+    let booking = server.book(&event, "alice").await.text_at("/bookingId").to_owned();
     (psp, server, booking)
 }
 
@@ -36,16 +36,16 @@ async fn reconciled(server: &Server, booking: &str, wanted: BookingState) {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, working).await.expect("the payment's end");
+    tokio::time::timeout(TIMEOUT, working).await.expect("the payment's end");
 }
 
 #[tokio::test]
-async fn p6_money_is_set_aside_then_seats_are_committed_then_it_is_taken() {
+async fn p6_payment_is_authorised_then_seats_are_committed_then_it_is_captured() {
     for apart in [true, false] {
         let (psp, server, booking) = booked(apart).await;
         let paid = pay(&server, &booking, "pm_card_visa", "k").await;
         assert_eq!(paid.status, 200, "{}", paid.text);
-        assert_eq!((paid.word("/status"), paid.word("/paymentId")), ("CONFIRMED", "pi_0"));
+        assert_eq!((paid.text_at("/status"), paid.text_at("/paymentId")), ("CONFIRMED", "pi_0"));
         assert_eq!(paid.at("/tickets/0/test"), true);
         assert_eq!(psp.account(&booking), PAID);
         // The provider's own pages show what the money is for.
@@ -61,7 +61,7 @@ async fn p6_money_is_set_aside_then_seats_are_committed_then_it_is_taken() {
 }
 
 #[tokio::test]
-async fn a_declined_card_is_told_and_never_charged_again() {
+async fn declined_card_is_reported_and_never_charged_again() {
     let (psp, server, booking) = booked(true).await;
     for (method, reason) in [
         ("pm_card_visa_chargeDeclined", "generic_decline"),
@@ -69,7 +69,7 @@ async fn a_declined_card_is_told_and_never_charged_again() {
     ] {
         let declined = pay(&server, &booking, method, method).await;
         declined.problem(402, "card-declined");
-        assert_eq!(declined.word("/declineCode"), reason);
+        assert_eq!(declined.text_at("/declineCode"), reason);
     }
     assert!(psp.intents().iter().all(|intent| intent.status == Status::Canceled));
     // Both requests again, the older one as well: their outcomes are found, and nothing is charged again.
@@ -93,7 +93,7 @@ async fn a_declined_card_is_told_and_never_charged_again() {
 
 /// Stripe charges €0.50 or more. Customers must hear of that before they enter a card, not after.
 #[tokio::test]
-async fn a_total_below_stripe_s_least_is_refused_before_the_card_is_asked() {
+async fn total_below_stripe_minimum_is_refused_before_charging() {
     let psp = Psp::start().await.unwrap();
     let server = Server::with_provider(wrap_if_test(Arc::new(psp.client(true))));
     let venue = server.venue().await;
@@ -103,7 +103,7 @@ async fn a_total_below_stripe_s_least_is_refused_before_the_card_is_asked() {
     for (seats, total, is_taken) in [(&seats[..2], 0.48, false), (&seats[3..], 0.5, true)] {
         let body = json!({"eventId": event, "seatIds": seats});
         let booked = server.post("/bookings", "alice", body).await;
-        let path = format!("/bookings/{}/payment", booked.word("/bookingId"));
+        let path = format!("/bookings/{}/payment", booked.text_at("/bookingId"));
         let body = json!({"paymentMethodId": "pm_card_visa", "amount": total});
         let paid = server.post(&path, "alice", body).await;
         if is_taken {
@@ -111,7 +111,7 @@ async fn a_total_below_stripe_s_least_is_refused_before_the_card_is_asked() {
         } else {
             paid.problem(422, "invalid");
             assert_eq!(
-                (paid.word("/field"), paid.at("/leastAmount")),
+                (paid.text_at("/field"), paid.at("/leastAmount")),
                 ("paymentMethodId", &json!(0.5))
             );
         }
@@ -120,7 +120,7 @@ async fn a_total_below_stripe_s_least_is_refused_before_the_card_is_asked() {
 }
 
 #[tokio::test]
-async fn methods_that_stripe_does_not_know_are_named() {
+async fn unknown_payment_method_is_reported() {
     let (psp, server, booking) = booked(true).await;
     let unknown = pay(&server, &booking, "pm_Unknown", "").await;
     unknown.problem(422, "payment-method-unknown");
@@ -136,8 +136,8 @@ async fn three_d_secure_goes_on_once_the_customer_has_answered() {
         let (psp, server, booking) = booked(true).await;
         let asked = pay(&server, &booking, "pm_card_threeDSecure2Required", "k").await;
         assert_eq!(asked.status, 202, "{}", asked.text);
-        assert_eq!(asked.word("/action/type"), "client");
-        assert_eq!(asked.word("/action/clientSecret"), "pi_0_secret");
+        assert_eq!(asked.text_at("/action/type"), "client");
+        assert_eq!(asked.text_at("/action/clientSecret"), "pi_0_secret");
         psp.authenticate_all(done);
         let after = pay(&server, &booking, "pm_card_threeDSecure2Required", "k").await;
         assert_eq!(after.status, status, "{}", after.text);
@@ -147,7 +147,7 @@ async fn three_d_secure_goes_on_once_the_customer_has_answered() {
 }
 
 #[tokio::test]
-async fn p6_a_charge_that_nobody_heard_of_is_found() {
+async fn p6_charge_with_lost_response_is_found() {
     for (deed, fault) in [
         ("confirm", Fault::DoneHung),
         ("confirm", Fault::DoneUnanswered),
@@ -176,43 +176,43 @@ async fn p6_a_confirmation_that_never_came_is_cancelled() {
 }
 
 #[tokio::test]
-async fn p6_a_refund_is_paid_once_whoever_hears_of_it() {
+async fn p6_refund_is_paid_once_across_servers() {
     let (psp, server, booking) = booked(true).await;
     assert_eq!(pay(&server, &booking, "pm_card_visa", "").await.status, 200);
     psp.fail_next("refund", Fault::DoneUnanswered);
     let body = json!({"places": [0], "reason": "ill"});
     let path = format!("/bookings/{booking}/refund");
     let owed = server.call(Method::POST, &path, "organiser", "r", Some(body.clone())).await;
-    assert_eq!(owed.word("/refunds/0/status"), "OWED", "{}", owed.text);
+    assert_eq!(owed.text_at("/refunds/0/status"), "OWED", "{}", owed.text);
     assert_eq!(psp.account(&booking).refunded, 8_000);
     let paid = server.call(Method::POST, &path, "organiser", "r", Some(body)).await;
     assert_eq!(
-        (paid.word("/refunds/0/status"), paid.word("/refunds/0/refundId")),
+        (paid.text_at("/refunds/0/status"), paid.text_at("/refunds/0/refundId")),
         ("PAID", "re_0")
     );
     assert_eq!(psp.account(&booking).refunded, 8_000);
 }
 
 #[tokio::test]
-async fn a_refund_that_was_refused_once_is_asked_for_anew() {
+async fn refused_refund_is_requested_again() {
     let (psp, server, booking) = booked(true).await;
     assert_eq!(pay(&server, &booking, "pm_card_visa", "k").await.status, 200);
     psp.refuse_refunds(1);
     let path = format!("/bookings/{booking}/refund");
     let refunded = server.post(&path, "organiser", json!({"reason": "closed"})).await;
-    assert_eq!(refunded.word("/refunds/0/status"), "OWED", "{}", refunded.text);
+    assert_eq!(refunded.text_at("/refunds/0/status"), "OWED", "{}", refunded.text);
     let working = async {
         while psp.account(&booking).refunded == 0 {
             run_round_ahead(&server.reconciler, &server.app, Duration::from_secs(60)).await;
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, working).await.expect("the refund");
+    tokio::time::timeout(TIMEOUT, working).await.expect("the refund");
     assert_eq!(psp.account(&booking).refunded, 16_000);
 }
 
 #[tokio::test]
-async fn calls_that_are_too_many_wait_for_their_turn() {
+async fn rate_limited_provider_calls_wait_and_succeed() {
     let (psp, server, booking) = booked(true).await;
     for deed in ["create", "confirm", "capture"] {
         psp.fail_next(deed, Fault::TooMany);
@@ -229,13 +229,13 @@ async fn a_refund_that_the_provider_can_not_pay_is_settled_by_hand_after_a_day()
     psp.refuse_refunds(u32::MAX);
     let path = format!("/bookings/{booking}/refund");
     let refund = server.post(&path, "organiser", json!({"reason": "closed"})).await;
-    assert_eq!(refund.word("/refunds/0/status"), "OWED");
+    assert_eq!(refund.text_at("/refunds/0/status"), "OWED");
     let path = format!("/bookings/{booking}/refunds/0/settle");
     let settle = || server.post(&path, "organiser", json!({"reference": "transfer 7"}));
     settle().await.problem(409, "booking-state-conflict");
     server.cluster.advance(25 * 3_600_000);
     let settled = settle().await;
-    assert_eq!(settled.word("/refunds/0/status"), "PAID", "{}", settled.text);
+    assert_eq!(settled.text_at("/refunds/0/status"), "PAID", "{}", settled.text);
     psp.refuse_refunds(0);
     run_round_ahead(&server.reconciler, &server.app, Duration::from_secs(60)).await;
     assert_eq!(psp.account(&booking).refunded, 0);

@@ -42,13 +42,13 @@ async fn fees_and_promotions_change_what_is_paid() {
     let other = json!({"code": "HALF", "perPlace": 1});
     let other = server.post(&path, "organiser", other).await;
     other.problem(409, "code-exists");
-    assert_eq!(other.word("/name"), "HALF");
+    assert_eq!(other.text_at("/name"), "HALF");
 
     let booked = server.book(&event, "alice").await;
     // 160.00, 5.00 for the places and 1.25 % of 160.00.
     assert_eq!((booked.at("/fees"), booked.at("/totalAmount")), (&json!(7.0), &json!(167.0)));
     assert_eq!((booked.at("/discount"), booked.at("/promotion")), (&Value::Null, &Value::Null));
-    let booking = format!("/bookings/{}", booked.word("/bookingId"));
+    let booking = format!("/bookings/{}", booked.text_at("/bookingId"));
     let apply = |who: &'static str, code: &'static str| {
         let path = format!("{booking}/promotion");
         let server = &server;
@@ -59,14 +59,14 @@ async fn fees_and_promotions_change_what_is_paid() {
     apply("alice", "").await.problem(422, "invalid");
     let unknown = apply("alice", "NONE").await;
     unknown.problem(422, "promotion-unknown");
-    assert_eq!(unknown.word("/name"), "NONE");
+    assert_eq!(unknown.text_at("/name"), "NONE");
     let applied = apply("alice", "HALF").await;
     assert_eq!(applied.status, 200, "{}", applied.text);
     assert_eq!(
         (applied.at("/discount"), applied.at("/fees"), applied.at("/totalAmount")),
         (&json!(80.0), &json!(6.0), &json!(86.0))
     );
-    assert_eq!(applied.word("/promotion"), "HALF");
+    assert_eq!(applied.text_at("/promotion"), "HALF");
     let read = server.get(&booking, "alice").await;
     assert_eq!(read.at("/totalAmount"), &json!(86.0));
     let terms = server.get(&format!("{base}/terms"), "organiser").await;
@@ -83,7 +83,7 @@ async fn fees_and_promotions_change_what_is_paid() {
     let seats = server.seats(&event).await;
     let one = json!({"eventId": event, "seatIds": [seats[3]]});
     let one = server.post("/bookings", "bob", one).await;
-    let path = format!("/bookings/{}/promotion", one.word("/bookingId"));
+    let path = format!("/bookings/{}/promotion", one.text_at("/bookingId"));
     let closed = server.post(&path, "bob", json!({"code": "HALF"})).await;
     closed.problem(409, "promotion-not-now");
     let path = format!("{base}/promotions/X");
@@ -92,21 +92,21 @@ async fn fees_and_promotions_change_what_is_paid() {
 }
 
 #[tokio::test]
-async fn a_promotion_says_how_many_places_it_needs() {
+async fn promotion_reports_its_minimum_places() {
     let server = Server::new();
     let event = server.event().await;
     let promotion = json!({"code": "GROUP", "perBooking": 10, "minPlaces": 3});
     let added = server.post(&format!("/events/{event}/promotions"), "organiser", promotion).await;
     assert_eq!(added.status, 201, "{}", added.text);
     let booked = server.book(&event, "alice").await;
-    let path = format!("/bookings/{}/promotion", booked.word("/bookingId"));
+    let path = format!("/bookings/{}/promotion", booked.text_at("/bookingId"));
     let refused = server.post(&path, "alice", json!({"code": "GROUP"})).await;
     refused.problem(409, "promotion-does-not-fit");
-    assert_eq!((refused.at("/minPlaces"), refused.word("/name")), (&json!(3), "GROUP"));
+    assert_eq!((refused.at("/minPlaces"), refused.text_at("/name")), (&json!(3), "GROUP"));
 }
 
 #[tokio::test]
-async fn capitals_and_blanks_around_a_promotion_code_make_no_difference() {
+async fn promotion_code_ignores_case_and_surrounding_whitespace() {
     let server = Server::new();
     let event = server.event().await;
     let path = format!("/events/{event}/promotions");
@@ -114,18 +114,18 @@ async fn capitals_and_blanks_around_a_promotion_code_make_no_difference() {
         server.post(&path, "organiser", json!({"code": code, "percent": 50})).await
     };
     let made = add(" Summer20 ").await;
-    assert_eq!((made.status.as_u16(), made.word("/code")), (201, "Summer20"));
+    assert_eq!((made.status.as_u16(), made.text_at("/code")), (201, "Summer20"));
     assert_eq!(add("Summer20 ").await.json, made.json);
     let twin = add("SUMMER20").await;
     twin.problem(409, "code-exists");
-    assert_eq!(twin.word("/name"), "Summer20");
+    assert_eq!(twin.text_at("/name"), "Summer20");
 
     let booked = server.book(&event, "alice").await;
-    let booking = format!("/bookings/{}/promotion", booked.word("/bookingId"));
+    let booking = format!("/bookings/{}/promotion", booked.text_at("/bookingId"));
     for code in ["Summer20", "SUMMER20", "summer20 ", "\u{a0}Summer20\n"] {
         let applied = server.post(&booking, "alice", json!({"code": code})).await;
         assert_eq!(
-            (applied.at("/totalAmount"), applied.word("/promotion")),
+            (applied.at("/totalAmount"), applied.text_at("/promotion")),
             (&json!(80.0), "Summer20"),
             "{code:?}"
         );
@@ -137,7 +137,7 @@ async fn capitals_and_blanks_around_a_promotion_code_make_no_difference() {
 }
 
 #[tokio::test]
-async fn capitals_and_blanks_around_an_access_code_make_no_difference() {
+async fn access_code_ignores_case_and_surrounding_whitespace() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;
@@ -158,13 +158,13 @@ async fn capitals_and_blanks_around_an_access_code_make_no_difference() {
         server.call(Method::POST, "/bookings", "alice", "k", body(seat, code)).await
     };
     let held = hold(0, "FAN-1").await;
-    assert_eq!((held.status.as_u16(), held.word("/channel")), (201, "Club"), "{}", held.text);
+    assert_eq!((held.status.as_u16(), held.text_at("/channel")), (201, "Club"), "{}", held.text);
     // The same request again is the same hold, on every server.
     assert_eq!(hold(0, "FAN-1").await.json, held.json);
     hold(1, "FAN-1").await.problem(422, "idempotency-key-reused");
     let at_desk = json!({"seatIds": [seats[1]], "accessCode": " fan-2"});
     let at_desk = server.post(&format!("/events/{event}/bookings"), "organiser", at_desk).await;
-    assert_eq!((at_desk.status.as_u16(), at_desk.word("/channel")), (201, "Club"));
+    assert_eq!((at_desk.status.as_u16(), at_desk.text_at("/channel")), (201, "Club"));
 
     let revoke = format!("/events/{event}/revoke-codes");
     done(&server, Method::POST, &revoke, codes(json!(["fan-1", "FAN-2 "]))).await;
@@ -175,7 +175,7 @@ async fn capitals_and_blanks_around_an_access_code_make_no_difference() {
 }
 
 #[tokio::test]
-async fn an_access_code_lets_into_a_channel() {
+async fn access_code_opens_its_channel() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;
@@ -183,7 +183,7 @@ async fn an_access_code_lets_into_a_channel() {
     let channel = json!({"opensAt": "2020-01-01T00:00:00Z", "quotas": {"Floor": 1}});
     let made = put(&server, &path, channel.clone()).await;
     assert_eq!(made.status, 200, "{}", made.text);
-    assert_eq!((made.word("/name"), made.at("/quotas")), ("Fan club", &json!({"Floor": 1})));
+    assert_eq!((made.text_at("/name"), made.at("/quotas")), ("Fan club", &json!({"Floor": 1})));
     let other = put(&server, &path, json!({"quotas": {"Floor": 2}})).await;
     other.problem(409, "channel-exists");
     let keep = json!({"seatIds": [seats[0]]});
@@ -205,7 +205,7 @@ async fn an_access_code_lets_into_a_channel() {
     book("alice", 0, Some("nope"), "").await.problem(403, "access-code-unknown");
     book("alice", 0, Some(" "), "").await.problem(422, "invalid");
     let held = book("alice", 0, Some("a-1"), "k").await;
-    assert_eq!((held.status.as_u16(), held.word("/channel")), (201, "Fan club"));
+    assert_eq!((held.status.as_u16(), held.text_at("/channel")), (201, "Fan club"));
     assert_eq!(book("alice", 0, Some("a-1"), "k").await.json, held.json);
     book("alice", 0, Some("a-2"), "k").await.problem(422, "idempotency-key-reused");
     let used = book("bob", 1, Some("a-1"), "").await;
@@ -216,14 +216,14 @@ async fn an_access_code_lets_into_a_channel() {
     done(&server, Method::POST, &revoke, Some(json!({"codes": ["a-2"]}))).await;
     book("bob", 1, Some("a-2"), "").await.problem(403, "access-code-unknown");
     let terms = server.get(&format!("/events/{event}/terms?limit=1"), "organiser").await;
-    assert_eq!((terms.word("/codes/0/code"), terms.at("/codes/0/uses")), ("a-1", &json!(1)));
+    assert_eq!((terms.text_at("/codes/0/code"), terms.at("/codes/0/uses")), ("a-1", &json!(1)));
     assert_eq!(
         (terms.at("/channels/0/places"), terms.at("/channels/0/keptSeatIds")),
         (&json!(1), &json!([seats[0]]))
     );
-    let cursor = terms.word("/nextCursor");
+    let cursor = terms.text_at("/nextCursor");
     let rest = server.get(&format!("/events/{event}/terms?cursor={cursor}"), "organiser").await;
-    assert_eq!((rest.word("/codes/0/code"), rest.at("/nextCursor")), ("a-2", &Value::Null));
+    assert_eq!((rest.text_at("/codes/0/code"), rest.at("/nextCursor")), ("a-2", &Value::Null));
     assert_eq!(rest.at("/codes/0/revoked"), true);
 
     done(&server, Method::POST, &format!("/events/{event}/free-seats"), Some(keep)).await;
@@ -243,7 +243,7 @@ fn moment(ms: u64) -> String {
 }
 
 #[tokio::test]
-async fn what_is_kept_is_sold_out_until_the_channel_closes() {
+async fn allocated_places_count_as_sold_out_until_channel_closes() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;
@@ -255,7 +255,7 @@ async fn what_is_kept_is_sold_out_until_the_channel_closes() {
     let about = format!("/events/{event}");
     let seen = server.get(&about, "").await;
     assert_eq!(
-        (seen.word("/status"), seen.at("/availableSeats")),
+        (seen.text_at("/status"), seen.at("/availableSeats")),
         ("ON_SALE", &json!(others.len()))
     );
 
@@ -265,20 +265,25 @@ async fn what_is_kept_is_sold_out_until_the_channel_closes() {
     server.pay(&rest, "carol").await;
     let seen = server.get(&about, "").await;
     assert_eq!(
-        (seen.word("/status"), seen.word("/availability"), seen.at("/availableSeats")),
+        (seen.text_at("/status"), seen.text_at("/availability"), seen.at("/availableSeats")),
         ("SOLD_OUT", "SOLD_OUT", &json!(0))
     );
     let hit =
-        |word: &'static str| move |reply: &Reply| reply.word("/events/0/availability") == word;
+        |word: &'static str| move |reply: &Reply| reply.text_at("/events/0/availability") == word;
     server.until("/events/search?sort=date", hit("SOLD_OUT")).await;
     let list = format!("{about}/waitlist");
     let waits = server.post(&list, "bob", json!({"quantity": 1})).await;
-    assert_eq!((waits.status.as_u16(), waits.word("/status")), (201, "WAITING"), "{}", waits.text);
+    assert_eq!(
+        (waits.status.as_u16(), waits.text_at("/status")),
+        (201, "WAITING"),
+        "{}",
+        waits.text
+    );
 
     server.cluster.advance(60_000);
-    assert_eq!(server.get(&list, "bob").await.word("/status"), "OFFERED");
+    assert_eq!(server.get(&list, "bob").await.text_at("/status"), "OFFERED");
     let seen = server.get(&about, "").await;
-    assert_eq!((seen.word("/status"), seen.at("/availableSeats")), ("ON_SALE", &json!(1)));
+    assert_eq!((seen.text_at("/status"), seen.at("/availableSeats")), ("ON_SALE", &json!(1)));
     server.until("/events/search?sort=date", hit("MEDIUM")).await;
     let terms = server.get(&format!("{about}/terms"), "organiser").await;
     assert_eq!(
@@ -312,14 +317,14 @@ async fn an_event_is_sold_after_its_beginning_if_the_sale_ends_later() {
     let at_desk = json!({"bestAvailable": {"quantity": 1}});
     let at_desk = server.post(&format!("{about}/bookings"), "organiser", at_desk).await;
     assert_eq!(at_desk.status, 201, "{}", at_desk.text);
-    assert_eq!(server.get(&about, "").await.word("/status"), "ON_SALE");
+    assert_eq!(server.get(&about, "").await.text_at("/status"), "ON_SALE");
     server.cluster.advance(2 * HOUR_MS);
     hold(&festival, 2, "c").await.problem(409, "sale-closed");
-    assert_eq!(server.get(&about, "").await.word("/status"), "ENDED");
+    assert_eq!(server.get(&about, "").await.text_at("/status"), "ENDED");
 }
 
 #[tokio::test]
-async fn limits_and_prices_hold_from_then_on() {
+async fn new_limits_and_prices_apply_to_later_holds() {
     let server = Server::new();
     let event = server.event().await;
     let base = format!("/events/{event}");
@@ -337,12 +342,12 @@ async fn limits_and_prices_hold_from_then_on() {
     let prices = json!({"prices": {"Balcony": 90, "Floor": 300}});
     let repriced = put(&server, &format!("{base}/prices"), prices).await;
     assert_eq!(repriced.at("/prices"), &json!({"Balcony": 90.0, "Floor": 300.0}));
-    let kept = server.get(&format!("/bookings/{}", before.word("/bookingId")), "alice").await;
+    let kept = server.get(&format!("/bookings/{}", before.text_at("/bookingId")), "alice").await;
     assert_eq!(kept.at("/totalAmount"), &json!(160.0));
 }
 
 #[tokio::test]
-async fn terms_are_the_organisers_business_and_wrong_ones_are_told() {
+async fn only_organisers_set_terms_and_invalid_ones_are_refused() {
     let server = Server::new();
     let event = server.event().await;
     let base = format!("/events/{event}");
@@ -409,12 +414,12 @@ async fn terms_are_the_organisers_business_and_wrong_ones_are_told() {
         let path = format!("{base}{path}");
         let reply = server.call(method, &path, "organiser", "", Some(body)).await;
         reply.problem(422, "invalid");
-        assert_eq!(reply.word("/field"), field, "{}", reply.text);
+        assert_eq!(reply.text_at("/field"), field, "{}", reply.text);
     }
 }
 
 #[tokio::test]
-async fn the_server_makes_codes_that_nobody_guesses() {
+async fn server_generates_unguessable_codes() {
     let server = Server::new();
     let event = server.event().await;
     let path = format!("/events/{event}/channels/Friends");
@@ -430,18 +435,18 @@ async fn the_server_makes_codes_that_nobody_guesses() {
     assert!(all.len() == 50 && all.iter().all(|code| code.len() == 10), "{all:?}");
     assert_eq!(make(json!({"count": 50, "maxUses": 1})).await.json, made.json, "P4");
     let body = json!({"eventId": event, "seatIds": [server.seats(&event).await[0]],
-        "accessCode": made.word("/codes/7")});
-    assert_eq!(server.post("/bookings", "alice", body).await.word("/channel"), "Friends");
+        "accessCode": made.text_at("/codes/7")});
+    assert_eq!(server.post("/bookings", "alice", body).await.text_at("/channel"), "Friends");
     for wrong in [json!({"count": 0}), json!({"count": 2, "codes": ["mine"]}), json!({})] {
         server.post(&codes, "organiser", wrong).await.problem(422, "invalid");
     }
     let promotion = json!({"percent": 10});
     let made = server.post(&format!("/events/{event}/promotions"), "organiser", promotion).await;
-    assert_eq!((made.status.as_u16(), made.word("/code").len()), (201, 10), "{}", made.text);
+    assert_eq!((made.status.as_u16(), made.text_at("/code").len()), (201, 10), "{}", made.text);
 }
 
 #[tokio::test]
-async fn a_fee_that_a_tax_names_can_not_go_unnoticed() {
+async fn fee_referenced_by_tax_cannot_be_removed() {
     let server = Server::new();
     let base = format!("/events/{}", server.event().await);
     let set = async |what: &str, body: Value| put(&server, &format!("{base}/{what}"), body).await;
@@ -453,7 +458,7 @@ async fn a_fee_that_a_tax_names_can_not_go_unnoticed() {
     for other in [fee("Service fee"), json!({"fees": []})] {
         let refused = set("fees", other).await;
         refused.problem(422, "invalid");
-        assert_eq!(refused.word("/field"), "fees", "{}", refused.text);
+        assert_eq!(refused.text_at("/field"), "fees", "{}", refused.text);
     }
     assert_eq!(set("taxes", json!({"taxes": []})).await.status, 200);
     assert_eq!(set("fees", fee("Service fee")).await.status, 200);

@@ -1,4 +1,4 @@
-//! Programs of an organisation are told what happens to its events: signed, in order, and at least once.
+//! Webhooks to an organisation's endpoints: signed, in order, and at least once.
 
 use std::collections::VecDeque;
 use std::sync::atomic::Ordering;
@@ -22,7 +22,7 @@ use rowlock_client::types::{Change, ChangeKind, ShardId};
 use serde_json::{Value, json};
 use sha2::Sha256;
 
-use crate::harness::{PATIENCE, Reply, Server, pass};
+use crate::harness::{Reply, Server, TIMEOUT, pass};
 use crate::world::World;
 
 /// A webhook call that came in.
@@ -127,7 +127,7 @@ impl Hall {
         let body = json!({"url": receiver.url, "types": types});
         let made = self.ask(Method::POST, "", "", body).await;
         assert_eq!(made.status, 201, "{}", made.text);
-        (format!("/{}", made.word("/id")), made.word("/secret").to_owned())
+        (format!("/{}", made.text_at("/id")), made.text_at("/secret").to_owned())
     }
 
     /// Holds a free seat for a customer.
@@ -140,7 +140,7 @@ impl Hall {
     async fn sell(&self, seat: usize) -> String {
         let booked = self.hold(seat).await;
         self.server().pay(&booked, "zoe").await;
-        booked.word("/bookingId").to_owned()
+        booked.text_at("/bookingId").to_owned()
     }
 
     async fn news(&self, after: u64) -> Vec<Change> {
@@ -158,9 +158,9 @@ impl Hall {
     }
 
     /// Sends the new changes with a herald that has sent others before.
-    async fn tell_news_by(&mut self, herald: &mut Dispatcher) {
+    async fn tell_news_by(&mut self, dispatcher: &mut Dispatcher) {
         let changes = self.news(self.told).await;
-        herald.changes(ShardId(0), &changes).await.unwrap();
+        dispatcher.changes(ShardId(0), &changes).await.unwrap();
         self.told = self.server().cluster.revision().await;
     }
 
@@ -173,7 +173,7 @@ impl Hall {
 }
 
 #[tokio::test]
-async fn what_happens_is_told_in_order_and_by_another_server_in_the_same_words() {
+async fn messages_are_delivered_in_order_and_identically_by_any_server() {
     let (hall, receiver) = (Hall::open().await, Receiver::start().await);
     let (_, secret) = hall.call(&receiver, json!(null)).await;
     let booking = hall.sell(0).await;
@@ -202,7 +202,7 @@ async fn what_happens_is_told_in_order_and_by_another_server_in_the_same_words()
 }
 
 #[tokio::test]
-async fn what_is_not_taken_comes_again_in_its_order_and_holds_up_nobody() {
+async fn rejected_messages_are_retried_in_order_without_blocking_other_endpoints() {
     let (mut hall, late, good) =
         (Hall::open().await, Receiver::start().await, Receiver::start().await);
     let (path, _) = hall.call(&late, json!(["booking.confirmed"])).await;
@@ -229,10 +229,10 @@ async fn what_is_not_taken_comes_again_in_its_order_and_holds_up_nobody() {
 }
 
 #[tokio::test]
-async fn who_is_slow_holds_up_the_others_once_and_hears_later_for_a_while() {
+async fn slow_endpoint_delays_others_once_and_is_then_served_separately() {
     let (mut hall, slow) = (Hall::open().await, Receiver::start().await);
     hall.call(&slow, json!(["booking.confirmed"])).await;
-    let mut herald = Dispatcher::new(hall.server().app.clone());
+    let mut dispatcher = Dispatcher::new(hall.server().app.clone());
     let first = hall.sell(0).await;
     let busy = slow.busy.lock().await;
     let time_passes = async {
@@ -242,25 +242,25 @@ async fn who_is_slow_holds_up_the_others_once_and_hears_later_for_a_while() {
         // Less than an endpoint may take, but too long for the others.
         pass(Duration::from_secs(3)).await;
     };
-    futures_util::future::join(hall.tell_news_by(&mut herald), time_passes).await;
+    futures_util::future::join(hall.tell_news_by(&mut dispatcher), time_passes).await;
     drop(busy);
     hall.try_again().await;
     assert_eq!(slow.bookings(), [first.as_str(), first.as_str()]);
 
     // The slow endpoint has caught up, but the others still don't wait for it.
     let second = hall.sell(1).await;
-    hall.tell_news_by(&mut herald).await;
+    hall.tell_news_by(&mut dispatcher).await;
     assert_eq!(slow.calls().len(), 2);
     hall.try_again().await;
     assert_eq!(slow.bookings().last(), Some(&second));
     pass(Duration::from_secs(600)).await;
     let third = hall.sell(2).await;
-    hall.tell_news_by(&mut herald).await;
+    hall.tell_news_by(&mut dispatcher).await;
     assert_eq!(slow.bookings().last(), Some(&third));
 }
 
 #[tokio::test]
-async fn one_message_that_is_never_taken_does_not_keep_the_others_back_for_ever() {
+async fn permanently_rejected_message_does_not_block_later_ones_for_ever() {
     let (mut hall, receiver) = (Hall::open().await, Receiver::start().await);
     hall.call(&receiver, json!(["booking.confirmed"])).await;
     // Refuses the herald's call, eight retries, and one more.
@@ -280,11 +280,11 @@ async fn one_message_that_is_never_taken_does_not_keep_the_others_back_for_ever(
 }
 
 #[tokio::test]
-async fn an_exchange_of_what_is_paid_is_told_once_whatever_places_came() {
+async fn exchange_of_paid_booking_sends_one_message() {
     let (mut hall, receiver) = (Hall::open().await, Receiver::start().await);
     hall.call(&receiver, json!(["booking.exchanged"])).await;
     let (sold, held) = (hall.sell(0).await, hall.hold(1).await);
-    for (booking, seat) in [(sold.as_str(), 2), (held.word("/bookingId"), 0)] {
+    for (booking, seat) in [(sold.as_str(), 2), (held.text_at("/bookingId"), 0)] {
         let body = json!({"seatIds": [hall.world.seats[seat]]});
         let path = format!("/bookings/{booking}/exchange");
         let exchanged = hall.server().post(&path, "zoe", body).await;
@@ -297,8 +297,8 @@ async fn an_exchange_of_what_is_paid_is_told_once_whatever_places_came() {
     // If only places in areas came, no change says that seats were sold.
     let mut changes = hall.news(hall.told).await;
     changes.retain(|change| !matches!(change.kind, ChangeKind::SeatsSold { .. }));
-    let mut herald = Dispatcher::new(hall.server().app.clone());
-    herald.changes(ShardId(0), &changes).await.unwrap();
+    let mut dispatcher = Dispatcher::new(hall.server().app.clone());
+    dispatcher.changes(ShardId(0), &changes).await.unwrap();
     assert_eq!(receiver.bookings(), [sold.as_str()]);
     assert!(receiver.calls()[0].json()["data"]["userId"].is_string());
     hall.tell_news().await;
@@ -306,12 +306,12 @@ async fn an_exchange_of_what_is_paid_is_told_once_whatever_places_came() {
 }
 
 #[tokio::test]
-async fn for_a_day_after_a_change_of_the_secret_both_sign() {
+async fn both_secrets_sign_for_a_day_after_rotation() {
     let (hall, receiver) = (Hall::open().await, Receiver::start().await);
     let (path, old) = hall.call(&receiver, json!([])).await;
     let rotate = async || {
         let path = format!("{path}/rotate-secret");
-        hall.ask(Method::POST, &path, "once", Value::Null).await.word("/secret").to_owned()
+        hall.ask(Method::POST, &path, "once", Value::Null).await.text_at("/secret").to_owned()
     };
     let new = rotate().await;
     assert_eq!(rotate().await, new, "P4");
@@ -326,7 +326,7 @@ async fn for_a_day_after_a_change_of_the_secret_both_sign() {
 }
 
 #[tokio::test]
-async fn who_is_disabled_or_asked_for_other_things_is_not_called() {
+async fn disabled_or_unsubscribed_endpoint_is_not_called() {
     let (mut hall, off, other) =
         (Hall::open().await, Receiver::start().await, Receiver::start().await);
     let (path, _) = hall.call(&off, json!([])).await;
@@ -345,9 +345,9 @@ async fn who_is_disabled_or_asked_for_other_things_is_not_called() {
 }
 
 #[tokio::test]
-async fn an_endpoint_that_is_gone_is_called_no_more_and_its_owners_hear_of_it() {
+async fn gone_endpoint_is_disabled_and_owners_are_notified() {
     let (mut hall, gone) = (Hall::open().await, Receiver::start().await);
-    hall.server().settle("olga").await;
+    hall.server().add_user("olga").await;
     let (path, _) = hall.call(&gone, json!(["booking.confirmed"])).await;
     gone.answers.lock().unwrap().push_back(StatusCode::GONE);
     hall.sell(0).await;
@@ -360,33 +360,33 @@ async fn an_endpoint_that_is_gone_is_called_no_more_and_its_owners_hear_of_it() 
     hall.tell_news().await;
     hall.try_again().await;
     assert_eq!(gone.calls().len(), 1);
-    let is_told = |letter: &String| {
-        letter.contains("Subject: A webhook is disabled") && letter.contains("127.0.0.1")
+    let is_told = |message: &String| {
+        message.contains("Subject: A webhook is disabled") && message.contains("127.0.0.1")
     };
     let waiting = async {
-        while !hall.server().letters().iter().any(is_told) {
+        while !hall.server().emails().iter().any(is_told) {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, waiting).await.expect("a letter to the owner");
+    tokio::time::timeout(TIMEOUT, waiting).await.expect("a letter to the owner");
 }
 
 #[tokio::test]
-async fn who_moves_misses_nothing_that_a_server_still_sends_to_the_old_address() {
+async fn url_change_loses_no_message_sent_to_old_url() {
     let (mut hall, old, new) =
         (Hall::open().await, Receiver::start().await, Receiver::start().await);
     let (path, _) = hall.call(&old, json!(["booking.confirmed"])).await;
     let other =
         Server::over(hall.server().cluster.clone(), Arc::clone(&hall.server().app.provider));
-    let mut herald = Dispatcher::new(other.app.clone());
+    let mut dispatcher = Dispatcher::new(other.app.clone());
     let first = hall.sell(0).await;
-    hall.tell_news_by(&mut herald).await;
+    hall.tell_news_by(&mut dispatcher).await;
     // The other server goes on with what it has read a moment ago.
     let moved = hall.ask(Method::PATCH, &path, "", json!({"url": new.url})).await;
     assert_eq!(moved.status, 200, "{}", moved.text);
     old.answers.lock().unwrap().push_back(StatusCode::GONE);
     let second = hall.sell(1).await;
-    hall.tell_news_by(&mut herald).await;
+    hall.tell_news_by(&mut dispatcher).await;
     assert_eq!(old.bookings(), [first, second.clone()]);
     hall.try_again().await;
     assert_eq!(new.bookings(), [second]);
@@ -395,7 +395,7 @@ async fn who_moves_misses_nothing_that_a_server_still_sends_to_the_old_address()
 }
 
 #[tokio::test]
-async fn nobody_has_inner_networks_called() {
+async fn private_network_urls_are_never_called() {
     let receiver = Receiver::start().await;
     let outbound = Outbound::public_only(false).unwrap();
     // By its address, and by a name that resolves to it.
@@ -407,13 +407,13 @@ async fn nobody_has_inner_networks_called() {
     let strict = Sender::new(&[SigningKey::from_bytes(&[3; 32])], outbound, false);
     let server = Server::with(|options| options.webhooks = Some(Arc::new(strict)));
     let made = server.post("/organisations", "organiser", json!({"name": "Hall"})).await;
-    let path = format!("/organisations/{}/webhooks", made.word("/id"));
+    let path = format!("/organisations/{}/webhooks", made.text_at("/id"));
     for url in
         [receiver.url.as_str(), "https://127.0.0.1/hook", "https://[::1]/hook", "hall.example"]
     {
         let refused = server.post(&path, "organiser", json!({"url": url})).await;
         refused.problem(422, "invalid");
-        assert_eq!(refused.word("/field"), "url");
+        assert_eq!(refused.text_at("/field"), "url");
     }
     let made = server.post(&path, "organiser", json!({"url": "https://hall.example/hook"})).await;
     assert_eq!(made.status, 201, "{}", made.text);

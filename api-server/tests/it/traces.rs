@@ -26,7 +26,7 @@ use serde_json::json;
 use tokio::time::Instant;
 use tower::ServiceExt as _;
 
-use crate::harness::{IDENTITY, PATIENCE, Server};
+use crate::harness::{IDENTITY, Server, TIMEOUT};
 use crate::logs::Log;
 use crate::psp::Psp;
 
@@ -57,7 +57,7 @@ impl Receiver {
 
     /// All spans, once `app` has sent them.
     async fn spans(&self, app: &App) -> Vec<Span> {
-        app.traces.as_ref().unwrap().stop(PATIENCE).await;
+        app.traces.as_ref().unwrap().stop(TIMEOUT).await;
         self.0.lock().unwrap().clone()
     }
 }
@@ -88,7 +88,7 @@ async fn a_payment_is_traced_from_its_caller_to_the_provider_and_logs_have_its_t
     let booked = server.book(&event, "alice").await;
     let pay = |flags: &str, id: &str| {
         let body = json!({"paymentMethodId": "pm_card_visa", "amount": 160.0});
-        Request::post(format!("/api/v1/bookings/{}/payment", booked.word("/bookingId")))
+        Request::post(format!("/api/v1/bookings/{}/payment", booked.text_at("/bookingId")))
             .header(
                 header::AUTHORIZATION,
                 format!("Bearer {}", server.token("alice", Role::Customer)),
@@ -125,7 +125,7 @@ async fn a_payment_is_traced_from_its_caller_to_the_provider_and_logs_have_its_t
 }
 
 #[tokio::test]
-async fn requests_of_the_other_share_are_not_traced() {
+async fn unsampled_requests_are_not_traced() {
     let (receiver, traces) = Receiver::start(0).await;
     let dir = tempfile::tempdir().unwrap();
     let sandbox = Sandbox::open(&dir.path().join("ledger.jsonl")).unwrap();
@@ -167,7 +167,7 @@ impl Transport for SoldOut {
 }
 
 #[tokio::test]
-async fn a_call_to_the_cluster_says_how_long_it_waited_there() {
+async fn cluster_call_span_reports_queueing_time() {
     let (receiver, traces) = Receiver::start(100).await;
     let cluster = Arc::new(SoldOut(Mutex::default()));
     let config = Config { endpoints: vec!["node".to_owned()], ..Config::default() };

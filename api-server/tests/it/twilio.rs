@@ -130,7 +130,7 @@ fn text(link: &str) -> Sms {
 }
 
 #[tokio::test]
-async fn a_text_message_is_sent_once_whatever_was_answered() {
+async fn sms_is_sent_once_whatever_the_response() {
     let phones = Phones::start().await;
     let twilio = phones.client("+46700000000");
     phones.fail_next(&[Fault::Busy, Fault::DoneBroken]);
@@ -145,7 +145,7 @@ async fn a_text_message_is_sent_once_whatever_was_answered() {
 }
 
 #[tokio::test]
-async fn a_number_that_is_none_is_given_up_and_a_busy_carrier_is_not() {
+async fn invalid_number_is_dropped_and_busy_carrier_is_retried() {
     let phones = Phones::start().await;
     let twilio = phones.client("MG0123");
     phones.fail_next(&[Fault::Refused]);
@@ -159,7 +159,7 @@ async fn a_number_that_is_none_is_given_up_and_a_busy_carrier_is_not() {
 }
 
 #[tokio::test]
-async fn only_numbers_of_these_countries_get_messages() {
+async fn sms_is_sent_only_to_allowed_countries() {
     let phones = Phones::start().await;
     let twilio = phones.client("Rowlock").with_countries(vec!["+49".to_owned(), "+46".to_owned()]);
     let dear = Sms { to: "+8821612345".to_owned(), ..text("https://shop.example/1") };
@@ -170,7 +170,7 @@ async fn only_numbers_of_these_countries_get_messages() {
 }
 
 #[tokio::test]
-async fn a_number_gets_only_so_many_messages_in_a_day() {
+async fn sms_per_number_is_limited_per_day() {
     let phones = Phones::start().await;
     let twilio = phones.client("Rowlock");
     let link = |number: usize| text(&format!("https://shop.example/{number}"));

@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::harness::Server;
 
 #[tokio::test]
-async fn one_sees_ones_own_bookings_by_pages_and_nobody_elses() {
+async fn user_lists_only_own_bookings_by_page() {
     let server = Server::new();
     let (one, two) = (server.event().await, server.event().await);
     let mut made = Vec::new();
@@ -47,7 +47,7 @@ async fn one_sees_ones_own_bookings_by_pages_and_nobody_elses() {
     }
     assert_eq!(paged, ids);
     let second = server.get("/users/me/bookings?limit=3&page=2", "alice").await;
-    assert_eq!(second.word("/bookings/0/bookingId"), ids[3]);
+    assert_eq!(second.text_at("/bookings/0/bookingId"), ids[3]);
     assert_eq!(second.at("/pagination/page"), 2);
     for bad in ["page=0", "limit=0", "limit=101", "cursor=x", "page=2&cursor=1.x", "details=1"] {
         let reply = server.get(&format!("/users/me/bookings?{bad}"), "alice").await;
@@ -57,22 +57,22 @@ async fn one_sees_ones_own_bookings_by_pages_and_nobody_elses() {
 }
 
 #[tokio::test]
-async fn a_ticket_that_was_passed_on_is_in_the_list_of_whoever_has_it() {
+async fn transferred_ticket_is_listed_for_its_new_holder() {
     let server = Server::new();
     let event = server.event().await;
     let booked = server.book(&event, "alice").await;
     let paid = server.pay(&booked, "alice").await;
-    let ticket = paid.word("/tickets/0/ticketId").to_owned();
-    server.settle("bob").await;
+    let ticket = paid.text_at("/tickets/0/ticketId").to_owned();
+    server.add_user("bob").await;
     let to = json!({"userId": "bob"});
     let passed = server.post(&format!("/tickets/{ticket}/transfer"), "alice", to).await;
     assert_eq!(passed.status, 200, "{}", passed.text);
 
     let bobs = server.get("/users/me/bookings?details=true", "bob").await;
-    assert_eq!(bobs.word("/bookings/0/role"), "HOLDER");
+    assert_eq!(bobs.text_at("/bookings/0/role"), "HOLDER");
     assert_eq!(bobs.at("/bookings/0/ticketIds"), &json!([ticket]));
-    assert_eq!(bobs.word("/bookings/0/tickets/0/ticketId"), ticket);
-    assert!(!bobs.word("/bookings/0/tickets/0/code").is_empty());
+    assert_eq!(bobs.text_at("/bookings/0/tickets/0/ticketId"), ticket);
+    assert!(!bobs.text_at("/bookings/0/tickets/0/code").is_empty());
     // The price and the buyer are not his business.
     for hidden in ["totalAmount", "details", "alice"] {
         assert!(!bobs.text.contains(hidden), "{}", bobs.text);
@@ -81,6 +81,6 @@ async fn a_ticket_that_was_passed_on_is_in_the_list_of_whoever_has_it() {
 
     let alices = server.get("/users/me/bookings?details=true", "alice").await;
     assert_eq!(alices.at("/bookings/0/ticketIds").as_array().unwrap().len(), 1);
-    assert_eq!(alices.word("/bookings/0/details/bookingId"), booked.word("/bookingId"));
-    assert_eq!(alices.word("/bookings/0/details/tickets/0/status"), "TRANSFERRED");
+    assert_eq!(alices.text_at("/bookings/0/details/bookingId"), booked.text_at("/bookingId"));
+    assert_eq!(alices.text_at("/bookings/0/details/tickets/0/status"), "TRANSFERRED");
 }

@@ -34,7 +34,7 @@ fn says(page: &Reply, words: &[&str]) {
 }
 
 #[tokio::test]
-async fn who_is_let_in_chooses_seats_and_who_waits_sees_how_far_it_is() {
+async fn admitted_visitor_chooses_seats_and_waiting_one_sees_position() {
     let server = Server::new();
     let event = guarded(&server, json!({"admission": {"maxShopping": 1}})).await;
     let (path, queue) = (format!("/events/{event}"), format!("/events/{event}/queue"));
@@ -76,7 +76,7 @@ async fn who_is_let_in_chooses_seats_and_who_waits_sees_how_far_it_is() {
 }
 
 #[tokio::test]
-async fn a_turn_that_runs_out_goes_to_the_next_and_one_can_enter_again() {
+async fn expired_admission_passes_to_next_visitor_and_allows_rejoining() {
     let server = Server::new();
     let event = guarded(&server, json!({"admission": {"maxShopping": 1}})).await;
     let queue = format!("/events/{event}/queue");
@@ -104,7 +104,7 @@ async fn a_turn_that_runs_out_goes_to_the_next_and_one_can_enter_again() {
 }
 
 #[tokio::test]
-async fn a_drawn_order_is_told_of_beforehand_and_can_be_checked_afterwards() {
+async fn draw_is_announced_beforehand_and_verifiable_afterwards() {
     let server = Server::new();
     let commitment = sha256(&[&[7; 32]]);
     let draw = json!({"opensAt": at(10), "publicSource": "a beacon", "commitment": commitment});
@@ -135,7 +135,7 @@ async fn a_drawn_order_is_told_of_beforehand_and_can_be_checked_afterwards() {
 }
 
 #[tokio::test]
-async fn where_nobody_has_to_wait_the_page_leads_to_the_event() {
+async fn page_leads_to_event_if_there_is_no_waiting_room() {
     let server = Server::new();
     let open = server.event().await;
     let mut ann = Browser::new(&server);
@@ -152,7 +152,7 @@ async fn where_nobody_has_to_wait_the_page_leads_to_the_event() {
 }
 
 #[tokio::test]
-async fn who_finds_it_sold_out_waits_and_buys_what_comes_back() {
+async fn visitor_joins_waitlist_when_sold_out_and_buys_returned_places() {
     let server = Server::new();
     let (event, all) = sold_out(&server).await;
     let list = format!("/events/{event}/waitlist");
@@ -185,7 +185,7 @@ async fn who_finds_it_sold_out_waits_and_buys_what_comes_back() {
 }
 
 #[tokio::test]
-async fn whoever_waited_says_whom_the_places_are_for() {
+async fn visitor_chooses_ticket_types_after_accepting_offer() {
     let server = Server::new();
     let (event, all) = sold_out(&server).await;
     let types = json!({"ticketTypes": [{"name": "Adult"}, {"name": "Child", "percent": 50}]});
@@ -199,17 +199,17 @@ async fn whoever_waited_says_whom_the_places_are_for() {
     ann.submit(&form, &format!("{list}/join"), "quantity=2").await;
     give_back(&server, &all, &[0, 1]).await;
     let offer = ann.open(&list).await;
-    let asks = location(&ann.submit(&offer, &format!("{list}/accept"), "").await);
-    let page = ann.open(&asks).await;
+    let cases = location(&ann.submit(&offer, &format!("{list}/accept"), "").await);
+    let page = ann.open(&cases).await;
     says(&page, &["Who are the tickets for?", "Adult · $80.00", "Child · $40.00"]);
-    let odd = ann.submit(&page, &asks, "type=Adult&type=Dog").await;
+    let odd = ann.submit(&page, &cases, "type=Adult&type=Dog").await;
     assert_eq!(odd.status, 422);
-    let checkout = location(&ann.submit(&page, &asks, "type=Adult&type=Child").await);
+    let checkout = location(&ann.submit(&page, &cases, "type=Adult&type=Child").await);
     says(&ann.open(&checkout).await, &["Checkout", "$120.00", " · Child"]);
     // Both are adults again, which is what was offered.
-    let page = ann.open(&asks).await;
+    let page = ann.open(&cases).await;
     says(&page, &["selected"]);
-    assert_eq!(location(&ann.submit(&page, &asks, "type=Adult&type=Adult").await), checkout);
+    assert_eq!(location(&ann.submit(&page, &cases, "type=Adult&type=Adult").await), checkout);
     says(&ann.open(&checkout).await, &["$160.00"]);
 }
 

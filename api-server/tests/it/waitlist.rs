@@ -1,4 +1,4 @@
-//! The waitlist for places, and what comes of it.
+//! Waitlists and their offers.
 
 use axum::http::Method;
 use serde_json::{Value, json};
@@ -12,7 +12,7 @@ pub(crate) async fn sold_out(server: &Server) -> (String, String) {
     let booked =
         server.post("/bookings", "carol", json!({"eventId": event, "seatIds": seats})).await;
     assert_eq!(booked.status, 201, "{}", booked.text);
-    (event, booked.word("/bookingId").to_owned())
+    (event, booked.text_at("/bookingId").to_owned())
 }
 
 async fn join(server: &Server, event: &str, who: &str, body: Value) -> Reply {
@@ -39,7 +39,7 @@ pub(crate) async fn give_back(server: &Server, booking: &str, places: &[u32]) {
 }
 
 #[tokio::test]
-async fn places_that_come_back_are_offered_and_paid() {
+async fn returned_places_are_offered_and_paid() {
     let server = Server::new();
     let (event, all) = sold_out(&server).await;
     mine(&server, &event, "alice").await.problem(404, "waitlist-not-joined");
@@ -47,21 +47,21 @@ async fn places_that_come_back_are_offered_and_paid() {
     let alice = join(&server, &event, "alice", wish).await;
     assert_eq!(alice.status, 201, "{}", alice.text);
     assert_eq!(alice.headers["location"], format!("/api/v1/events/{event}/waitlist"));
-    assert_eq!((alice.word("/status"), alice.at("/position")), ("WAITING", &json!(1)));
+    assert_eq!((alice.text_at("/status"), alice.at("/position")), ("WAITING", &json!(1)));
     assert_eq!(
-        (alice.at("/categories"), alice.word("/together")),
+        (alice.at("/categories"), alice.text_at("/together")),
         (&json!(["Balcony"]), "adjacent")
     );
     assert_eq!((alice.at("/offer"), alice.at("/userId")), (&Value::Null, &Value::Null));
     let bob = join(&server, &event, "bob", json!({"quantity": 1})).await;
-    assert_eq!((bob.at("/position"), bob.word("/together")), (&json!(2), "preferred"));
+    assert_eq!((bob.at("/position"), bob.text_at("/together")), (&json!(2), "preferred"));
     accept(&server, &event, "alice").await.problem(409, "no-offer");
     // One seat is too little for alice, and does not stop bob.
     give_back(&server, &all, &[0]).await;
     let bob = mine(&server, &event, "bob").await;
-    assert_eq!((bob.word("/status"), bob.at("/position")), ("OFFERED", &Value::Null));
+    assert_eq!((bob.text_at("/status"), bob.at("/position")), ("OFFERED", &Value::Null));
     assert_eq!(mine(&server, &event, "alice").await.at("/position"), 1);
-    let offered = bob.word("/offer/bookingId").to_owned();
+    let offered = bob.text_at("/offer/bookingId").to_owned();
     let path = format!("/bookings/{offered}");
     let booking = server.get(&path, "bob").await;
     assert_eq!(booking.at("/expiresAt"), bob.at("/offer/expiresAt"));
@@ -70,12 +70,12 @@ async fn places_that_come_back_are_offered_and_paid() {
     accept(&server, &event, "carol").await.problem(404, "waitlist-not-joined");
     leave(&server, &event, "carol").await.problem(404, "waitlist-not-joined");
     let accepted = accept(&server, &event, "bob").await;
-    assert_eq!((accepted.status.as_u16(), accepted.word("/bookingId")), (200, &*offered));
+    assert_eq!((accepted.status.as_u16(), accepted.text_at("/bookingId")), (200, &*offered));
     assert_eq!(accept(&server, &event, "bob").await.at("/expiresAt"), accepted.at("/expiresAt"));
     let pay = json!({"paymentMethodId": "pm_card_visa", "amount": 80.0});
     assert_eq!(server.post(&format!("{path}/payment"), "bob", pay).await.status, 200);
     let bob = mine(&server, &event, "bob").await;
-    assert_eq!((bob.word("/status"), bob.word("/offer/bookingId")), ("BOUGHT", &*offered));
+    assert_eq!((bob.text_at("/status"), bob.text_at("/offer/bookingId")), ("BOUGHT", &*offered));
     leave(&server, &event, "bob").await.problem(409, "booking-state-conflict");
 }
 
@@ -91,17 +91,17 @@ async fn an_offer_that_is_declined_or_runs_out_goes_to_the_next() {
         assert_eq!(leave(&server, &event, "bob").await.status, 204);
     }
     let bob = mine(&server, &event, "bob").await;
-    assert_eq!((bob.word("/status"), bob.at("/position")), ("LEFT", &Value::Null));
+    assert_eq!((bob.text_at("/status"), bob.at("/position")), ("LEFT", &Value::Null));
     assert_eq!(mine(&server, &event, "dora").await.at("/position"), 2);
     give_back(&server, &all, &[0]).await;
     assert_eq!(leave(&server, &event, "alice").await.status, 204);
-    assert_eq!(mine(&server, &event, "alice").await.word("/status"), "DECLINED");
-    assert_eq!(mine(&server, &event, "dora").await.word("/status"), "OFFERED");
+    assert_eq!(mine(&server, &event, "alice").await.text_at("/status"), "DECLINED");
+    assert_eq!(mine(&server, &event, "dora").await.text_at("/status"), "OFFERED");
     // Alice joins again, at the end of the list.
     let back = join(&server, &event, "alice", json!({"quantity": 1})).await;
     assert_eq!((back.at("/entry"), back.at("/position")), (&json!(3), &json!(1)));
     server.cluster.advance(1_801_000);
-    assert_eq!(mine(&server, &event, "dora").await.word("/status"), "EXPIRED");
+    assert_eq!(mine(&server, &event, "dora").await.text_at("/status"), "EXPIRED");
     accept(&server, &event, "dora").await.problem(409, "no-offer");
 }
 
@@ -120,22 +120,22 @@ async fn p4_the_same_join_is_one_entry() {
 }
 
 #[tokio::test]
-async fn an_entry_can_be_asked_for_and_is_answered_in_the_words_of_shops() {
+async fn join_accepts_seats_requested_and_returns_shop_fields() {
     let server = Server::new();
     let (event, _) = sold_out(&server).await;
     let other = json!({"userId": "bob", "seatsRequested": 2});
     let refused = join(&server, &event, "alice", other).await;
     refused.problem(403, "not-allowed");
-    assert_eq!(refused.word("/field"), "userId");
+    assert_eq!(refused.text_at("/field"), "userId");
     mine(&server, &event, "alice").await.problem(404, "waitlist-not-joined");
     let alice =
         join(&server, &event, "alice", json!({"userId": "alice", "seatsRequested": 2})).await;
     assert_eq!(alice.status, 201, "{}", alice.text);
-    assert!(alice.word("/waitlistId").starts_with("wl-"), "{}", alice.text);
+    assert!(alice.text_at("/waitlistId").starts_with("wl-"), "{}", alice.text);
     assert_eq!((alice.at("/position"), alice.at("/quantity")), (&json!(1), &json!(2)));
-    assert!(!alice.word("/estimatedNotification").is_empty(), "{}", alice.text);
+    assert!(!alice.text_at("/estimatedNotification").is_empty(), "{}", alice.text);
     let bob = join(&server, &event, "bob", json!({"quantity": 1})).await;
-    assert_ne!(bob.word("/waitlistId"), alice.word("/waitlistId"));
+    assert_ne!(bob.text_at("/waitlistId"), alice.text_at("/waitlistId"));
     assert_eq!(mine(&server, &event, "alice").await.json, alice.json);
     assert_eq!(leave(&server, &event, "alice").await.status, 204);
     let left = mine(&server, &event, "alice").await;
@@ -146,12 +146,12 @@ async fn an_entry_can_be_asked_for_and_is_answered_in_the_words_of_shops() {
     ] {
         let wrong = join(&server, &event, "dora", body).await;
         wrong.problem(422, "invalid");
-        assert_eq!(wrong.word("/field"), field);
+        assert_eq!(wrong.text_at("/field"), field);
     }
 }
 
 #[tokio::test]
-async fn wrong_wishes_are_told_what_is_wrong() {
+async fn invalid_waitlist_requests_get_specific_errors() {
     let server = Server::new();
     let event = server.event().await;
     let one = || json!({"quantity": 1});
@@ -162,7 +162,7 @@ async fn wrong_wishes_are_told_what_is_wrong() {
     for quantity in [0, 33] {
         let refused = join(&server, &event, "alice", json!({"quantity": quantity})).await;
         refused.problem(422, "invalid");
-        assert_eq!(refused.word("/field"), "quantity");
+        assert_eq!(refused.text_at("/field"), "quantity");
     }
     let unknown = json!({"quantity": 1, "categories": ["Roof"]});
     let refused = join(&server, &event, "alice", unknown).await;
@@ -200,9 +200,9 @@ async fn organisers_set_the_rules_and_see_who_waits() {
         entries.map(|it| it["entry"].as_u64().unwrap()).collect()
     };
     let first = entries("?limit=1", "organiser").await;
-    assert_eq!((numbers(&first), first.word("/nextCursor")), (vec![0], "1"));
-    assert_eq!(first.word("/entries/0/status"), "OFFERED");
-    assert!(!first.word("/entries/0/userId").is_empty());
+    assert_eq!((numbers(&first), first.text_at("/nextCursor")), (vec![0], "1"));
+    assert_eq!(first.text_at("/entries/0/status"), "OFFERED");
+    assert!(!first.text_at("/entries/0/userId").is_empty());
     assert_eq!(
         (first.at("/waitlist/offered"), first.at("/waitlist/offerSeconds")),
         (&json!(1), &json!(60))

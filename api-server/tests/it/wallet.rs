@@ -83,7 +83,7 @@ fn claims_of(assertion: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_link_is_short_and_names_a_pass_that_follows_its_event() {
+async fn save_link_is_short_and_pass_follows_event_changes() {
     let made = Made::default();
     let google = Router::new()
         .route("/token", post(token))
@@ -105,7 +105,7 @@ async fn a_link_is_short_and_names_a_pass_that_follows_its_event() {
     let event = server.event_with(&venue, json!({"name": name})).await;
     let booked = server.book(&event, "alice").await;
     let paid = server.pay(&booked, "alice").await;
-    let ticket = paid.word("/tickets/0/ticketId");
+    let ticket = paid.text_at("/tickets/0/ticketId");
     let path = format!("/tickets/{ticket}/download?format=google-wallet");
     let pass = format!("{ISSUER}.{ticket}.0");
     for date in ["2099-12-15T19:00:00Z", "2099-12-16T19:00:00Z"] {
@@ -115,7 +115,7 @@ async fn a_link_is_short_and_names_a_pass_that_follows_its_event() {
         assert_eq!(moved.status, 200, "{}", moved.text);
         let link = server.get(&path, "alice").await;
         assert_eq!(link.status, 200, "{}", link.text);
-        let saved = link.word("/saveUrl").strip_prefix("https://pay.google.com/gp/v/save/");
+        let saved = link.text_at("/saveUrl").strip_prefix("https://pay.google.com/gp/v/save/");
         let token = saved.unwrap();
         assert!(token.len() < TOKEN_CHARS_MAX, "{} characters", token.len());
         let claims = claims(token, "google");

@@ -18,7 +18,7 @@ fn links(page: &str) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn a_page_names_files_that_browsers_keep_for_good() {
+async fn page_links_to_versioned_immutable_assets() {
     let server = Server::new();
     let page = get(&server, "/desk/", &[]).await;
     assert_eq!(page.status, 200);

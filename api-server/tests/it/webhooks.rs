@@ -1,4 +1,4 @@
-//! Notices that the provider sends by itself: twice, late, in another order, forged, or not at all.
+//! The payment provider's webhooks: duplicated, late, reordered, forged or missing.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ async fn booked() -> (Psp, Server, BookingId) {
     let psp = Psp::start().await.unwrap();
     let server = Server::with_provider(Arc::new(psp.client(true)));
     let event = server.event().await;
-    let booking = server.book(&event, "alice").await.word("/bookingId").parse().unwrap();
+    let booking = server.book(&event, "alice").await.text_at("/bookingId").parse().unwrap();
     (psp, server, booking)
 }
 
@@ -46,7 +46,7 @@ pub(crate) async fn tell(server: &Server, event: &Value) -> Reply {
 }
 
 #[tokio::test]
-async fn p6_events_twice_late_and_in_any_order_end_as_one_in_order() {
+async fn p6_duplicate_late_and_reordered_webhooks_give_same_result() {
     for order in 0..3 {
         let (psp, server, booking) = booked().await;
         let asked = pay(&server, booking, "pm_card_threeDSecure2Required").await;
@@ -73,13 +73,13 @@ async fn p6_events_twice_late_and_in_any_order_end_as_one_in_order() {
 }
 
 #[tokio::test]
-async fn a_body_is_not_believed() {
+async fn webhook_body_is_not_trusted() {
     let (psp, server, booking) = booked().await;
     let asked = pay(&server, booking, "pm_card_threeDSecure2Required").await;
     let mut lie = psp.events()[0].clone();
     lie["type"] = json!("payment_intent.succeeded");
     lie["data"]["object"]["status"] = json!("succeeded");
-    assert_eq!(lie["data"]["object"]["id"], asked.word("/paymentId"));
+    assert_eq!(lie["data"]["object"]["id"], asked.text_at("/paymentId"));
     assert_eq!(tell(&server, &lie).await.status, 200);
     assert_eq!(server.cluster.booking_now(booking).await.state, BookingState::Paying);
     let foreign = json!({"type": "payment_intent.succeeded", "data": {"object": {"id": "pi_x"}}});
@@ -89,7 +89,7 @@ async fn a_body_is_not_believed() {
 }
 
 #[tokio::test]
-async fn only_what_is_signed_about_now_is_taken() {
+async fn only_recently_signed_webhooks_are_accepted() {
     let (_, server, _) = booked().await;
     let body = json!({"type": "x", "data": {"object": {}}}).to_string();
     let now = now_s();
@@ -115,7 +115,7 @@ async fn only_what_is_signed_about_now_is_taken() {
 }
 
 #[tokio::test]
-async fn what_can_not_be_looked_at_now_is_asked_for_again() {
+async fn webhook_that_cannot_be_checked_asks_for_redelivery() {
     let (psp, server, booking) = booked().await;
     assert_eq!(pay(&server, booking, "pm_card_visa").await.status, 200);
     psp.dispute("dp_1", "pi_0", 16_000, "needs_response");
@@ -132,7 +132,7 @@ async fn what_can_not_be_looked_at_now_is_asked_for_again() {
 }
 
 #[tokio::test]
-async fn a_chargeback_is_on_record_once_and_comes_again_when_it_is_won() {
+async fn chargeback_is_recorded_once_and_reversed_when_won() {
     let (psp, server, booking) = booked().await;
     assert_eq!(pay(&server, booking, "pm_card_visa").await.status, 200);
     psp.dispute("dp_0", "pi_0", 16_000, "warning_needs_response");
@@ -161,7 +161,7 @@ async fn a_chargeback_is_on_record_once_and_comes_again_when_it_is_won() {
 }
 
 #[tokio::test]
-async fn refunds_by_hand_are_noticed_and_change_nothing() {
+async fn manual_refunds_are_detected_and_change_nothing() {
     let (psp, server, booking) = booked().await;
     assert_eq!(pay(&server, booking, "pm_card_visa").await.status, 200);
     psp.refund_manually("pi_0", 5_000);
@@ -172,18 +172,18 @@ async fn refunds_by_hand_are_noticed_and_change_nothing() {
 }
 
 #[tokio::test]
-async fn what_went_back_by_hand_is_not_owed_for_ever() {
+async fn manually_refunded_amount_is_no_longer_owed() {
     let (psp, server, booking) = booked().await;
     assert_eq!(pay(&server, booking, "pm_card_visa").await.status, 200);
     psp.refund_manually("pi_0", 16_000);
     let path = format!("/bookings/{booking}/refund");
     let back = server.post(&path, "organiser", json!({"reason": "ill"})).await;
-    assert_eq!(back.word("/refunds/0/status"), "PAID", "{}", back.text);
+    assert_eq!(back.text_at("/refunds/0/status"), "PAID", "{}", back.text);
     assert_eq!(psp.account(&booking.to_string()).refunded, 16_000);
 }
 
 #[tokio::test]
-async fn p6_a_charge_out_of_turn_goes_back() {
+async fn p6_unexpected_charge_is_refunded() {
     let (psp, server, booking) = booked().await;
     let declined = pay(&server, booking, "pm_card_visa_chargeDeclined").await;
     declined.problem(402, "card-declined");
@@ -201,12 +201,12 @@ async fn p6_a_charge_out_of_turn_goes_back() {
 }
 
 #[tokio::test]
-async fn a_provider_that_is_down_is_not_asked_for_a_while_and_that_is_told_at_once() {
+async fn circuit_breaker_fails_fast_while_provider_is_down() {
     let psp = Psp::start().await.unwrap();
     let guarded = CircuitBreaker::new(Arc::new(psp.client(true)));
     let server = Server::with_provider(Arc::new(guarded));
     let event = server.event().await;
-    let booking = server.book(&event, "alice").await.word("/bookingId").parse().unwrap();
+    let booking = server.book(&event, "alice").await.text_at("/bookingId").parse().unwrap();
     psp.set_down(true);
     for number in 0..5 {
         // With a key, as pages send it: the server first looks for an earlier payment with this key, and finds none to
@@ -228,17 +228,22 @@ async fn a_provider_that_is_down_is_not_asked_for_a_while_and_that_is_told_at_on
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_probe_finds_out_that_a_provider_answers_again() {
+async fn circuit_breaker_closes_after_one_successful_probe() {
     use api_payments::provider::{Error, NewIntent, Provider};
     use api_payments::sandbox::Sandbox;
     use futures_util::future::join_all;
 
-    use crate::gate::{Gate, Gated, Mood};
+    use crate::gate::{CrashPoint, CrashingProvider, ProviderFault};
     let dir = tempfile::tempdir().unwrap();
     let inner = Arc::new(Sandbox::open(&dir.path().join("ledger.jsonl")).unwrap());
-    // Each of the five silent calls passes the gate twice, so the probe is the one that stops there.
-    let gate = Gate::new(10);
-    let gated = Gated { inner, gate: Arc::clone(&gate), create: Mood::Silent, mood: Mood::Answers };
+    // Each of the five silent calls passes two crash points, so the probe is the one that stops there.
+    let gate = CrashPoint::new(10);
+    let gated = CrashingProvider {
+        inner,
+        gate: Arc::clone(&gate),
+        create: ProviderFault::RequestLost,
+        fault: ProviderFault::None,
+    };
     let guarded = CircuitBreaker::new(Arc::new(gated));
     let new = NewIntent {
         key: "k".to_owned(),
@@ -272,7 +277,7 @@ async fn one_probe_finds_out_that_a_provider_answers_again() {
 }
 
 #[tokio::test]
-async fn p6_who_asks_again_while_the_provider_is_down_is_not_told_that_nothing_was_charged() {
+async fn p6_retry_while_provider_is_down_does_not_claim_nothing_was_charged() {
     let (psp, server, booking) = booked().await;
     let path = format!("/bookings/{booking}/payment");
     let pay = async || {

@@ -22,7 +22,7 @@ async fn event(server: &Server, price: f64) -> String {
 }
 
 async fn pay(server: &Server, booked: &Reply, method: &str) -> Reply {
-    let path = format!("/bookings/{}/payment", booked.word("/bookingId"));
+    let path = format!("/bookings/{}/payment", booked.text_at("/bookingId"));
     let body = json!({"paymentMethodId": method, "amount": booked.at("/totalAmount")});
     server.post(&path, "alice", body).await
 }
@@ -34,7 +34,7 @@ async fn paid(fake: &Fake, server: &Server, event: &str) -> String {
     fake.approve_all();
     let paid = pay(server, &booked, "paypal").await;
     assert_eq!(paid.status, 200, "{}", paid.text);
-    booked.word("/bookingId").to_owned()
+    booked.text_at("/bookingId").to_owned()
 }
 
 /// Gives one place back: amount, state and name of the refund.
@@ -52,7 +52,7 @@ fn told(amount: f64, name: &str) -> (Value, String, String) {
 }
 
 #[tokio::test]
-async fn p6_seat_by_seat_all_that_was_charged_goes_back() {
+async fn p6_seat_by_seat_refunds_total_the_charge() {
     let fake = Fake::start().await;
     let server = Server::with_provider(fake.client(true).await);
     let booking = paid(&fake, &server, &event(&server, 40.5).await).await;
@@ -64,7 +64,7 @@ async fn p6_seat_by_seat_all_that_was_charged_goes_back() {
 }
 
 #[tokio::test]
-async fn a_policy_s_fractions_are_settled_and_never_paid_twice() {
+async fn fractional_policy_refunds_are_settled_and_never_paid_twice() {
     let fake = Fake::start().await;
     let server = Server::with_provider(fake.client(true).await);
     let event = event(&server, 40.5).await;
@@ -88,9 +88,9 @@ async fn a_total_with_a_fraction_is_refused_before_the_hold_is_touched() {
     let booked = server.book(&event(&server, 140.25).await, "alice").await;
     let refused = pay(&server, &booked, "paypal").await;
     refused.problem(422, "invalid");
-    assert_eq!(refused.word("/field"), "paymentMethodId");
-    assert!(refused.word("/detail").contains("HUF\u{a0}280.50"), "{}", refused.text);
-    let id: BookingId = booked.word("/bookingId").parse().unwrap();
+    assert_eq!(refused.text_at("/field"), "paymentMethodId");
+    assert!(refused.text_at("/detail").contains("HUF\u{a0}280.50"), "{}", refused.text);
+    let id: BookingId = booked.text_at("/bookingId").parse().unwrap();
     let booking = server.cluster.booking_now(id).await;
     assert_eq!((booking.state, booking.attempt), (BookingState::Held, 0));
     assert_eq!(pay(&server, &booked, "pm_card_visa").await.status, 200);
@@ -99,7 +99,7 @@ async fn a_total_with_a_fraction_is_refused_before_the_hold_is_touched() {
 }
 
 #[tokio::test]
-async fn the_shop_says_who_can_not_take_a_total_with_a_fraction() {
+async fn shop_names_provider_that_cannot_charge_fractional_total() {
     let fake = Fake::start().await;
     let server = Server::with_provider(fake.client(true).await);
     let mut browser = Browser::new(&server);

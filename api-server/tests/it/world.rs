@@ -43,12 +43,12 @@ const ACCOUNTS: [&str; 9] = [
 /// A server with its test data.
 pub(crate) struct World {
     pub(crate) server: Server,
-    things: Things,
+    fixtures: Fixtures,
 }
 
-/// The bookings, the tickets, the keys and the letters are Alice's. The event is organiser's, or the organisation's.
+/// The bookings, the tickets, the keys and the emails are Alice's. The event is organiser's, or the organisation's.
 #[derive(Clone, Default)]
-pub(crate) struct Things {
+pub(crate) struct Fixtures {
     pub(crate) organisation: String,
     /// True if the event is the organisation's.
     pub(crate) is_owned: bool,
@@ -79,12 +79,12 @@ pub(crate) struct Things {
     pub(crate) webhook: String,
     pub(crate) invitation: String,
     pub(crate) refresh_token: String,
-    pub(crate) letters: Letters,
+    pub(crate) emails: EmailTokens,
 }
 
-/// Tokens of the links in Alice's letters.
+/// Tokens of the links in Alice's emails.
 #[derive(Clone, Default)]
-pub(crate) struct Letters {
+pub(crate) struct EmailTokens {
     pub(crate) verification: String,
     pub(crate) reset: String,
     pub(crate) invitation: String,
@@ -94,14 +94,14 @@ pub(crate) struct Letters {
 struct Model {
     cluster: Cluster,
     /// Ledger of the payment provider.
-    books: String,
-    things: Things,
+    ledger: String,
+    fixtures: Fixtures,
 }
 
 impl Deref for World {
-    type Target = Things;
-    fn deref(&self) -> &Things {
-        &self.things
+    type Target = Fixtures;
+    fn deref(&self) -> &Fixtures {
+        &self.fixtures
     }
 }
 
@@ -117,8 +117,8 @@ impl World {
     }
 
     fn like(model: &Model) -> Self {
-        let server = Server::resumed(model.cluster.copy(), &model.books);
-        Self { server, things: model.things.clone() }
+        let server = Server::resumed(model.cluster.copy(), &model.ledger);
+        Self { server, fixtures: model.fixtures.clone() }
     }
 
     /// Gives a new resource the same owner as the event.
@@ -137,13 +137,13 @@ impl Model {
         let server = Server::new();
         let builder =
             Builder { server: &server, who: if is_owned { "admin" } else { "organiser" } };
-        let mut things = Things { is_owned, ..Things::default() };
-        builder.people(&mut things).await;
-        builder.event(&mut things).await;
-        builder.bookings(&mut things).await;
-        builder.offer(&things).await;
-        let books = std::fs::read_to_string(server.ledger()).unwrap();
-        Self { cluster: server.cluster.copy(), books, things }
+        let mut fixtures = Fixtures { is_owned, ..Fixtures::default() };
+        builder.people(&mut fixtures).await;
+        builder.event(&mut fixtures).await;
+        builder.bookings(&mut fixtures).await;
+        builder.offer(&fixtures).await;
+        let ledger = std::fs::read_to_string(server.ledger()).unwrap();
+        Self { cluster: server.cluster.copy(), ledger, fixtures }
     }
 }
 
@@ -166,16 +166,16 @@ impl Builder<'_> {
         self.ask(Method::POST, path, who, body).await
     }
 
-    /// Returns the token of the link to `page`, in the newest of so many letters.
+    /// Returns the token of the link to `page`, in the newest of so many emails.
     async fn letter(&self, count: usize, page: &str) -> String {
-        let letters = self.server.until_letters(count).await;
+        let emails = self.server.until_emails(count).await;
         let start = format!("https://shop.example/{page}?token=");
-        let mut links = letters.iter().filter_map(|letter| letter.split_once(&start));
+        let mut links = emails.iter().filter_map(|message| message.split_once(&start));
         let (_, rest) = links.next().expect("a letter with such a link");
         rest.split_whitespace().next().unwrap().to_owned()
     }
 
-    async fn people(&self, things: &mut Things) {
+    async fn people(&self, fixtures: &mut Fixtures) {
         let cluster = &self.server.cluster;
         // The weakest possible parameters: the hash is checked hundreds of times.
         let params = Params::new(8, 1, 1, None).unwrap();
@@ -184,52 +184,53 @@ impl Builder<'_> {
             weak.hash_password_with_salt(PASSWORD.as_bytes(), &[7; 16]).unwrap();
         let hash = hash.to_string();
         for name in ACCOUNTS {
-            cluster.enrol(name, &hash).await;
+            cluster.add_user(name, &hash).await;
         }
         let member = |&(name, role): &(&str, MemberRole)| (subject::user_id(name), role);
-        let organisation = cluster.found(70, &MEMBERS.iter().map(member).collect::<Vec<_>>()).await;
-        cluster.found(71, &[(subject::user_id("rival"), MemberRole::Owner)]).await;
-        things.organisation = organisation.to_string();
+        let organisation =
+            cluster.add_organisation(70, &MEMBERS.iter().map(member).collect::<Vec<_>>()).await;
+        cluster.add_organisation(71, &[(subject::user_id("rival"), MemberRole::Owner)]).await;
+        fixtures.organisation = organisation.to_string();
 
         let login = json!({"email": "alice@example.org", "password": PASSWORD});
         let session = self.post("/auth/login", "", login).await;
-        things.refresh_token = session.word("/refreshToken").to_owned();
+        fixtures.refresh_token = session.text_at("/refreshToken").to_owned();
         let key = json!({"name": "till", "scopes": ["bookings:read"]});
         let made = self.post("/users/me/api-keys", "alice", key).await;
-        things.user_key = made.word("/id").to_owned();
+        fixtures.user_key = made.text_at("/id").to_owned();
         let base = format!("/organisations/{organisation}");
         let key = json!({"name": "till", "role": "seller", "scopes": ["bookings:write"]});
         let made = self.post(&format!("{base}/api-keys"), "admin", key).await;
-        things.organisation_key = made.word("/id").to_owned();
+        fixtures.organisation_key = made.text_at("/id").to_owned();
         let called = json!({"url": NOBODY});
         let made = self.post(&format!("{base}/webhooks"), "admin", called).await;
-        things.webhook = made.word("/id").to_owned();
+        fixtures.webhook = made.text_at("/id").to_owned();
 
         self.post("/users/me/verification", "alice", json!(null)).await;
-        things.letters.verification = self.letter(2, "verify-email").await;
+        fixtures.emails.verification = self.letter(2, "verify-email").await;
         let forgotten = json!({"email": "alice@example.org"});
         self.post("/auth/password-reset", "", forgotten).await;
-        things.letters.reset = self.letter(3, "reset-password").await;
+        fixtures.emails.reset = self.letter(3, "reset-password").await;
         let invitation = json!({"email": "alice@example.org", "role": "seller"});
         let invited = self.post(&format!("{base}/invitations"), "admin", invitation).await;
-        things.invitation = invited.word("/id").to_owned();
-        things.letters.invitation = self.letter(4, "join").await;
+        fixtures.invitation = invited.text_at("/id").to_owned();
+        fixtures.emails.invitation = self.letter(4, "join").await;
     }
 
-    async fn event(&self, things: &mut Things) {
-        let owner = match things.is_owned {
-            true => json!({"organisationId": things.organisation}),
+    async fn event(&self, fixtures: &mut Fixtures) {
+        let owner = match fixtures.is_owned {
+            true => json!({"organisationId": fixtures.organisation}),
             false => json!({}),
         };
         let made = self.post("/venues", self.who, changed(hall(), &owner)).await;
-        things.venue = made.word("/id").to_owned();
-        things.guarded = self.server.event_by(self.who, &things.venue, owner.clone()).await;
-        let queue = format!("/events/{}/queue", things.guarded);
+        fixtures.venue = made.text_at("/id").to_owned();
+        fixtures.guarded = self.server.event_by(self.who, &fixtures.venue, owner.clone()).await;
+        let queue = format!("/events/{}/queue", fixtures.guarded);
         self.post(&queue, self.who, json!({})).await;
         self.post(&format!("{queue}/place"), "alice", json!(null)).await;
-        things.event = self.server.event_by(self.who, &things.venue, owner).await;
-        things.seats = self.server.seats(&things.event).await;
-        let base = format!("/events/{}", things.event);
+        fixtures.event = self.server.event_by(self.who, &fixtures.venue, owner).await;
+        fixtures.seats = self.server.seats(&fixtures.event).await;
+        let base = format!("/events/{}", fixtures.event);
         let policy = json!({"hoursBefore": 1});
         self.ask(Method::PUT, &format!("{base}/refund-policy"), self.who, policy).await;
         for (code, percent) in [("HALF", 50), ("GIFT", 100)] {
@@ -241,14 +242,14 @@ impl Builder<'_> {
         self.post(&format!("{channel}/codes"), self.who, json!({"codes": ["fan-1"]})).await;
     }
 
-    async fn bookings(&self, things: &mut Things) {
-        let mut seats = things.seats[3..].iter();
+    async fn bookings(&self, fixtures: &mut Fixtures) {
+        let mut seats = fixtures.seats[3..].iter();
         let mut book = async |count: usize| {
             let seats: Vec<_> = seats.by_ref().take(count).collect();
-            let body = json!({"eventId": things.event, "seatIds": seats});
+            let body = json!({"eventId": fixtures.event, "seatIds": seats});
             self.post("/bookings", "alice", body).await
         };
-        let id = |reply: &Reply| reply.word("/bookingId").to_owned();
+        let id = |reply: &Reply| reply.text_at("/bookingId").to_owned();
         let (held, free) = (id(&book(2).await), id(&book(1).await));
         // Sellers correct the details that a customer has given.
         let buyer = json!({"name": "Alice"});
@@ -261,36 +262,36 @@ impl Builder<'_> {
 
         let gift = json!({"code": "GIFT"});
         self.post(&format!("/bookings/{free}/promotion"), "alice", gift).await;
-        (things.held, things.free, things.paid) = (held, free, id(&paid));
-        things.ticket = paid.word("/tickets/0/ticketId").to_owned();
-        things.code = paid.word("/tickets/0/code").to_owned();
+        (fixtures.held, fixtures.free, fixtures.paid) = (held, free, id(&paid));
+        fixtures.ticket = paid.text_at("/tickets/0/ticketId").to_owned();
+        fixtures.code = paid.text_at("/tickets/0/code").to_owned();
 
-        things.disputed = id(&disputed);
-        things.used_ticket = disputed.word("/tickets/0/ticketId").to_owned();
+        fixtures.disputed = id(&disputed);
+        fixtures.used_ticket = disputed.text_at("/tickets/0/ticketId").to_owned();
         let used = json!({"code": disputed.at("/tickets/0/code"), "door": "North"});
         self.post("/tickets/redeem", self.who, used).await;
         let taken = json!({"reference": "arn-7", "amount": 80, "reason": "fraudulent"});
-        self.post(&format!("/bookings/{}/chargebacks", things.disputed), self.who, taken).await;
+        self.post(&format!("/bookings/{}/chargebacks", fixtures.disputed), self.who, taken).await;
 
         let cash = json!({"tender": "cash", "amount": 80, "reference": "till-1"});
         self.post(&format!("/bookings/{owed}/confirm-direct"), self.who, cash).await;
         self.post(&format!("/bookings/{owed}/refund"), self.who, json!({"reason": "rain"})).await;
-        things.owed = owed;
+        fixtures.owed = owed;
 
         let card = json!({"paymentMethodId": "pm_card_threeDSecure2Required", "amount": 80});
         let asked = self.post(&format!("/bookings/{asked}/payment"), "alice", card).await;
-        things.payment = asked.word("/paymentId").to_owned();
-        things.payment_secret = asked.word("/action/clientSecret").to_owned();
+        fixtures.payment = asked.text_at("/paymentId").to_owned();
+        fixtures.payment_secret = asked.text_at("/action/clientSecret").to_owned();
     }
 
     /// The floor is sold out; Alice waits for a place, and one is given back.
-    async fn offer(&self, things: &Things) {
+    async fn offer(&self, fixtures: &Fixtures) {
         let best = json!({"quantity": 2, "categories": ["Floor"]});
-        let body = json!({"eventId": things.event, "bestAvailable": best});
+        let body = json!({"eventId": fixtures.event, "bestAvailable": best});
         let floor = self.post("/bookings", "carol", body).await;
-        let path = format!("/events/{}/waitlist", things.event);
+        let path = format!("/events/{}/waitlist", fixtures.event);
         self.post(&path, "alice", wish()).await;
-        let path = format!("/bookings/{}/release", floor.word("/bookingId"));
+        let path = format!("/bookings/{}/release", floor.text_at("/bookingId"));
         self.post(&path, "carol", json!({"places": [0]})).await;
     }
 }

@@ -4,8 +4,8 @@
 //! of the inventory.
 //!
 //! ```text
-//!   server ──> client ──> Way (faults, gate) ──> Site ──> node ──> Raft ──> state
-//!   test   ──> client ───────────────────────────^
+//!   server ──> client ──> FaultyTransport ──> LocalNode ──> node ──> Raft ──> state
+//!   test   ──> client ─────────────────────────^
 //! ```
 //!
 //! - Its tasks run on the runtime of the test, and end with the last handle.
@@ -25,20 +25,20 @@ use rowlock_client::types::{Booking, BookingId, Change, OrganisationId, ShardId,
 use rowlock_client::{CLUSTER, Client, Config, key, subject};
 use rowlock_core::{RecordKey, State};
 
-use self::site::{ADDRESS, Site};
+use self::site::{ADDRESS, LocalNode};
 pub(crate) use self::way::{BEHIND_MS, Faults, PANIC};
-use self::way::{RETRY_MAX, Way};
-use crate::gate::Gate;
+use self::way::{FaultyTransport, RETRY_MAX};
+use crate::gate::CrashPoint;
 
 /// Cheap to clone; all clones share one inventory. Used as a client, it is not affected by faults.
 #[derive(Clone, Debug)]
 pub(crate) struct Cluster {
-    site: Arc<Site>,
+    site: Arc<LocalNode>,
     client: Client,
     /// Faults injected into the calls of servers.
     pub(crate) faults: Arc<Faults>,
     /// Point at which a server with this handle dies.
-    gate: Option<Arc<Gate>>,
+    gate: Option<Arc<CrashPoint>>,
 }
 
 impl Deref for Cluster {
@@ -60,10 +60,10 @@ impl Cluster {
     /// Creates an empty inventory whose clock shows the current time.
     pub(crate) fn new() -> Self {
         let now_ms = jiff::Timestamp::now().as_millisecond();
-        Self::on(Site::new(u64::try_from(now_ms).unwrap()))
+        Self::on(LocalNode::new(u64::try_from(now_ms).unwrap()))
     }
 
-    fn on(site: Site) -> Self {
+    fn on(site: LocalNode) -> Self {
         let site = Arc::new(site);
         let client = client(Arc::clone(&site) as Arc<dyn Transport>);
         Self { site, client, faults: Arc::default(), gate: None }
@@ -75,13 +75,13 @@ impl Cluster {
     }
 
     /// The same inventory for a server that dies at `gate`.
-    pub(crate) fn gated(&self, gate: &Arc<Gate>) -> Self {
+    pub(crate) fn crashing_at(&self, gate: &Arc<CrashPoint>) -> Self {
         Self { gate: Some(Arc::clone(gate)), ..self.clone() }
     }
 
     /// Returns the client by which a server reaches the cluster.
-    pub(crate) fn served(&self) -> Client {
-        client(Arc::new(Way::new(self.clone())))
+    pub(crate) fn server_client(&self) -> Client {
+        client(Arc::new(FaultyTransport::new(self.clone())))
     }
 
     pub(crate) fn clock_ms(&self) -> u64 {
@@ -97,8 +97,8 @@ impl Cluster {
         self.client.booking(id).await.unwrap().value
     }
 
-    async fn read<T>(&self, look: impl FnOnce(&State) -> T) -> T {
-        self.site.state().await.read(look).unwrap()
+    async fn read<T>(&self, query: impl FnOnce(&State) -> T) -> T {
+        self.site.state().await.read(query).unwrap()
     }
 
     /// Returns the revision of the last change.
@@ -124,8 +124,8 @@ impl Cluster {
     /// Returns all records that a refused request must not change. Left out are seat maps, which are named by their
     /// content; answers that are kept for repeated requests; positions of consumers, and copies in users' records; and
     /// tills, which count for nobody until a shift names them.
-    pub(crate) async fn known(&self) -> BTreeMap<RecordKey, Vec<u8>> {
-        let look = |state: &State| {
+    pub(crate) async fn records(&self) -> BTreeMap<RecordKey, Vec<u8>> {
+        let query = |state: &State| {
             let all = state.record_keys().into_iter().filter(|key| {
                 !matches!(
                     key,
@@ -141,21 +141,21 @@ impl Cluster {
             });
             all.map(|key| (key, state.encode_record(key).unwrap_or_default())).collect()
         };
-        self.read(look).await
+        self.read(query).await
     }
 
-    /// Returns the keys whose records changed since [`Self::known`] returned `before`.
+    /// Returns the keys whose records changed since [`Self::records`] returned `before`.
     pub(crate) async fn changed_since(
         &self,
         before: &BTreeMap<RecordKey, Vec<u8>>,
     ) -> Vec<RecordKey> {
-        let now = self.known().await;
+        let now = self.records().await;
         let keys: BTreeSet<_> = before.keys().chain(now.keys()).copied().collect();
         keys.into_iter().filter(|key| before.get(key) != now.get(key)).collect()
     }
 
     /// Creates an account for a user whose tokens are made by the tests.
-    pub(crate) async fn enrol(&self, name: &str, password_hash: &str) -> UserId {
+    pub(crate) async fn add_user(&self, name: &str, password_hash: &str) -> UserId {
         let id = subject::user_id(name);
         let user = User {
             email: format!("{name}@example.org"),
@@ -169,8 +169,8 @@ impl Cluster {
         id
     }
 
-    /// An organisation with these members, the first of whom is its owner.
-    pub(crate) async fn found(
+    /// Creates an organisation with these members, the first of whom is its owner.
+    pub(crate) async fn add_organisation(
         &self,
         number: u128,
         members: &[(UserId, MemberRole)],

@@ -29,13 +29,13 @@ const CALL_TIMEOUT_MS: u32 = 60_000;
 
 /// Clock that stands still until a test moves it.
 #[derive(Debug)]
-struct HandTime {
+struct ManualClock {
     base: Instant,
     start_ms: u64,
     passed_ms: AtomicU64,
 }
 
-impl HandTime {
+impl ManualClock {
     fn new(start_ms: u64) -> Self {
         Self { base: Instant::now(), start_ms, passed_ms: AtomicU64::new(0) }
     }
@@ -45,7 +45,7 @@ impl HandTime {
     }
 }
 
-impl Time for HandTime {
+impl Time for ManualClock {
     fn now(&self) -> Instant {
         self.base + Duration::from_millis(self.passed_ms.load(Ordering::SeqCst))
     }
@@ -56,9 +56,9 @@ impl Time for HandTime {
 
 /// There is no other node to ask.
 #[derive(Clone, Debug)]
-struct Nobody;
+struct NoPeers;
 
-impl SimulatedNetwork for Nobody {
+impl SimulatedNetwork for NoPeers {
     fn ask(&self, _: NodeId, _: Request) -> BoxFuture<'_, Option<Reply>> {
         Box::pin(async { None })
     }
@@ -71,24 +71,24 @@ struct Running {
     _log_writer: JoinSet<()>,
 }
 
-/// See the module.
+/// See the module documentation.
 #[derive(Debug)]
-pub(super) struct Site {
+pub(super) struct LocalNode {
     engine: MemEngine,
-    time: Arc<HandTime>,
+    time: Arc<ManualClock>,
     /// Clock time of the last command that was sent to advance the log's time.
-    heard_ms: AtomicU64,
+    ticked_ms: AtomicU64,
     running: OnceCell<Running>,
 }
 
-impl Site {
+impl LocalNode {
     pub(super) fn new(now_ms: u64) -> Self {
         Self::on(MemEngine::new(), now_ms)
     }
 
     fn on(engine: MemEngine, now_ms: u64) -> Self {
-        let (time, heard_ms) = (Arc::new(HandTime::new(now_ms)), AtomicU64::new(0));
-        Self { engine, time, heard_ms, running: OnceCell::new() }
+        let (time, ticked_ms) = (Arc::new(ManualClock::new(now_ms)), AtomicU64::new(0));
+        Self { engine, time, ticked_ms, running: OnceCell::new() }
     }
 
     /// Creates another node, on a copy of the disk.
@@ -112,7 +112,7 @@ impl Site {
         let given = World {
             engine: Arc::new(self.engine.clone()),
             time: Arc::clone(&self.time) as Arc<dyn Time>,
-            network: Arc::new(Nobody),
+            network: Arc::new(NoPeers),
             log_length: LogLength::default(),
             spares: 0,
         };
@@ -133,7 +133,7 @@ impl Site {
         let node = &self.running.get_or_init(|| self.open()).await.node;
         node.catch_up().await;
         let now_ms = self.clock_ms();
-        if self.heard_ms.swap(now_ms, Ordering::SeqCst) != now_ms {
+        if self.ticked_ms.swap(now_ms, Ordering::SeqCst) != now_ms {
             drop(node.serve(Request::Call(Box::new(tick()))).await);
             node.catch_up().await;
         }
@@ -168,7 +168,7 @@ impl Site {
     }
 }
 
-impl Transport for Site {
+impl Transport for LocalNode {
     fn call(
         &self,
         _: &str,

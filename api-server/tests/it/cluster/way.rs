@@ -40,7 +40,7 @@ pub(crate) struct Faults {
     /// Number of further calls until everything is unavailable.
     pub(crate) calls_left: AtomicU64,
     /// While set, nobody can read an organisation's members.
-    pub(crate) strangers: AtomicBool,
+    pub(crate) organisations_down: AtomicBool,
     /// The next read of an organisation is answered only once this receives a message, with the data from before.
     pub(crate) late: Mutex<Option<oneshot::Receiver<()>>>,
     /// While set, seat maps can't be read.
@@ -63,7 +63,7 @@ impl Default for Faults {
             panics: AtomicU64::new(0),
             down: AtomicBool::new(false),
             calls_left: AtomicU64::new(u64::MAX),
-            strangers: AtomicBool::new(false),
+            organisations_down: AtomicBool::new(false),
             late: Mutex::new(None),
             maps_down: AtomicBool::new(false),
             readable: AtomicU32::new(u32::MAX),
@@ -89,7 +89,7 @@ impl Faults {
                     assert!(!take(&self.panics), "{PANIC}");
                     false
                 }
-                Some(Query::GetOrganisation(_)) => self.strangers.load(Ordering::SeqCst),
+                Some(Query::GetOrganisation(_)) => self.organisations_down.load(Ordering::SeqCst),
                 Some(Query::GetSeatMap(_)) => self.maps_down.load(Ordering::SeqCst),
                 Some(Query::ListBookings(list)) => {
                     list.after_seq >= self.readable.load(Ordering::SeqCst)
@@ -113,12 +113,12 @@ impl Faults {
 #[derive(Debug)]
 struct Lists {
     lists: UserLists,
-    told: u64,
+    revision: u64,
 }
 
-/// See the module.
+/// See the module documentation.
 #[derive(Debug)]
-pub(super) struct Way {
+pub(super) struct FaultyTransport {
     cluster: Cluster,
     lists: tokio::sync::Mutex<Lists>,
 }
@@ -159,9 +159,9 @@ fn unavailable() -> v1::Answer {
     v1::Answer { id: 0, at: None, body: Some(v1::answer::Body::Retry(retry)) }
 }
 
-impl Way {
+impl FaultyTransport {
     pub(super) fn new(cluster: Cluster) -> Self {
-        let lists = Lists { lists: UserLists::new(cluster.client.clone()), told: 0 };
+        let lists = Lists { lists: UserLists::new(cluster.client.clone()), revision: 0 };
         Self { cluster, lists: tokio::sync::Mutex::new(lists) }
     }
 
@@ -172,18 +172,18 @@ impl Way {
     }
 
     /// Brings the lists of all users up to date.
-    async fn tell_users(&self) {
-        let Lists { lists, told } = &mut *self.lists.lock().await;
+    async fn update_user_lists(&self) {
+        let Lists { lists, revision } = &mut *self.lists.lock().await;
         // Updating the lists makes changes, too.
         loop {
-            let changes = self.cluster.changes(*told).await;
+            let changes = self.cluster.changes(*revision).await;
             let Some(last) = changes.last() else { return };
             lists.changes(ShardId(0), &changes).await.unwrap();
-            *told = last.revision;
+            *revision = last.revision;
         }
     }
 
-    async fn carry(&self, call: v1::Call) -> Result<v1::Answer, Broken> {
+    async fn forward(&self, call: v1::Call) -> Result<v1::Answer, Broken> {
         let Some(body) = &call.body else { return Err(Broken::Unsent) };
         if self.cluster.faults.prevents(body) {
             return Ok(unavailable());
@@ -196,15 +196,15 @@ impl Way {
             return Ok(answer);
         }
         if is_of_lists(body) {
-            self.tell_users().await;
+            self.update_user_lists().await;
         }
         let late =
             is_of_organisation(body).then(|| self.cluster.faults.late.lock().unwrap().take());
         let loses = is_attachment(body) && self.cluster.faults.lose_attach.load(Ordering::SeqCst);
         let answer = self.cluster.site.serve(call).await;
-        if let Some(Some(told)) = late {
+        if let Some(Some(release)) = late {
             // The sender may have gone away.
-            told.await.ok();
+            release.await.ok();
         }
         if loses {
             self.cluster.faults.down.store(true, Ordering::SeqCst);
@@ -214,7 +214,7 @@ impl Way {
     }
 }
 
-impl Transport for Way {
+impl Transport for FaultyTransport {
     fn call(
         &self,
         _: &str,
@@ -224,10 +224,10 @@ impl Transport for Way {
         let is_step = call.body.as_ref().is_some_and(is_step_of_payment);
         Box::pin(async move {
             if !is_step {
-                return self.carry(call).await;
+                return self.forward(call).await;
             }
             self.pass_gate().await;
-            let answer = self.carry(call).await;
+            let answer = self.forward(call).await;
             self.pass_gate().await;
             answer
         })
