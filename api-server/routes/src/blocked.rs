@@ -18,7 +18,7 @@ use utoipa::ToSchema;
 
 use crate::areas;
 use crate::fields::{REASON_BYTES_MAX, check_text};
-use crate::named_seats::{self, SeatSelection};
+use crate::seat_ids::{self, SeatSelection};
 use crate::subject::ManagedEvent;
 
 fn no_content_or_error(
@@ -64,7 +64,7 @@ pub(crate) async fn block(
     app.recent_requests.check(&request, body.fingerprint)?;
     let SeatsToBlock { seat_ids, reason } = body.value;
     check_text("reason", &reason, REASON_BYTES_MAX)?;
-    let (seats, key) = (named_seats::parse_selection(event, &seat_ids)?, request.key());
+    let (seats, key) = (seat_ids::parse_selection(event, &seat_ids)?, request.key());
     no_content_or_error(
         event,
         app.inventory.block_seats(event, &seats, &reason, caller.user, key).await,

@@ -18,7 +18,7 @@ use utoipa::ToSchema;
 
 use crate::codes::{self, ExistingCodes};
 use crate::fields::{CODE_BYTES_MAX, NAME_BYTES_MAX, check_text, parse_time};
-use crate::named_seats::SeatSelection;
+use crate::seat_ids::SeatSelection;
 use crate::subject::ManagedEvent;
 use crate::sums::{optional_limit, parse_limit};
 

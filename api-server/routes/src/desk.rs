@@ -18,8 +18,7 @@ use utoipa::ToSchema;
 
 use crate::areas::AreaRequest;
 use crate::best_available::BestAvailable;
-use crate::booked_money::TenderKind;
-use crate::booking_view::{BookingView, booking_response, hold_response};
+use crate::booking_view::{BookingView, TenderKind, booking_response, hold_response};
 use crate::bookings::with_metrics;
 use crate::buyers::{self, NewBuyer};
 use crate::cart::parse_cart;

@@ -6,10 +6,9 @@ use api_app::http::body::parses_as;
 
 use crate::{
     api_keys, auth, authentications, blocked, bookings, buyers, capacities, channels, chargebacks,
-    desk, doors, events, exchanges, holds, imports, lifecycle, messages, named_seats,
-    organisation_keys, organisation_webhooks, organisations, payments, promotions, refunds,
-    returns, risk, scans, shifts, taxes, terms, ticket_types, tickets, users, venues, waiting_room,
-    waitlist,
+    desk, doors, events, exchanges, holds, imports, lifecycle, messages, organisation_keys,
+    organisation_webhooks, organisations, payments, promotions, refunds, returns, risk, scans,
+    seat_ids, shifts, taxes, terms, ticket_types, tickets, users, venues, waiting_room, waitlist,
 };
 
 /// One decoder for each type of request body.
@@ -42,7 +41,7 @@ const DECODERS: &[fn(&[u8]) -> bool] = &[
     parses_as::<lifecycle::SalePause>,
     parses_as::<lifecycle::SaleEnd>,
     parses_as::<messages::NewMessage>,
-    parses_as::<named_seats::SeatSelection>,
+    parses_as::<seat_ids::SeatSelection>,
     parses_as::<organisation_keys::NewOrganisationApiKey>,
     parses_as::<organisation_webhooks::NewWebhook>,
     parses_as::<organisation_webhooks::WebhookPatch>,

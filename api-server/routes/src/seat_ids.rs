@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use api_base::problem::Problem;
 use rowlock_client::types::EventId;
 use rowlock_proto::{ErrorCode, SeatId};
+use serde::Deserialize;
 use serde_json::json;
+use utoipa::ToSchema;
 
 /// Maximum seats per booking.
 pub const SEATS_MAX: usize = 100;
@@ -63,4 +65,27 @@ pub(crate) fn parse_seat_ids_up_to(
         return refuse(ErrorCode::SeatRepeated, "the seats in seatIds are there twice", repeated);
     }
     Ok(seats)
+}
+
+/// Maximum seats that an organiser can allocate or block per request; the core has the same limit.
+const SELECTION_SEATS_MAX: usize = 10_000;
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct SeatSelection {
+    /// Each seat once.
+    #[schema(min_items = 1, max_items = 10000)]
+    seat_ids: Vec<String>,
+}
+
+impl SeatSelection {
+    /// Returns the seats as indexes of `event`.
+    pub(crate) fn validate(&self, event: EventId) -> Result<Vec<u32>, Problem> {
+        parse_selection(event, &self.seat_ids)
+    }
+}
+
+/// Like [`parse_seat_ids`], with the higher limit for organisers.
+pub(crate) fn parse_selection(event: EventId, ids: &[String]) -> Result<Vec<u32>, Problem> {
+    parse_seat_ids_up_to(event, ids, SELECTION_SEATS_MAX)
 }

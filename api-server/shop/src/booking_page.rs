@@ -18,7 +18,7 @@ use rowlock_client::types::{Booking, BookingState, Event, EventState};
 
 use crate::frame::{self, Notice};
 use crate::visitor::Visitor;
-use crate::{cards, checkout, more_time, order, returns};
+use crate::{cards, checkout, order, returns};
 
 pub(crate) async fn render(
     app: &App,
@@ -121,7 +121,7 @@ fn checkout(
                     (frame::countdown(booking.expires_ms, &event.spec.time_zone, left, &path))
                     "."
                 }
-                (more_time::extend_form(visitor, booking))
+                (checkout::extend_form(visitor, booking))
             }
             div.stack.order { (order) }
             div.stack {

@@ -7,7 +7,7 @@ use api_base::money;
 use api_base::query::encode;
 use api_payments::provider::CardForm;
 use maud::{Markup, html};
-use rowlock_client::types::Booking;
+use rowlock_client::types::{Booking, BookingState};
 
 use crate::visitor::Visitor;
 use crate::{cards, frame};
@@ -123,6 +123,22 @@ pub(crate) async fn buyer_form(app: &App, visitor: &Visitor, booking: &Booking) 
         @if visitor.account.is_none() {
             p.small { (t!("You need no account. If you have one: "))
                 a href={ "/sign-in?next=" (here) } { (t!("Sign in")) } }
+        }
+    }
+}
+
+/// Renders the button that extends the hold. The script reveals and announces it when little time
+/// is left.
+pub(crate) fn extend_form(visitor: &Visitor, booking: &Booking) -> Markup {
+    let can_extend = booking.state == BookingState::Held && !booking.extras.extended;
+    html! {
+        div #late role="status" {
+            @if can_extend {
+                form method="post" action={ "/bookings/" (booking.id) "/extend" } {
+                    (frame::form_token(visitor))
+                    button type="submit" { (t!("I need more time")) }
+                }
+            }
         }
     }
 }

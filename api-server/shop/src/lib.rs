@@ -22,7 +22,6 @@ mod guest;
 mod hall;
 mod invitation;
 mod language;
-mod more_time;
 mod my_tickets;
 mod order;
 mod paid;
