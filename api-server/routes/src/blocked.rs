@@ -18,8 +18,8 @@ use utoipa::ToSchema;
 
 use crate::areas;
 use crate::fields::{REASON_BYTES_MAX, check_text};
+use crate::managed_event::ManagedEvent;
 use crate::seat_ids::{self, SeatSelection};
-use crate::subject::ManagedEvent;
 
 fn no_content_or_error(
     event: EventId,

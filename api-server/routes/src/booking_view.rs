@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::areas::{self, BookedAreaView};
-use crate::returns::RefundPolicyView;
+use crate::refund_policy::RefundPolicyView;
 use crate::risk_view::RiskView;
 use crate::taxes::TaxLineView;
 use crate::tickets::{TicketView, ticket_views};

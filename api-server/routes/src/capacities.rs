@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::fields::{NAME_BYTES_MAX, check_text, parse_list};
-use crate::subject::ManagedEvent;
+use crate::managed_event::ManagedEvent;
 
 /// Maximum capacities per event; the core has the same limit.
 const CAPACITIES_MAX: usize = 32;

@@ -18,8 +18,8 @@ use utoipa::ToSchema;
 
 use crate::codes::{self, ExistingCodes};
 use crate::fields::{CODE_BYTES_MAX, NAME_BYTES_MAX, check_text, parse_time};
+use crate::managed_event::ManagedEvent;
 use crate::seat_ids::SeatSelection;
-use crate::subject::ManagedEvent;
 use crate::sums::{optional_limit, parse_limit};
 
 /// Maximum access codes added or revoked per request; the core has the same limit.

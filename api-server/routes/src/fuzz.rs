@@ -5,10 +5,11 @@
 use api_app::http::body::parses_as;
 
 use crate::{
-    api_keys, auth, authentications, blocked, bookings, buyers, capacities, channels, chargebacks,
-    desk, doors, events, exchanges, holds, imports, lifecycle, messages, organisation_keys,
-    organisation_webhooks, organisations, payments, promotions, refunds, returns, risk, scans,
-    seat_ids, shifts, taxes, terms, ticket_types, tickets, users, venues, waiting_room, waitlist,
+    api_keys, auth, blocked, bookings, buyers, capacities, channels, chargebacks, desk, doors,
+    events, exchanges, holds, imports, lifecycle, messages, organisation_keys,
+    organisation_webhooks, organisations, payments, promotions, refund_policy, refunds, risk,
+    scans, seat_ids, shifts, taxes, terms, three_d_secure, ticket_types, tickets, users, venues,
+    waiting_room, waitlist,
 };
 
 /// One decoder for each type of request body.
@@ -20,7 +21,7 @@ const DECODERS: &[fn(&[u8]) -> bool] = &[
     parses_as::<auth::Register>,
     parses_as::<auth::PasswordReset>,
     parses_as::<auth::EmailVerification>,
-    parses_as::<authentications::PaymentAuthentication>,
+    parses_as::<three_d_secure::PaymentAuthentication>,
     parses_as::<blocked::PlacesToBlock>,
     parses_as::<blocked::SeatsToBlock>,
     parses_as::<bookings::NewBooking>,
@@ -58,7 +59,7 @@ const DECODERS: &[fn(&[u8]) -> bool] = &[
     parses_as::<waiting_room::DrawSecret>,
     parses_as::<refunds::NewRefund>,
     parses_as::<refunds::RefundSettlement>,
-    parses_as::<returns::NewRefundPolicy>,
+    parses_as::<refund_policy::NewRefundPolicy>,
     parses_as::<risk::NewRiskLimits>,
     parses_as::<risk::RiskReview>,
     parses_as::<scans::ScanBatch>,

@@ -17,7 +17,7 @@ use serde_json::Value;
 use utoipa::ToSchema;
 
 use crate::events::{NewEvent, create_draft};
-use crate::season::{self, Row};
+use crate::import_csv::{self, Row};
 
 const EVENTS_MAX: usize = 500;
 /// Maximum events created concurrently.
@@ -80,10 +80,10 @@ pub(crate) async fn import(
     query: Query,
     request: Request,
 ) -> Result<Response, Problem> {
-    let (events, publish, fingerprint) = if season::is_csv(request.headers()) {
+    let (events, publish, fingerprint) = if import_csv::is_csv(request.headers()) {
         let bytes = read_body(request.into_body(), IMPORT_BYTES_MAX).await?;
-        let events = season::parse(&app, &query, &bytes).await?;
-        (events, query.flag("publish")?, season::fingerprint(&query, &bytes))
+        let events = import_csv::parse(&app, &query, &bytes).await?;
+        (events, query.flag("publish")?, import_csv::fingerprint(&query, &bytes))
     } else {
         let body = Json::<EventImport, IMPORT_BYTES_MAX>::from_request(request, &app).await?;
         let EventImport { events, publish } = body.value;

@@ -6,7 +6,6 @@
 mod api_keys;
 mod areas;
 mod auth;
-pub mod authentications;
 mod best_available;
 mod blocked;
 pub mod booking_view;
@@ -18,7 +17,6 @@ mod channels;
 mod chargebacks;
 mod codes;
 mod desk;
-mod document;
 mod door_list;
 mod doors;
 mod event_bookings;
@@ -27,36 +25,38 @@ mod exchanges;
 mod fields;
 mod fuzz;
 mod holds;
+mod import_csv;
 mod imports;
 mod late_sales;
 mod lifecycle;
 mod live;
+mod managed_event;
 mod messages;
+mod openapi;
 mod organisation_keys;
 mod organisation_webhooks;
 mod organisations;
-mod own_events;
 mod payments;
-mod plans;
 pub mod promotions;
 mod provider_webhooks;
 pub mod receipts;
+mod refund_policy;
 mod refunds;
-mod returns;
 mod risk;
 mod risk_view;
 mod sales;
 mod scans;
 pub mod search;
-mod season;
 pub mod seat_ids;
 mod seat_maps;
+mod seating_plans;
 pub mod seats;
 mod shifts;
-mod subject;
+mod staff_events;
 mod sums;
 mod taxes;
 mod terms;
+pub mod three_d_secure;
 pub mod ticket_downloads;
 mod ticket_types;
 pub mod tickets;
@@ -75,8 +75,8 @@ use axum::Router;
 use axum::http::Method;
 use axum::routing::MethodRouter;
 
-pub use self::document::openapi;
 pub use self::fuzz::body_kinds;
+pub use self::openapi::openapi;
 pub use self::search::response_body as search_response_body;
 
 /// One method of one path of the API.
@@ -90,7 +90,7 @@ struct Endpoint {
 fn endpoints() -> Vec<Endpoint> {
     let at = |method: Method, path, route| Endpoint { method, path, route };
     vec![
-        at(Method::GET, "/openapi.json", get(document::openapi_json)),
+        at(Method::GET, "/openapi.json", get(openapi::openapi_json)),
         at(Method::POST, "/auth/register", post(auth::register)),
         at(Method::POST, "/auth/login", post(auth::login)),
         at(Method::POST, "/auth/refresh", post(auth::refresh)),
@@ -143,7 +143,11 @@ fn endpoints() -> Vec<Endpoint> {
             "/organisations/{organisationId}/invitations/{invitationId}",
             delete(organisations::withdraw),
         ),
-        at(Method::GET, "/organisations/{organisationId}/events", get(own_events::of_organisation)),
+        at(
+            Method::GET,
+            "/organisations/{organisationId}/events",
+            get(staff_events::of_organisation),
+        ),
         at(Method::GET, "/organisations/{organisationId}/api-keys", get(organisation_keys::list)),
         at(
             Method::POST,
@@ -197,7 +201,7 @@ fn endpoints() -> Vec<Endpoint> {
         at(Method::PATCH, "/venues/{venueId}", patch(venues::update)),
         at(Method::GET, "/venues/{venueId}/seat-map", get(seat_maps::get)),
         at(Method::GET, "/events/search", get(search::search)),
-        at(Method::GET, "/events", get(own_events::mine)),
+        at(Method::GET, "/events", get(staff_events::mine)),
         at(Method::POST, "/events", post(events::create)),
         at(Method::POST, "/events/import", post(imports::import)),
         at(Method::GET, "/events/{eventId}", get(events::get)),
@@ -223,8 +227,8 @@ fn endpoints() -> Vec<Endpoint> {
         at(Method::POST, "/events/{eventId}/scans", post(scans::merge)),
         at(Method::GET, "/events/{eventId}/terms", get(terms::get)),
         at(Method::PUT, "/events/{eventId}/limits", put(terms::set_limits)),
-        at(Method::PUT, "/events/{eventId}/refund-policy", put(returns::set)),
-        at(Method::DELETE, "/events/{eventId}/refund-policy", delete(returns::remove)),
+        at(Method::PUT, "/events/{eventId}/refund-policy", put(refund_policy::set)),
+        at(Method::DELETE, "/events/{eventId}/refund-policy", delete(refund_policy::remove)),
         at(Method::PUT, "/events/{eventId}/fees", put(terms::set_fees)),
         at(Method::GET, "/events/{eventId}/prices", get(ticket_types::prices)),
         at(Method::PUT, "/events/{eventId}/prices", put(terms::reprice)),
@@ -296,7 +300,7 @@ fn endpoints() -> Vec<Endpoint> {
         at(Method::DELETE, "/bookings/{bookingId}/promotion", delete(promotions::remove)),
         at(Method::POST, "/bookings/{bookingId}/refund", post(refunds::refund)),
         at(Method::POST, "/bookings/{bookingId}/refunds/{number}/settle", post(refunds::settle)),
-        at(Method::POST, "/payments/{paymentId}/authenticate", post(authentications::authenticate)),
+        at(Method::POST, "/payments/{paymentId}/authenticate", post(three_d_secure::authenticate)),
         at(Method::POST, "/tickets/redeem", post(doors::redeem)),
         at(Method::POST, "/tickets/leave", post(doors::leave)),
         at(Method::GET, "/tickets/{ticketId}", get(tickets::get)),

@@ -19,7 +19,7 @@ use utoipa::ToSchema;
 use crate::booking_view::{self, BookingView};
 use crate::codes::{self, ExistingCodes};
 use crate::fields::{CODE_BYTES_MAX, check_text, parse_time};
-use crate::subject::ManagedEvent;
+use crate::managed_event::ManagedEvent;
 use crate::sums::{SumView, optional_limit, parse_limit, parse_sum};
 
 /// A promotion code with a discount: exactly one of `perPlace`, `perBooking` and `percent`. It

@@ -7,7 +7,7 @@ use rowlock_proto::currency::steps;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::subject::ManagedEvent;
+use crate::managed_event::ManagedEvent;
 
 /// Validates an optional limit, which must be at least 1. The cluster stores "no limit" as 0.
 pub(crate) fn parse_limit(field: &str, given: Option<u32>) -> Result<u32, Problem> {

@@ -21,7 +21,7 @@ use utoipa::ToSchema;
 
 use crate::events;
 use crate::fields::{NAME_BYTES_MAX, check_name, check_text, parse_list};
-use crate::subject::ManagedEvent;
+use crate::managed_event::ManagedEvent;
 use crate::sums::{FeeView, optional_limit, parse_limit};
 use crate::taxes::TaxView;
 

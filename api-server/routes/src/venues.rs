@@ -19,8 +19,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
-use crate::plans::{self, PreviewView, Source};
 use crate::seat_maps::seat_map_url;
+use crate::seating_plans::{self, PreviewView, Source};
 use crate::{events, fields};
 
 /// Maximum bytes of an address.
@@ -184,7 +184,7 @@ pub(crate) async fn create(
         Source { map: new.seat_map, companion: new.seat_map_companion, list: new.seat_list };
     let read = source.read().await?;
     if dry_run {
-        let preview = tokio::task::spawn_blocking(move || plans::preview(read)).await;
+        let preview = tokio::task::spawn_blocking(move || seating_plans::preview(read)).await;
         let preview = preview.map_err(|_| Problem::internal())?.map_err(|error| {
             tracing::error!(%error, "write the preview of a seating plan");
             Problem::internal()

@@ -14,18 +14,18 @@ use maud::{Markup, html};
 use crate::email_links::form_with_error;
 use crate::redirects::{redirect, safe_next_path};
 use crate::visitor::{SubmittedForm, Visitor};
-use crate::{choice, frame};
+use crate::{selection, template};
 
 pub(crate) async fn sign_in_form(visitor: Visitor, query: Query) -> Response {
     let next = safe_next_path(query.get("next").unwrap_or("/"));
     let content = sign_in_content(&visitor, next, "");
-    frame::page(&visitor, StatusCode::OK, t!("Sign in"), &content)
+    template::page(&visitor, StatusCode::OK, t!("Sign in"), &content)
 }
 
 fn sign_in_content(visitor: &Visitor, next: &str, email: &str) -> Markup {
     let content = html! {
         form.stack method="post" action="/sign-in" {
-            (frame::form_token(visitor))
+            (template::form_token(visitor))
             input type="hidden" name="next" value=(next);
             label { (t!("Email")) input type="email" name="email" required autocomplete="username" value=(email); }
             label { (t!("Password")) input type="password" name="password" required autocomplete="current-password"; }
@@ -37,7 +37,7 @@ fn sign_in_content(visitor: &Visitor, next: &str, email: &str) -> Markup {
             p { (t!("Bought without an account? ")) a href="/find-booking" { (t!("Find your booking")) } }
         }
     };
-    frame::card(t!("Sign in"), &content)
+    template::card(t!("Sign in"), &content)
 }
 
 pub(crate) async fn sign_in(State(app): State<App>, form_data: SubmittedForm) -> Response {
@@ -54,26 +54,26 @@ pub(crate) async fn sign_in(State(app): State<App>, form_data: SubmittedForm) ->
 pub(crate) async fn register_form(visitor: Visitor, query: Query) -> Response {
     let next = safe_next_path(query.get("next").unwrap_or("/"));
     let content = register_content(&visitor, next, ["", "", ""]);
-    frame::page(&visitor, StatusCode::OK, t!("Register"), &content)
+    template::page(&visitor, StatusCode::OK, t!("Register"), &content)
 }
 
 fn register_content(visitor: &Visitor, next: &str, [first, last, email]: [&str; 3]) -> Markup {
     let content = html! {
         form.stack method="post" action="/register" {
-            (frame::form_token(visitor))
+            (template::form_token(visitor))
             input type="hidden" name="next" value=(next);
             label { (t!("Email")) input type="email" name="email" required autocomplete="username" value=(email); }
             label { (t!("Password, at least eight characters"))
                 input type="password" name="password" required minlength="8" autocomplete="new-password"; }
-            label { (t!("First name")) (frame::optional_marker())
+            label { (t!("First name")) (template::optional_marker())
                 input name="first_name" autocomplete="given-name" value=(first); }
-            label { (t!("Last name")) (frame::optional_marker())
+            label { (t!("Last name")) (template::optional_marker())
                 input name="last_name" autocomplete="family-name" value=(last); }
             button.main type="submit" { (t!("Register")) }
         }
         p { (t!("Have an account? ")) a href={ "/sign-in?next=" (encode(next)) } { (t!("Sign in")) } }
     };
-    frame::card(t!("Register"), &content)
+    template::card(t!("Register"), &content)
 }
 
 pub(crate) async fn register(State(app): State<App>, form_data: SubmittedForm) -> Response {
@@ -100,7 +100,7 @@ pub(crate) async fn register(State(app): State<App>, form_data: SubmittedForm) -
 async fn finish_sign_in(app: &App, visitor: &Visitor, session: &Session, next: &str) -> Response {
     let next = match app.tokens.verify(&session.access) {
         Ok(token) => {
-            choice::path_after_sign_in(app, visitor, &Caller::from_claims(token), next).await
+            selection::path_after_sign_in(app, visitor, &Caller::from_claims(token), next).await
         }
         Err(_) => next.to_owned(),
     };

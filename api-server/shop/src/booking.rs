@@ -14,7 +14,7 @@ use rowlock_client::types::Named;
 use rowlock_proto::ErrorCode;
 
 use crate::booking_page::render;
-use crate::forms::{BookingForm, IdentifiedVisitor};
+use crate::extractors::{BookingForm, IdentifiedVisitor};
 use crate::redirects::redirect;
 
 pub(crate) async fn show(

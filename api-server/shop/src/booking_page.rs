@@ -16,9 +16,9 @@ use axum::response::Response;
 use maud::{Markup, html};
 use rowlock_client::types::{Booking, BookingState, Event, EventState};
 
-use crate::frame::{self, Notice};
+use crate::template::{self, Notice};
 use crate::visitor::Visitor;
-use crate::{cards, checkout, order, returns};
+use crate::{card_form, checkout, order_summary, returns};
 
 pub(crate) async fn render(
     app: &App,
@@ -33,8 +33,8 @@ pub(crate) async fn render(
     let layout = find::layout_of(app, booking.event).await?;
     let fees = bill::fees_of(&app.inventory, booking).await;
     let seller = Seller::of(app, &event).await;
-    let head = order::head(&event, seller.as_ref());
-    let bill = order::bill(booking, &layout, &fees);
+    let head = order_summary::head(&event, seller.as_ref());
+    let bill = order_summary::bill(booking, &layout, &fees);
     // A free booking needs no card, and providers reject a payment of 0.
     let cards = (booking.total != 0)
         .then(|| app.provider.card_form(booking.total, &booking.currency))
@@ -95,11 +95,11 @@ pub(crate) async fn render(
             (t!("Refunded"), content)
         }
     };
-    let content = html! { (frame::optional_notice(notice)) (content) };
-    let mut page = frame::page(visitor, Notice::status_of(notice), title, &content);
+    let content = html! { (template::optional_notice(notice)) (content) };
+    let mut page = template::page(visitor, Notice::status_of(notice), title, &content);
     visitor.update_hold_cookie(&mut page, booking);
     Ok(match &cards {
-        Some(cards) => cards::with_content_security_policy(page, cards),
+        Some(cards) => card_form::with_content_security_policy(page, cards),
         None => page,
     })
 }
@@ -118,7 +118,7 @@ fn checkout(
                 h1 { (t!("Checkout")) }
                 p.clock {
                     (t!("Seats held for "))
-                    (frame::countdown(booking.expires_ms, &event.spec.time_zone, left, &path))
+                    (template::countdown(booking.expires_ms, &event.spec.time_zone, left, &path))
                     "."
                 }
                 (checkout::extend_form(visitor, booking))
@@ -132,7 +132,7 @@ fn checkout(
                 }
                 (payment)
                 form method="post" action={ (path) "/release" } {
-                    (frame::form_token(visitor))
+                    (template::form_token(visitor))
                     button.text type="submit" { (t!("Cancel, and give up the seats")) }
                 }
             }
@@ -144,7 +144,7 @@ fn promotion_form(visitor: &Visitor, booking: &Booking) -> Markup {
     let code = &booking.extras.promotion;
     html! {
         form method="post" action={ "/bookings/" (booking.id) "/promotion" } {
-            (frame::form_token(visitor))
+            (template::form_token(visitor))
             @if code.is_empty() {
                 details {
                     summary { (t!("Do you have a promotion code?")) }
@@ -230,7 +230,7 @@ fn cancelled_card(booking: &Booking, event: &Event, receipts: &Markup) -> Markup
             (receipts)
         }
     };
-    frame::card(&event.spec.name, &content)
+    template::card(&event.spec.name, &content)
 }
 
 fn ended_card(text: &str, event: &Event) -> Markup {
@@ -238,5 +238,5 @@ fn ended_card(text: &str, event: &Event) -> Markup {
         p { (text) }
         p { a.button.main href={ "/events/" (event.id) } { (t!("Choose other seats")) } }
     };
-    frame::card(&event.spec.name, &content)
+    template::card(&event.spec.name, &content)
 }

@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use rowlock_client::types::{Booking, BookingState};
 
 use crate::visitor::Visitor;
-use crate::{cards, frame};
+use crate::{card_form, template};
 
 /// Renders a form for each way to pay the booking.
 pub(crate) fn payment_forms(
@@ -26,7 +26,7 @@ pub(crate) fn payment_forms(
         @if booking.total == 0 {
             (free_form(visitor, booking))
         } @else {
-            @if let Some(cards) = cards { (cards::pay_form(visitor, booking, cards)) }
+            @if let Some(cards) = cards { (card_form::pay_form(visitor, booking, cards)) }
             (other_methods(app, visitor, booking, cards.is_some()))
         }
     }
@@ -35,8 +35,8 @@ pub(crate) fn payment_forms(
 fn free_form(visitor: &Visitor, booking: &Booking) -> Markup {
     html! {
         form.pay.stack method="post" action={ "/bookings/" (booking.id) "/pay" } {
-            (frame::form_token(visitor))
-            (frame::nonce())
+            (template::form_token(visitor))
+            (template::nonce())
             button.main type="submit" { (t!("Get the free tickets")) }
         }
     }
@@ -73,8 +73,8 @@ fn other_methods(app: &App, visitor: &Visitor, booking: &Booking, takes_cards: b
     html! {
         (explanations)
         form.pay.stack method="post" action={ "/bookings/" (booking.id) "/pay" } {
-            (frame::form_token(visitor))
-            (frame::nonce())
+            (template::form_token(visitor))
+            (template::nonce())
             @if let Some((method, _)) = only {
                 input type="hidden" name="method" value=(method);
             } @else {
@@ -113,10 +113,10 @@ pub(crate) async fn buyer_form(app: &App, visitor: &Visitor, booking: &Booking) 
     let here = encode(&format!("/bookings/{}", booking.id));
     html! {
         form.stack method="post" action={ "/bookings/" (booking.id) "/buyer" } {
-            (frame::form_token(visitor))
+            (template::form_token(visitor))
             h2 { (t!("Where do your tickets go?")) }
             label { (t!("Email")) input type="email" name="email" required autocomplete="email" value=(email); }
-            label { (t!("Name")) (frame::optional_marker())
+            label { (t!("Name")) (template::optional_marker())
                 input name="name" maxlength="100" autocomplete="name" value=(name); }
             button.main type="submit" { (t!("Continue to payment")) }
         }
@@ -135,7 +135,7 @@ pub(crate) fn extend_form(visitor: &Visitor, booking: &Booking) -> Markup {
         div #late role="status" {
             @if can_extend {
                 form method="post" action={ "/bookings/" (booking.id) "/extend" } {
-                    (frame::form_token(visitor))
+                    (template::form_token(visitor))
                     button type="submit" { (t!("I need more time")) }
                 }
             }

@@ -15,8 +15,8 @@ use axum::response::Response;
 use maud::{Markup, html};
 use rowlock_proto::ErrorCode;
 
-use crate::frame::{self, Notice};
 use crate::redirects::safe_next_path;
+use crate::template::{self, Notice};
 use crate::visitor::{SubmittedForm, Visitor};
 
 fn success_page(visitor: &Visitor, title: &str, text: &str, next: &str) -> Response {
@@ -24,7 +24,7 @@ fn success_page(visitor: &Visitor, title: &str, text: &str, next: &str) -> Respo
         p { (text) }
         p { a href={ "/sign-in?next=" (encode(next)) } { (t!("Sign in")) } }
     };
-    frame::page(visitor, StatusCode::OK, title, &frame::card(title, &content))
+    template::page(visitor, StatusCode::OK, title, &template::card(title, &content))
 }
 
 /// Renders the form again, with the error above it.
@@ -35,8 +35,8 @@ pub(crate) fn form_with_error(
     form: &Markup,
 ) -> Response {
     let notice = Notice::from(problem);
-    let content = html! { (frame::notice(&notice.text)) (form) };
-    frame::page(visitor, notice.status, title, &content)
+    let content = html! { (template::notice(&notice.text)) (form) };
+    template::page(visitor, notice.status, title, &content)
 }
 
 /// Asks for the account's password, unless the visitor is signed in to it.
@@ -47,7 +47,7 @@ fn verify_content(visitor: &Visitor, token: &str, is_signed_in: bool) -> Markup 
                  this address then go to that account."))
         }
         form.stack method="post" action="/verify-email" {
-            (frame::form_token(visitor))
+            (template::form_token(visitor))
             input type="hidden" name="token" value=(token);
             @if !is_signed_in {
                 label { (t!("Password of the account"))
@@ -61,7 +61,7 @@ fn verify_content(visitor: &Visitor, token: &str, is_signed_in: bool) -> Markup 
             (t!(". That signs everybody else out of the account."))
         }
     };
-    frame::card(t!("Did you open an account here?"), &content)
+    template::card(t!("Did you open an account here?"), &content)
 }
 
 fn is_signed_in(visitor: &Visitor, token: &str) -> bool {
@@ -72,7 +72,7 @@ fn is_signed_in(visitor: &Visitor, token: &str) -> bool {
 pub(crate) async fn verify_form(visitor: Visitor, query: Query) -> Response {
     let token = query.get("token").unwrap_or("");
     let content = verify_content(&visitor, token, is_signed_in(&visitor, token));
-    frame::page(&visitor, StatusCode::OK, t!("Your address"), &content)
+    template::page(&visitor, StatusCode::OK, t!("Your address"), &content)
 }
 
 pub(crate) async fn verify(State(app): State<App>, form_data: SubmittedForm) -> Response {
@@ -95,18 +95,18 @@ pub(crate) async fn verify(State(app): State<App>, form_data: SubmittedForm) -> 
 fn forgotten_content(visitor: &Visitor, next: &str) -> Markup {
     let content = html! {
         form.stack method="post" action="/forgotten-password" {
-            (frame::form_token(visitor))
+            (template::form_token(visitor))
             input type="hidden" name="next" value=(next);
             label { (t!("Email")) input type="email" name="email" required autocomplete="username"; }
             button.main type="submit" { (t!("Send me a link")) }
         }
     };
-    frame::card(t!("Forgotten password"), &content)
+    template::card(t!("Forgotten password"), &content)
 }
 
 pub(crate) async fn forgotten_form(visitor: Visitor) -> Response {
     let content = forgotten_content(&visitor, &visitor.here);
-    frame::page(&visitor, StatusCode::OK, t!("Forgotten password"), &content)
+    template::page(&visitor, StatusCode::OK, t!("Forgotten password"), &content)
 }
 
 pub(crate) async fn request_reset(State(app): State<App>, form_data: SubmittedForm) -> Response {
@@ -128,7 +128,7 @@ pub(crate) async fn request_reset(State(app): State<App>, form_data: SubmittedFo
 fn reset_content(visitor: &Visitor, token: &str, next: &str) -> Markup {
     let content = html! {
         form.stack method="post" action="/reset-password" {
-            (frame::form_token(visitor))
+            (template::form_token(visitor))
             input type="hidden" name="token" value=(token);
             input type="hidden" name="next" value=(next);
             label { (t!("Password, at least eight characters"))
@@ -136,13 +136,13 @@ fn reset_content(visitor: &Visitor, token: &str, next: &str) -> Markup {
             button.main type="submit" { (t!("Set the password")) }
         }
     };
-    frame::card(t!("A new password"), &content)
+    template::card(t!("A new password"), &content)
 }
 
 pub(crate) async fn reset_form(visitor: Visitor, query: Query) -> Response {
     let next = safe_next_path(query.get("next").unwrap_or("/"));
     let content = reset_content(&visitor, query.get("token").unwrap_or(""), next);
-    frame::page(&visitor, StatusCode::OK, t!("A new password"), &content)
+    template::page(&visitor, StatusCode::OK, t!("A new password"), &content)
 }
 
 pub(crate) async fn reset(State(app): State<App>, form_data: SubmittedForm) -> Response {

@@ -20,13 +20,13 @@ use maud::{Markup, html};
 use rowlock_client::types::{Event, SeatState, Seats};
 use rowlock_proto::ErrorCode;
 
-use crate::choice::Selection;
-use crate::frame::{self, Notice};
-use crate::order::place_label;
+use crate::order_summary::place_label;
 use crate::redirects::{redirect, redirect_to_sign_in};
+use crate::selection::Selection;
+use crate::template::{self, Notice};
 use crate::visitor::{SubmittedForm, Visitor};
 use crate::waiting_room::WaitingRoom;
-use crate::{picker, ticket_types};
+use crate::{seat_picker, ticket_types};
 
 pub(crate) async fn show(
     State(app): State<App>,
@@ -75,9 +75,9 @@ async fn render(
             }
         }
         @if unavailable.is_empty() {
-            (frame::optional_notice(notice))
+            (template::optional_notice(notice))
         } @else {
-            (frame::notice(&t!(
+            (template::notice(&t!(
                 "Someone was quicker. No longer free: {0}. Whatever else you chose is still chosen.",
                 unavailable.join("; ")
             )))
@@ -97,11 +97,11 @@ async fn render(
                     }
                 }
             }
-            (picker::view(event, &layout, &seats.states, section, None))
+            (seat_picker::view(event, &layout, &seats.states, section, None))
         }
         (about(event, &fees, may_hold))
     };
-    Ok(reads.with_age_header(frame::page(
+    Ok(reads.with_age_header(template::page(
         visitor,
         Notice::status_of(notice),
         &event.spec.name,
@@ -215,12 +215,12 @@ fn seat_form(
     let shows_areas = section.is_none() && !layout.map.areas.is_empty();
     html! {
         form.seats method="post" action={ "/events/" (event.id) "/hold" } {
-            (frame::form_token(visitor))
-            (frame::nonce())
+            (template::form_token(visitor))
+            (template::nonce())
             @if let Some(section) = section { input type="hidden" name="section" value=(section); }
             div.choosing {
                 @if layout.map.seat_count() > 0 {
-                    (picker::view(event, layout, &seats.states, section, Some(selection)))
+                    (seat_picker::view(event, layout, &seats.states, section, Some(selection)))
                 }
                 @if shows_areas {
                     (standing_fields(event, layout, &selection.areas))
@@ -235,7 +235,7 @@ fn seat_form(
                 }
             }
             // Without a script there is nothing to hold before a section is chosen.
-            div.bar hidden[!shows_areas && !picker::shows_seats(layout, section) && selection.seats.is_empty()] {
+            div.bar hidden[!shows_areas && !seat_picker::shows_seats(layout, section) && selection.seats.is_empty()] {
                 output #chosen { (t!("Choose your seats")) }
                 button.main type="submit" {
                     @if may_hold { (t!("Go to checkout")) } @else { (t!("Sign in to hold seats")) }

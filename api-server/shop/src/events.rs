@@ -17,7 +17,7 @@ use axum::response::Response;
 use maud::{Markup, html};
 use rowlock_client::types::Event;
 
-use crate::frame;
+use crate::template;
 use crate::visitor::Visitor;
 
 pub(crate) async fn list(
@@ -42,7 +42,7 @@ pub(crate) async fn list(
         (result_list(&cards, query.get("date_from").is_some()))
         (pagination(&query, &search_query, found.total))
     };
-    let page = frame::page(&visitor, StatusCode::OK, t!("Events"), &content);
+    let page = template::page(&visitor, StatusCode::OK, t!("Events"), &content);
     Ok(with_age(page, app.index.age()))
 }
 

@@ -14,9 +14,9 @@ use axum::response::Response;
 use maud::{Markup, html};
 use rowlock_client::key;
 
-use crate::forms::BookingForm;
-use crate::frame::{self, Notice};
+use crate::extractors::BookingForm;
 use crate::redirects::redirect;
+use crate::template::{self, Notice};
 use crate::visitor::{SubmittedForm, Visitor};
 
 /// Sets the buyer, and stores the booking's new token, which depends on the email address.
@@ -48,10 +48,10 @@ pub(crate) async fn open(
     let visit = orders::authenticate(&app, &token).await?;
     let Some(booking) = visit.and_then(|visit| visit.caller.order) else {
         let content = html! {
-            (frame::notice(t!("This link does not work any more.")))
+            (template::notice(t!("This link does not work any more.")))
             (find_content(&visitor))
         };
-        return Ok(frame::page(&visitor, StatusCode::NOT_FOUND, t!("Your booking"), &content));
+        return Ok(template::page(&visitor, StatusCode::NOT_FOUND, t!("Your booking"), &content));
     };
     let mut response = redirect(&format!("/bookings/{booking}"));
     visitor.remember_order(&mut response, &token);
@@ -62,16 +62,16 @@ fn find_content(visitor: &Visitor) -> Markup {
     let content = html! {
         p { (t!("If you bought without an account, we send you the links to your tickets again.")) }
         form.stack method="post" action="/find-booking" {
-            (frame::form_token(visitor))
+            (template::form_token(visitor))
             label { (t!("Email")) input type="email" name="email" required autocomplete="email"; }
             button.main type="submit" { (t!("Send me the links")) }
         }
     };
-    frame::card(t!("Find your booking"), &content)
+    template::card(t!("Find your booking"), &content)
 }
 
 pub(crate) async fn find_form(visitor: Visitor) -> Response {
-    frame::page(&visitor, StatusCode::OK, t!("Find your booking"), &find_content(&visitor))
+    template::page(&visitor, StatusCode::OK, t!("Find your booking"), &find_content(&visitor))
 }
 
 pub(crate) async fn find(State(app): State<App>, form_data: SubmittedForm) -> Response {
@@ -81,13 +81,13 @@ pub(crate) async fn find(State(app): State<App>, form_data: SubmittedForm) -> Re
         Ok(()) => {
             let text =
                 t!("If tickets were bought with this address, the links are on their way there.");
-            (StatusCode::OK, frame::card(t!("Find your booking"), &html! { p { (text) } }))
+            (StatusCode::OK, template::card(t!("Find your booking"), &html! { p { (text) } }))
         }
         Err(problem) => {
             let notice = Notice::from(&problem);
             let form = find_content(&form_data.visitor);
-            (notice.status, html! { (frame::notice(&notice.text)) (form) })
+            (notice.status, html! { (template::notice(&notice.text)) (form) })
         }
     };
-    frame::page(&form_data.visitor, status, t!("Find your booking"), &content)
+    template::page(&form_data.visitor, status, t!("Find your booking"), &content)
 }

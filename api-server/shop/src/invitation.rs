@@ -11,19 +11,19 @@ use axum::response::Response;
 use maud::{Markup, html};
 
 use crate::email_links::form_with_error;
-use crate::forms::IdentifiedVisitor;
+use crate::extractors::IdentifiedVisitor;
 use crate::visitor::{SubmittedForm, Visitor};
-use crate::{frame, redirects};
+use crate::{redirects, template};
 
 fn content(visitor: &Visitor, token: &str) -> Markup {
     let content = html! {
         form.stack method="post" action="/join" {
-            (frame::form_token(visitor))
+            (template::form_token(visitor))
             input type="hidden" name="token" value=(token);
             button.main type="submit" { (t!("Accept the invitation")) }
         }
     };
-    frame::card(t!("An invitation"), &content)
+    template::card(t!("An invitation"), &content)
 }
 
 pub(crate) async fn form(
@@ -31,7 +31,7 @@ pub(crate) async fn form(
     query: Query,
 ) -> Response {
     let content = content(&visitor, query.get("token").unwrap_or(""));
-    frame::page(&visitor, StatusCode::OK, t!("An invitation"), &content)
+    template::page(&visitor, StatusCode::OK, t!("An invitation"), &content)
 }
 
 pub(crate) async fn accept(State(app): State<App>, form_data: SubmittedForm) -> Response {
@@ -46,7 +46,7 @@ pub(crate) async fn accept(State(app): State<App>, form_data: SubmittedForm) -> 
                 p { a.button.main href="/desk/" { (t!("Go to the desk")) } }
             };
             let title = t!("Welcome");
-            frame::page(visitor, StatusCode::OK, title, &frame::card(title, &content))
+            template::page(visitor, StatusCode::OK, title, &template::card(title, &content))
         }
         Err(problem) => {
             form_with_error(visitor, &problem, t!("An invitation"), &content(visitor, token))

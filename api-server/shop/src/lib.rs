@@ -9,30 +9,30 @@
 mod account;
 mod booking;
 mod booking_page;
-mod cards;
-mod challenge;
+mod card_form;
 mod checkout;
-mod choice;
 mod email_links;
 mod event;
 mod events;
-mod forms;
-mod frame;
+mod extractors;
 mod guest;
 mod hall;
 mod invitation;
 mod language;
 mod my_tickets;
-mod order;
-mod paid;
-mod pay;
-mod picker;
+mod order_summary;
+mod payment;
+mod payment_return;
 mod redirects;
 mod reference;
 mod returns;
+mod seat_picker;
+mod selection;
+mod template;
+mod three_d_secure;
 mod ticket_types;
 mod visitor;
-mod waiting;
+mod waiting_page;
 mod waiting_room;
 mod waitlist;
 pub mod web;
@@ -95,7 +95,7 @@ pub fn router(app: &App) -> Router<App> {
             "/bookings/{bookingId}/extend",
             get(redirects::to_parent).merge(post(booking::extend)),
         )
-        .route("/bookings/{bookingId}/pay", get(redirects::to_parent).merge(post(pay::pay)))
+        .route("/bookings/{bookingId}/pay", get(redirects::to_parent).merge(post(payment::pay)))
         .route(
             "/bookings/{bookingId}/buyer",
             get(redirects::to_parent).merge(post(guest::set_buyer)),
@@ -118,11 +118,11 @@ pub fn router(app: &App) -> Router<App> {
         )
         .route("/orders/{token}", get(guest::open))
         .route("/find-booking", get(guest::find_form).merge(post(guest::find)))
-        .route(RETURN_PATH, get(paid::resume))
+        .route(RETURN_PATH, get(payment_return::resume))
         .route("/tickets/{ticketId}", get(booking::show_ticket))
         .route(
             "/sandbox/challenges/{paymentId}",
-            get(challenge::show).merge(post(challenge::answer)),
+            get(three_d_secure::show).merge(post(three_d_secure::answer)),
         )
         .route("/reference", get(reference::show))
         .route("/language/{language}", get(language::choose))
@@ -168,7 +168,7 @@ pub async fn problem_as_page(request: Request, next: Next) -> Response {
     let code = ErrorCode::ALL.iter().find(|code| code.as_str() == member("code"));
     let page = language.sync_scope(|| {
         if parts.status == StatusCode::NOT_FOUND {
-            return frame::error_page(
+            return template::error_page(
                 t!("Page not found"),
                 t!("The link may be old or incomplete."),
             );
@@ -177,7 +177,7 @@ pub async fn problem_as_page(request: Request, next: Next) -> Response {
             code.map_or_else(|| member("detail"), |code| refusal(*code, &member("detail")));
         let title =
             if language == Language::English { member("title") } else { t!("Sorry").to_owned() };
-        frame::error_page(&title, &detail)
+        template::error_page(&title, &detail)
     });
     let kind = HeaderValue::from_static("text/html; charset=utf-8");
     parts.headers.insert(header::CONTENT_TYPE, kind);

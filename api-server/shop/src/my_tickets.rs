@@ -16,8 +16,8 @@ use maud::{Markup, html};
 use rowlock_client::types::{BookingState, Event};
 use rowlock_client::user_lists::Listing;
 
-use crate::forms::IdentifiedVisitor;
-use crate::{events, frame};
+use crate::extractors::IdentifiedVisitor;
+use crate::{events, template};
 
 /// Bookings on one page.
 const PAGE_BOOKINGS: u32 = 20;
@@ -69,7 +69,7 @@ pub(crate) async fn list(
             }
         }
     };
-    Ok(frame::page(&visitor, StatusCode::OK, t!("My tickets"), &content))
+    Ok(template::page(&visitor, StatusCode::OK, t!("My tickets"), &content))
 }
 
 fn link(listing: &Listing) -> String {

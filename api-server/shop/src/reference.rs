@@ -10,7 +10,7 @@ use axum::response::Response;
 use maud::{Markup, html};
 use serde_json::{Map, Value};
 
-use crate::frame;
+use crate::template;
 use crate::visitor::Visitor;
 
 /// The manual for receivers of webhooks.
@@ -23,7 +23,7 @@ const ONE_LINE: &str = "white-space: nowrap";
 pub(crate) async fn show(State(app): State<App>, visitor: Visitor) -> Response {
     let test_cards = if app.provider.is_test() { app.provider.offered_methods() } else { &[] };
     let page = Page { document: api_routes::openapi(), test_cards };
-    frame::page(&visitor, StatusCode::OK, "API reference", &page.render())
+    template::page(&visitor, StatusCode::OK, "API reference", &page.render())
 }
 
 struct Page<'a> {

@@ -9,8 +9,8 @@ use rowlock_client::returns::RefundPolicy;
 use rowlock_client::terms::Sum;
 use rowlock_client::types::{Booking, Event};
 
-use crate::frame;
-use crate::order::place_label;
+use crate::order_summary::place_label;
+use crate::template;
 use crate::visitor::Visitor;
 
 fn deadline_ms(policy: &RefundPolicy, event: &Event) -> u64 {
@@ -63,8 +63,8 @@ pub(crate) fn form(visitor: &Visitor, booking: &Booking, event: &Event, layout: 
             p { (policy_text(booking, event)) }
             @if open {
                 form.stack method="post" action={ "/bookings/" (booking.id) "/return" } {
-                    (frame::form_token(visitor))
-                    (frame::nonce())
+                    (template::form_token(visitor))
+                    (template::nonce())
                     fieldset {
                         legend { (t!("Tickets to give back")) }
                         div.stack.tight {

@@ -17,11 +17,11 @@ use rowlock_client::terms::{EventTerms, TicketType};
 use rowlock_client::types::{Booking, BookingState, Cart, Event, EventId, ExchangeOrder};
 use rowlock_proto::SeatId;
 
-use crate::choice::Selection;
-use crate::forms::{BookingForm, IdentifiedVisitor};
-use crate::frame::{self, Notice};
-use crate::order::{self, place_label};
+use crate::extractors::{BookingForm, IdentifiedVisitor};
+use crate::order_summary::{self, place_label};
 use crate::redirects::redirect;
+use crate::selection::Selection;
+use crate::template::{self, Notice};
 use crate::visitor::Visitor;
 
 /// Renders the page, or returns `None` if there is nothing to choose.
@@ -46,7 +46,7 @@ pub(crate) async fn prompt(
         }
         (conditions(&terms))
         form.stack method="post" action={ "/events/" (event.id) "/hold" } {
-            (frame::form_token(visitor))
+            (template::form_token(visitor))
             input type="hidden" name="nonce" value=(nonce);
             (hidden_fields(&event, selection))
             @for (index, kind) in selection.places().enumerate() {
@@ -60,11 +60,11 @@ pub(crate) async fn prompt(
         }
     };
     let content = html! {
-        (frame::optional_notice(notice.as_ref()))
-        (frame::card(t!("Who are the tickets for?"), &card))
+        (template::optional_notice(notice.as_ref()))
+        (template::card(t!("Who are the tickets for?"), &card))
     };
     let status = Notice::status_of(notice.as_ref());
-    Ok(Some(frame::page(visitor, status, &event.spec.name, &content)))
+    Ok(Some(template::page(visitor, status, &event.spec.name, &content)))
 }
 
 /// Returns the path to redirect to after a waitlist offer is accepted. The offer's places have the
@@ -103,10 +103,10 @@ async fn page_for_hold(
     let layout = find::layout_of(app, booking.event).await?;
     let notice = refused.map(Notice::from);
     let card = html! {
-        (order::head(&event, None))
+        (order_summary::head(&event, None))
         (conditions(&terms))
         form.stack method="post" action={ (path) "/ticket-types" } {
-            (frame::form_token(visitor))
+            (template::form_token(visitor))
             @for place in places(&booking) {
                 label {
                     (place_label(&layout, place.kind))
@@ -117,11 +117,11 @@ async fn page_for_hold(
         }
     };
     let content = html! {
-        (frame::optional_notice(notice.as_ref()))
-        (frame::card(t!("Who are the tickets for?"), &card))
+        (template::optional_notice(notice.as_ref()))
+        (template::card(t!("Who are the tickets for?"), &card))
     };
     let status = Notice::status_of(notice.as_ref());
-    Ok(frame::page(visitor, status, &event.spec.name, &content))
+    Ok(template::page(visitor, status, &event.spec.name, &content))
 }
 
 /// Changes the ticket types by exchanging each place for the same place with the new type.

@@ -22,10 +22,10 @@ use rowlock_client::queue::{Queue, QueuePhase, QueuePlace, QueueStanding};
 use rowlock_client::types::{Event, EventId};
 use rowlock_proto::ErrorCode;
 
-use crate::frame;
 use crate::redirects::redirect;
+use crate::template;
 use crate::visitor::Visitor;
-use crate::waiting::{self, PageContent, WaitingForm, if_found, leave_form};
+use crate::waiting_page::{self, PageContent, WaitingForm, if_found, leave_form};
 
 /// Bounds of the reload interval without scripts. The interval shrinks as the visitor's turn
 /// approaches.
@@ -117,7 +117,7 @@ impl WaitingRoom {
         html! {
             p.clock {
                 (t!("It is your turn. You can choose seats for "))
-                (frame::countdown(until_ms, &self.zone, self.left_s(until_ms), then)) "."
+                (template::countdown(until_ms, &self.zone, self.left_s(until_ms), then)) "."
             }
         }
     }
@@ -193,7 +193,7 @@ impl WaitingRoom {
                 p { (t!("If you have entered before, you still have your place: sign in to see it.")) }
             } @else if self.is_open() {
                 form method="post" action={ (path) "/enter" } {
-                    (frame::form_token(visitor))
+                    (template::form_token(visitor))
                     button.main type="submit" { (t!("Enter the waiting room")) }
                 }
             }
@@ -326,7 +326,7 @@ fn proof_of_work_page(app: &App, submitted: &WaitingForm, problem: &Problem) -> 
     let delay_proof = proof_of_work::wait_token(&app.tokens, subject, time::now_ms());
     let body = html! {
         form method="post" action=(enter) data-proof=(problem.extra("challenge")) {
-            (frame::form_token(visitor))
+            (template::form_token(visitor))
             input type="hidden" name="proof";
             p {
                 (t!("Many people are entering now. Your browser does a small calculation first, which takes a few seconds. There is nothing for you to do."))
@@ -336,7 +336,7 @@ fn proof_of_work_page(app: &App, submitted: &WaitingForm, problem: &Problem) -> 
         }
         noscript {
             form method="post" action=(enter) {
-                (frame::form_token(visitor))
+                (template::form_token(visitor))
                 input type="hidden" name="proof" value=(delay_proof);
                 p { (t!("Your browser runs no scripts. Wait {0} seconds instead, then enter.", proof_of_work::WAIT_S)) }
                 button type="submit" { (t!("Enter the waiting room")) }
@@ -374,7 +374,7 @@ async fn page(
     let Some(content) = load_content(app, visitor, &event).await? else {
         return Ok(redirect(&format!("/events/{}", event.id)));
     };
-    Ok(waiting::page(visitor, &event, &path_of(event.id), &content, refusal))
+    Ok(waiting_page::page(visitor, &event, &path_of(event.id), &content, refusal))
 }
 
 /// Redirects to the page after a successful form, or renders it with the error.
@@ -409,7 +409,7 @@ pub(crate) async fn enter(
     match entered.err() {
         Some(problem) if problem.code() == ErrorCode::ProofNeeded => {
             let content = proof_of_work_page(&app, &submitted, &problem);
-            Ok(waiting::page(
+            Ok(waiting_page::page(
                 &submitted.form_data.visitor,
                 event,
                 &path_of(event.id),

@@ -21,8 +21,8 @@ use rowlock_client::{Answered, key};
 
 use crate::redirects::redirect;
 use crate::visitor::Visitor;
-use crate::waiting::{self, PageContent, WaitingForm, if_found, leave_form};
-use crate::{frame, ticket_types};
+use crate::waiting_page::{self, PageContent, WaitingForm, if_found, leave_form};
+use crate::{template, ticket_types};
 
 /// The reload interval is long, because reloads disturb the reader and offers are emailed anyway.
 const RELOAD_S: u64 = 300;
@@ -40,7 +40,7 @@ async fn page(
 ) -> Result<Response, Problem> {
     let event = access::visible_event(app, id, visitor.caller.as_ref()).await?.value;
     let content = load_content(app, visitor, &event).await?;
-    Ok(waiting::page(visitor, &event, &path_of(event.id), &content, refusal))
+    Ok(waiting_page::page(visitor, &event, &path_of(event.id), &content, refusal))
 }
 
 /// Redirects to the page after a successful form, or renders it with the error.
@@ -165,11 +165,11 @@ fn offer_content(
         p { (request_text(&waiter.wish, layout)) }
         p.clock {
             (t!("They are held for you for "))
-            (frame::countdown(until_ms, &event.spec.time_zone, left_s, &path))
+            (template::countdown(until_ms, &event.spec.time_zone, left_s, &path))
             (t!(". Then they go to the next person."))
         }
         form method="post" action={ (path) "/accept" } {
-            (frame::form_token(visitor))
+            (template::form_token(visitor))
             button.main type="submit" { (t!("Take them, and pay")) }
         }
         (leave_form(
@@ -195,7 +195,7 @@ fn join_form(visitor: &Visitor, event: &Event, layout: &Layout) -> Markup {
             p { a.button.main href={ "/sign-in?next=" (encode(&path)) } { (t!("Sign in to join")) } }
         } @else {
             form.stack method="post" action={ (path) "/join" } {
-                (frame::form_token(visitor))
+                (template::form_token(visitor))
                 label {
                     (t!("Number of tickets"))
                     input type="number" name="quantity" min="1" max=(QUANTITY_MAX) value="2" required;

@@ -7,8 +7,8 @@ use axum::body::Body;
 use axum::http::{Method, Request, header};
 use ed25519_dalek::SigningKey;
 
-use crate::asks::{Audience, RouteCase, route_cases};
 use crate::harness::Reply;
+use crate::route_cases::{Audience, RouteCase, route_cases};
 use crate::schemas;
 use crate::world::World;
 
@@ -91,7 +91,7 @@ fn every_endpoint_has_an_access_rule() {
     let cases = route_cases();
     let told: BTreeSet<_> =
         cases.iter().map(|case| (case.method.to_string(), case.path.to_owned())).collect();
-    assert_eq!(served, told, "asks.rs needs one line for each route");
+    assert_eq!(served, told, "route_cases.rs needs one line for each route");
     assert_eq!(cases.len(), told.len(), "one line each");
     // Routes that need a token say so in the document.
     for case in &cases {

@@ -8,8 +8,8 @@ use rowlock_client::subject;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use crate::asks::{Audience, RouteCase, route_cases};
 use crate::harness::{Reply, Server, TOKEN_SEED, event_body};
+use crate::route_cases::{Audience, RouteCase, route_cases};
 use crate::world::World;
 
 const PATH: &str = "/users/me/api-keys";

@@ -6,8 +6,8 @@ use api_base::email::NullMailer;
 use axum::http::Method;
 use serde_json::{Value, json};
 
+use crate::account_emails;
 use crate::harness::{Reply, Server};
-use crate::letters;
 
 /// Lets Alice buy two seats and a place to stand; returns the tickets.
 async fn tickets(server: &Server) -> Vec<Value> {
@@ -283,7 +283,7 @@ async fn transfer_requires_existing_recipient() {
     let refused = pass_on(&server, "alice", "", &tickets[0], to.clone()).await;
     refused.problem(404, "user-not-found");
     assert_eq!(refused.text_at("/field"), "email");
-    let token = letters::token(&server.until_emails(1).await, "verify-email");
+    let token = account_emails::token(&server.until_emails(1).await, "verify-email");
     let verified = server.post("/auth/verify-email", "", json!({"token": token})).await;
     assert_eq!(verified.status, 204, "{}", verified.text);
     assert_eq!(pass_on(&server, "alice", "", &tickets[0], to).await.status, 200);

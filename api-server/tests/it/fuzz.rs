@@ -6,8 +6,8 @@ use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue, Method, Request, header};
 use serde_json::{Value, json};
 
-use crate::asks::{RouteCase, route_cases};
 use crate::harness::Reply;
+use crate::route_cases::{RouteCase, route_cases};
 use crate::world::World;
 
 const REQUESTS: usize = 10_000;

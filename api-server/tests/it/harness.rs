@@ -169,7 +169,7 @@ impl Server {
             mailer: Arc::new(Spool::open(dir.path().join("mail"), "shop".to_owned()).unwrap()),
             public_url: "https://shop.example".to_owned(),
             seller: "Town Hall Ltd\n1 Main Street\nNew York".to_owned(),
-            issuers: Some(crate::outside::issuers()),
+            issuers: Some(crate::external_users::issuers()),
             webhooks: Some(Arc::new(Sender::new(
                 &[SigningKey::from_bytes(&WEBHOOK_SEED)],
                 Outbound::new(false).unwrap(),

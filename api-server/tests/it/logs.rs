@@ -10,8 +10,8 @@ use axum::http::{Method, Request, header};
 use serde_json::Value;
 use tracing_subscriber::fmt::MakeWriter;
 
-use crate::asks::route_cases;
 use crate::harness::Server;
+use crate::route_cases::route_cases;
 use crate::world::World;
 
 const PASSWORD: &str = "opensesame-4711-of-nobody-else";

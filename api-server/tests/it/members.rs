@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 use tokio::sync::oneshot;
 
 use crate::access::send;
-use crate::asks::{Audience, RouteCase, route_cases};
 use crate::harness::{Server, event_body, pass, venue_body};
+use crate::route_cases::{Audience, RouteCase, route_cases};
 use crate::world::{MEMBERS, World};
 
 /// Rival owns another organisation, Alice bought. Sam sells for this one, and organises elsewhere.

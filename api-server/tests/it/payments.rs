@@ -8,7 +8,7 @@ use base64::Engine;
 use ed25519_dalek::SigningKey;
 use serde_json::{Value, json};
 
-use crate::gate::{CrashPoint, CrashingProvider, ProviderFault};
+use crate::crash_points::{CrashPoint, CrashingProvider, ProviderFault};
 use crate::harness::{Reply, Server, TICKET_SEED};
 
 async fn booked(server: &Server) -> String {

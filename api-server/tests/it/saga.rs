@@ -22,7 +22,7 @@ use rowlock_client::key::request_key;
 use rowlock_client::types::{BookingId, BookingState, DirectSale, Tender};
 use serde_json::json;
 
-use crate::gate::{CrashPoint, CrashingProvider, ProviderFault};
+use crate::crash_points::{CrashPoint, CrashingProvider, ProviderFault};
 use crate::harness::{Server, TIMEOUT};
 use crate::psp::{Account, Psp};
 

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use crate::asks::RouteCase;
 use crate::harness::Reply;
+use crate::route_cases::RouteCase;
 
 const JSON: &str = "application/json";
 

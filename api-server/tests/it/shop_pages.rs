@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 use crate::browser::{Browser, Screen};
 use crate::harness::{Server, plan, venue_body};
-use crate::queue::guarded;
 use crate::seat_map_page::{find, register, server};
+use crate::waiting_room::guarded;
 
 /// Taps that a purchase may take besides the fields that a payment needs.
 const TAPS_MAX: u32 = 10;

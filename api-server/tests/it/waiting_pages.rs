@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::harness::{Reply, Server};
 use crate::pages::{Browser, location, sign_up};
-use crate::queue::{at, guarded, sha256};
+use crate::waiting_room::{at, guarded, sha256};
 use crate::waitlist::{give_back, sold_out};
 
 const MINUTE_MS: u64 = 60_000;

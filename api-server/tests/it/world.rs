@@ -1,4 +1,4 @@
-//! Test data for the requests of `asks.rs`: all of it is there, so that whoever may do something gets it done.
+//! Test data for the requests of `route_cases.rs`: all of it is there, so that whoever may do something gets it done.
 //!
 //! The data is created once; every world is a copy of it, so that requests to one do not affect the others.
 

@@ -1,6 +1,6 @@
 //! The real inventory in this process: one node with one shard, on a disk in memory and by a clock that tests move.
 //!
-//! Owns: the node (`site`), and the transport to it, with the faults that tests inject (`way`). Must not: know a rule
+//! Owns: the node (`node`), and the transport to it, with the faults that tests inject (`transport`). Must not: know a rule
 //! of the inventory.
 //!
 //! ```text
@@ -11,8 +11,8 @@
 //! - Its tasks run on the runtime of the test, and end with the last handle.
 //! - Everything that is due by the clock is done before a call is served, and after each command.
 
-mod site;
-mod way;
+mod node;
+mod transport;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
@@ -25,10 +25,10 @@ use rowlock_client::types::{Booking, BookingId, Change, OrganisationId, ShardId,
 use rowlock_client::{CLUSTER, Client, Config, key, subject};
 use rowlock_core::{RecordKey, State};
 
-use self::site::{ADDRESS, LocalNode};
-pub(crate) use self::way::{BEHIND_MS, Faults, PANIC};
-use self::way::{FaultyTransport, RETRY_MAX};
-use crate::gate::CrashPoint;
+use self::node::{ADDRESS, LocalNode};
+pub(crate) use self::transport::{BEHIND_MS, Faults, PANIC};
+use self::transport::{FaultyTransport, RETRY_MAX};
+use crate::crash_points::CrashPoint;
 
 /// Cheap to clone; all clones share one inventory. Used as a client, it is not affected by faults.
 #[derive(Clone, Debug)]

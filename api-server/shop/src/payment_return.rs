@@ -21,8 +21,8 @@ use rowlock_client::types::BookingState;
 use rowlock_proto::ErrorCode;
 
 use crate::booking_page::render;
-use crate::frame::Notice;
 use crate::redirects::{RETURN_PATH, redirect, redirect_to_sign_in};
+use crate::template::Notice;
 use crate::visitor::Visitor;
 
 pub(crate) async fn resume(

@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 
 use crate::harness::{Reply, Server, TIMEOUT};
 use crate::paypal::{self, Fake};
+use crate::provider_webhooks::tell;
 use crate::psp::{API_KEY, Fault, Psp};
 use crate::saga::Bank;
-use crate::webhooks::tell;
 
 /// The price of each of the two seats.
 const SEAT: u64 = 8_000;

@@ -10,8 +10,8 @@ use axum::response::{IntoResponse, Response};
 use rowlock_client::types::Booking;
 
 use crate::booking_page::render;
-use crate::frame::Notice;
 use crate::redirects::{redirect, redirect_to_sign_in};
+use crate::template::Notice;
 use crate::visitor::{SubmittedForm, Visitor};
 
 /// A visitor who is signed in or has a guest booking. Others are redirected to the sign-in page.

@@ -15,7 +15,7 @@ use rowlock_client::types::{Event, SeatState};
 use rowlock_proto::SeatId;
 use rowlock_proto::seat_map::{Row, Seat};
 
-use crate::choice::Selection;
+use crate::selection::Selection;
 use crate::web;
 
 /// Venues with more seats show their sections first.

@@ -15,8 +15,8 @@ use rowlock_client::types::Event;
 use rowlock_client::{Answered, Error};
 use rowlock_proto::ErrorCode;
 
-use crate::frame::{self, Notice, Refresh};
 use crate::redirects::redirect_to_sign_in;
+use crate::template::{self, Notice, Refresh};
 use crate::visitor::{SubmittedForm, Visitor};
 
 /// The content of a waiting page, and the seconds after which to refresh it.
@@ -44,9 +44,9 @@ pub(crate) fn page(
         }
         (page_content.body)
     };
-    let content = html! { (frame::optional_notice(notice.as_ref())) (frame::card(page_content.title, &card)) };
+    let content = html! { (template::optional_notice(notice.as_ref())) (template::card(page_content.title, &card)) };
     let next = page_content.after_s.map(|after_s| Refresh { path, after_s });
-    frame::refreshing_page(
+    template::refreshing_page(
         visitor,
         Notice::status_of(notice.as_ref()),
         page_content.title,
@@ -118,7 +118,7 @@ pub(crate) fn leave_form(
         details {
             summary { (name) }
             form.stack.tight method="post" action=(action) {
-                (frame::form_token(visitor))
+                (template::form_token(visitor))
                 p { (warning) }
                 div { button type="submit" { (button) } }
             }

@@ -1,6 +1,6 @@
 //! The OpenAPI document: derived from the routes, then completed with the parts that they share.
 
-mod names;
+mod operation_ids;
 #[cfg(test)]
 mod rules;
 mod schemas;
@@ -13,12 +13,12 @@ use serde_json::{Map, Value, json};
 use utoipa::OpenApi;
 
 use crate::{
-    api_keys, auth, authentications, blocked, bookings, buyers, capacities, channels, chargebacks,
-    desk, door_list, doors, event_bookings, events, exchanges, holds, imports, lifecycle, live,
-    messages, organisation_keys, organisation_webhooks, organisations, own_events, payments,
-    promotions, provider_webhooks, receipts, refunds, returns, risk, sales, scans, search,
-    seat_maps, seats, shifts, taxes, terms, ticket_downloads, ticket_types, tickets, user_bookings,
-    users, values, venues, waiting_room, waiting_room_positions, waitlist,
+    api_keys, auth, blocked, bookings, buyers, capacities, channels, chargebacks, desk, door_list,
+    doors, event_bookings, events, exchanges, holds, imports, lifecycle, live, messages,
+    organisation_keys, organisation_webhooks, organisations, payments, promotions,
+    provider_webhooks, receipts, refund_policy, refunds, risk, sales, scans, search, seat_maps,
+    seats, shifts, staff_events, taxes, terms, three_d_secure, ticket_downloads, ticket_types,
+    tickets, user_bookings, users, values, venues, waiting_room, waiting_room_positions, waitlist,
 };
 
 #[derive(OpenApi)]
@@ -80,8 +80,8 @@ use crate::{
         venues::update,
         seat_maps::get,
         search::search,
-        own_events::mine,
-        own_events::of_organisation,
+        staff_events::mine,
+        staff_events::of_organisation,
         events::create,
         imports::import,
         events::get,
@@ -105,8 +105,8 @@ use crate::{
         terms::get,
         terms::set_limits,
         terms::set_fees,
-        returns::set,
-        returns::remove,
+        refund_policy::set,
+        refund_policy::remove,
         terms::reprice,
         ticket_types::prices,
         ticket_types::set,
@@ -161,7 +161,7 @@ use crate::{
         promotions::apply,
         promotions::remove,
         refunds::refund,
-        authentications::authenticate,
+        three_d_secure::authenticate,
         scans::admissions,
         scans::merge,
         scans::void,
@@ -355,7 +355,7 @@ fn unavailable_description(method: &str, operation: &Map<String, Value>) -> &'st
 }
 
 fn complete_operation(method: &str, path: &str, operation: &mut Map<String, Value>) {
-    operation.insert("operationId".to_owned(), json!(names::operation_id(method, path)));
+    operation.insert("operationId".to_owned(), json!(operation_ids::operation_id(method, path)));
     let common = common_errors(path, operation);
     let unavailable = unavailable_description(method, operation);
     let problem = json!({"schema": {"$ref": "#/components/schemas/ProblemDocument"}});

@@ -13,10 +13,10 @@ use axum::response::Response;
 use maud::html;
 use rowlock_client::types::Booking;
 
-use crate::forms::BookingForm;
+use crate::extractors::BookingForm;
 use crate::redirects::redirect;
 use crate::visitor::Visitor;
-use crate::{cards, frame};
+use crate::{card_form, template};
 
 pub(crate) async fn pay(State(app): State<App>, order: BookingForm) -> Result<Response, Problem> {
     let BookingForm { booking, caller, form_data } = &order;
@@ -34,7 +34,7 @@ pub(crate) async fn pay(State(app): State<App>, order: BookingForm) -> Result<Re
             let booking = &booking.value;
             let cards = app.provider.card_form(booking.total, &booking.currency);
             Ok(match cards.filter(|_| action.redirect_url.is_empty()) {
-                Some(cards) => cards::challenge_page(form_data, booking, &action, &cards),
+                Some(cards) => card_form::challenge_page(form_data, booking, &action, &cards),
                 None => redirect_to_bank(&form_data.visitor, booking, &action),
             })
         }
@@ -58,5 +58,5 @@ fn redirect_to_bank(visitor: &Visitor, booking: &Booking, action: &Action) -> Re
         p { a href={ "/bookings/" (booking.id) } { (t!("Back to the booking")) } }
     };
     let title = t!("One more step");
-    frame::page(visitor, StatusCode::OK, title, &frame::card(title, &content))
+    template::page(visitor, StatusCode::OK, title, &template::card(title, &content))
 }

@@ -233,7 +233,7 @@ async fn circuit_breaker_closes_after_one_successful_probe() {
     use api_payments::sandbox::Sandbox;
     use futures_util::future::join_all;
 
-    use crate::gate::{CrashPoint, CrashingProvider, ProviderFault};
+    use crate::crash_points::{CrashPoint, CrashingProvider, ProviderFault};
     let dir = tempfile::tempdir().unwrap();
     let inner = Arc::new(Sandbox::open(&dir.path().join("ledger.jsonl")).unwrap());
     // Each of the five silent calls passes two crash points, so the probe is the one that stops there.

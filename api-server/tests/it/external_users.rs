@@ -11,8 +11,8 @@ use ed25519_dalek::{Signer as _, SigningKey};
 use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
 
-use crate::asks::{Audience, route_cases};
 use crate::harness::{Server, event_body};
+use crate::route_cases::{Audience, route_cases};
 use crate::world::World;
 
 const ISSUER: &str = "https://id.example";

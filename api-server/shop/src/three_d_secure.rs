@@ -7,14 +7,14 @@ use api_base::money;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_payments::provider::IntentState;
-use api_routes::authentications::{complete_challenge, not_found};
+use api_routes::three_d_secure::{complete_challenge, not_found};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use maud::html;
 
-use crate::frame;
 use crate::redirects::redirect;
+use crate::template;
 use crate::visitor::{SubmittedForm, Visitor};
 
 pub(crate) async fn show(
@@ -40,7 +40,7 @@ pub(crate) async fn show(
     let answer = |answer: &str, text: &str, is_main: bool| {
         html! {
             form method="post" action={ "/sandbox/challenges/" (intent.id) } {
-                (frame::form_token(&visitor))
+                (template::form_token(&visitor))
                 input type="hidden" name="secret" value=(secret);
                 input type="hidden" name="answer" value=(answer);
                 button.main[is_main] type="submit" { (text) }
@@ -56,7 +56,7 @@ pub(crate) async fn show(
         }
     };
     let title = t!("Your bank asks");
-    Ok(frame::page(&visitor, StatusCode::OK, title, &frame::card(title, &content)))
+    Ok(template::page(&visitor, StatusCode::OK, title, &template::card(title, &content)))
 }
 
 pub(crate) async fn answer(

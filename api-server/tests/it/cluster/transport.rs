@@ -17,7 +17,7 @@ use rowlock_proto::v1::query::Kind as Query;
 use tokio::sync::oneshot;
 
 use super::Cluster;
-use super::site::map;
+use super::node::map;
 
 /// Message of a panic: words such as only a user knows.
 pub(crate) const PANIC: &str = "opensesame, said ann@example.org";

@@ -125,7 +125,7 @@ mod tests {
 
     #[test]
     fn operation_ids_are_unique_and_camel_case() {
-        let document = crate::document::openapi();
+        let document = crate::openapi::openapi();
         let (mut names, mut overridden) = (BTreeSet::new(), 0);
         for (path, item) in document["paths"].as_object().unwrap() {
             for (method, operation) in item.as_object().unwrap() {

@@ -17,7 +17,7 @@ use maud::{Markup, html};
 use rowlock_client::types::Booking;
 
 use crate::visitor::{SubmittedForm, Visitor};
-use crate::{frame, web};
+use crate::{template, web};
 
 /// Loads the provider's script and then ours, which depends on it. Both are deferred.
 fn scripts(cards: &CardForm) -> Markup {
@@ -36,8 +36,8 @@ pub(crate) fn pay_form(visitor: &Visitor, booking: &Booking, cards: &CardForm) -
         form.pay.stack method="post" action={ "/bookings/" (booking.id) "/pay" }
             data-card-key=(cards.key) data-amount=(cards.amount)
             data-currency=(booking.currency.to_ascii_lowercase()) data-capture=(cards.capture) {
-            (frame::form_token(visitor))
-            (frame::nonce())
+            (template::form_token(visitor))
+            (template::nonce())
             input type="hidden" name="method" value="";
             div #card {}
             p.error role="alert" {}
@@ -61,7 +61,7 @@ pub(crate) fn challenge_page(
         p { (t!("Your bank asks you to confirm the payment. Your seats are kept meanwhile.")) }
         form method="post" action={ "/bookings/" (booking.id) "/pay" }
             data-card-key=(cards.key) data-secret=(action.client_secret.reveal()) {
-            (frame::form_token(&form_data.visitor))
+            (template::form_token(&form_data.visitor))
             // Sends the same payment again, to learn how it ended.
             input type="hidden" name="nonce" value=(form_data.get("nonce"));
             input type="hidden" name="method" value=(form_data.get("method"));
@@ -71,7 +71,7 @@ pub(crate) fn challenge_page(
         (scripts(cards))
     };
     let page =
-        frame::page(&form_data.visitor, StatusCode::OK, title, &frame::card(title, &content));
+        template::page(&form_data.visitor, StatusCode::OK, title, &template::card(title, &content));
     with_content_security_policy(page, cards)
 }
 

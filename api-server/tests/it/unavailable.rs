@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 
 use axum::http::Method;
 
-use crate::asks::route_cases;
+use crate::route_cases::route_cases;
 use crate::world::World;
 
 /// More calls than any request makes.

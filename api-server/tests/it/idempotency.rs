@@ -6,8 +6,8 @@ use axum::body::Body;
 use axum::http::{Method, Request, header};
 use serde_json::{Value, json};
 
-use crate::asks::{Audience, RouteCase, route_cases};
 use crate::harness::{Reply, Server, event_body};
+use crate::route_cases::{Audience, RouteCase, route_cases};
 use crate::world::World;
 
 /// Another server of the same inventory, with the same provider.

@@ -13,7 +13,7 @@ use rowlock_client::terms::Sum;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::subject::ManagedEvent;
+use crate::managed_event::ManagedEvent;
 use crate::sums::{SumView, parse_sum};
 
 const HOUR_MS: u64 = 60 * 60 * 1_000;

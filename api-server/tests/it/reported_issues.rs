@@ -67,7 +67,7 @@ async fn p6_payment_for_resold_seats_is_refunded_automatically() {
     assert_eq!(server.pay(&other, "bob").await.text_at("/status"), "CONFIRMED");
     // A late charge is refunded, however it was made.
     psp.charge_manually(&booking.to_string(), 16_000);
-    let told = crate::webhooks::tell(&server, &psp.events().pop().unwrap()).await;
+    let told = crate::provider_webhooks::tell(&server, &psp.events().pop().unwrap()).await;
     assert_eq!(told.status, 200, "{}", told.text);
     looked_after(&server, async || psp.account(&booking.to_string()).refunded == 16_000).await;
     assert_eq!(server.get(&path, "alice").await.text_at("/status"), "EXPIRED");
@@ -94,7 +94,7 @@ async fn p6_late_charge_gets_free_seats_or_is_refunded() {
         }
         // The payment was cancelled, but her bank charges it all the same.
         psp.charge_abandoned(&now().await.intent);
-        let told = crate::webhooks::tell(&server, &psp.events().pop().unwrap()).await;
+        let told = crate::provider_webhooks::tell(&server, &psp.events().pop().unwrap()).await;
         assert_eq!(told.status, 200, "{}", told.text);
         let read = server.get(&path, "alice").await;
         let account = psp.account(&booking.to_string());

@@ -117,7 +117,7 @@ async fn charged_late(server: &Server, psp: &Psp) -> (String, BookingId) {
     server.pay(&other, "bob").await;
     psp.charge_abandoned(&server.cluster.booking_now(booking).await.intent);
     psp.fail_next("refund", Fault::Broken);
-    let told = crate::webhooks::tell(server, &psp.events().pop().unwrap()).await;
+    let told = crate::provider_webhooks::tell(server, &psp.events().pop().unwrap()).await;
     told.problem(503, "payment-provider-down");
     assert_eq!(server.cluster.booking_now(booking).await.state, BookingState::RefundDue);
     (event, booking)
