@@ -5,7 +5,7 @@
 
 pub(crate) mod dispatch;
 pub(crate) mod eviction;
-pub(crate) mod faults;
+pub(crate) mod fault_injection;
 pub(crate) mod invariants;
 pub(crate) mod query;
 pub(crate) mod stored;
