@@ -1,7 +1,5 @@
 //! The replicated clock, and when a hold, a pass or a lease is over by it (P5).
 
-use crate::fault_injection::{RuleBug, injected};
-
 /// Settings that never change in the life of a shard, and must be the same on all its replicas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Config {
@@ -31,9 +29,6 @@ impl Clock {
 
     /// Returns the time at which a hold is due: the promised end, plus twice the clock bound.
     pub(crate) fn due_at(self, expires_ms: u64) -> u64 {
-        if injected(RuleBug::DueTooEarly) {
-            return expires_ms;
-        }
         expires_ms.saturating_add(self.grace_ms())
     }
 }

@@ -5,7 +5,7 @@ use rowlock_types::{Change, ChangeKind, Command, CommandCode, SYSTEM};
 
 use crate::clock::Clock;
 use crate::dirty::Dirty;
-use crate::fault_injection::{RuleBug, injected};
+use crate::fault_injection::hooks;
 use crate::record_key::{BOOKINGS_PER_BLOCK, EventNo, RecordKey, SEATS_PER_BLOCK};
 
 /// State and output of the apply in progress. It is separate from all other state, so that a rule can record a change
@@ -93,7 +93,9 @@ impl Outbox {
 
     /// Marks a record as dirty.
     pub(crate) fn touch(&mut self, key: RecordKey) {
-        self.dirty.insert(key);
+        if !hooks::loses_write(key) {
+            self.dirty.insert(key);
+        }
     }
 
     pub(crate) fn touch_seats(&mut self, no: EventNo, seats: &[u32]) {
@@ -112,14 +114,10 @@ impl Outbox {
     }
 
     pub(crate) fn touch_terms(&mut self, no: EventNo, seq: u32) {
-        if !injected(RuleBug::TermsNotWritten) {
-            self.touch(RecordKey::BookingTerms(no, (seq - 1) / BOOKINGS_PER_BLOCK));
-        }
+        self.touch(RecordKey::BookingTerms(no, (seq - 1) / BOOKINGS_PER_BLOCK));
     }
 
     pub(crate) fn touch_extras(&mut self, no: EventNo, seq: u32) {
-        if !injected(RuleBug::ExtrasNotWritten) {
-            self.touch(RecordKey::Extras(no, (seq - 1) / BOOKINGS_PER_BLOCK));
-        }
+        self.touch(RecordKey::Extras(no, (seq - 1) / BOOKINGS_PER_BLOCK));
     }
 }

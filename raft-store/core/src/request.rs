@@ -7,13 +7,23 @@ use rowlock_proto::ids::UserId;
 use rowlock_proto::shard::hash64;
 use rowlock_types::{Answer, Refusal, SYSTEM};
 
-use crate::fault_injection::{RuleBug, injected};
+use crate::fault_injection::hooks;
 
 /// Items of one page.
 pub(crate) const PAGE_MAX: usize = 1_000;
 
 pub(crate) fn refuse(code: ErrorCode) -> Answer {
     Err(Refusal::of(code))
+}
+
+/// Refuses with `code` unless `condition` holds.
+pub(crate) fn require(condition: bool, code: ErrorCode) -> Result<(), Refusal> {
+    if condition { Ok(()) } else { reject(Refusal::of(code)) }
+}
+
+/// Fails a check with this refusal. Unlike a plain `Err`, it lets tests disable the check by its error code.
+pub(crate) fn reject(refusal: Refusal) -> Result<(), Refusal> {
+    if hooks::skips_check(refusal.code) { Ok(()) } else { Err(refusal) }
 }
 
 /// Returns a hash of a request's content, to tell a repeat from another request with the same key.
@@ -25,10 +35,7 @@ pub(crate) fn fingerprint(tag: u8, numbers: impl Iterator<Item = u64>) -> u64 {
 
 /// Refuses everybody but the cluster itself, which acts for organisers: only the servers know who they are.
 pub(crate) fn check_seller(principal: UserId) -> Result<(), Refusal> {
-    if principal == SYSTEM || injected(RuleBug::SellerUnchecked) {
-        return Ok(());
-    }
-    Err(Refusal::of(ErrorCode::NotAllowed))
+    require(principal == SYSTEM, ErrorCode::NotAllowed)
 }
 
 /// Returns the range of the keys after `key`, or of all keys.

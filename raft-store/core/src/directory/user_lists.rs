@@ -30,7 +30,6 @@ use rowlock_proto::ids::{BookingId, EventId, UserId};
 use rowlock_types::{Answer, ChangeKind, Listing, Reply, SYSTEM, UserListCommand, UserListView};
 
 use super::Directory;
-use crate::fault_injection::{RuleBug, injected};
 use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
 use crate::request::{PAGE_MAX, refuse};
@@ -154,12 +153,12 @@ impl UserList {
         match self.rows.get(&listing.booking) {
             // A booking never changes its shard, and revisions of two shards can't be compared.
             Some(row) if row.source != source => false,
-            Some(row) => listing.revision > row.revision || injected(RuleBug::OldListingTaken),
+            Some(row) => listing.revision > row.revision,
             None => {
                 let age = (listing.created_ms, listing.booking);
                 let open = listing.buyer && !listing.state.was_paid();
                 let dropped = self.dropped.is_some_and(|dropped| age <= dropped);
-                !(open && dropped) || injected(RuleBug::DroppedListedAgain)
+                !(open && dropped)
             }
         }
     }
@@ -204,9 +203,7 @@ impl Directory {
             return;
         }
         list.put(booking, Row::of(source, listing));
-        if !injected(RuleBug::ListingNotWritten) {
-            outbox.touch(RecordKey::UserList(user, Some(booking)));
-        }
+        outbox.touch(RecordKey::UserList(user, Some(booking)));
         if let Some(dropped) = list.drop_ended() {
             outbox.touch(RecordKey::UserList(user, Some(dropped)));
             outbox.touch(RecordKey::UserList(user, None));

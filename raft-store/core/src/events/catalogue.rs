@@ -9,7 +9,6 @@ use rowlock_types::{
 };
 
 use super::context::Context;
-use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
 use crate::request::refuse;
 
@@ -97,8 +96,7 @@ impl Context<'_> {
         // Its bookings are to be refunded, so the event is not finished any more.
         self.leave_archive();
         // Uses the deadlines, which only live holds have, and not the bookings, which become many more over time.
-        let held = self.indexes.deadlines.of(self.event.id);
-        let held = held.filter(|_| !injected(RuleBug::HoldsKept)).take(EXPIRE_MAX as usize);
+        let held = self.indexes.deadlines.of(self.event.id).take(EXPIRE_MAX as usize);
         let held: BTreeSet<u32> = held.map(|deadline| deadline.seq).collect();
         let holds: Vec<_> = held
             .into_iter()

@@ -12,7 +12,6 @@ use rowlock_types::{Answer, BookingView, ChangeKind, Refusal, Reply, SeatsReturn
 use super::deadlines::{Deadline, Deadlines};
 use super::event::Event;
 use crate::directory::organisations::shifts::Tills;
-use crate::fault_injection::{RuleBug, injected};
 use crate::outbox::Outbox;
 use crate::seats::booking::{Booking, Extras, Places, RequestPrint};
 
@@ -52,8 +51,7 @@ impl Context<'_> {
         let booking = self.event.booking(seq).expect("the caller has found the booking");
         let (from, deadline) = (booking.state(), self.deadline_of(booking));
         // P6: only a `Held` booking has a deadline, so one in payment keeps its seats.
-        let fence_ignored = to == BookingState::Paying && injected(RuleBug::FenceIgnored);
-        if from == BookingState::Held && !fence_ignored {
+        if from == BookingState::Held {
             self.indexes.deadlines.remove(&deadline);
         } else if to == BookingState::Held {
             self.indexes.deadlines.insert(deadline);

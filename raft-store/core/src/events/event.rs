@@ -31,8 +31,8 @@ use super::terms::Terms;
 use super::terms::days::day_count;
 use super::waiting_room::WaitingRoom;
 use super::waitlist::Waitlist;
-use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::EventNo;
+use crate::request::require;
 use crate::seats::blocked::{AreaReason, Blocked};
 use crate::seats::booking::{Booking, Place, Places, is_lapsed};
 use crate::seats::bookings::Bookings;
@@ -212,10 +212,8 @@ impl Event {
         id: BookingId,
     ) -> Result<&Booking, Refusal> {
         let booking = self.find_booking(id)?;
-        if principal == booking.user || principal == SYSTEM || injected(RuleBug::OwnerUnchecked) {
-            return Ok(booking);
-        }
-        Err(Refusal::of(ErrorCode::BookingNotFound))
+        require(principal == booking.user || principal == SYSTEM, ErrorCode::BookingNotFound)?;
+        Ok(booking)
     }
 
     /// Adds a new hold, and returns its places. The caller has seen that they are free.

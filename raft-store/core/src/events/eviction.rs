@@ -32,7 +32,7 @@ use super::requests::{Answered, Requests};
 use super::risk::Risk;
 use super::terms::Terms;
 use super::waitlist::{Waiter, Waitlist};
-use crate::fault_injection::{RuleBug, injected};
+use crate::fault_injection::hooks;
 use crate::record_key::EventNo;
 use crate::seats::booking::{Booking, Extras, Payment};
 use crate::seats::ownership::StoredSeats;
@@ -105,14 +105,12 @@ impl Event {
         sum as u64
     }
 
-    /// Returns true if it has no holds, waitlist deadlines, refunds to decide, or open waiting room.
+    /// Returns true if it has no holds in areas, waitlist deadlines, refunds to decide, or open waiting room.
     fn is_quiet(&self) -> bool {
-        let held = self.counts().held > 0 && !injected(RuleBug::EvictedWhileHeld);
         // An open waiting room works in steps, and thousands ask for their places: it stays in memory.
         let queued = self.waiting_room.as_ref().is_some_and(|queue| queue.phase != Phase::Closed);
         let waited_for = self.waitlist.as_ref().is_some_and(|list| list.has_a_time());
-        !held
-            && !queued
+        !queued
             && !waited_for
             && !self.refunds_left()
             && self.areas().iter().all(|area| area.held == 0)
@@ -120,8 +118,9 @@ impl Event {
 
     /// Returns true if it may be evicted; `dirty` are events with a record that is not on disk.
     pub(crate) fn may_go(&self, dirty: &BTreeSet<EventNo>) -> bool {
-        let written = !dirty.contains(&self.no()) || injected(RuleBug::EvictedUnwritten);
-        self.is_quiet() && written
+        let (has_held_seats, is_dirty) =
+            hooks::eviction_inputs(self.counts().held > 0, dirty.contains(&self.no()));
+        !has_held_seats && !is_dirty && self.is_quiet()
     }
 
     /// Returns the start of the next sale that is only for users with an access code.

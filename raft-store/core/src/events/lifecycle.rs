@@ -28,7 +28,6 @@ use rowlock_types::{Answer, EventState, Reply};
 
 use super::context::Context;
 use super::event::Event;
-use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
 use crate::request::refuse;
 
@@ -205,7 +204,7 @@ impl Context<'_> {
     pub(crate) fn sold_late(&mut self, seq: u32) {
         let passed =
             self.event.state == EventState::Cancelled && seq <= self.event.lifecycle.refunds_seen;
-        if passed && !injected(RuleBug::LateSaleKept) {
+        if passed {
             self.event.lifecycle.late.insert(seq);
             self.schedule_lifecycle();
         }

@@ -30,7 +30,6 @@ use rowlock_types::{Answer, Refusal, Reply, SEATS_PER_HOLD_MAX};
 use super::context::Context;
 use super::event::{Event, REFUSAL_MEMORY_MS};
 use super::retention::KEPT_MS;
-use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
 use crate::request::refuse;
 
@@ -124,8 +123,7 @@ impl Context<'_> {
 impl Event {
     fn known(&self, asked: (UserId, RequestKey), now_ms: u64) -> Option<&Answered> {
         self.assert_whole();
-        let known = self.requests.iter().find(|it| it.is_of(asked) && it.is_known(now_ms));
-        known.filter(|_| !injected(RuleBug::OrderRepeated))
+        self.requests.iter().find(|it| it.is_of(asked) && it.is_known(now_ms))
     }
 }
 

@@ -33,7 +33,6 @@ use rowlock_types::{Answer, COLLECT_MAX, EventState, Reply};
 use super::context::Context;
 use super::event::{Event, KeyOwner, REFUSALS_PER_BLOCK};
 use super::{buyers, risk};
-use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
 use crate::seats::booking::Booking;
 
@@ -80,8 +79,7 @@ impl Booking {
             | BookingState::Refunded
             | BookingState::Capturing => false,
         };
-        let unpaid = self.payment.is_none() || injected(RuleBug::PaymentCollected);
-        over && unpaid && self.money.is_none() && !self.is_collected()
+        over && self.payment.is_none() && self.money.is_none() && !self.is_collected()
     }
 }
 
@@ -134,8 +132,7 @@ impl Event {
             return false;
         }
         // This looks at every booking, so it is checked last: for most events only once in their life.
-        let owed = self.revenue.owed > 0 || self.bookings().iter().any(Booking::owes_late);
-        !owed || injected(RuleBug::ArchivedOwing)
+        self.revenue.owed == 0 && !self.bookings().iter().any(Booking::owes_late)
     }
 }
 
@@ -211,13 +208,12 @@ impl Context<'_> {
         }
         let (from, end) = (self.event.retention.swept, self.event.booking_count());
         let to = from.saturating_add(max.min(COLLECT_MAX)).min(end);
-        let old_ms = if injected(RuleBug::CollectedEarly) { 0 } else { KEPT_MS };
         for seq in from + 1..=to {
             let is_old = self
                 .event
                 .seats()
                 .booking_ever(seq)
-                .is_some_and(|booking| booking.expires_ms.saturating_add(old_ms) <= clock_ms);
+                .is_some_and(|booking| booking.expires_ms.saturating_add(KEPT_MS) <= clock_ms);
             if is_old && self.event.is_collectable(seq) {
                 self.event.collect_booking(seq);
                 let no = self.event.no();
@@ -278,9 +274,7 @@ impl Event {
     fn collect_booking(&mut self, seq: u32) {
         let Some(booking) = self.booking(seq) else { return };
         let (user, key, terms) = (booking.user, booking.key, booking.terms);
-        if self.by_key.get((user, key)) == Some(KeyOwner::Booking(seq))
-            && !injected(RuleBug::CollectedKeyKept)
-        {
+        if self.by_key.get((user, key)) == Some(KeyOwner::Booking(seq)) {
             self.by_key.remove((user, key));
         }
         self.count_lapsed(user, terms, false);

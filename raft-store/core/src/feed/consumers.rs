@@ -33,10 +33,9 @@ use rowlock_types::{
 };
 
 use crate::clock::Clock;
-use crate::fault_injection::{RuleBug, injected};
 use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
-use crate::request::refuse;
+use crate::request::{refuse, require};
 
 /// Consumers of one shard: each may keep the feed from being cut.
 pub const CONSUMERS_MAX: usize = 64;
@@ -152,9 +151,7 @@ impl Consumers {
         if revision > newest {
             return Err(ahead(newest));
         }
-        if revision > consumer.position
-            || injected(RuleBug::AcknowledgedBack) && revision < consumer.position
-        {
+        if revision > consumer.position {
             consumer.position = revision;
             consumer.moved_ms = now_ms;
             outbox.touch(RecordKey::Consumers);
@@ -172,14 +169,9 @@ impl Consumers {
     ) -> Result<&mut Consumer, Refusal> {
         let consumer = self.by_name.get_mut(name);
         let consumer = consumer.ok_or_else(|| Refusal::of(ErrorCode::ConsumerNotFound))?;
-        let is_its = |lease: &Lease| {
-            lease.number == number && lease.holder == holder || injected(RuleBug::FencedObeyed)
-        };
-        if consumer.lease.as_ref().is_some_and(is_its) {
-            Ok(consumer)
-        } else {
-            Err(Refusal::of(ErrorCode::ConsumerFenced))
-        }
+        let lease = consumer.lease.as_ref().ok_or(Refusal::of(ErrorCode::ConsumerFenced))?;
+        require(lease.number == number && lease.holder == holder, ErrorCode::ConsumerFenced)?;
+        Ok(consumer)
     }
 
     fn answer(&self, name: &str) -> Answer {
@@ -228,8 +220,5 @@ fn view(name: &str, consumer: &Consumer) -> ConsumerView {
 
 /// Returns the time from which another holder may have the lease.
 fn lease_ends_ms(clock: Clock, lease: &Lease) -> u64 {
-    if injected(RuleBug::LeaseTakenEarly) {
-        return lease.until_ms;
-    }
     clock.due_at(lease.until_ms)
 }

@@ -10,7 +10,6 @@ use super::Back;
 use super::refunds::LATE_REASON;
 use crate::events::context::Context;
 use crate::events::event::Event;
-use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
 use crate::seats::booking::Booking;
 
@@ -34,9 +33,7 @@ impl Context<'_> {
             }
             if paid {
                 self.refund_all(seq);
-            } else if let Some(into) = self.end_of_cancelled(seq)
-                && !injected(RuleBug::HoldsKept)
-            {
+            } else if let Some(into) = self.end_of_cancelled(seq) {
                 self.end_hold_alone(seq, into);
             }
             seen += 1;

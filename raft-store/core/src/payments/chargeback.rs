@@ -13,7 +13,6 @@ use rowlock_types::{Answer, ChangeKind, MoneyChange, Refusal};
 
 use super::{Back, NOTHING_TO_PAY};
 use crate::events::context::Context;
-use crate::fault_injection::{RuleBug, injected};
 use crate::request::{check_seller, refuse};
 use crate::seats::booking::Booking;
 
@@ -72,9 +71,6 @@ impl Context<'_> {
             return;
         };
         let (of, mut left) = (booking.id, booking.absorbable());
-        if injected(RuleBug::PaidTwice) {
-            return;
-        }
         let mut cuts = Vec::new();
         for (number, refund) in (0_u32..).zip(booking.refunds()) {
             let cut = refund.amount.min(left);

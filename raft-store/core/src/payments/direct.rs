@@ -8,7 +8,6 @@ use rowlock_types::money::{DirectSale, Receipt};
 use rowlock_types::{Answer, ChangeKind, EventState, MoneyChange, Refusal, Tender};
 
 use crate::events::context::Context;
-use crate::fault_injection::{RuleBug, injected};
 use crate::request::{check_seller, refuse};
 use crate::seats::booking::Booking;
 
@@ -70,12 +69,8 @@ impl Context<'_> {
             money.direct = true;
             money.receipts.push(receipt);
         });
-        self.change_booking(seq, |booking| {
-            // It is paid: an earlier attempt that succeeds after all must not pay it again.
-            if !injected(RuleBug::LateChargeKept) {
-                booking.fence_off();
-            }
-        });
+        // It is paid: an earlier attempt that succeeds after all must not pay it again.
+        self.change_booking(seq, Booking::fence_off);
         self.sell(seq, "");
     }
 }

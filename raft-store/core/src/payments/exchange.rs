@@ -31,8 +31,7 @@ use rowlock_types::{
 use super::Back;
 use crate::events::context::Context;
 use crate::events::event::Event;
-use crate::fault_injection::{RuleBug, injected};
-use crate::request::{check_seller, fingerprint, refuse};
+use crate::request::{check_seller, fingerprint, refuse, reject};
 use crate::sales::cart::{Buyer, Choice, When, cart_fingerprint};
 use crate::sales::terms::validate::Stays;
 use crate::seats::booking::{Booking, Place, Places};
@@ -115,9 +114,7 @@ impl Context<'_> {
         let booking = self.event.owned_booking(principal, id)?;
         let print = order_fingerprint(order);
         let mut done = booking.money.iter().flat_map(|money| &money.exchanges);
-        if let Some(done) = done.find(|done| done.key == key)
-            && !injected(RuleBug::ExchangeRepeated)
-        {
+        if let Some(done) = done.find(|done| done.key == key) {
             return if done.fingerprint == print {
                 self.exchange_answer(id, done.refund)
             } else {
@@ -138,9 +135,7 @@ impl Context<'_> {
                 self.exchange_answer(id, refund)
             }
             Err(refusal) => {
-                if !injected(RuleBug::RefusedGivesUp) {
-                    self.event.cancel_exchange(swap.seq, &swap.given);
-                }
+                self.event.cancel_exchange(swap.seq, &swap.given);
                 Err(refusal)
             }
         }
@@ -259,10 +254,10 @@ impl Context<'_> {
         let missing = if swap.stays.sold { is.saturating_sub(was) } else { 0 };
         let left_over = if swap.stays.sold { was.saturating_sub(is) } else { 0 };
         let paid = match &order.paid {
-            None if missing == 0 || injected(RuleBug::DearerForNothing) => None,
+            None if missing == 0 => None,
             None => {
-                let limit = missing;
-                return Err(Refusal { limit, ..Refusal::of(ErrorCode::ExchangeDearer) });
+                reject(Refusal { limit: missing, ..Refusal::of(ErrorCode::ExchangeDearer) })?;
+                None
             }
             // A payment of nothing is no receipt.
             Some(sale) if sale.amount != missing || missing == 0 => {
@@ -284,7 +279,7 @@ impl Context<'_> {
             return Err(about(ErrorCode::TicketPassedOn, place));
         }
         let fee = match swap.when {
-            When::OnSale if left_over > 0 && !injected(RuleBug::ReturnedByExchange) => {
+            When::OnSale if left_over > 0 => {
                 let back = swap.given_up(booking, &seats, &areas);
                 if let Some(&(place, _)) = back.iter().find(|(_, holder)| holder.is_some()) {
                     return Err(about(ErrorCode::TicketPassedOn, place));
@@ -341,7 +336,7 @@ impl Context<'_> {
             money.exchanges.push(done);
             money.return_fees = money.return_fees.saturating_add(fee);
         });
-        if tried && !sold && !injected(RuleBug::ExchangeUnfenced) {
+        if tried && !sold {
             self.change_booking(seq, Booking::fence_off);
         }
         let gone = if sold { BookingState::Refunded } else { BookingState::Released };
@@ -352,7 +347,7 @@ impl Context<'_> {
         }
         let change = MoneyChange::PlacesExchanged { booking: id, gone: given, came, amount };
         self.outbox.note(ChangeKind::Money(change));
-        let refund = (left_over > 0 && !injected(RuleBug::LeftOverKept)).then(|| {
+        let refund = (left_over > 0).then(|| {
             let (key, reason) = (done.key, EXCHANGED_REASON.to_owned());
             let back = Back { key, reason, price: left_over, taxes, final_if_nothing: false };
             let (refund, amount) = self.owe_money(seq, left_at_provider, back);

@@ -24,32 +24,23 @@ use rowlock_types::{Answer, ChangeKind, EventState, Refusal, Reply};
 use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::events::revenue::Revenue;
-use crate::fault_injection::{RuleBug, injected};
-use crate::request::refuse;
+use crate::request::{refuse, require};
 use crate::seats::booking::{Booking, Payment, Places, Request};
 
 /// Time that a booking in payment keeps its seats after its hold, before someone must ask the provider.
 const PAYMENT_GRACE_MS: u64 = 5 * 60 * 1_000;
 
-/// Status of a payment attempt in its booking.
-enum Standing {
-    /// `Paying` or `Capturing` at this attempt.
-    Running,
-    /// This attempt was the last, and the booking is no longer `Paying`.
-    Over,
-    /// Another attempt has begun, or none has.
-    Fenced,
+/// P6: refuses every payment attempt but the booking's latest.
+fn check_attempt(booking: &Booking, attempt: u32) -> Result<(), Refusal> {
+    if attempt == 0 {
+        return Err(Refusal::of(ErrorCode::PaymentFenced));
+    }
+    require(attempt == booking.attempt(), ErrorCode::PaymentFenced)
 }
 
-fn standing(booking: &Booking, attempt: u32) -> Standing {
-    let overtaken = booking.attempt() != attempt && !injected(RuleBug::AttemptUnchecked);
-    if attempt == 0 || overtaken {
-        Standing::Fenced
-    } else if matches!(booking.state(), BookingState::Paying | BookingState::Capturing) {
-        Standing::Running
-    } else {
-        Standing::Over
-    }
+/// Returns true if the booking's latest payment attempt is still running.
+const fn is_in_payment(booking: &Booking) -> bool {
+    matches!(booking.state(), BookingState::Paying | BookingState::Capturing)
 }
 
 impl Context<'_> {
@@ -135,9 +126,9 @@ impl Context<'_> {
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
         let seq = booking.seq();
-        match standing(booking, attempt) {
-            Standing::Running => {}
-            Standing::Over | Standing::Fenced => return refuse(ErrorCode::PaymentFenced),
+        check_attempt(booking, attempt)?;
+        if !is_in_payment(booking) {
+            return refuse(ErrorCode::PaymentFenced);
         }
         let attached = booking.payment.as_ref().map_or("", |payment| payment.intent.as_str());
         if attached == intent {
@@ -165,16 +156,14 @@ impl Context<'_> {
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
         let seq = booking.seq();
+        check_attempt(booking, attempt)?;
         // P6: an intent that is not in the log was never charged, and an empty one is no intent.
         let known = booking
             .payment
             .as_ref()
             .is_some_and(|payment| !intent.is_empty() && payment.intent == intent);
-        match standing(booking, attempt) {
-            Standing::Running | Standing::Over if known => {}
-            Standing::Running | Standing::Over | Standing::Fenced => {
-                return refuse(ErrorCode::PaymentFenced);
-            }
+        if !known {
+            return refuse(ErrorCode::PaymentFenced);
         }
         match booking.state() {
             BookingState::Confirmed | BookingState::Refunded => {}
@@ -207,30 +196,29 @@ impl Context<'_> {
         let booking = self.event.owned_booking(principal, id)?;
         let cancelled = self.event.state == EventState::Cancelled;
         let seq = booking.seq();
-        match standing(booking, attempt) {
-            Standing::Running => {
-                let at_ms = self.outbox.clock.due_at(booking.expires_ms);
-                // A declined card leaves the hold to its remaining time, no more and no less.
-                self.transition(seq, BookingState::Held);
-                self.change_booking(seq, |booking| {
-                    if let Some(payment) = &mut booking.payment {
-                        reason.clone_into(&mut payment.decline_reason);
-                    }
-                });
-                let reason = reason.to_owned();
-                self.outbox.note(ChangeKind::PaymentFailed { booking: id, attempt, reason });
-                let end = if at_ms <= self.outbox.clock.now_ms {
-                    Some(BookingState::Expired)
-                } else {
-                    // A cancelled event has no holds.
-                    cancelled.then_some(BookingState::Released)
-                };
-                if let Some(into) = end {
-                    self.end_hold_alone(seq, into);
+        check_attempt(booking, attempt)?;
+        if is_in_payment(booking) {
+            let at_ms = self.outbox.clock.due_at(booking.expires_ms);
+            // A declined card leaves the hold to its remaining time, no more and no less.
+            self.transition(seq, BookingState::Held);
+            self.change_booking(seq, |booking| {
+                if let Some(payment) = &mut booking.payment {
+                    reason.clone_into(&mut payment.decline_reason);
                 }
+            });
+            let reason = reason.to_owned();
+            self.outbox.note(ChangeKind::PaymentFailed { booking: id, attempt, reason });
+            let end = if at_ms <= self.outbox.clock.now_ms {
+                Some(BookingState::Expired)
+            } else {
+                // A cancelled event has no holds.
+                cancelled.then_some(BookingState::Released)
+            };
+            if let Some(into) = end {
+                self.end_hold_alone(seq, into);
             }
-            Standing::Over if !booking.state().was_sold() => {}
-            Standing::Over | Standing::Fenced => return refuse(ErrorCode::PaymentFenced),
+        } else if booking.state().was_sold() {
+            return refuse(ErrorCode::PaymentFenced);
         }
         self.booking_answer(id)
     }

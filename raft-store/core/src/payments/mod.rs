@@ -31,7 +31,6 @@ use crate::directory::organisations::shifts::change_till;
 use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::events::revenue::Revenue;
-use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
 use crate::seats::ledger::Money;
 
@@ -83,8 +82,7 @@ impl Context<'_> {
         let absorbed = back.price.min(booking.absorbable());
         let amount = back.price - absorbed;
         let direct = money.is_some_and(|money| money.direct);
-        let by_provider =
-            if injected(RuleBug::DeskRefundSent) { amount } else { amount.min(left_at_provider) };
+        let by_provider = amount.min(left_at_provider);
         let by_desk = amount - by_provider;
         let first = booking.extras.as_ref().map_or(0, |extras| extras.refunds.len());
         let first = u32::try_from(first).unwrap_or(u32::MAX);
@@ -145,9 +143,7 @@ impl Context<'_> {
         let no = self.event.no();
         if let Some(booking) = self.event.booking_mut(seq) {
             change(booking.money_mut());
-            if !injected(RuleBug::MoneyNotWritten) {
-                self.outbox.touch(RecordKey::Money(no, Money::block(seq)));
-            }
+            self.outbox.touch(RecordKey::Money(no, Money::block(seq)));
         }
     }
 }

@@ -22,8 +22,7 @@ use super::exchange::check_given;
 use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::events::terms::price::Price;
-use crate::fault_injection::{RuleBug, injected};
-use crate::request::{fingerprint, refuse};
+use crate::request::{fingerprint, refuse, require};
 use crate::seats::booking::{Booking, Place, Places, RequestPrint};
 
 /// Number of the refund that a payment without seats is settled under: its booking has no other.
@@ -67,11 +66,9 @@ impl Booking {
         let refunds = self.extras.as_ref().map_or(&[][..], |extras| &extras.refunds);
         let place = refunds.iter().position(|refund| refund.key == request.key);
         // Older refunds have no fingerprint of their request, so the key alone decides.
-        if place.is_some() && self.knows(request) == Some(false) {
-            return Err(Refusal::of(ErrorCode::IdempotencyKeyReused));
-        }
-        let refund = place.and_then(|place| u32::try_from(place).ok());
-        Ok(refund.filter(|_| !injected(RuleBug::RefundRepeated)))
+        let is_reused = place.is_some() && self.knows(request) == Some(false);
+        require(!is_reused, ErrorCode::IdempotencyKeyReused)?;
+        Ok(place.and_then(|place| u32::try_from(place).ok()))
     }
 }
 

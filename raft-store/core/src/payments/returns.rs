@@ -17,7 +17,7 @@ use rowlock_types::{Answer, ChangeKind, EventState, RefundOrder, Refusal};
 use super::Back;
 use super::exchange::check_tickets;
 use crate::events::context::Context;
-use crate::fault_injection::{RuleBug, injected};
+use crate::request::reject;
 use crate::seats::booking::{Booking, RequestPrint};
 
 /// Reason of a refund if the customer gives none.
@@ -53,7 +53,7 @@ impl Context<'_> {
         let back = Back { key, reason, price, taxes, final_if_nothing: false };
         let (returned, refund, amount) = self.owe(seq, &going.numbers, going.is_all, back);
         self.remember_fingerprint(seq, print);
-        if fee > 0 && !injected(RuleBug::ReturnFeeForgotten) {
+        if fee > 0 {
             self.change_money(seq, |money| {
                 money.return_fees = money.return_fees.saturating_add(fee);
             });
@@ -79,8 +79,8 @@ impl Context<'_> {
             return Err(Refusal::of(ErrorCode::NotReturnable));
         };
         let limit = self.event.spec.date_ms.saturating_sub(policy.notice_ms);
-        if self.outbox.clock.now_ms >= limit && !injected(RuleBug::ReturnedLate) {
-            return Err(Refusal { limit, ..Refusal::of(ErrorCode::ReturnTooLate) });
+        if self.outbox.clock.now_ms >= limit {
+            reject(Refusal { limit, ..Refusal::of(ErrorCode::ReturnTooLate) })?;
         }
         Ok(policy)
     }

@@ -18,7 +18,7 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_types::{Refusal, Together, Wanted};
 
 use crate::events::event::Event;
-use crate::fault_injection::{RuleBug, injected};
+use crate::fault_injection::hooks;
 use crate::seats::free_index::Fit;
 use crate::seats::free_index::Free;
 use crate::seats::free_index::NEIGHBOURS_MAX;
@@ -217,10 +217,7 @@ impl Search<'_> {
             return self.accessible(count);
         }
         for kind in [SeatKind::Plain, SeatKind::Restricted] {
-            for fit in [Fit::Clean, Fit::Any] {
-                if injected(RuleBug::SinglesLeft) && fit == Fit::Clean {
-                    continue;
-                }
+            for &fit in hooks::seat_preferences(&[Fit::Clean, Fit::Any]) {
                 if let Some(stretch) = self.best_stretch(kind, count, fit) {
                     return self.window(stretch, count);
                 }
@@ -234,13 +231,12 @@ impl Search<'_> {
         for &zone in self.zones.iter().filter(|&&zone| self.kind(zone) == Some(kind)) {
             // Zones come in the order of their best stretch: no later one can be better than that.
             let bound = self.stretch(zone, 0).map_or(u32::MAX, |first| first.distance_mm);
-            let far = injected(RuleBug::FarthestFirst);
-            if best.is_some_and(|best| best.distance_mm <= bound) && !far {
+            if best.is_some_and(|best| best.distance_mm <= bound) {
                 break;
             }
             let found = self.first(zone, count, fit);
             if let Some(found) = found.and_then(|place| self.stretch(zone, place))
-                && best.is_none_or(|best| found.distance_mm < best.distance_mm || far)
+                && best.is_none_or(|best| found.distance_mm < best.distance_mm)
             {
                 best = Some(found);
             }

@@ -26,8 +26,7 @@ use crate::events::context::Context;
 use crate::events::deadlines::Deadline;
 use crate::events::event::Event;
 use crate::events::terms::window::{check_sale, check_state, check_times};
-use crate::fault_injection::{RuleBug, injected};
-use crate::request::{fingerprint, refuse};
+use crate::request::{fingerprint, refuse, require};
 use crate::seats::booking::{Booking, Request, RequestPrint, seat_count};
 
 impl Context<'_> {
@@ -94,12 +93,10 @@ impl Context<'_> {
         let (user, under) = (buyer.user(), buyer.check_sale(self.event, clock_ms)?);
         check_seats_free(self.event, &cart.seats)?;
         let areas = check_areas(self.event, &cart.areas)?;
-        let areas_too = !injected(RuleBug::AreasUncounted);
-        let named = seat_count(&cart.seats);
         // An exchange for no more places than are given up stays within every limit that held before.
         let grows = buyer.stays().is_none_or(|stays| cart.count() > stays.given);
         if grows && !under.desk {
-            check_user_limit(self.event, user, if areas_too { cart.count() } else { named })?;
+            check_user_limit(self.event, user, cart.count())?;
         }
         let (seats, count) = (&cart.seats[..], cart.count());
         let stays = buyer.stays();
@@ -165,9 +162,6 @@ impl Context<'_> {
         // Never shorter: an organiser may have shortened the holds of the event meanwhile.
         let expires_ms = self.outbox.clock.now_ms.saturating_add(ttl_ms).max(was_ms);
         let (from, to) = (self.outbox.clock.due_at(was_ms), self.outbox.clock.due_at(expires_ms));
-        if injected(RuleBug::DeadlineKept) {
-            return self.booking_answer(id);
-        }
         self.indexes.deadlines.remove(&Deadline { at_ms: from, event: self.event.id, seq });
         self.indexes.deadlines.insert(Deadline { at_ms: to, event: self.event.id, seq });
         self.change_booking(seq, |booking| booking.expires_ms = expires_ms);
@@ -189,11 +183,10 @@ impl Context<'_> {
         let booking = self.event.owned_booking(principal, id)?;
         let named = places.iter().map(|&place| u64::from(place));
         let print = RequestPrint { key, fingerprint: fingerprint(6, named) };
-        match booking.knows(print) {
+        if let Some(is_repeat) = booking.knows(print) {
+            require(is_repeat, ErrorCode::IdempotencyKeyReused)?;
             // Repeats are answered, whatever became of the hold since.
-            Some(true) => return self.booking_answer(id),
-            Some(false) => return refuse(ErrorCode::IdempotencyKeyReused),
-            None => {}
+            return self.booking_answer(id);
         }
         let seq = booking.seq();
         self.check_live(booking)?;

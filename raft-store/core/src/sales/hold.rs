@@ -7,8 +7,6 @@
 //! - A refusal is repeated after ten minutes: it is checked again, which changes nothing until it is
 //!   granted.
 
-use std::borrow::Cow;
-
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, BookingLocator, UserId};
@@ -22,14 +20,13 @@ use crate::events::context::Context;
 use crate::events::event::{Event, KeyOwner, REFUSAL_MEMORY_MS, Remembered};
 use crate::events::terms::window::check_sale;
 use crate::events::view::granted;
-use crate::fault_injection::{RuleBug, injected};
-use crate::request::{fingerprint, refuse};
+use crate::request::{fingerprint, refuse, reject};
 use crate::seats::booking::{Booking, Extras, Grant, Places, seat_count};
 
 impl Context<'_> {
     /// Holds seats that are asked for by name.
     pub(crate) fn hold(&mut self, command: &Command, seats: &[u32]) -> Answer {
-        let fingerprint = fingerprint(1, seats.iter().map(|&seat| u64::from(seat)));
+        let fingerprint = seats_fingerprint(seats);
         if let Some(answer) = self.repeated(command, fingerprint) {
             return answer;
         }
@@ -41,9 +38,9 @@ impl Context<'_> {
         self.retire_due_owners(seats);
         self.retire_due_over_limit(user, seat_count(seats))?;
         self.retire_for_buyer(user, seats)?;
-        let seats = wanted(self.event, seats);
-        match check_hold(self.event, self.outbox.clock.now_ms, user, &seats) {
-            Ok((under, types)) => self.give(command, fingerprint, (&seats, &[], &types), under),
+        // P2: all that was asked for, or nothing.
+        match check_hold(self.event, self.outbox.clock.now_ms, user, seats) {
+            Ok((under, types)) => self.give(command, fingerprint, (seats, &[], &types), under),
             Err(refusal) => {
                 self.refuse_hold(command, fingerprint, self.unless_more_is_due(refusal))
             }
@@ -130,7 +127,6 @@ impl Context<'_> {
         let owner = self.event.by_key.get((command.principal, command.key))?;
         let reused = || Some(refuse(ErrorCode::IdempotencyKeyReused));
         match owner {
-            KeyOwner::Booking(_) if injected(RuleBug::KeyForgotten) => None,
             KeyOwner::Booking(seq) => {
                 let booking = self.event.booking(seq)?;
                 if booking.fingerprint != print {
@@ -197,12 +193,9 @@ fn over_limit(event: &Event, user: UserId, more: u32) -> bool {
 /// Seats, places in areas, and the number of the ticket type of each place; no types: the event has none.
 pub(crate) type Granted<'a> = (&'a [u32], &'a [AreaLine], &'a [u8]);
 
-/// P2: all that was asked for, or nothing.
-fn wanted<'a>(event: &Event, seats: &'a [u32]) -> Cow<'a, [u32]> {
-    if injected(RuleBug::GrantedInPart) && seats.iter().any(|&seat| event.is_free(seat)) {
-        return seats.iter().copied().filter(|&seat| event.is_free(seat)).collect();
-    }
-    Cow::Borrowed(seats)
+/// Returns the fingerprint of a request for seats by name.
+pub(crate) fn seats_fingerprint(seats: &[u32]) -> u64 {
+    fingerprint(1, seats.iter().map(|&seat| u64::from(seat)))
 }
 
 /// Refuses unless `user` may have all of `seats` now. Returns the terms, and the ticket types.
@@ -225,17 +218,13 @@ pub(crate) fn check_seats_free(event: &Event, seats: &[u32]) -> Result<(), Refus
     if seats.iter().all(|&seat| event.is_free(seat)) {
         return Ok(());
     }
-    let with = |code, seats: Vec<u32>| Err(Refusal { seats, ..Refusal::of(code) });
     let unknown: Vec<u32> =
         seats.iter().copied().filter(|&seat| event.owner(seat).is_none()).collect();
     if !unknown.is_empty() {
-        return with(ErrorCode::SeatUnknown, unknown);
+        return Err(Refusal { seats: unknown, ..Refusal::of(ErrorCode::SeatUnknown) });
     }
     let taken: Vec<u32> = seats.iter().copied().filter(|&seat| !event.is_free(seat)).collect();
-    if !taken.is_empty() && !injected(RuleBug::TakenIsFree) {
-        return with(ErrorCode::SeatTaken, taken);
-    }
-    Ok(())
+    reject(Refusal { seats: taken, ..Refusal::of(ErrorCode::SeatTaken) })
 }
 
 /// Refuses if `more` places would put `user` over the limit.

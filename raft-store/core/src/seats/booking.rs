@@ -15,7 +15,6 @@ use rowlock_types::{AreaLine, BookingTerms, Refund, SYSTEM, Ticket};
 
 use super::ledger::Money;
 use crate::clock::Clock;
-use crate::fault_injection::{RuleBug, injected};
 
 /// A booking as it is kept.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -392,7 +391,7 @@ impl Booking {
         let prints = self.extras.as_ref().map_or(&[][..], |extras| &extras.prints);
         let mut known = prints.iter().filter(|it| it.key == request.key).peekable();
         known.peek()?;
-        Some(known.any(|it| *it == request) || injected(RuleBug::OtherUnderKey))
+        Some(known.any(|it| *it == request))
     }
 
     pub fn extras_mut(&mut self) -> &mut Extras {

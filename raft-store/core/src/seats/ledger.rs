@@ -11,7 +11,6 @@ use rowlock_types::money::{Chargeback, Paper, Receipt};
 use rowlock_types::{Refund, Tender};
 
 use super::booking::{Booking, Place};
-use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::BOOKINGS_PER_BLOCK;
 
 /// An exchange that was done, for the repeats of its request (P4).
@@ -133,7 +132,6 @@ impl Booking {
     pub fn is_voided(&self) -> bool {
         let all = self.money.iter().flat_map(|money| &money.chargebacks);
         all.into_iter().any(|it| it.void && it.reversed_ms.is_none())
-            && !injected(RuleBug::ChargedBackLetIn)
     }
 
     /// Returns true if it was paid for, whatever became of the money since.

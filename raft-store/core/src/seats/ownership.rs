@@ -22,7 +22,6 @@ use super::bookings::Bookings;
 use super::free_index::Free;
 use super::layout::Layout;
 use super::owners::Owners;
-use crate::fault_injection::{RuleBug, injected};
 
 /// Every step that a booking's state may take.
 const TRANSITIONS: &[(BookingState, BookingState)] = &[
@@ -247,8 +246,7 @@ impl Seats {
         if self.taken.is_empty() {
             self.taken = vec![0; self.layout.category_count];
         }
-        let taken = self.taken.get_mut(usize::from(category));
-        if let Some(taken) = taken.filter(|_| !injected(RuleBug::PoolUncounted)) {
+        if let Some(taken) = self.taken.get_mut(usize::from(category)) {
             *taken = if free { *taken - 1 } else { *taken + 1 };
         }
     }
@@ -412,9 +410,7 @@ impl Seats {
     /// Returns true if the seat has no owner and is not blocked.
     pub(crate) fn is_free(&self, seat: u32) -> bool {
         self.owner(seat) == Some(0)
-            && (self.blocked.seats.is_empty()
-                || !self.blocked.seats.contains_key(&seat)
-                || injected(RuleBug::BlockedIsFree))
+            && (self.blocked.seats.is_empty() || !self.blocked.seats.contains_key(&seat))
     }
 
     pub(crate) fn has_room(&self, area: u16, count: u32) -> bool {

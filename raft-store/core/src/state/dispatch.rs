@@ -36,7 +36,7 @@ impl State {
             CommandKind::ReleasePlaces { booking, places } => {
                 self.on_booking(*booking)?.release_places(principal, key, *booking, places)
             }
-            CommandKind::ExpireDue { max } => Ok(self.expire_due(*max)),
+            CommandKind::ExpireDue { max } => Ok(self.expire_due(self.outbox.clock.now_ms, *max)),
             CommandKind::BeginPayment { booking, amount } => {
                 self.on_booking(*booking)?.begin_payment(principal, key, *booking, *amount)
             }

@@ -1,7 +1,8 @@
 //! The state of one shard: applies commands, answers queries, and converts itself to records and back.
 //!
 //! This is the top layer, and the only one that looks events up. [`State::apply`] serves the waitlists, dispatches the
-//! command (`dispatch.rs`), and serves the waitlists again. Work that spans events is in `sweeps.rs`.
+//! command (`dispatch.rs`), and serves the waitlists again. Work that spans events is in `sweeps.rs`. Only in tests
+//! can an injected bug intercept a command (`fault_injection/`).
 
 pub(crate) mod dispatch;
 pub(crate) mod eviction;
@@ -24,7 +25,6 @@ use crate::events::catalogue::wrong_prices;
 use crate::events::context::{Context, Indexes};
 use crate::events::event::Event;
 use crate::events::venues::Venues;
-use crate::fault_injection::{RuleBug, injected};
 use crate::feed::consumers::Consumers;
 use crate::outbox::Outbox;
 use crate::record_key::{EventNo, RecordKey};
@@ -69,14 +69,21 @@ impl State {
     /// Applies one command of the entry at `index`, stamped `stamp_ms`. Can't fail.
     pub fn apply(&mut self, stamp_ms: u64, index: u64, command: &Command) -> Applied {
         self.outbox.begin(stamp_ms, index, command);
-        self.close_channels_for(&command.kind);
-        // The waitlist is served before this command, and before the next.
-        if !injected(RuleBug::BuyerFirst) {
-            self.serve_waitlists();
-        }
-        let answer = self.dispatch(command);
+        let answer = self.intercept(command).unwrap_or_else(|| self.run(command));
+        // Places that the command gave back go to the waitlist before the next command can take them.
         self.serve_waitlists();
         Applied { answer, first_index: self.outbox.first_index, revision: self.outbox.revision }
+    }
+
+    fn run(&mut self, command: &Command) -> Answer {
+        self.catch_up(command);
+        self.dispatch(command)
+    }
+
+    /// Does the work that is due by the clock and must come before a command.
+    fn catch_up(&mut self, command: &Command) {
+        self.close_channels_for(&command.kind);
+        self.serve_waitlists();
     }
 
     /// The changes since they were last taken, in the order of their revisions.

@@ -8,20 +8,17 @@ use rowlock_types::{CommandKind, EXPIRE_MAX, EventState, Reply, Subject, TEND_MA
 
 use super::State;
 use crate::events::deadlines::Deadline;
-use crate::fault_injection::{RuleBug, injected};
 
 impl State {
-    /// Returns the holds that are due, oldest deadline first.
-    pub(super) fn due_holds(&self) -> impl Iterator<Item = Deadline> {
-        self.indexes.deadlines.iter().take_while(|deadline| {
-            deadline.at_ms <= self.outbox.clock.now_ms || injected(RuleBug::DueUnchecked)
-        })
+    /// Returns the holds that are due at `now_ms`, oldest deadline first.
+    pub(super) fn due_holds(&self, now_ms: u64) -> impl Iterator<Item = Deadline> {
+        self.indexes.deadlines.iter().take_while(move |deadline| deadline.at_ms <= now_ms)
     }
 
-    /// Retires the oldest due holds, at most `max`.
-    pub(super) fn expire_due(&mut self, max: u32) -> Reply {
+    /// Retires the oldest holds that are due at `now_ms`, at most `max`.
+    pub(super) fn expire_due(&mut self, now_ms: u64, max: u32) -> Reply {
         let max = max.min(EXPIRE_MAX).min(self.outbox.may_retire());
-        let due: Vec<Deadline> = self.due_holds().take(max as usize).collect();
+        let due: Vec<Deadline> = self.due_holds(now_ms).take(max as usize).collect();
         let mut holds = Vec::new();
         // The feed has the holds in the order of their deadlines, so only neighbours share a look-up.
         for run in due.chunk_by(|one, next| one.event == next.event) {
@@ -30,7 +27,7 @@ impl State {
             }
         }
         let retired = self.outbox.note_expired(holds);
-        Reply::Expired { retired, more: self.due_holds().next().is_some() }
+        Reply::Expired { retired, more: self.due_holds(now_ms).next().is_some() }
     }
 
     /// Ends events whose time has come, and refunds bookings of cancelled ones, in at most `max` steps.

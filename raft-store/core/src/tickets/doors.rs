@@ -24,7 +24,6 @@ use rowlock_types::{Answer, ChangeKind, DoorChange, EventState, Redeemed, Reply,
 use crate::events::context::Context;
 use crate::events::door_log::{DoorLog, Merged, Note, Undone};
 use crate::events::event::Event;
-use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
 
 impl Context<'_> {
@@ -94,7 +93,6 @@ impl Context<'_> {
         let entry = redeemed.cloned();
         if let Some(Redeemed { door, at_ms, .. }) =
             entry.clone().filter(|it| !it.is_before(today) && !it.is_after(today))
-            && !injected(RuleBug::MergedOver)
         {
             self.note_conflict(scan, Some((&door, at_ms)));
             return ScanOutcome::Conflict { door, at_ms };
@@ -157,9 +155,7 @@ impl Context<'_> {
 
     /// Subtracts one at a door: a ticket was admitted by mistake.
     pub(crate) fn uncount_admission(&mut self, door: &str) {
-        if !injected(RuleBug::DoorCountKept) {
-            self.event.doors.count_out(door);
-        }
+        self.event.doors.count_out(door);
     }
 }
 

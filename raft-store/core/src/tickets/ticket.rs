@@ -21,8 +21,7 @@ use rowlock_types::{Answer, ChangeKind, EventState, Redeemed, Refusal, SYSTEM, T
 
 use crate::events::context::Context;
 use crate::events::door_log::Undone;
-use crate::fault_injection::{RuleBug, injected};
-use crate::request::refuse;
+use crate::request::{refuse, reject, require};
 use crate::seats::booking::Booking;
 
 /// A valid ticket, as it is now.
@@ -38,23 +37,16 @@ impl Context<'_> {
         if place >= booking.place_count() {
             return Err(Refusal::of(ErrorCode::TicketNotFound));
         }
-        let off = self.event.state == EventState::Cancelled;
-        let waits = booking.state() == BookingState::Capturing
-            && !booking.is_gone(place)
-            && !injected(RuleBug::CaptureNotAwaited);
-        if waits && !off {
-            return Err(Refusal::of(ErrorCode::PaymentNotCaptured));
-        }
-        if off || booking.state() != BookingState::Confirmed || booking.is_gone(place) {
+        let is_sold = matches!(booking.state(), BookingState::Capturing | BookingState::Confirmed);
+        if !is_sold || booking.is_gone(place) || self.event.state == EventState::Cancelled {
             return Err(Refusal::of(ErrorCode::TicketVoid));
         }
+        require(booking.state() != BookingState::Capturing, ErrorCode::PaymentNotCaptured)?;
         if booking.is_voided() {
             return Err(Refusal::of(ErrorCode::TicketVoid));
         }
         let seq = booking.seq();
-        if self.event.doors.void(seq, place).is_some() && !injected(RuleBug::VoidLetIn) {
-            return Err(Refusal::of(ErrorCode::TicketVoid));
-        }
+        require(self.event.doors.void(seq, place).is_none(), ErrorCode::TicketVoid)?;
         if self.event.risk.notes.get(&seq).is_some_and(RiskNote::bars_tickets) {
             return Err(Refusal::of(ErrorCode::OrderUnderReview));
         }
@@ -147,9 +139,7 @@ impl Context<'_> {
         if over.is_none() {
             used(&ticket)?;
         }
-        if ticket.version != version && !injected(RuleBug::OldCodeGood) {
-            return refuse(ErrorCode::TicketReplaced);
-        }
+        require(ticket.version == version, ErrorCode::TicketReplaced)?;
         if let Some(entry) = over {
             self.end_entry((id, place), &entry, key);
         }
@@ -206,8 +196,7 @@ fn ticket_of(booking: &Booking, place: u32) -> Ticket {
 fn used(ticket: &Ticket) -> Result<(), Refusal> {
     match &ticket.redeemed {
         None => Ok(()),
-        Some(_) if injected(RuleBug::RedeemedAgain) => Ok(()),
-        Some(Redeemed { door, at_ms, .. }) => Err(Refusal {
+        Some(Redeemed { door, at_ms, .. }) => reject(Refusal {
             limit: *at_ms,
             detail: door.clone(),
             ..Refusal::of(ErrorCode::TicketRedeemed)

@@ -12,8 +12,6 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_types::Refusal;
 use rowlock_types::accounts::ApiKey;
 
-use crate::fault_injection::{RuleBug, injected};
-
 /// Limit of keys of one user or organisation.
 pub(crate) const API_KEYS_MAX: usize = 16;
 /// Limit of tombstones. Past it the one that was revoked first is dropped.
@@ -60,10 +58,6 @@ pub(crate) fn revoke_all(keys: &mut Keys, now_ms: u64) {
 }
 
 fn revoke(keys: &mut Keys, now_ms: u64, number: u128) {
-    if injected(RuleBug::KeyComesBack) {
-        keys.remove(&number);
-        return;
-    }
     keys.insert(number, ApiKey::taken_back(now_ms));
     let left = keys.iter().filter(|(_, key)| key.is_taken_back());
     let first = left.clone().map(|(&number, key)| (key.until_ms, number)).min();

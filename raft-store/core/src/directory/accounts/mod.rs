@@ -41,10 +41,9 @@ use rowlock_types::{AccountCommand, AccountView, Answer, ChangeKind, Reply, SYST
 use self::keys::Keys;
 use super::Directory;
 use crate::clock::Clock;
-use crate::fault_injection::{RuleBug, injected};
 use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
-use crate::request::refuse;
+use crate::request::{refuse, require};
 
 /// Sessions of one user; one more ends the one that was not used for longest.
 pub const SESSIONS_MAX: usize = 16;
@@ -95,7 +94,7 @@ pub struct Link {
 
 impl Account {
     fn end_session(&mut self, id: u128) {
-        if self.sessions.remove(&id).is_none() || injected(RuleBug::SessionComesBack) {
+        if self.sessions.remove(&id).is_none() {
             return;
         }
         if self.ended.len() >= ENDED_MAX {
@@ -170,16 +169,12 @@ impl Directory {
         }
         let now_ms = outbox.clock.now_ms;
         let account = self.accounts.entry(user).or_default();
-        if account.passwords != passwords && !injected(RuleBug::OldPasswordSignsIn) {
-            return refuse(ErrorCode::CredentialsChanged);
-        }
+        require(account.passwords == passwords, ErrorCode::CredentialsChanged)?;
         // The same request again, perhaps after the session went on.
         if account.sessions.contains_key(&id) {
             return Ok(Reply::Done);
         }
-        if account.ended.contains(&id) {
-            return refuse(ErrorCode::SessionEnded);
-        }
+        require(!account.ended.contains(&id), ErrorCode::SessionEnded)?;
         account.end_sessions(|session| session.until_ms <= now_ms);
         if account.sessions.len() >= SESSIONS_MAX
             && let Some(oldest) = account.oldest()
@@ -226,10 +221,8 @@ impl Directory {
         }
         // An exchanged secret is used again, and not by a repeated request: one of its two holders is a thief, and it
         // is unknown which.
-        if !injected(RuleBug::StolenSecretKept) {
-            account.end_session(id);
-            self.account_changed(outbox, user);
-        }
+        account.end_session(id);
+        self.account_changed(outbox, user);
         false
     }
 
@@ -280,11 +273,9 @@ impl Directory {
         }
         password_hash.clone_into(&mut doc.password_hash);
         account.passwords = account.passwords.saturating_add(1);
-        if !injected(RuleBug::SessionsOutlivePassword) {
-            account.sessions.clear();
-        }
+        account.sessions.clear();
         account.ended.clear();
-        if matches!(proof, Proof::Link(_)) && !injected(RuleBug::FormerHolderStays) {
+        if matches!(proof, Proof::Link(_)) {
             keys::revoke_all(&mut account.api_keys, now_ms);
             account.texts = false;
             doc.phone.clear();
@@ -389,9 +380,7 @@ impl Directory {
     }
 
     fn account_touched(&mut self, outbox: &mut Outbox, user: UserId) {
-        if !injected(RuleBug::AccountNotWritten) {
-            outbox.touch(RecordKey::Account(user));
-        }
+        outbox.touch(RecordKey::Account(user));
     }
 
     /// A user who never signed in has no record, and is shown as an account in which nothing happened.
@@ -436,5 +425,5 @@ impl Directory {
 }
 
 fn is_good(link: &Link, now_ms: u64) -> bool {
-    (!link.used || injected(RuleBug::LinkUsedAgain)) && link.until_ms > now_ms
+    !link.used && link.until_ms > now_ms
 }

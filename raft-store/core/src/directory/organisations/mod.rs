@@ -44,10 +44,9 @@ use super::Directory;
 use super::accounts::keys;
 use super::accounts::keys::Keys;
 use crate::clock::Clock;
-use crate::fault_injection::{RuleBug, injected};
 use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
-use crate::request::{PAGE_MAX, after, refuse};
+use crate::request::{PAGE_MAX, after, refuse, require};
 
 pub const MEMBERS_MAX: usize = 256;
 /// Limit of invitations that can still be accepted.
@@ -82,7 +81,7 @@ impl Organisation {
     /// Applies a command of `principal` to an existing organisation.
     fn obey(&mut self, now_ms: u64, principal: UserId, command: &OrganisationCommand) -> Changed {
         let is_owner = self.members.get(&principal) == Some(&MemberRole::Owner);
-        let leads = is_owner || principal == SYSTEM || injected(RuleBug::StrangerLeads);
+        let leads = is_owner || principal == SYSTEM;
         match command {
             OrganisationCommand::Accept { organisation, invitation, secret, user }
                 if principal == *user || principal == SYSTEM =>
@@ -195,14 +194,11 @@ impl Organisation {
         let known = self.invitations.get_mut(&invitation);
         let known = known.filter(|known| known.secret == *secret && known.until_ms > now_ms);
         let known = known.ok_or(Refusal::of(ErrorCode::InvitationUnknown))?;
-        if !known.is_open() && !injected(RuleBug::InvitationUsedAgain) {
-            // The same request again, or somebody who comes too late.
-            return if is_member {
-                Ok(None)
-            } else {
-                Err(Refusal::of(ErrorCode::InvitationUnknown))
-            };
+        if !known.is_open() && is_member {
+            // A repeated request.
+            return Ok(None);
         }
+        require(known.is_open(), ErrorCode::InvitationUnknown)?;
         if !is_member && self.members.len() >= MEMBERS_MAX {
             return Err(full(MEMBERS_MAX));
         }
@@ -228,8 +224,7 @@ impl Organisation {
         match self.members.get(&user) {
             None => return Err(Refusal::of(ErrorCode::MemberNotFound)),
             Some(known) if *known == role => return Ok(None),
-            Some(_) if self.is_last_owner(user) => return Err(Refusal::of(ErrorCode::LastOwner)),
-            Some(_) => {}
+            Some(_) => require(!self.is_last_owner(user), ErrorCode::LastOwner)?,
         }
         self.members.insert(user, role);
         Ok(Some(OrganisationChange::MemberSet { organisation, user, role: Some(role) }))
@@ -243,12 +238,10 @@ impl Organisation {
         principal: UserId,
     ) -> Changed {
         // A user whose account ends may leave if nobody is left behind.
-        let goes = principal == SYSTEM && self.members.len() == 1;
-        if self.is_last_owner(user) && !goes {
-            return Err(Refusal::of(ErrorCode::LastOwner));
-        }
+        let is_alone = principal == SYSTEM && self.members.len() == 1;
+        require(is_alone || !self.is_last_owner(user), ErrorCode::LastOwner)?;
         let gone = self.members.remove(&user).is_some();
-        if gone && self.members.is_empty() && !injected(RuleBug::KeysOutliveMembers) {
+        if gone && self.members.is_empty() {
             keys::revoke_all(&mut self.api_keys, now_ms);
             webhooks::remove_all(&mut self.webhooks, now_ms);
         }
@@ -258,8 +251,7 @@ impl Organisation {
     /// Returns true if `user` is the only owner: nobody else could invite others.
     fn is_last_owner(&self, user: UserId) -> bool {
         let owners = self.members.iter().filter(|(_, role)| **role == MemberRole::Owner);
-        let is_last = owners.map(|(owner, _)| *owner).eq([user]);
-        is_last && !injected(RuleBug::NoOwnerLeft)
+        owners.map(|(owner, _)| *owner).eq([user])
     }
 }
 
@@ -365,9 +357,7 @@ impl Directory {
         change: OrganisationChange,
     ) {
         outbox.note(ChangeKind::Organisation(change));
-        if !injected(RuleBug::OrganisationNotWritten) {
-            outbox.touch(RecordKey::Organisation(id));
-        }
+        outbox.touch(RecordKey::Organisation(id));
     }
 
     /// Notes a membership. Adds no change to the feed: the process that follows the feed to bring notes would
@@ -387,7 +377,7 @@ impl Directory {
         }
         let mut notes = self.memberships.remove(&user).unwrap_or_default();
         let news = match notes.get(&organisation) {
-            Some(&known) => known < revision || injected(RuleBug::OldMembershipNoted),
+            Some(&known) => known < revision,
             None => member && notes.len() < MEMBERSHIPS_MAX,
         };
         if news && member {

@@ -6,7 +6,7 @@ use rowlock_types::Refusal;
 use rowlock_types::terms::Limits;
 
 use crate::events::event::Event;
-use crate::fault_injection::{RuleBug, injected};
+use crate::request::reject;
 
 pub(crate) fn refusal_with_limit(code: ErrorCode, limit: u64) -> Refusal {
     Refusal { limit, ..Refusal::of(code) }
@@ -36,8 +36,8 @@ pub(crate) fn check_held(limits: Limits, places: u32) -> Result<(), Refusal> {
 
 pub(crate) fn check_lapsed(limits: Limits, lapsed: u32) -> Result<(), Refusal> {
     let max = limits.lapsed_holds_max;
-    if max != 0 && lapsed >= max && !injected(RuleBug::LapsedUncounted) {
-        return Err(refusal_with_limit(ErrorCode::TooManyLapsedHolds, max.into()));
+    if max != 0 && lapsed >= max {
+        return reject(refusal_with_limit(ErrorCode::TooManyLapsedHolds, max.into()));
     }
     Ok(())
 }

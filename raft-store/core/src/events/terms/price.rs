@@ -10,7 +10,6 @@ use rowlock_types::terms::{Discount, Fee, FeeKind, Promotion, TaxLine, WHOLE, pa
 
 use super::Terms;
 use crate::events::event::Event;
-use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::{Booking, Place};
 
 /// Minor units.
@@ -146,13 +145,10 @@ impl Event {
 
     /// Returns the price of the booking without some of its places.
     pub fn price_without(&self, booking: &Booking, numbers: &[u32]) -> Price {
-        if booking.is_complimentary() && !injected(RuleBug::GiftIsCharged) {
+        if booking.is_complimentary() {
             return Price::default();
         }
-        let charged = |number: u32| {
-            (!booking.is_gone(number) || injected(RuleBug::GoneIsCharged))
-                && !numbers.contains(&number)
-        };
+        let charged = |number: u32| !booking.is_gone(number) && !numbers.contains(&number);
         let places = booking.all_places().filter(|(number, ..)| charged(*number));
         self.priced(booking.terms, places.map(|(_, place, price)| (place, price)))
     }

@@ -13,7 +13,6 @@ use rowlock_types::terms::{Discount, Fee, Promotion, Tax, TaxLine};
 
 use super::Terms;
 use super::price::{Price, Priced, discount_on, fee, sum};
-use crate::fault_injection::{RuleBug, injected};
 
 /// Returns the index of the first tax that fits; taxes at the same rate count as one.
 fn place_of(taxes: &[Tax], fits: impl Fn(&Tax) -> bool) -> Option<usize> {
@@ -80,9 +79,6 @@ impl Price {
 
     /// Returns the taxes on the places that go, if `rest` is left.
     pub(crate) fn taxes_without(&self, rest: &Self) -> Vec<TaxLine> {
-        if injected(RuleBug::TaxKept) {
-            return Vec::new();
-        }
         let mut lines = self.taxes.clone();
         for left in &rest.taxes {
             match lines.iter_mut().find(|line| line.is_at(left)) {

@@ -7,7 +7,6 @@ use rowlock_types::BookingTerms;
 
 use super::days::{Tickets, counted_as};
 use crate::events::event::Event;
-use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::{Place, Places};
 use crate::seats::layout::Layout;
 
@@ -64,7 +63,7 @@ impl Event {
     /// Counts, or stops counting, places as taken, by ticket type and by the booking's channel.
     pub(crate) fn count_places(&mut self, places: &Places, by: BookingTerms, take: bool) {
         let Some(terms) = self.terms.as_deref_mut() else { return };
-        for &it in places.typed.iter().filter(|_| take || !injected(RuleBug::CapacityKept)) {
+        for &it in &places.typed {
             step(&mut terms.used.tickets, counted_as(it), 1, take);
         }
         if by.channel != 0 {

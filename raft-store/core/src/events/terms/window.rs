@@ -1,14 +1,13 @@
 //! When an event is on sale, and under which terms, for a buyer with an access code or without.
 
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_types::terms::Channel;
+use rowlock_types::terms::{Channel, about};
 use rowlock_types::{BookingTerms, EventState, Refusal};
 
 use super::Terms;
 use crate::events::event::Event;
-use crate::fault_injection::{RuleBug, injected};
+use crate::request::reject;
 
-use rowlock_types::terms::about;
 impl Event {
     /// Returns the channel and code of a buyer who enters `code`, and the fees in force.
     pub(crate) fn terms_for(&self, code: &str) -> Result<BookingTerms, Refusal> {
@@ -84,10 +83,10 @@ pub(crate) fn check_sale(
 pub(crate) fn check_state(event: &Event, clock_ms: u64, desk: bool) -> Result<(), Refusal> {
     match event.state_at(clock_ms) {
         EventState::Published => Ok(()),
-        EventState::Paused if desk || injected(RuleBug::PauseIgnored) => Ok(()),
+        EventState::Paused if desk => Ok(()),
         EventState::Paused => {
             let detail = event.lifecycle.pause_reason.clone();
-            Err(Refusal { detail, ..Refusal::of(ErrorCode::SalePaused) })
+            reject(Refusal { detail, ..Refusal::of(ErrorCode::SalePaused) })
         }
         EventState::Draft => Err(Refusal::of(ErrorCode::EventStateConflict)),
         EventState::Cancelled | EventState::Ended => Err(Refusal::of(ErrorCode::SaleClosed)),

@@ -27,6 +27,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use sha2::{Digest as _, Sha256};
 
+use crate::fault_injection::hooks;
+
 const ROUNDS: u8 = 20;
 
 /// The order of `count` entries under a seed.
@@ -36,6 +38,7 @@ pub(crate) struct Draw {
     count: u32,
     columns: u32,
     lines: u32,
+    rounds: u8,
     /// Cache of `f`: its results plus one, by round and value; 0: not computed yet. Readers fill it in concurrently,
     /// and all come to the same.
     known: Arc<[AtomicU32]>,
@@ -54,7 +57,7 @@ impl Draw {
         let lines = count.div_ceil(columns).max(1);
         let known = u32::from(ROUNDS) * columns.max(lines);
         let known = (0..known).map(|_| AtomicU32::new(0)).collect();
-        Self { seed, count, columns, lines, known }
+        Self { seed, count, columns, lines, rounds: hooks::shuffle_rounds(ROUNDS), known }
     }
 
     fn f(&self, round: u8, value: u32, modulus: u32) -> u32 {
@@ -76,7 +79,7 @@ impl Draw {
 
     fn shuffle(&self, x: u32) -> u32 {
         let (mut column, mut line) = (x % self.columns, x / self.columns);
-        for round in 0..ROUNDS {
+        for round in 0..self.rounds {
             if round % 2 == 0 {
                 column = (column + self.f(round, line, self.columns)) % self.columns;
             } else {
@@ -88,7 +91,7 @@ impl Draw {
 
     fn unshuffle(&self, x: u32) -> u32 {
         let (mut column, mut line) = (x % self.columns, x / self.columns);
-        for round in (0..ROUNDS).rev() {
+        for round in (0..self.rounds).rev() {
             if round % 2 == 0 {
                 let back = self.columns - self.f(round, line, self.columns);
                 column = (column + back) % self.columns;

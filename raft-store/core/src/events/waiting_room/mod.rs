@@ -36,7 +36,6 @@ use rowlock_types::waiting_room::{BURST_MS, Drawn, Phase, QueueRules};
 
 use self::draw::Draw;
 use self::holes::Holes;
-use crate::fault_injection::{RuleBug, injected};
 
 /// Entries of one record.
 pub(crate) const ENTRIES_PER_BLOCK: u32 = 256;
@@ -143,9 +142,6 @@ impl WaitingRoom {
 
     /// The place of an entry, once it is known.
     pub fn place(&self, entry: u32) -> Option<u32> {
-        if injected(RuleBug::DrawSkipped) {
-            return (self.phase == Phase::Admitting).then_some(entry);
-        }
         match (self.phase, &self.draw) {
             (Phase::Entering | Phase::Closed, _) => None,
             _ if entry >= self.drawn.entries => Some(entry),
@@ -155,9 +151,6 @@ impl WaitingRoom {
     }
 
     pub(crate) fn entry_at(&self, place: u32) -> u32 {
-        if injected(RuleBug::DrawSkipped) {
-            return place;
-        }
         match &self.draw {
             Some(draw) if place < self.drawn.entries => draw.entry(place),
             Some(_) | None => place,
@@ -231,9 +224,7 @@ impl WaitingRoom {
         self.waiting -= 1;
         // Draw entries whose places are not known yet are looked up later.
         let known = entry >= self.drawn.entries || entry < self.counters.placed;
-        if let Some(place) = self.place(entry).filter(|_| known)
-            && !injected(RuleBug::HoleUncounted)
-        {
+        if let Some(place) = self.place(entry).filter(|_| known) {
             self.holes.insert(place);
         }
     }

@@ -7,7 +7,6 @@ use rowlock_proto::ids::UserId;
 
 use super::WaiterStatus;
 use crate::events::event::Event;
-use crate::fault_injection::{RuleBug, injected};
 
 impl Event {
     /// Returns true if `user` may not have so many places more now, but might if they held none. Users who may not
@@ -20,7 +19,6 @@ impl Event {
         (over(seats_max, counts.seats) || over(held_max, counts.held))
             && !over(seats_max, counts.seats - counts.held)
             && self.check_waiting(user, places).is_ok()
-            && !injected(RuleBug::OfferUnlimited)
     }
 
     /// Updates whether `user` is blocked, after a change of what they have or hold. True: they wait, and are blocked no

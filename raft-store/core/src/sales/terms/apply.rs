@@ -11,7 +11,6 @@ use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::events::terms::Terms;
 use crate::events::terms::refund_policy::PolicySet;
-use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
 use crate::request::refuse;
 use crate::seats::booking::Booking;
@@ -359,7 +358,7 @@ impl Context<'_> {
         let is_unfit = event.find_booking(id).is_ok_and(|booking| {
             event.promotion_of(booking).is_some_and(|it| event.promoted(it, booking) < it.least())
         });
-        if is_unfit && !injected(RuleBug::PromotionKept) {
+        if is_unfit {
             self.put_promotion(id, 0, "");
         }
     }

@@ -25,8 +25,8 @@ use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::events::terms::Terms;
 use crate::events::terms::days::{Tickets, day_count, named_days};
-use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
+use crate::request::reject;
 use crate::seats::booking::{Place, Typed};
 
 /// Returns the tickets for an area. Places there without a ticket type count as type 0.
@@ -74,7 +74,7 @@ impl Room<'_> {
             let left = unfilled(it, self.1);
             if u32::try_from(count).unwrap_or(u32::MAX) > left {
                 let limit = left.into();
-                return Err(Refusal { limit, ..about(ErrorCode::CapacityReached, &it.name) });
+                return reject(Refusal { limit, ..about(ErrorCode::CapacityReached, &it.name) });
             }
         }
         Ok(())
@@ -143,12 +143,12 @@ impl Event {
     /// Refuses tickets that exceed a capacity, together with those held or sold.
     pub(crate) fn check_capacities(&self, wanted: &[Typed]) -> Result<(), Refusal> {
         let terms = self.terms.as_deref().filter(|terms| !terms.capacities.is_empty());
-        let Some(terms) = terms.filter(|_| !injected(RuleBug::CapacityPassed)) else {
+        let Some(terms) = terms else {
             return Ok(());
         };
         let all: Vec<u8> = wanted.iter().map(|it| it.1).collect();
         Room(&terms.capacities, &terms.used.tickets).check(&all)?;
-        for area in (0..).zip(self.areas()).filter(|_| !injected(RuleBug::DayCrowded)) {
+        for area in (0..).zip(self.areas()) {
             let its = wanted.iter().filter(|it| it.0 == Place::Area(area.0)).map(|it| it.1);
             let its: Vec<u8> = its.collect();
             if !its.is_empty() {
@@ -202,8 +202,7 @@ impl Event {
 
     /// Returns the day for which a ticket of this type is valid at `at_ms`. `None`: it admits once, at any time.
     pub(crate) fn day_at_door(&self, no: u8, at_ms: u64) -> Result<Option<Day>, Refusal> {
-        let terms = self.terms.as_deref().filter(|_| !injected(RuleBug::DayIgnored));
-        let its = terms.into_iter().flat_map(|terms| &terms.capacities);
+        let its = self.terms.iter().flat_map(|terms| &terms.capacities);
         let days = its.filter(|it| it.types.contains(&no)).filter_map(|it| it.day);
         let days: Vec<Day> = days.collect();
         let now = days.iter().filter(|day| (day.from_ms..day.until_ms).contains(&at_ms));
@@ -211,7 +210,7 @@ impl Event {
         if today.is_none() && !days.is_empty() {
             let next = days.iter().map(|day| day.from_ms).filter(|&from_ms| from_ms > at_ms).min();
             let limit = next.unwrap_or(0);
-            return Err(Refusal { limit, ..Refusal::of(ErrorCode::TicketNotToday) });
+            reject(Refusal { limit, ..Refusal::of(ErrorCode::TicketNotToday) })?;
         }
         Ok(today)
     }

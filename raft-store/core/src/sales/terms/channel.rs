@@ -4,7 +4,6 @@ use rowlock_types::terms::Channel;
 
 use crate::events::event::Event;
 use crate::events::terms::{Terms, usage};
-use crate::fault_injection::{RuleBug, injected};
 use crate::seats::booking::{Place, Places};
 
 impl Terms {
@@ -29,7 +28,6 @@ impl Event {
     pub(crate) fn is_allocated_to_other(&self, seat: u32, channel: u8) -> bool {
         let terms = self.terms.as_deref();
         terms.is_some_and(|terms| terms.is_allocated_to_other(seat, channel))
-            && !injected(RuleBug::KeptSold)
     }
 
     /// Returns true if a buyer through `channel` may have the seat now.
@@ -42,7 +40,7 @@ impl Event {
     pub(super) fn headroom(&self, category: u8, channel: u8) -> Option<u32> {
         let terms = self.terms.as_deref().filter(|terms| terms.has_quotas())?;
         let promised = terms.promised(category, channel);
-        if promised == 0 || injected(RuleBug::QuotaSold) {
+        if promised == 0 {
             return None;
         }
         let areas = self.layout.areas.iter().zip(self.areas());

@@ -12,7 +12,6 @@ use rowlock_types::{BookingTerms, ChangeKind, TermsChange};
 
 use crate::events::context::Context;
 use crate::events::event::Event;
-use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
 
 impl Event {
@@ -49,7 +48,7 @@ impl Context<'_> {
         let clock_ms = self.outbox.clock.now_ms;
         let of = &self.event.retention;
         let is_due = of.closes_ms.is_some_and(|at_ms| at_ms <= clock_ms);
-        if !is_due || of.is_archived() || injected(RuleBug::ClosedKeeps) {
+        if !is_due || of.is_archived() {
             return;
         }
         self.event.assert_whole();

@@ -9,7 +9,7 @@ use rowlock_types::Refusal;
 
 use crate::events::context::Context;
 use crate::events::event::Event;
-use crate::fault_injection::{RuleBug, injected};
+use crate::request::reject;
 use crate::seats::booking::Places;
 use crate::seats::free_index;
 
@@ -57,9 +57,9 @@ impl Context<'_> {
         self.retire_due_owners(&beside);
         let mut seats = left_over(self.event, &staying, channel, &own);
         seats.retain(|seat| own.contains(seat));
-        if seats.is_empty() || injected(RuleBug::SingleLeft) {
+        if seats.is_empty() {
             return Ok(());
         }
-        Err(Refusal { seats, ..Refusal::of(ErrorCode::SingleSeatLeft) })
+        reject(Refusal { seats, ..Refusal::of(ErrorCode::SingleSeatLeft) })
     }
 }

@@ -18,9 +18,8 @@ use crate::events::catalogue::wrong_prices;
 use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::events::terms::Terms;
-use crate::fault_injection::{RuleBug, injected};
 use crate::record_key::RecordKey;
-use crate::request::refuse;
+use crate::request::{refuse, reject};
 use crate::seats::booking::{Place, Typed};
 
 /// Types that one event ever has: bookings name them in a byte.
@@ -125,13 +124,12 @@ impl Event {
     /// Refuses a customer's change of a booking to `after` if that has more of a type than allowed, unless they had as
     /// many.
     pub(crate) fn check_types(&self, before: &[Typed], after: &[Typed]) -> Result<(), Refusal> {
-        let Some(terms) = self.terms.as_deref().filter(|_| !injected(RuleBug::TypesUnlimited))
-        else {
+        let Some(terms) = self.terms.as_deref() else {
             return Ok(());
         };
         let refused = |it: &TicketType, limit: u32| {
             let limit = limit.into();
-            Err(Refusal { limit, ..about(ErrorCode::TicketTypeLimit, &it.name) })
+            reject(Refusal { limit, ..about(ErrorCode::TicketTypeLimit, &it.name) })
         };
         let count = |places: &[Typed], pick: &dyn Fn(&Typed) -> bool| {
             u32::try_from(places.iter().filter(|it| pick(it)).count()).unwrap_or(u32::MAX)

@@ -10,7 +10,7 @@ use crate::events::terms::Terms;
 use crate::events::terms::limits::{
     check_held, check_lapsed, check_order_size, is_over_limit, refusal_with_limit,
 };
-use crate::fault_injection::{RuleBug, injected};
+use crate::request::reject;
 use crate::seats::booking::{Booking, Places};
 
 /// Request for one hold.
@@ -47,15 +47,15 @@ impl Event {
             asked.seats.iter().copied().filter(|&seat| self.is_allocated_to_other(seat, channel));
         let allocated: Vec<u32> = allocated.collect();
         if !allocated.is_empty() {
-            return Err(Refusal { seats: allocated, ..Refusal::of(ErrorCode::SeatKept) });
+            reject(Refusal { seats: allocated, ..Refusal::of(ErrorCode::SeatKept) })?;
         }
         self.check_limits(terms, asked)?;
         self.check_channel(terms, asked)?;
         self.check_quotas(asked.seats, asked.areas, channel)?;
         if terms.limits.no_single_seats {
             let seats = left_over(self, asked.seats, channel, &[]);
-            if !seats.is_empty() && !injected(RuleBug::SingleLeft) {
-                return Err(Refusal { seats, ..Refusal::of(ErrorCode::SingleSeatLeft) });
+            if !seats.is_empty() {
+                return reject(Refusal { seats, ..Refusal::of(ErrorCode::SingleSeatLeft) });
             }
         }
         Ok(())
@@ -80,7 +80,7 @@ impl Event {
     /// Returns the terms of an offer of so many places to `user`, or refuses it: an offer is a hold.
     pub(crate) fn check_offer(&self, user: UserId, count: u32) -> Result<BookingTerms, Refusal> {
         let under = self.terms_for("")?;
-        if let Some(terms) = self.terms.as_deref().filter(|_| !injected(RuleBug::OfferUnlimited)) {
+        if let Some(terms) = self.terms.as_deref() {
             let asked = Asked { user, under, seats: &[], areas: &[], count, stays: None };
             self.check_limits(terms, &asked)?;
         }
@@ -118,7 +118,9 @@ impl Event {
         let (seats, areas) = (seats.to_vec(), areas.to_vec());
         let places = Places { seats, areas, ..Places::default() };
         match self.over_quota(&places, channel) {
-            Some((_, headroom)) => Err(refusal_with_limit(ErrorCode::QuotaKept, headroom.into())),
+            Some((_, headroom)) => {
+                reject(refusal_with_limit(ErrorCode::QuotaKept, headroom.into()))
+            }
             None => Ok(()),
         }
     }
@@ -156,8 +158,8 @@ impl Event {
         let uses = terms.used.promotions.get(&no).copied().unwrap_or(0);
         let own = terms.used.promotions_of.get(&(no, booking.user)).copied();
         let own = own.filter(|_| !booking.terms.desk).unwrap_or(0);
-        if is_over_limit(promotion.uses_max, uses + 1) && !injected(RuleBug::PromotionOverused) {
-            return Err(refusal_with_limit(ErrorCode::PromotionUsedUp, promotion.uses_max.into()));
+        if is_over_limit(promotion.uses_max, uses + 1) {
+            reject(refusal_with_limit(ErrorCode::PromotionUsedUp, promotion.uses_max.into()))?;
         }
         if is_over_limit(promotion.uses_per_user_max, own + 1) {
             return Err(refusal_with_limit(

@@ -14,16 +14,13 @@ use crate::events::waiting_room;
 use crate::events::waiting_room::{
     ENTRIES_PER_BLOCK, LEFT_PER_BLOCK, PASSES_PER_BLOCK, Pass, WaitingRoom, draw,
 };
-use crate::fault_injection::{RuleBug, injected};
 use crate::outbox::Outbox;
 use crate::record_key::{EventNo, RecordKey};
-use crate::request::refuse;
+use crate::request::{refuse, require};
 
 impl Outbox {
     fn touch_left(&mut self, no: EventNo, entry: u32) {
-        if !injected(RuleBug::LeftNotWritten) {
-            self.touch(RecordKey::QueueLeft(no, entry / LEFT_PER_BLOCK));
-        }
+        self.touch(RecordKey::QueueLeft(no, entry / LEFT_PER_BLOCK));
     }
     fn touch_pass(&mut self, no: EventNo, place: u32) {
         self.touch(RecordKey::QueuePasses(no, place / PASSES_PER_BLOCK));
@@ -127,14 +124,10 @@ impl Context<'_> {
         };
         let latest = queue.by_user.get(&user);
         let pass = latest.and_then(|latest| queue.pass_of(latest.entry));
-        let good = pass.is_some_and(|(_, pass)| {
+        let is_valid = pass.is_some_and(|(_, pass)| {
             self.outbox.clock.due_at(pass.until_ms) > self.outbox.clock.now_ms
         });
-        if good || user == SYSTEM || injected(RuleBug::PassUnchecked) {
-            Ok(())
-        } else {
-            Err(Refusal::of(ErrorCode::QueuePassNeeded))
-        }
+        require(is_valid || user == SYSTEM, ErrorCode::QueuePassNeeded)
     }
 
     /// Ends the pass of a user who has paid for a booking, to make room for the next. To buy more, users enter again;
@@ -145,9 +138,6 @@ impl Context<'_> {
         let Some(queue) = self.event.waiting_room.as_deref_mut() else { return };
         let entry = queue.by_user.get(&user).map(|latest| latest.entry);
         let Some((place, _)) = entry.and_then(|entry| queue.pass_of(entry)) else { return };
-        if injected(RuleBug::PassKept) {
-            return;
-        }
         let mut open = Open { event: self.event.id, no, queue, outbox: self.outbox, grace_ms };
         open.end_passes(&[place], PassEnd::Bought);
     }
@@ -210,7 +200,7 @@ impl Open<'_> {
             if waits || shops {
                 return Ok(Reply::Done);
             }
-            if left && self.queue.phase == Phase::Entering && !injected(RuleBug::RejoinedTwice) {
+            if left && self.queue.phase == Phase::Entering {
                 self.queue.revive(latest.entry);
                 self.outbox.touch_left(self.no, latest.entry);
                 self.note(QueueChange::Joined { user, entry: latest.entry });

@@ -11,7 +11,6 @@ use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::events::terms::window::{check_sale, check_window};
 use crate::events::waitlist::{WAITERS_PER_BLOCK, WaiterStatus};
-use crate::fault_injection::{RuleBug, injected};
 use crate::outbox::Outbox;
 use crate::record_key::{EventNo, RecordKey};
 use crate::request::refuse;
@@ -22,9 +21,7 @@ impl Outbox {
         self.note(ChangeKind::Waitlist(change));
     }
     fn touch_waiter(&mut self, no: EventNo, entry: u32) {
-        if !injected(RuleBug::WaiterNotWritten) {
-            self.touch(RecordKey::Waiters(no, entry / WAITERS_PER_BLOCK));
-        }
+        self.touch(RecordKey::Waiters(no, entry / WAITERS_PER_BLOCK));
     }
 }
 
@@ -135,9 +132,7 @@ impl Context<'_> {
                     return Err(Refusal::of(ErrorCode::BookingStateConflict));
                 }
                 let held = booking.filter(|it| it.state() == BookingState::Held);
-                if held.is_some_and(|it| !it.is_due(self.outbox.clock))
-                    && !injected(RuleBug::DeclinedKept)
-                {
+                if held.is_some_and(|it| !it.is_due(self.outbox.clock)) {
                     self.end_hold_alone(seq, BookingState::Released);
                 }
             }

@@ -14,7 +14,7 @@ use crate::events::context::Context;
 use crate::events::event::{Event, KeyOwner};
 use crate::events::terms::window::check_sale;
 use crate::events::waitlist::WaiterStatus;
-use crate::fault_injection::{RuleBug, injected};
+use crate::fault_injection::hooks;
 use crate::record_key::RecordKey;
 use crate::request::fingerprint;
 use crate::sales::hold::check_user_limit;
@@ -34,7 +34,7 @@ impl Event {
 impl Context<'_> {
     /// Serves the waitlist before anybody else gets places of the event. Refuses if one command can't serve all of it.
     pub(crate) fn serve_waitlist_first(&mut self) -> Result<(), Refusal> {
-        if !self.is_waitlist_behind() || injected(RuleBug::BuyerFirst) {
+        if !self.is_waitlist_behind() {
             return Ok(());
         }
         self.retire_some_due();
@@ -59,12 +59,7 @@ impl Context<'_> {
         let mut from = 0;
         while check_sale(self.event, now_ms, "").is_ok() {
             let Some(list) = self.event.waitlist.as_deref() else { break };
-            let next = if injected(RuleBug::LastFirst) {
-                list.heads.range(from..).next_back()
-            } else {
-                list.heads.range(from..).next()
-            };
-            let Some((&entry, wish)) = next else {
+            let Some((&entry, wish)) = hooks::first_in_line(list.heads.range(from..)) else {
                 self.finish_serving();
                 break;
             };

@@ -1,28 +1,47 @@
-//! Faults that hit a whole state. Only tests ask for them.
+//! Injected bugs that need the whole [`State`]. `crate::fault_injection` selects the bug, and lists all hooks.
+//!
+//! Each bug is one function that wraps a command: it changes the command or the state, runs the rule, and then
+//! restores or corrupts the state. The rules themselves know nothing of it.
+
+#[cfg(any(test, feature = "fault-injection"))]
+mod commands;
 
 use super::State;
-use crate::events::deadlines::Deadline;
+use crate::events::context::Context;
 
 impl State {
-    /// Restarts the full time of every hold.
+    /// Without the feature `fault-injection`, no command is intercepted.
+    #[cfg(not(any(test, feature = "fault-injection")))]
+    pub(super) const fn intercept(
+        &mut self,
+        _: &rowlock_types::Command,
+    ) -> Option<rowlock_types::Answer> {
+        None
+    }
+
+    /// Restarts the full time of every hold, for `Bug::HoldsRenewed`.
     pub fn renew_holds(&mut self) {
-        let (clock, held) = (self.outbox.clock, self.indexes.deadlines.iter().collect::<Vec<_>>());
-        for deadline in held {
+        let now_ms = self.outbox.clock.now_ms;
+        for deadline in self.indexes.deadlines.iter().collect::<Vec<_>>() {
             let Some(mut context) = self.context(deadline.event) else { continue };
             let Some(booking) = context.event.booking(deadline.seq) else { continue };
-            let whole_ms = booking.expires_ms.saturating_sub(booking.created_ms);
-            let expires_ms = clock.now_ms.saturating_add(whole_ms);
-            context.indexes.deadlines.remove(&deadline);
-            context
-                .indexes
-                .deadlines
-                .insert(Deadline { at_ms: clock.due_at(expires_ms), ..deadline });
-            context.change_booking(deadline.seq, |booking| booking.expires_ms = expires_ms);
+            let ttl_ms = booking.expires_ms.saturating_sub(booking.created_ms);
+            set_expiry(&mut context, deadline.seq, now_ms.saturating_add(ttl_ms));
         }
     }
 
-    /// Clears the index of request keys, so that no granted request is found.
+    /// Clears the index of idempotency keys, for `Bug::SnapshotKeysLost`.
     pub fn forget_keys(&mut self) {
         self.events.values_mut().for_each(|event| event.by_key.clear());
     }
+}
+
+/// Moves the end of a hold, and its deadline.
+fn set_expiry(context: &mut Context<'_>, seq: u32, expires_ms: u64) {
+    let Some(booking) = context.event.booking(seq) else { return };
+    let mut deadline = context.deadline_of(booking);
+    context.indexes.deadlines.remove(&deadline);
+    deadline.at_ms = context.outbox.clock.due_at(expires_ms);
+    context.indexes.deadlines.insert(deadline);
+    context.change_booking(seq, |booking| booking.expires_ms = expires_ms);
 }

@@ -173,7 +173,7 @@ impl State {
                 .map(|event| u64::from(event.booking_count()))
                 .sum(),
             holds_live: self.indexes.deadlines.len() as u64,
-            holds_due: self.due_holds().count() as u64,
+            holds_due: self.due_holds(self.outbox.clock.now_ms).count() as u64,
             next_deadline_ms: self.next_deadline_ms().unwrap_or(0),
             users: self.directory.users.len() as u64,
             venues: self.venues.by_id.len() as u64,

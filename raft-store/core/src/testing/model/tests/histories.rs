@@ -1,6 +1,7 @@
 //! Runs the random histories, and checks that they find every injected bug.
 
 use super::*;
+use crate::fault_injection::{Bug, RuleBug, inject};
 
 type Histories = BoxedStrategy<Vec<(i64, Op)>>;
 
@@ -98,21 +99,20 @@ fn p4_p6_random_garbage_collections_match_the_model() {
 /// The model would be useless if it did not notice bugs.
 #[test]
 fn model_finds_each_injected_bug_of_the_first_half() {
-    assert_all_found(fault_injection::tests::ALL.iter().step_by(2));
+    assert_all_found(RuleBug::ALL.iter().step_by(2));
 }
 
 /// The bugs are split over two tests so that they run in parallel.
 #[test]
 fn model_finds_each_injected_bug_of_the_second_half() {
-    assert_all_found(fault_injection::tests::ALL.iter().skip(1).step_by(2));
+    assert_all_found(RuleBug::ALL.iter().skip(1).step_by(2));
 }
 
 /// Most bugs show in the first histories, some in one of ten thousand.
 const SEEDS_MAX: u64 = 1_000;
 
 /// Returns the one kind of history that finds a rare bug. Searching all kinds would take minutes.
-fn histories_for(bug: fault_injection::RuleBug) -> Option<fn() -> Histories> {
-    use fault_injection::RuleBug;
+fn histories_for(bug: RuleBug) -> Option<fn() -> Histories> {
     match bug {
         RuleBug::LateChargeKept
         | RuleBug::LateSaleKept
@@ -135,8 +135,7 @@ fn histories_for(bug: fault_injection::RuleBug) -> Option<fn() -> Histories> {
 
 /// Returns the seed that showed a rare bug, to be tried first. If the histories change, the search goes on with the
 /// other seeds.
-fn first_seed(bug: fault_injection::RuleBug) -> u64 {
-    use fault_injection::RuleBug;
+fn first_seed(bug: RuleBug) -> u64 {
     match bug {
         RuleBug::FormerHolderStays
         | RuleBug::KeptSold
@@ -158,11 +157,12 @@ fn first_seed(bug: fault_injection::RuleBug) -> u64 {
     }
 }
 
-fn assert_all_found<'a>(bugs: impl Iterator<Item = &'a fault_injection::RuleBug>) {
+fn assert_all_found<'a>(bugs: impl Iterator<Item = &'a RuleBug>) {
+    let mut missed = Vec::new();
     for &bug in bugs {
-        fault_injection::tests::inject(Some(bug));
+        inject(Some(Bug::Rule(bug)));
         let first = first_seed(bug);
-        let found = (first..SEEDS_MAX).chain(0..first).any(|seed| {
+        let found = (first..SEEDS_MAX).chain(0..first).find(|&seed| {
             if let Some(history) = histories_for(bug) {
                 return finds_bug(&[history], 20, 0xbad_5eed + seed * 1_000);
             }
@@ -188,9 +188,13 @@ fn assert_all_found<'a>(bugs: impl Iterator<Item = &'a fault_injection::RuleBug>
             finds_bug(&of_events, 12, 0xbad_5eed + seed * 1_000)
                 || finds_bug(&others, 8, 0xc0_5e00 + seed)
         });
-        fault_injection::tests::inject(None);
-        assert!(found, "{bug:?} is not found");
+        inject(None);
+        match found {
+            Some(seed) => println!("{bug:?} is found with seed {seed}"),
+            None => missed.push(bug),
+        }
     }
+    assert_eq!(missed, [], "these bugs are not found");
 }
 
 /// Returns true if the injected bug is found within `each` histories of each strategy.

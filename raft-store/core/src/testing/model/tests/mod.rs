@@ -44,7 +44,7 @@ use self::ops::{Actor, BookingAction, Op, history, next_action, seats_only_cart}
 use super::blocking::HOUSE_REASON;
 use super::*;
 use crate::events::requests::REQUESTS_MAX;
-use crate::{Config, RecordKey, State, codec, fault_injection, seat_state};
+use crate::{Config, RecordKey, State, codec, seat_state};
 
 const BOUND_MS: u64 = 250;
 

@@ -1,0 +1,89 @@
+//! The hooks that the layers below `state` call. Without an injected bug, none of them has an effect.
+
+use rowlock_proto::error_code::ErrorCode;
+
+use super::{RuleBug, injected_rule_bug};
+use crate::record_key::RecordKey;
+
+/// Bugs that disable a check, with the error code of that check.
+const SKIPPED_CHECKS: &[(RuleBug, ErrorCode)] = &[
+    (RuleBug::TakenIsFree, ErrorCode::SeatTaken),
+    (RuleBug::AttemptUnchecked, ErrorCode::PaymentFenced),
+    (RuleBug::OwnerUnchecked, ErrorCode::BookingNotFound),
+    (RuleBug::RedeemedAgain, ErrorCode::TicketRedeemed),
+    (RuleBug::OldCodeGood, ErrorCode::TicketReplaced),
+    (RuleBug::OtherUnderKey, ErrorCode::IdempotencyKeyReused),
+    (RuleBug::PassUnchecked, ErrorCode::QueuePassNeeded),
+    (RuleBug::PauseIgnored, ErrorCode::SalePaused),
+    (RuleBug::VoidLetIn, ErrorCode::TicketVoid),
+    (RuleBug::SellerUnchecked, ErrorCode::NotAllowed),
+    (RuleBug::CaptureNotAwaited, ErrorCode::PaymentNotCaptured),
+    (RuleBug::DearerForNothing, ErrorCode::ExchangeDearer),
+    (RuleBug::FencedObeyed, ErrorCode::ConsumerFenced),
+    (RuleBug::KeptSold, ErrorCode::SeatKept),
+    (RuleBug::QuotaSold, ErrorCode::QuotaKept),
+    (RuleBug::PromotionOverused, ErrorCode::PromotionUsedUp),
+    (RuleBug::LapsedUncounted, ErrorCode::TooManyLapsedHolds),
+    (RuleBug::SingleLeft, ErrorCode::SingleSeatLeft),
+    (RuleBug::ReturnedLate, ErrorCode::ReturnTooLate),
+    (RuleBug::OldPasswordSignsIn, ErrorCode::CredentialsChanged),
+    (RuleBug::NoOwnerLeft, ErrorCode::LastOwner),
+    (RuleBug::InvitationUsedAgain, ErrorCode::InvitationUnknown),
+    (RuleBug::SessionComesBack, ErrorCode::SessionEnded),
+    (RuleBug::TypesUnlimited, ErrorCode::TicketTypeLimit),
+    (RuleBug::CapacityPassed, ErrorCode::CapacityReached),
+    (RuleBug::DayIgnored, ErrorCode::TicketNotToday),
+];
+
+/// Returns true if a failed check with this error code is to pass.
+#[inline]
+pub(crate) fn skips_check(code: ErrorCode) -> bool {
+    injected_rule_bug().is_some_and(|bug| SKIPPED_CHECKS.contains(&(bug, code)))
+}
+
+/// Returns true if a change of this record is not to be written.
+#[inline]
+pub(crate) fn loses_write(key: RecordKey) -> bool {
+    let Some(bug) = injected_rule_bug() else { return false };
+    matches!(
+        (bug, key),
+        (RuleBug::ExtrasNotWritten, RecordKey::Extras(..))
+            | (RuleBug::LeftNotWritten, RecordKey::QueueLeft(..))
+            | (RuleBug::MoneyNotWritten, RecordKey::Money(..))
+            | (RuleBug::WaiterNotWritten, RecordKey::Waiters(..))
+            | (RuleBug::TermsNotWritten, RecordKey::BookingTerms(..))
+            | (RuleBug::ListingNotWritten, RecordKey::UserList(_, Some(_)))
+            | (RuleBug::AccountNotWritten, RecordKey::Account(_))
+            | (RuleBug::OrganisationNotWritten, RecordKey::Organisation(_))
+    )
+}
+
+/// Returns the first entry of a waitlist.
+#[inline]
+pub(crate) fn first_in_line<T>(mut line: impl DoubleEndedIterator<Item = T>) -> Option<T> {
+    if has(RuleBug::LastFirst) { line.next_back() } else { line.next() }
+}
+
+/// Returns the preferences of the search for the best seats.
+#[inline]
+pub(crate) fn seat_preferences<T>(strictest_first: &[T]) -> &[T] {
+    let skipped = usize::from(has(RuleBug::SinglesLeft));
+    strictest_first.get(skipped..).unwrap_or_default()
+}
+
+/// Returns the number of rounds in the shuffle of a waiting room's draw.
+#[inline]
+pub(crate) fn shuffle_rounds(rounds: u8) -> u8 {
+    if has(RuleBug::DrawSkipped) { 0 } else { rounds }
+}
+
+/// Returns the two facts about an event that prevent its eviction.
+#[inline]
+pub(crate) fn eviction_inputs(has_held_seats: bool, is_dirty: bool) -> (bool, bool) {
+    (has_held_seats && !has(RuleBug::EvictedWhileHeld), is_dirty && !has(RuleBug::EvictedUnwritten))
+}
+
+#[inline]
+fn has(bug: RuleBug) -> bool {
+    injected_rule_bug() == Some(bug)
+}

@@ -1,0 +1,184 @@
+//! Bugs in accounts, organisations, user lists and the feed's consumers.
+
+use std::mem::take;
+
+use rowlock_types::accounts::Purpose;
+use rowlock_types::{
+    AccountCommand, Command, CommandKind, ConsumerCommand, OrganisationCommand, SYSTEM,
+    UserListCommand,
+};
+
+use super::{Call, Entry};
+use crate::directory::accounts::Account;
+use crate::fault_injection::RuleBug;
+use crate::record_key::RecordKey;
+
+pub(super) const BUGS: &[Entry] = &[
+    (RuleBug::StolenSecretKept, keep_session_after_secret_reuse),
+    (RuleBug::SessionsOutlivePassword, keep_sessions_after_password_change),
+    (RuleBug::FormerHolderStays, keep_api_keys_after_reset),
+    (RuleBug::LinkUsedAgain, accept_used_link),
+    (RuleBug::KeyComesBack, drop_api_key_tombstones),
+    (RuleBug::StrangerLeads, let_anybody_manage),
+    (RuleBug::KeysOutliveMembers, keep_api_keys_without_members),
+    (RuleBug::OldMembershipNoted, accept_stale_membership),
+    (RuleBug::OldListingTaken, accept_stale_listings),
+    (RuleBug::DroppedListedAgain, relist_dropped_bookings),
+    (RuleBug::LeaseTakenEarly, take_lease_early),
+    (RuleBug::AcknowledgedBack, move_position_back),
+];
+
+/// Returns the account that the command is about.
+fn account<'a>(call: &'a mut Call<'_>) -> Option<&'a mut Account> {
+    let CommandKind::Account(command) = &call.command.kind else { return None };
+    call.state.directory.accounts.get_mut(&command.user())
+}
+
+fn only_on_set_password(call: &Call<'_>) -> Option<()> {
+    matches!(call.command.kind, CommandKind::Account(AccountCommand::SetPassword { .. }))
+        .then_some(())
+}
+
+fn keep_session_after_secret_reuse(call: &mut Call<'_>) -> Option<()> {
+    let CommandKind::Account(AccountCommand::RotateSession { session, from, .. }) =
+        call.command.kind
+    else {
+        return None;
+    };
+    let (now_ms, before) = (call.state.clock_ms(), account(call)?.clone());
+    before.sessions.get(&session).filter(|it| it.secret != from && it.until_ms > now_ms)?;
+    call.run()?;
+    *account(call)? = before;
+    Some(())
+}
+
+fn keep_sessions_after_password_change(call: &mut Call<'_>) -> Option<()> {
+    only_on_set_password(call)?;
+    let sessions = account(call)?.sessions.clone();
+    call.run()?;
+    account(call)?.sessions = sessions;
+    Some(())
+}
+
+fn keep_api_keys_after_reset(call: &mut Call<'_>) -> Option<()> {
+    only_on_set_password(call)?;
+    let api_keys = account(call)?.api_keys.clone();
+    call.run()?;
+    account(call)?.api_keys = api_keys;
+    Some(())
+}
+
+fn accept_used_link(call: &mut Call<'_>) -> Option<()> {
+    let CommandKind::Account(AccountCommand::SetPassword { user, password_hash, .. }) =
+        &call.command.kind
+    else {
+        return None;
+    };
+    // A request with the current password is a retry, and is answered as one.
+    call.state.user(*user).filter(|user| user.password_hash != *password_hash)?;
+    let was_used = take(&mut account(call)?.links.get_mut(&Purpose::Reset)?.used);
+    call.run();
+    account(call)?.links.get_mut(&Purpose::Reset)?.used |= was_used;
+    Some(())
+}
+
+fn drop_api_key_tombstones(call: &mut Call<'_>) -> Option<()> {
+    call.run()?;
+    let directory = &mut call.state.directory;
+    let of_users = directory.accounts.values_mut().map(|it| &mut it.api_keys);
+    let of_organisations = directory.organisations.values_mut().map(|it| &mut it.api_keys);
+    of_users.chain(of_organisations).for_each(|keys| keys.retain(|_, key| !key.is_taken_back()));
+    Some(())
+}
+
+fn let_anybody_manage(call: &mut Call<'_>) -> Option<()> {
+    let CommandKind::Organisation(
+        OrganisationCommand::Rename { .. }
+        | OrganisationCommand::SetLegal { .. }
+        | OrganisationCommand::SetLanguage { .. }
+        | OrganisationCommand::Invite { .. }
+        | OrganisationCommand::Withdraw { .. }
+        | OrganisationCommand::SetRole { .. }
+        | OrganisationCommand::SetApiKey { .. }
+        | OrganisationCommand::SetWebhook { .. },
+    ) = call.command.kind
+    else {
+        return None;
+    };
+    call.run_instead(&Command { principal: SYSTEM, ..call.command.clone() })
+}
+
+fn keep_api_keys_without_members(call: &mut Call<'_>) -> Option<()> {
+    let CommandKind::Organisation(OrganisationCommand::Remove { organisation, .. }) =
+        call.command.kind
+    else {
+        return None;
+    };
+    let before = call.state.directory.organisations.get(&organisation)?.clone();
+    call.run()?;
+    let after = call.state.directory.organisations.get_mut(&organisation)?;
+    (after.api_keys, after.webhooks) = (before.api_keys, before.webhooks);
+    Some(())
+}
+
+fn accept_stale_membership(call: &mut Call<'_>) -> Option<()> {
+    let CommandKind::Organisation(OrganisationCommand::Note(note)) = &call.command.kind else {
+        return None;
+    };
+    if call.command.principal == SYSTEM && note.revision > 0 {
+        *call.state.directory.memberships.get_mut(&note.user)?.get_mut(&note.organisation)? = 0;
+    }
+    Some(())
+}
+
+fn accept_stale_listings(call: &mut Call<'_>) -> Option<()> {
+    let CommandKind::UserList(UserListCommand::Apply { source, listings }) = &call.command.kind
+    else {
+        return None;
+    };
+    for listing in listings.iter().filter(|it| it.revision > 0 && call.command.principal == SYSTEM)
+    {
+        let list = call.state.directory.user_lists.get_mut(&listing.user);
+        let row = list.and_then(|list| list.rows.get_mut(&listing.booking));
+        if let Some(row) = row.filter(|row| row.source == *source) {
+            row.revision = 0;
+        }
+    }
+    Some(())
+}
+
+fn relist_dropped_bookings(call: &mut Call<'_>) -> Option<()> {
+    let CommandKind::UserList(UserListCommand::Apply { .. }) = call.command.kind else {
+        return None;
+    };
+    let lists = call.state.directory.user_lists.iter_mut();
+    let hidden: Vec<_> = lists.map(|(&user, list)| (user, list.dropped.take())).collect();
+    call.run();
+    for (user, dropped) in hidden {
+        let list = call.state.directory.user_lists.get_mut(&user)?;
+        list.dropped = list.dropped.max(dropped);
+    }
+    Some(())
+}
+
+fn take_lease_early(call: &mut Call<'_>) -> Option<()> {
+    let CommandKind::Consumer(ConsumerCommand::Lease { .. }) = call.command.kind else {
+        return None;
+    };
+    let bound_ms = take(&mut call.state.outbox.clock.config.clock_bound_ms);
+    call.run();
+    call.state.outbox.clock.config.clock_bound_ms = bound_ms;
+    Some(())
+}
+
+fn move_position_back(call: &mut Call<'_>) -> Option<()> {
+    let CommandKind::Consumer(ConsumerCommand::Acknowledge { name, revision, .. }) =
+        &call.command.kind
+    else {
+        return None;
+    };
+    call.run()?;
+    call.state.consumers.by_name.get_mut(name)?.position = *revision;
+    call.state.outbox.touch(RecordKey::Consumers);
+    Some(())
+}

@@ -1,0 +1,92 @@
+//! Bugs in an event's lifecycle and garbage collection, and in the requests of its organisers.
+
+use rowlock_types::{CommandKind, LifeCommand};
+
+use super::{Call, Entry};
+use crate::events::event::KeyOwner;
+use crate::events::retention::KEPT_MS;
+use crate::fault_injection::RuleBug;
+use crate::seats::booking::{Booking, is_lapsed};
+
+pub(super) const BUGS: &[Entry] = &[
+    (RuleBug::HoldsKept, keep_holds_on_cancellation),
+    (RuleBug::LateSaleKept, forget_late_sales),
+    (RuleBug::OrderRepeated, forget_organiser_request),
+    (RuleBug::CollectedEarly, collect_early),
+    (RuleBug::PaymentCollected, collect_despite_payment),
+    (RuleBug::CollectedKeyKept, keep_collected_keys),
+    (RuleBug::ArchivedOwing, archive_despite_refunds),
+];
+
+fn keep_holds_on_cancellation(call: &mut Call<'_>) -> Option<()> {
+    let CommandKind::CancelEvent { event } = call.command.kind else { return None };
+    let hidden: Vec<_> = call.state.indexes.deadlines.of(event).collect();
+    hidden.iter().for_each(|deadline| call.state.indexes.deadlines.remove(deadline));
+    call.run();
+    hidden.into_iter().for_each(|deadline| call.state.indexes.deadlines.insert(deadline));
+    Some(())
+}
+
+fn forget_late_sales(call: &mut Call<'_>) -> Option<()> {
+    call.run()?;
+    let mut context = call.context()?;
+    context.event.lifecycle.late.clear();
+    context.schedule_lifecycle();
+    Some(())
+}
+
+fn forget_organiser_request(call: &mut Call<'_>) -> Option<()> {
+    let context = call.context()?;
+    let request = (context.outbox.principal, context.outbox.key);
+    context.event.requests.retain(|it| (it.user, it.key) != request);
+    Some(())
+}
+
+fn only_on_collect(call: &Call<'_>) -> Option<()> {
+    matches!(call.command.kind, CommandKind::Life(LifeCommand::Collect { .. })).then_some(())
+}
+
+/// Collects garbage after `change` was applied to each booking that ended unpaid. Restores those that remain.
+fn collect_with(call: &mut Call<'_>, change: fn(&mut Booking)) -> Option<()> {
+    only_on_collect(call)?;
+    let mut context = call.context()?;
+    let all = context.event.bookings().iter();
+    let lapsed: Vec<Booking> =
+        all.filter(|it| is_lapsed(it.state()) && !it.is_collected()).cloned().collect();
+    for booking in &lapsed {
+        change(context.event.booking_mut(booking.seq())?);
+    }
+    context.rebuild_retention();
+    call.run();
+    let mut context = call.context()?;
+    for original in lapsed {
+        if let Some(booking) = context.event.booking_mut(original.seq()) {
+            *booking = original;
+        }
+    }
+    context.rebuild_retention();
+    Some(())
+}
+
+fn collect_early(call: &mut Call<'_>) -> Option<()> {
+    collect_with(call, |booking| booking.expires_ms = booking.expires_ms.saturating_sub(KEPT_MS))
+}
+
+fn collect_despite_payment(call: &mut Call<'_>) -> Option<()> {
+    collect_with(call, |booking| booking.payment = None)
+}
+
+fn keep_collected_keys(call: &mut Call<'_>) -> Option<()> {
+    only_on_collect(call)?;
+    let before = call.event()?.by_key.sorted();
+    call.run()?;
+    for (key, owner) in before.into_iter().filter(|it| matches!(it.1, KeyOwner::Booking(_))) {
+        call.event()?.by_key.insert(key, owner);
+    }
+    Some(())
+}
+
+fn archive_despite_refunds(call: &mut Call<'_>) -> Option<()> {
+    only_on_collect(call)?;
+    call.run_with(|event| &mut event.revenue.owed, 0)
+}
