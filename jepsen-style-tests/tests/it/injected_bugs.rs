@@ -138,18 +138,18 @@ fn request_keys_that_a_snapshot_loses_are_found() {
 
 #[test]
 fn a_hold_that_is_granted_in_part_is_found() {
-    core("hold granted in part", &[Kind::Kill], RuleBug::GrantedInPart);
+    core("hold granted in part", &[Kind::Kill], RuleBug::PartialGrant);
 }
 
 #[test]
 fn an_overtaken_attempt_that_is_obeyed_is_found() {
-    let bug = Some(Bug::Rule(RuleBug::AttemptUnchecked));
+    let bug = Some(Bug::Rule(RuleBug::StaleAttemptAccepted));
     found("overtaken attempt obeyed", PAYMENTS, Who::Shoppers(24), bug, None);
 }
 
 #[test]
 fn a_late_listing_that_passes_for_a_new_one_is_found() {
-    part("late listing taken", STRAGGLERS, Part::Lists, RuleBug::OldListingTaken);
+    part("late listing taken", STRAGGLERS, Part::Lists, RuleBug::StaleListingAccepted);
 }
 
 #[test]
@@ -194,22 +194,22 @@ fn members_that_a_snapshot_forgets_are_found() {
 
 #[test]
 fn a_taken_seat_that_is_given_again_is_found() {
-    core("taken seat given again", &[Kind::Kill], RuleBug::TakenIsFree);
+    core("taken seat given again", &[Kind::Kill], RuleBug::TakenSeatGranted);
 }
 
 #[test]
 fn a_forgotten_key_is_found() {
-    core("request key forgotten", RETRIES, RuleBug::KeyForgotten);
+    core("request key forgotten", RETRIES, RuleBug::IdempotencyKeyForgotten);
 }
 
 #[test]
 fn a_hold_that_ends_early_is_found() {
-    core("hold ends early", CLOCKS, RuleBug::DueTooEarly);
+    core("hold ends early", CLOCKS, RuleBug::ClockBoundIgnored);
 }
 
 #[test]
 fn a_hold_that_is_swept_before_its_time_is_found() {
-    core("hold swept before its time", &[Kind::Kill], RuleBug::DueUnchecked);
+    core("hold swept before its time", &[Kind::Kill], RuleBug::LiveHoldSwept);
 }
 
 #[test]
@@ -234,7 +234,7 @@ fn a_gap_in_the_feed_is_found() {
 
 #[test]
 fn a_ticket_that_is_let_in_twice_is_found() {
-    part("ticket let in twice", RETRIES, Part::Crowd, RuleBug::RedeemedAgain);
+    part("ticket let in twice", RETRIES, Part::Crowd, RuleBug::TicketRedeemedTwice);
 }
 
 #[test]
@@ -244,12 +244,12 @@ fn a_redemption_that_is_not_written_is_found() {
 
 #[test]
 fn who_is_served_out_of_turn_is_found() {
-    part("last in line served first", RETRIES, Part::Waitlist, RuleBug::LastFirst);
+    part("last in line served first", RETRIES, Part::Waitlist, RuleBug::WaitlistReversed);
 }
 
 #[test]
 fn a_buyer_who_overtakes_those_who_wait_is_found() {
-    part("buyer before those who wait", RETRIES, Part::Waitlist, RuleBug::BuyerFirst);
+    part("buyer before those who wait", RETRIES, Part::Waitlist, RuleBug::BuyerOvertakesWaitlist);
 }
 
 #[test]

@@ -126,7 +126,7 @@ fn a_sweeper_that_ignores_the_fence_is_found() {
 
 #[test]
 fn an_overtaken_attempt_that_is_obeyed_is_found() {
-    found_in_the_core(fault_injection::RuleBug::AttemptUnchecked, payment::KEPT);
+    found_in_the_core(fault_injection::RuleBug::StaleAttemptAccepted, payment::KEPT);
 }
 
 #[track_caller]

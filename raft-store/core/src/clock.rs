@@ -1,4 +1,4 @@
-//! The replicated clock, and when a hold, a pass or a lease is over by it (P5).
+//! The replicated clock, and the time at which a hold, a pass or a lease expires (P5).
 
 /// Settings that never change in the life of a shard, and must be the same on all its replicas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,8 +1,8 @@
 //! The cluster's own record: nodes, their addresses, and where replicas should be.
 //!
-//! One shard stores the record, as text that it does not read: rules about nodes belong to the node (`node/src/meta`),
-//! so that they can change without changing what a command does. It is only replaced as a whole, by a caller that has
-//! seen the latest version: of two callers at once, one is refused and reads it again.
+//! One shard stores the record as opaque bytes. The rules about nodes are in `node/src/meta`, so they can change
+//! without changing what a command does. The record is replaced as a whole, by compare-and-swap on its epoch: of two
+//! concurrent callers, one is refused and reads it again.
 //!
 //! Invariant: the epoch counts the replacements, and never goes back.
 
@@ -20,7 +20,7 @@ pub struct ClusterRecord {
 }
 
 impl ClusterRecord {
-    /// Replaces the record if it is still of `epoch`. Adds no change to the feed, since it is about no event.
+    /// Replaces the record if its epoch is still `epoch`. Adds no change to the feed, since it concerns no event.
     pub(crate) fn replace(&mut self, outbox: &mut Outbox, epoch: u64, bytes: &[u8]) -> Answer {
         if self.epoch != epoch {
             let detail = format!("the record is of epoch {}, not {epoch}", self.epoch);

@@ -1,4 +1,4 @@
-//! Dirty records: changed since somebody last took them.
+//! The set of records that changed since the last flush.
 
 use std::collections::BTreeSet;
 

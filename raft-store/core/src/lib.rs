@@ -7,7 +7,7 @@
 //! A module imports from, and calls, only the modules below it:
 //!
 //! ```text
-//! state              `State`: dispatch, sweeps over events, queries, records, eviction, invariants
+//! state              `State`: dispatch, sweeps over events, queries, records, eviction, invariants, injected bugs
 //! codec              the stored bytes
 //! payments           the payment fence (P6), refunds, exchanges, chargebacks
 //! tickets            transfer and admission (P7)

@@ -1,4 +1,4 @@
-//! The outbox: what the command being applied is, and the changes and dirty records that commands have produced.
+//! The outbox: the command being applied, and the changes and dirty records that commands have produced.
 
 use rowlock_proto::ids::{RequestKey, UserId};
 use rowlock_types::{Change, ChangeKind, Command, CommandCode, SYSTEM};
@@ -31,7 +31,7 @@ pub(crate) struct Outbox {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Spent {
     pub retired: u32,
-    pub looked_at: u32,
+    pub scanned: u32,
 }
 
 impl Default for Outbox {
@@ -66,14 +66,14 @@ impl Outbox {
         self.touch(RecordKey::Shard);
     }
 
-    /// Attributes changes from now on to nobody. Returns who asked for the earlier ones.
-    pub(crate) const fn act_alone(&mut self) -> (UserId, RequestKey) {
+    /// Attributes later changes to the system. Returns the previous principal and key.
+    pub(crate) const fn act_as_system(&mut self) -> (UserId, RequestKey) {
         let asked = (self.principal, self.key);
         (self.principal, self.key) = (SYSTEM, RequestKey(0));
         asked
     }
 
-    pub(crate) const fn act_for(&mut self, asked: (UserId, RequestKey)) {
+    pub(crate) const fn restore_request(&mut self, asked: (UserId, RequestKey)) {
         (self.principal, self.key) = asked;
     }
 

@@ -12,33 +12,33 @@
 //! 6 slot:u16 no:u32 block:u32           64 bookings
 //! 7 slot:u16 no:u32 block:u64           64 remembered refusals
 //! 8 slot:u16 no:u32                     what is blocked; absent: nothing
-//! 9 slot:u16 no:u32 block:u32           what some of 64 bookings have besides; absent: none has
-//! 10 slot:u16 no:u32                    what is kept of its life; absent: nothing
-//! 11 slot:u16 no:u32                    on what terms it is sold; absent: nothing was said
+//! 9 slot:u16 no:u32 block:u32           extras of 64 bookings; absent: none has any
+//! 10 slot:u16 no:u32                    its lifecycle; absent: the default
+//! 11 slot:u16 no:u32                    its terms of sale; absent: none were set
 //! 12 user:16                            a user's account; absent: nothing happened in it
 //! 13 slot:u16 no:u32 block:u32          terms that some of 64 bookings are under; absent: none is
 //! 14 slot:u16 no:u32 block:u32          what happened to tickets of 64 bookings at doors
 //! 15 slot:u16 no:u32 block:u32          the money of some of 64 bookings; absent: none has any
-//! 16 slot:u16 no:u32                    a queue
-//! 17 slot:u16 no:u32 block:u32          256 entries of a queue
+//! 16 slot:u16 no:u32                    a waiting room
+//! 17 slot:u16 no:u32 block:u32          256 entries of a waiting room
 //! 18 slot:u16 no:u32 block:u32          which of 8,192 entries left; absent: none did
-//! 19 slot:u16 no:u32 block:u32          passes of 256 places; absent: none is left
+//! 19 slot:u16 no:u32 block:u32          passes of 256 positions; absent: none is left
 //! 22                                    named consumers of the feed; absent: there are none
 //! 20 slot:u16 no:u32                    a waitlist
 //! 21 slot:u16 no:u32 block:u32          128 entries of a waitlist
 //! 23 slot:u16 no:u32                    its audit chain, which is kept beside the state: `audit.rs`
 //! 24 user:16                            a user's list; absent: only its rows are kept
 //! 24 user:16 booking:16                 a row of it
-//! 25 slot:u16 no:u32                    what was collected of it, and whether it is archived
+//! 25 slot:u16 no:u32                    progress of its garbage collection and archiving
 //! 26 organisation:16
 //! 27 user:16                            organisations of a user; absent: none
-//! 28 slot:u16 no:u32                    what organisers asked of it lately; absent: nothing
+//! 28 slot:u16 no:u32                    recent requests of organisers; absent: none
 //! 29 slot:u16 no:u32 block:u32          buyers of some of 64 bookings; absent: none is known
-//! 31 organisation:16 booking:16 u32     the running number of a paper
-//! 32 organisation:16 user:16 [u8; 3]     what a clerk took at the desk, in a currency
+//! 31 organisation:16 booking:16 u32     the running number of a receipt
+//! 32 organisation:16 user:16 [u8; 3]     a clerk's till in one currency
 //! 33 organisation:16 key:16             a clerk's shift
 //! 34                                    the cluster's own record; absent: there is none
-//! 40 slot:u16 no:u32 block:u32          0: from when on orders are looked at; n: notes on the nth 64 bookings
+//! 40 slot:u16 no:u32 block:u32          0: risk thresholds; n: risk notes on the nth 64 bookings
 //! ```
 
 use rowlock_proto::ids::{BookingId, OrganisationId, RequestKey, SeatMapHash, UserId, VenueId};
@@ -48,7 +48,7 @@ pub(crate) const SEATS_PER_BLOCK: u32 = 512;
 /// Bookings of one state record.
 pub(crate) const BOOKINGS_PER_BLOCK: u32 = 64;
 
-/// An event's place: slot and number in the slot.
+/// Identifies an event by its slot and its number in the slot.
 pub type EventNo = (u16, u32);
 
 /// Variants are in the order of their bytes, so that a digest of the state and one of its rows visit them in the same
@@ -87,7 +87,7 @@ pub enum RecordKey {
     Memberships(UserId),
     Requests(EventNo),
     Buyers(EventNo, u32),
-    /// Seller, booking, place of the paper there.
+    /// Seller, booking, and position of the receipt in the booking.
     PaperNumber(OrganisationId, BookingId, u32),
     /// Seller, clerk, currency.
     Till(OrganisationId, UserId, [u8; 3]),
@@ -97,8 +97,8 @@ pub enum RecordKey {
     Risk(EventNo, u32),
 }
 
-/// Tags of the records that belong to an event. They all begin with the event's place, so that one scan for each tag
-/// reads an event back.
+/// Tags of the records that belong to an event. In each key the event's number follows the tag, so one scan for each
+/// tag reads an event back.
 pub const EVENT_TAGS: [u8; 22] =
     [4, 5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 23, 25, 28, 29, 40];
 

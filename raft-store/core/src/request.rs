@@ -1,4 +1,4 @@
-//! Small functions with which every rule answers a request or reads a page.
+//! Functions that the rules share to refuse a request, fingerprint it, or read a page.
 
 use std::ops::Bound;
 
@@ -33,7 +33,7 @@ pub(crate) fn fingerprint(tag: u8, numbers: impl Iterator<Item = u64>) -> u64 {
     })
 }
 
-/// Refuses everybody but the cluster itself, which acts for organisers: only the servers know who they are.
+/// Refuses every principal but `SYSTEM`. API servers authenticate organisers, and send their commands as `SYSTEM`.
 pub(crate) fn check_seller(principal: UserId) -> Result<(), Refusal> {
     require(principal == SYSTEM, ErrorCode::NotAllowed)
 }

@@ -4,7 +4,7 @@
 //! place in memory, where a sorted map walks down a tree. The order of the entries never shows in an answer, so
 //! replicas agree even if their tables are ordered differently.
 //!
-//! Invariants: at most three quarters of the places are taken; there is no free place between the one that an entry's
+//! Invariants: at most three quarters of the buckets are taken; there is no free bucket between the one that an entry's
 //! hash names and the entry.
 //!
 //! A user who searches for colliding keys makes lookups in an event longer, by one step for each booking that they
@@ -15,8 +15,8 @@ use std::collections::BTreeMap;
 use rowlock_proto::ids::{RequestKey, UserId};
 use rowlock_proto::shard::mix64;
 
-/// Places of the smallest table that has any.
-const PLACES_MIN: usize = 8;
+/// Buckets of the smallest table that has any.
+const BUCKETS_MIN: usize = 8;
 
 pub trait Key: Copy + Ord {
     fn hash(self) -> u64;
@@ -43,19 +43,19 @@ impl Key for (UserId, RequestKey) {
 #[derive(Clone, Debug)]
 pub struct Table<K, V> {
     /// Empty, or a power of two in length.
-    places: Vec<Option<(K, V)>>,
+    buckets: Vec<Option<(K, V)>>,
     len: usize,
 }
 
 impl<K, V> Default for Table<K, V> {
     fn default() -> Self {
-        Self { places: Vec::new(), len: 0 }
+        Self { buckets: Vec::new(), len: 0 }
     }
 }
 
 impl<K: Key, V: Copy> Table<K, V> {
     const fn mask(&self) -> usize {
-        self.places.len().wrapping_sub(1)
+        self.buckets.len().wrapping_sub(1)
     }
 
     fn home(&self, key: K) -> usize {
@@ -63,15 +63,15 @@ impl<K: Key, V: Copy> Table<K, V> {
         hash & self.mask()
     }
 
-    /// Steps from one place on to another.
+    /// Steps from one bucket on to another.
     const fn steps(&self, from: usize, to: usize) -> usize {
         to.wrapping_sub(from) & self.mask()
     }
 
-    /// Returns the position of the key, or of the free place where it would be.
+    /// Returns the position of the key, or of the free bucket where it would be.
     fn seek(&self, key: K) -> (usize, bool) {
         let mut at = self.home(key);
-        while let Some(Some((there, _))) = self.places.get(at) {
+        while let Some(Some((there, _))) = self.buckets.get(at) {
             if *there == key {
                 return (at, true);
             }
@@ -82,36 +82,36 @@ impl<K: Key, V: Copy> Table<K, V> {
 
     pub fn get(&self, key: K) -> Option<V> {
         let (at, _) = self.seek(key);
-        self.places.get(at)?.map(|(_, value)| value)
+        self.buckets.get(at)?.map(|(_, value)| value)
     }
 
     pub fn insert(&mut self, key: K, value: V) {
         let (at, found) = self.seek(key);
-        match self.places.get_mut(at) {
-            Some(place) if found => *place = Some((key, value)),
+        match self.buckets.get_mut(at) {
+            Some(bucket) if found => *bucket = Some((key, value)),
             _ => self.add(at, key, value),
         }
     }
 
-    /// Adds a key that is not there, at the place where [`Self::seek`] ended.
+    /// Adds a key that is not there, at the bucket where [`Self::seek`] ended.
     fn add(&mut self, mut at: usize, key: K, value: V) {
         self.len += 1;
-        if self.len * 4 > self.places.len() * 3 {
+        if self.len * 4 > self.buckets.len() * 3 {
             self.grow();
             (at, _) = self.seek(key);
         }
-        if let Some(place) = self.places.get_mut(at) {
-            *place = Some((key, value));
+        if let Some(bucket) = self.buckets.get_mut(at) {
+            *bucket = Some((key, value));
         }
     }
 
     fn grow(&mut self) {
-        let size = (self.places.len() * 2).max(PLACES_MIN);
-        let before = std::mem::replace(&mut self.places, vec![None; size]);
+        let size = (self.buckets.len() * 2).max(BUCKETS_MIN);
+        let before = std::mem::replace(&mut self.buckets, vec![None; size]);
         for entry in before.into_iter().flatten() {
             let (at, _) = self.seek(entry.0);
-            if let Some(place) = self.places.get_mut(at) {
-                *place = Some(entry);
+            if let Some(bucket) = self.buckets.get_mut(at) {
+                *bucket = Some(entry);
             }
         }
     }
@@ -126,14 +126,14 @@ impl<K: Key, V: Copy> Table<K, V> {
         let mut at = hole;
         loop {
             at = at.wrapping_add(1) & self.mask();
-            let Some(Some((there, _))) = self.places.get(at) else { break };
+            let Some(Some((there, _))) = self.buckets.get(at) else { break };
             if self.steps(self.home(*there), at) >= self.steps(hole, at) {
-                self.places.swap(hole, at);
+                self.buckets.swap(hole, at);
                 hole = at;
             }
         }
-        if let Some(place) = self.places.get_mut(hole) {
-            *place = None;
+        if let Some(bucket) = self.buckets.get_mut(hole) {
+            *bucket = None;
         }
     }
 
@@ -143,7 +143,7 @@ impl<K: Key, V: Copy> Table<K, V> {
 
     /// Returns all entries in order, for audits, which read everything anyway.
     pub fn sorted(&self) -> BTreeMap<K, V> {
-        self.places.iter().copied().flatten().collect()
+        self.buckets.iter().copied().flatten().collect()
     }
 }
 
@@ -151,7 +151,7 @@ impl<K: Key, V: Copy + Default + PartialEq> Table<K, V> {
     /// Changes a value. A missing value counts as the default, and defaults are not stored.
     pub fn change(&mut self, key: K, change: impl FnOnce(&mut V)) {
         let (at, found) = self.seek(key);
-        if let Some(Some((_, value))) = self.places.get_mut(at).filter(|_| found) {
+        if let Some(Some((_, value))) = self.buckets.get_mut(at).filter(|_| found) {
             change(value);
             if *value == V::default() {
                 self.remove(key);
@@ -179,7 +179,7 @@ mod tests {
 
     /// Random inserts and removals, compared with a sorted map.
     #[test]
-    fn it_has_what_a_sorted_map_has() {
+    fn random_operations_match_a_sorted_map() {
         let (mut table, mut plain) = (Table::<u64, u64>::default(), BTreeMap::<u64, u64>::new());
         let mut dice = 11_u64;
         for round in 0..20_000 {

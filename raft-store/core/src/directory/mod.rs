@@ -26,7 +26,8 @@ pub(crate) struct Directory {
     pub accounts: BTreeMap<UserId, Account>,
     pub user_lists: BTreeMap<UserId, UserList>,
     pub organisations: BTreeMap<OrganisationId, Organisation>,
-    /// Organisations that a user of this shard may be a member of, each as of a revision of its own shard.
+    /// Index from this shard's users to their organisations, each with the revision of the organisation's shard. It may
+    /// be stale.
     pub memberships: BTreeMap<UserId, BTreeMap<OrganisationId, u64>>,
     /// Receipt numbers, by seller; 0: no organisation.
     pub series: BTreeMap<OrganisationId, Series>,

@@ -9,12 +9,12 @@
 //! ```
 //!
 //! A list is not authoritative: it only says where to look for a booking. The code handles these failures:
-//! - A listing arrives twice, or after a later one, or from a consumer whose lease is over: each row
-//!   keeps the revision that it was looked at, and what is not newer changes nothing.
-//! - A ticket is passed on: who gave it away is told so, and keeps a row that is not shown, or an old
-//!   listing would bring the ticket back.
-//! - Somebody holds and lets go without end: of the bookings that came to nothing only the newest are
-//!   kept. What was older than one that was dropped and is not paid is not listed again.
+//! - A listing arrives twice, out of order, or from a consumer whose lease has expired: each row stores the revision at
+//!   which it was read, and only a newer listing replaces it.
+//! - A ticket is transferred: its previous holder keeps a hidden row, so that a stale listing can't bring the ticket
+//!   back.
+//! - A user makes and releases holds without end: only the newest bookings that ended unpaid are kept. An unpaid
+//!   booking that is older than a dropped one is not listed again.
 //! - A user is forgotten: nothing is listed for them any more.
 //!
 //! Invariants:
@@ -34,7 +34,7 @@ use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
 use crate::request::{PAGE_MAX, refuse};
 
-/// Bookings of one user that ended unpaid and are still listed.
+/// Limit of listed bookings of one user that ended unpaid.
 pub const ENDED_MAX: usize = 20;
 /// Rows that one search for old listings reads.
 const SCAN_MAX: usize = 10_000;
@@ -70,7 +70,7 @@ pub struct Row {
     pub tickets: Box<[u32]>,
 }
 
-const fn came_to_nothing(state: BookingState) -> bool {
+const fn ended_unpaid(state: BookingState) -> bool {
     match state {
         BookingState::Released | BookingState::Expired => true,
         BookingState::Held
@@ -103,7 +103,7 @@ impl Row {
     }
 
     fn has_ended(&self) -> bool {
-        self.buyer && came_to_nothing(self.state)
+        self.buyer && ended_unpaid(self.state)
     }
 
     fn listing(&self, user: UserId, booking: BookingId) -> Listing {
@@ -126,7 +126,7 @@ impl Row {
 impl UserList {
     /// Inserts a row, replacing the booking's previous one.
     pub(crate) fn put(&mut self, booking: BookingId, row: Row) {
-        self.take_out(booking);
+        self.remove_row(booking);
         let age = (row.created_ms, booking);
         if row.is_shown() {
             self.order.insert(age);
@@ -137,7 +137,7 @@ impl UserList {
         self.rows.insert(booking, row);
     }
 
-    fn take_out(&mut self, booking: BookingId) {
+    fn remove_row(&mut self, booking: BookingId) {
         if let Some(before) = self.rows.remove(&booking) {
             let age = (before.created_ms, booking);
             self.order.remove(&age);
@@ -145,8 +145,8 @@ impl UserList {
         }
     }
 
-    /// Returns true if a listing says something new.
-    fn is_news(&self, source: u32, listing: &Listing) -> bool {
+    /// Returns true if a listing is newer than what the list has.
+    fn is_newer(&self, source: u32, listing: &Listing) -> bool {
         if self.forgotten {
             return false;
         }
@@ -169,7 +169,7 @@ impl UserList {
             return None;
         }
         let (created_ms, booking) = *self.ended.first()?;
-        self.take_out(booking);
+        self.remove_row(booking);
         self.dropped = self.dropped.max(Some((created_ms, booking)));
         Some(booking)
     }
@@ -194,12 +194,12 @@ impl Directory {
         Ok(Reply::Done)
     }
 
-    /// Adds a listing, without a change in the feed: otherwise a consumer that brings listings would be fed by its own
-    /// work.
+    /// Adds a listing. Adds no change to the feed, since the consumer that sends listings would then read its own
+    /// output.
     fn list(&mut self, outbox: &mut Outbox, source: u32, listing: &Listing) {
         let (user, booking) = (listing.user, listing.booking);
         let list = self.user_lists.entry(user).or_default();
-        if !list.is_news(source, listing) {
+        if !list.is_newer(source, listing) {
             return;
         }
         list.put(booking, Row::of(source, listing));
@@ -245,8 +245,8 @@ impl Directory {
         }
     }
 
-    /// Returns a page of the user's paid bookings and tickets, without those in `known`: these are shown as read from
-    /// the shards where they were made.
+    /// Returns a page of the user's paid bookings and tickets, except those in `known`, which the caller has read from
+    /// their own shards.
     pub(crate) fn paid_list(
         &self,
         user: UserId,

@@ -10,7 +10,8 @@ use crate::record_key::RecordKey;
 use crate::request::refuse;
 
 impl Directory {
-    /// The user id carries the slot of the address' hash, so uniqueness is decided here.
+    /// Registers a user. The ID contains the slot of the email address's hash, so this shard can check that the address
+    /// is unique.
     pub(crate) fn register_user(&mut self, outbox: &mut Outbox, id: UserId, doc: &User) -> Answer {
         if let Some(&owner) = self.by_email.get(&doc.email) {
             let same = owner == id

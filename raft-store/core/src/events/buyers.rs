@@ -1,4 +1,4 @@
-//! Buyers of bookings that belong to somebody else. The command is in `sales/buyers.rs`.
+//! Contact details of buyers who don't own their booking, as in a desk sale. The command is in `sales/buyers.rs`.
 
 use std::collections::BTreeMap;
 

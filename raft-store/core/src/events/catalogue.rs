@@ -1,4 +1,4 @@
-//! Events as the organiser shapes them: created as drafts, published, changed, cancelled.
+//! The organiser's commands to update, publish and cancel an event.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use super::context::Context;
 use crate::record_key::RecordKey;
 use crate::request::refuse;
 
-pub(crate) fn wrong_prices(expected: usize, given: usize) -> Answer {
+pub(crate) fn price_count_mismatch(expected: usize, given: usize) -> Answer {
     let detail = format!("the seat map has {expected} categories and {given} prices are given");
     Err(Refusal { detail, ..Refusal::of(ErrorCode::Invalid) })
 }
@@ -26,9 +26,9 @@ impl Context<'_> {
         let mut spec = self.event.spec.clone();
         if !patch.prices.is_empty() {
             if patch.prices.len() != spec.prices.len() {
-                return wrong_prices(spec.prices.len(), patch.prices.len());
+                return price_count_mismatch(spec.prices.len(), patch.prices.len());
             }
-            // A booking keeps the prices that it was made at, but a due hold is none any more.
+            // Prices can't change while places are held or sold. Due holds don't count.
             if patch.prices != spec.prices && in_use {
                 return refuse(ErrorCode::PricesInUse);
             }
@@ -93,19 +93,19 @@ impl Context<'_> {
             return Ok(Reply::Done);
         }
         self.event.state = EventState::Cancelled;
-        // Its bookings are to be refunded, so the event is not finished any more.
+        // Its bookings must be refunded, so the event can't stay archived.
         self.leave_archive();
-        // Uses the deadlines, which only live holds have, and not the bookings, which become many more over time.
+        // Iterates over the deadlines, which only live holds have, since there are far more bookings.
         let held = self.indexes.deadlines.of(self.event.id).take(EXPIRE_MAX as usize);
         let held: BTreeSet<u32> = held.map(|deadline| deadline.seq).collect();
         let holds: Vec<_> = held
             .into_iter()
-            .filter_map(|seq| self.end_hold(seq, self.end_of_cancelled(seq)?))
+            .filter_map(|seq| self.end_hold(seq, self.cancelled_hold_state(seq)?))
             .collect();
         if !holds.is_empty() {
             self.outbox.note(ChangeKind::HoldsExpired { holds });
         }
-        // Nobody need wait any more; an event without a waiting room has none to close.
+        // Fails only if the event has no waiting room.
         self.close_waiting_room().ok();
         self.event_changed();
         self.schedule_lifecycle();
@@ -113,7 +113,7 @@ impl Context<'_> {
     }
 
     /// Returns the state in which a hold of a cancelled event ends. `None`: it is no hold.
-    pub(crate) fn end_of_cancelled(&self, seq: u32) -> Option<BookingState> {
+    pub(crate) fn cancelled_hold_state(&self, seq: u32) -> Option<BookingState> {
         let booking = self.event.booking(seq)?;
         let is_held = booking.state() == BookingState::Held;
         let over = booking.is_due(self.outbox.clock);

@@ -13,7 +13,7 @@ use super::deadlines::{Deadline, Deadlines};
 use super::event::Event;
 use crate::directory::organisations::shifts::Tills;
 use crate::outbox::Outbox;
-use crate::seats::booking::{Booking, Extras, Places, RequestPrint};
+use crate::seats::booking::{Booking, Extras, Places, RequestFingerprint};
 
 /// One event, with what a rule needs of its shard.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ pub(crate) struct Context<'a> {
     pub tills: &'a mut Tills,
 }
 
-/// Indexes over the events of a shard: which have work due, and when. All are derived from the events.
+/// Indexes of the shard's events by the work that is due in them. All are derived from the events.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Indexes {
     /// Deadline, event and number of every `Held` booking.
@@ -45,8 +45,8 @@ pub(crate) struct Indexes {
 }
 
 impl Context<'_> {
-    /// Changes the state of a booking, and updates its deadline. Returns the places that moved, and true if its user waits
-    /// for other places and may have them now.
+    /// Changes the state of a booking, and updates its deadline. Returns the places that moved, and true if that
+    /// unblocked its user on the waitlist.
     pub(crate) fn transition(&mut self, seq: u32, to: BookingState) -> (Places, bool) {
         let booking = self.event.booking(seq).expect("the caller has found the booking");
         let (from, deadline) = (booking.state(), self.deadline_of(booking));
@@ -62,8 +62,8 @@ impl Context<'_> {
         (places, unblocked)
     }
 
-    /// Takes back some places of a booking while others stay.
-    pub(crate) fn take_back(&mut self, seq: u32, numbers: &[u32]) -> Places {
+    /// Frees some places of a booking, which keeps the others.
+    pub(crate) fn free_places(&mut self, seq: u32, numbers: &[u32]) -> Places {
         let places = self.event.give_up(seq, numbers);
         self.outbox.touch_seats(self.event.no(), &places.seats);
         self.outbox.touch_extras(self.event.no(), seq);
@@ -71,8 +71,8 @@ impl Context<'_> {
         places
     }
 
-    /// Records the change that places of a booking went back.
-    pub(crate) fn note_back(
+    /// Adds the changes that report a booking's freed places.
+    pub(crate) fn note_returned(
         &mut self,
         booking: BookingId,
         Places { seats, areas, .. }: Places,
@@ -108,8 +108,9 @@ impl Context<'_> {
         }
     }
 
-    /// Keeps the fingerprint of a request, to recognise its repeats; key 0: nobody asked.
-    pub(crate) fn remember_fingerprint(&mut self, seq: u32, request: RequestPrint) {
+    /// Stores the fingerprint of a request, to recognise its retries. Key 0 marks an internal command, which is not
+    /// stored.
+    pub(crate) fn remember_fingerprint(&mut self, seq: u32, request: RequestFingerprint) {
         if request.key != RequestKey(0) {
             self.change_extras(seq, |extras| extras.prints.push(request));
         }
@@ -121,12 +122,12 @@ impl Context<'_> {
         Deadline { at_ms, event: self.event.id, seq: booking.seq() }
     }
 
-    /// Runs `work` as the shard's own doing, whoever's command it comes with. The feed names no request for its
-    /// changes: they would seem to be those of a user whom they do not concern.
-    pub(crate) fn by_itself<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
-        let asked = self.outbox.act_alone();
+    /// Runs `work` as the system. Its changes name no request, since they don't concern the user whose command
+    /// triggered them.
+    pub(crate) fn as_system<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
+        let asked = self.outbox.act_as_system();
         let done = work(self);
-        self.outbox.act_for(asked);
+        self.outbox.restore_request(asked);
         done
     }
 

@@ -151,17 +151,17 @@ impl Iterator for Iter<'_> {
             let (_, event) = fresh?;
             let mut rest = self.all.of_event.get(&event)?.iter();
             let &(at_ms, seq) = rest.next()?;
-            self.go_on(event, rest);
+            self.advance(event, rest);
             return Some(Deadline { at_ms, event, seq });
         }
         let (next, rest) = self.begun.pop_first()?;
-        self.go_on(next.event, rest);
+        self.advance(next.event, rest);
         Some(next)
     }
 }
 
 impl<'a> Iter<'a> {
-    fn go_on(&mut self, event: EventId, mut rest: btree_set::Iter<'a, (u64, u32)>) {
+    fn advance(&mut self, event: EventId, mut rest: btree_set::Iter<'a, (u64, u32)>) {
         if let Some(&(at_ms, seq)) = rest.next() {
             self.begun.insert(Deadline { at_ms, event, seq }, rest);
         }
@@ -174,7 +174,7 @@ mod tests {
 
     /// Compares random insertions and removals with a plain sorted set.
     #[test]
-    fn the_merged_order_is_that_of_one_set() {
+    fn merged_order_matches_one_sorted_set() {
         let (mut all, mut plain) = (Deadlines::default(), BTreeSet::new());
         let mut dice = 7_u64;
         for _ in 0..4_000 {

@@ -11,18 +11,18 @@ use rowlock_types::doors::Void;
 use crate::record_key::BOOKINGS_PER_BLOCK;
 use crate::seats::bookings::Bookings;
 
-/// Conflicts that are remembered of one ticket; the oldest go.
+/// Limit of stored conflicts of one ticket; the oldest are dropped.
 const CONFLICTS_MAX: usize = 8;
-/// Redemptions that were undone, likewise.
+/// Limit of stored undone redemptions of one ticket; the oldest are dropped.
 const UNDONE_MAX: usize = 8;
 
 /// Door record of one ticket, besides the ticket itself.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Note {
     pub void: Option<Void>,
-    /// The last offline scan that let the ticket in.
+    /// The last offline scan that admitted the ticket.
     pub merged: Option<Merged>,
-    /// Keys of scans that were answered that the ticket was in already.
+    /// Keys of the scans that were reported as conflicts.
     pub conflicts: Vec<RequestKey>,
     /// Redemptions that were a mistake.
     pub undone: Vec<Undone>,
@@ -35,7 +35,7 @@ pub struct Merged {
     pub seen_ms: u64,
 }
 
-/// A redemption that was undone: neither its scan nor the request that undid it does anything more.
+/// A redemption that was undone. Retries of its scan, and of the request that undid it, have no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Undone {
     pub scan: RequestKey,
@@ -113,7 +113,7 @@ impl DoorLog {
         self.notes.extend(notes);
     }
 
-    pub(crate) fn count_in(&mut self, door: &str) {
+    pub(crate) fn add_admission(&mut self, door: &str) {
         self.total = self.total.saturating_add(1);
         if let Some(count) = self.counts.get_mut(door) {
             *count = count.saturating_add(1);
@@ -122,7 +122,7 @@ impl DoorLog {
         }
     }
 
-    pub(crate) fn count_out(&mut self, door: &str) {
+    pub(crate) fn remove_admission(&mut self, door: &str) {
         let Some(count) = self.counts.get_mut(door) else { return };
         *count = count.saturating_sub(1);
         if *count == 0 {
@@ -140,13 +140,13 @@ impl DoorLog {
     }
 
     /// Counts again, from the tickets alone.
-    pub fn count_again(&mut self, bookings: &Bookings) {
+    pub fn rebuild_counts(&mut self, bookings: &Bookings) {
         self.total = 0;
         self.counts.clear();
         let tickets = bookings.iter().filter_map(|booking| booking.extras.as_ref());
         for ticket in tickets.flat_map(|extras| extras.tickets.values()) {
             if let Some(redeemed) = &ticket.redeemed {
-                self.count_in(&redeemed.door);
+                self.add_admission(&redeemed.door);
             }
         }
     }

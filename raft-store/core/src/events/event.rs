@@ -3,10 +3,9 @@
 //! Every change of ownership passes through this file, which keeps the counts outside `seats/` in step.
 //!
 //! Invariants:
-//! - `by_key` has one entry for each booking; `per_user` sums the owned places of each user, but for those
-//!   that the desk sells.
+//! - `by_key` has one entry for each booking. `per_user` counts the places that each user owns, except desk sales.
 //! - `revenue` is the sum of its bookings' money.
-//! - All of this is of a whole event. A cold one (`eviction.rs`) has only counts, revenue and allocated places.
+//! - These hold for an event in memory. A cold one (`eviction.rs`) has only its counts, revenue and allocated places.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -43,9 +42,9 @@ use crate::table::Table;
 
 /// Time for which a refusal is remembered.
 pub const REFUSAL_MEMORY_MS: u64 = 10 * 60 * 1_000;
-/// Refusals that are remembered of one user.
+/// Limit of remembered refusals of one user.
 pub const REFUSALS_PER_USER_MAX: u32 = 32;
-/// Refusals that are remembered of one event. Past that the oldest are dropped, regardless of their user.
+/// Limit of remembered refusals of one event. Beyond it, the oldest are dropped, regardless of their user.
 pub const REFUSALS_PER_EVENT_MAX: usize = 65_536;
 /// Refusals of one state record.
 pub const REFUSALS_PER_BLOCK: u64 = 64;
@@ -66,7 +65,7 @@ pub struct Event {
     pub(super) seats: Seats,
     /// Records of the seats that were loaded, until [`Self::rebuild`] has checked them.
     pub(crate) loading: Option<Box<StoredSeats>>,
-    /// Buyers of bookings that belong to somebody else.
+    /// Contact details of buyers who don't own their booking.
     pub buyers: Buyers,
     /// Orders that may be fraud.
     pub risk: Risk,
@@ -89,7 +88,7 @@ pub struct Event {
     pub revenue: Revenue,
     pub by_key: Table<(UserId, RequestKey), KeyOwner>,
     pub per_user: Table<UserId, UserCounts>,
-    /// Of a cold event: places that are allocated to channels, if any. Other events have them in their terms.
+    /// The places allocated to channels, while the event is cold. Otherwise they are in its terms.
     pub allocated: Option<Box<KeptPlaces>>,
 
     /// Not replicated.
@@ -114,7 +113,7 @@ pub struct UserCounts {
     pub refusals: u32,
 }
 
-/// A refusal that is allocated to the repeats of its request (P4).
+/// A refusal that is stored to answer retries of its request (P4).
 #[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Remembered {
     pub user: UserId,
@@ -199,7 +198,7 @@ impl Event {
         self.seats.free_indexes_mut()
     }
 
-    /// Returns the booking of an ID, if every bit of it matches.
+    /// Returns the booking with this ID. The random part of the ID must match too.
     pub(crate) fn find_booking(&self, id: BookingId) -> Result<&Booking, Refusal> {
         let booking = self.booking(id.locator().seq()).filter(|booking| booking.id == id);
         booking.ok_or_else(|| Refusal::of(ErrorCode::BookingNotFound))
@@ -225,8 +224,8 @@ impl Event {
         moved.places
     }
 
-    /// Changes the state of a booking from `from` to `to`. Returns the places that moved, and true if its user waits for
-    /// other places and may have them now. Rules call `Context::transition`.
+    /// Changes the state of a booking from `from` to `to`. Returns the places that moved, and true if that unblocked
+    /// its user on the waitlist. Rules call `Context::transition`.
     pub(super) fn transition(
         &mut self,
         seq: u32,
@@ -254,7 +253,7 @@ impl Event {
         self.move_places(|seats| seats.begin_exchange(seq, given))
     }
 
-    /// Gives a booking the places that it offered again.
+    /// Gives the offered places back to a booking whose exchange was refused.
     pub(crate) fn cancel_exchange(&mut self, seq: u32, given: &[u32]) {
         self.move_places(|seats| seats.cancel_exchange(seq, given));
     }
@@ -307,8 +306,7 @@ impl Event {
         self.seats.set_days(self.days());
     }
 
-    /// Updates the usage of the terms and the user's counts. Returns true if the user waits for other places, and may
-    /// have them now.
+    /// Updates the usage of the terms and the user's counts. Returns true if that unblocked the user on the waitlist.
     fn count_moved(&mut self, moved: &Moved) -> bool {
         let &Moved { user, terms, ref places, from, to } = moved;
         if from == to {
@@ -363,8 +361,8 @@ impl Event {
         let gone = first..self.refusals_from;
         let number = self.refusals_from + self.refusals.len() as u64;
         let refused = self.per_user.get(remembered.user).unwrap_or_default().refusals;
-        // Past the limit a repeat is checked again. That changes nothing unless seats came back meanwhile, and then it
-        // is granted once, since a grant is remembered.
+        // Beyond the limit, a retry is evaluated again. It can succeed only if seats were freed meanwhile, and then
+        // only once, since grants are remembered.
         if refused >= REFUSALS_PER_USER_MAX {
             return (gone, None);
         }
@@ -431,8 +429,8 @@ impl Event {
             revenue.add(&Revenue::of(booking, self.total_of(booking)));
         }
         self.revenue = revenue;
-        self.count_terms_again();
-        self.doors.count_again(self.seats.bookings());
+        self.rebuild_terms_usage();
+        self.doors.rebuild_counts(self.seats.bookings());
         true
     }
 }

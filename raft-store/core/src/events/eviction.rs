@@ -1,4 +1,4 @@
-//! Eviction of events: which are whole in memory, and which have left their seats and bookings on disk.
+//! Eviction: an event is either *whole* in memory, or *cold*, with its seats and bookings on disk only.
 //!
 //! ```text
 //! whole --evicted: quiet, and all of it is on disk--> cold --wanted: its records are read--> whole
@@ -9,13 +9,12 @@
 //! Nothing here is replicated: each replica has its own cold events.
 //!
 //! Invariants:
-//! - An event with a place that is held or in payment is never cold: what ends by time is in memory.
-//!   Nor is one with a waiting room that is open, one whose waitlist is to be served, or one that was
-//!   cancelled and has refunds to decide.
+//! - An event with timed work is never cold: one with a place held or in payment, an open waiting room, a waitlist to
+//!   be served, or refunds of a cancellation to decide.
 //! - An event with a record that is not on disk is never cold.
-//! - An event in the archive leaves nothing but its number: whatever is asked of it, it is read back first.
+//! - Only the number of an archived event stays in memory. Every request for it reads it back first.
 //! - A cold event is not touched: [`Event`]'s seats and bookings are asserted to be there.
-//! - What is read back agrees with what was kept: counts, areas and revenue.
+//! - The counts, areas and revenue that are read back equal those kept in memory.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::mem::{size_of, take};
@@ -49,11 +48,11 @@ const BUYER_BYTES: usize = size_of::<Buyer>() + 2 * ENTRY_BYTES;
 /// A risk note on an order, with the names of some rules.
 const NOTE_BYTES: usize = size_of::<RiskNote>() + 3 * ENTRY_BYTES;
 /// A user in a waiting room, who is in one index.
-const QUEUER_BYTES: usize = size_of::<UserId>() + ENTRY_BYTES;
+const WAITING_ROOM_ENTRY_BYTES: usize = size_of::<UserId>() + ENTRY_BYTES;
 /// A payment on record, with the provider's ID for it.
 const PAYMENT_BYTES: usize = size_of::<Payment>() + 32;
-/// Memory for each ticket that was admitted. A booking's tickets are a map, whose smallest node has room for eleven, and
-/// most bookings are for two.
+/// Memory for each ticket that was admitted. A booking's tickets are a map, whose smallest node has room for eleven,
+/// and most bookings are for two.
 const ADMITTED_BYTES: usize = (size_of::<Extras>() + 11 * size_of::<(u32, Ticket)>()) / 2;
 
 /// Memory use of an event.
@@ -65,7 +64,7 @@ pub struct Residency {
     pub(crate) bytes: u64,
     /// Number of bookings that a cold event has on disk; `None`: the event is whole.
     pub(crate) left: Option<u32>,
-    /// Of a cold event: start of the next sale that is not for all.
+    /// Start of the next presale, while the event is cold.
     pub(crate) presale_ms: Option<u64>,
 }
 
@@ -95,7 +94,10 @@ impl Event {
             + self.risk.notes.len() * NOTE_BYTES
             + (self.blocked().seats.len() + self.blocked().places.len()) * ENTRY_BYTES
             + self.waitlist.as_ref().map_or(0, |list| list.entries.len() * WAITER_BYTES)
-            + self.waiting_room.as_ref().map_or(0, |queue| queue.entries.len() * QUEUER_BYTES)
+            + self
+                .waiting_room
+                .as_ref()
+                .map_or(0, |queue| queue.entries.len() * WAITING_ROOM_ENTRY_BYTES)
             + usize::try_from(self.revenue.sold).unwrap_or(usize::MAX) * PAYMENT_BYTES
             + self.doors.total() as usize * ADMITTED_BYTES
             + self
@@ -106,10 +108,10 @@ impl Event {
     }
 
     /// Returns true if it has no holds in areas, waitlist deadlines, refunds to decide, or open waiting room.
-    fn is_quiet(&self) -> bool {
-        // An open waiting room works in steps, and thousands ask for their places: it stays in memory.
+    fn is_idle(&self) -> bool {
+        // An open waiting room has timed work, and thousands of users poll their positions.
         let queued = self.waiting_room.as_ref().is_some_and(|queue| queue.phase != Phase::Closed);
-        let waited_for = self.waitlist.as_ref().is_some_and(|list| list.has_a_time());
+        let waited_for = self.waitlist.as_ref().is_some_and(|list| list.is_scheduled());
         !queued
             && !waited_for
             && !self.refunds_left()
@@ -117,10 +119,10 @@ impl Event {
     }
 
     /// Returns true if it may be evicted; `dirty` are events with a record that is not on disk.
-    pub(crate) fn may_go(&self, dirty: &BTreeSet<EventNo>) -> bool {
+    pub(crate) fn may_evict(&self, dirty: &BTreeSet<EventNo>) -> bool {
         let (has_held_seats, is_dirty) =
             hooks::eviction_inputs(self.counts().held > 0, dirty.contains(&self.no()));
-        !has_held_seats && !is_dirty && self.is_quiet()
+        !has_held_seats && !is_dirty && self.is_idle()
     }
 
     /// Returns the start of the next sale that is only for users with an access code.
@@ -154,7 +156,7 @@ pub struct Left {
 
 impl Event {
     /// Evicts all data that is on disk, and all that is derived from it.
-    pub(crate) fn leave(&mut self) -> Left {
+    pub(crate) fn evict(&mut self) -> Left {
         Left {
             _seats: self.seats.evict(),
             _buyers: take(&mut self.buyers),

@@ -1,13 +1,13 @@
-//! The end of holds.
+//! Expiry of holds. To *retire* a due hold is to mark it as expired and free its places.
 //!
 //! P5: expiry reads the replicated clock, never a node's. The sweeper that proposes `ExpireDue` only
 //! bounds how long dead holds stay in the records; a command that touches their seats does not wait
 //! for it.
 //!
-//! Ten thousand holds that end together must not stall a shard, so one log entry retires a bounded number,
-//! whatever its commands are. What a command touches comes on top of that: the seats that it names, and what
-//! its user holds. If a command could only be granted once more are retired, nothing is decided: it is
-//! refused as *overloaded*, which is not remembered, and the same request is good a moment later.
+//! Ten thousand holds that expire together must not stall a shard, so one log entry retires a bounded number. In
+//! addition, a command retires the holds on the seats that it names, and those of its user. If a command could only
+//! succeed after more are retired, it is refused as *overloaded*. That refusal is not remembered, so a retry can
+//! succeed.
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
@@ -19,10 +19,10 @@ use super::deadlines::Deadline;
 use crate::outbox::Outbox;
 use crate::seats::booking::Places;
 
-/// Due holds that one entry retires: about as many as it has commands, so that each of them finds places.
+/// Limit of due holds that one log entry retires: about as many as it has commands, so that each of them finds places.
 pub const RETIRED_PER_ENTRY_MAX: u32 = 2 * EXPIRE_MAX;
-/// Due holds that one entry looks at to find those of its users.
-const LOOKED_AT_PER_ENTRY_MAX: u32 = 500 * EXPIRE_MAX;
+/// Limit of due holds that one log entry scans to find those of its users.
+const SCANNED_PER_ENTRY_MAX: u32 = 500 * EXPIRE_MAX;
 
 /// Refusal while too many holds that ended together are still to be retired.
 fn too_many_due() -> Refusal {
@@ -30,8 +30,8 @@ fn too_many_due() -> Refusal {
     Refusal { detail, ..Refusal::of(ErrorCode::Overloaded) }
 }
 
-/// True if the reason may be gone once due holds are retired: they keep places, tickets, and uses of codes.
-const fn may_pass(code: ErrorCode) -> bool {
+/// Returns true if due holds can cause this refusal: they still occupy places, capacities and uses of codes.
+const fn may_be_caused_by_due_holds(code: ErrorCode) -> bool {
     matches!(
         code,
         ErrorCode::NotEnoughSeats
@@ -70,8 +70,8 @@ impl Context<'_> {
         self.retire_due_of(EXPIRE_MAX) > 0
     }
 
-    /// Does the same for somebody who has paid, even past the entry's limit: no money may be sent back while places
-    /// are in fact free. Returns false if none was due.
+    /// Retires some due holds for a late payment, even beyond the entry's limit: a payment must not be refunded while
+    /// its places are in fact free. Returns false if none was due.
     pub(crate) fn retire_some_for_payment(&mut self) -> bool {
         self.retire_first_of(EXPIRE_MAX) > 0
     }
@@ -93,31 +93,31 @@ impl Context<'_> {
         if self.event.per_user.get(user).is_none_or(|counts| counts.held == 0) {
             return Ok(());
         }
-        let left = LOOKED_AT_PER_ENTRY_MAX.saturating_sub(self.outbox.spent.looked_at);
-        let mut looked_at = 0;
+        let left = SCANNED_PER_ENTRY_MAX.saturating_sub(self.outbox.spent.scanned);
+        let mut scanned = 0;
         let mut own = Vec::new();
         for (deadline, number) in self.due_holds().zip(1..=left) {
-            looked_at = number;
+            scanned = number;
             if self.event.booking(deadline.seq).is_some_and(|held| held.user == user) {
                 own.push(deadline.seq);
             }
         }
-        self.outbox.spent.looked_at += looked_at;
+        self.outbox.spent.scanned += scanned;
         for seq in own {
-            self.end_hold_alone(seq, BookingState::Expired);
+            self.end_single_hold(seq, BookingState::Expired);
         }
-        if looked_at == left { Err(too_many_due()) } else { Ok(()) }
+        if scanned == left { Err(too_many_due()) } else { Ok(()) }
     }
 
-    /// Refuses if holds of the event are still due, after all were retired that may be.
+    /// Refuses as overloaded if the event still has due holds.
     pub(crate) fn check_retired(&self) -> Result<(), Refusal> {
         if self.due_holds().next().is_some() { Err(too_many_due()) } else { Ok(()) }
     }
 
-    /// Returns the refusal, after as many due holds were retired as allowed. If more are due and may be the reason,
-    /// the refusal is that too many are due.
-    pub(crate) fn unless_more_is_due(&self, refusal: Refusal) -> Refusal {
-        let retired = if may_pass(refusal.code) { self.check_retired() } else { Ok(()) };
+    /// Returns `refusal`, or *overloaded* if due holds that are not retired yet may have caused it.
+    pub(crate) fn overloaded_if_holds_due(&self, refusal: Refusal) -> Refusal {
+        let retired =
+            if may_be_caused_by_due_holds(refusal.code) { self.check_retired() } else { Ok(()) };
         retired.err().unwrap_or(refusal)
     }
 
@@ -128,7 +128,7 @@ impl Context<'_> {
 
     /// Ends due holds of the event. The caller passes the result to [`Outbox::note_expired`].
     pub(crate) fn expire(&mut self, due: &[Deadline]) -> Vec<SeatsReturned> {
-        self.by_itself(|context| {
+        self.as_system(|context| {
             due.iter().filter_map(|it| context.end_hold(it.seq, BookingState::Expired)).collect()
         })
     }
@@ -147,14 +147,14 @@ impl Context<'_> {
         Some(SeatsReturned { event, booking, seats, state: into })
     }
 
-    /// Ends a hold, and adds a change for it alone. If the hold expired, the change names no request.
-    pub(crate) fn end_hold_alone(&mut self, seq: u32, into: BookingState) {
+    /// Ends one hold, and adds a change for it. If the hold expired, the change names no request.
+    pub(crate) fn end_single_hold(&mut self, seq: u32, into: BookingState) {
         let end = |context: &mut Self| {
             if let Some(returned) = context.end_hold(seq, into) {
                 context.outbox.note(ChangeKind::SeatsReturned(returned));
             }
         };
-        if into == BookingState::Expired { self.by_itself(end) } else { end(self) }
+        if into == BookingState::Expired { self.as_system(end) } else { end(self) }
     }
 
     /// Retires the due holds that own any of `seats`.
@@ -172,7 +172,7 @@ impl Context<'_> {
         due.sort_unstable();
         due.dedup();
         for seq in due {
-            self.end_hold_alone(seq, BookingState::Expired);
+            self.end_single_hold(seq, BookingState::Expired);
         }
     }
 }
@@ -188,9 +188,9 @@ impl Outbox {
         let retired = u32::try_from(holds.len()).unwrap_or(u32::MAX);
         self.spent.retired = self.spent.retired.saturating_add(retired);
         if retired > 0 {
-            let asked = self.act_alone();
+            let asked = self.act_as_system();
             self.note(ChangeKind::HoldsExpired { holds });
-            self.act_for(asked);
+            self.restore_request(asked);
         }
         retired
     }

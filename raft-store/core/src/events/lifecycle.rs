@@ -7,18 +7,17 @@
 //! ```
 //!
 //! Owns the event's `Lifecycle` record. Invariants:
-//! - An event whose set time has come reads as ended for every reader and every command, whether or
-//!   not `Tend` has been there. What is over stays over: its time can't be moved any more.
-//! - Of a cancelled event, every confirmed booking is still to be looked at, or was sold late and is
-//!   listed: each comes to have its money owed on record. Its tickets are void from the start.
+//! - Once its end of sale has passed, an event counts as ended for every reader and command, even before `Tend` has
+//!   processed it. The end can't be moved after that.
+//! - In a cancelled event, every confirmed booking is either ahead of the refund scan or in the list of late sales, so
+//!   each gets its refund. Its tickets are void from the cancellation on.
 //! - `Indexes::lifecycle_due` names every event that has something to be done, and when.
 //!
 //! The code handles these failures:
-//! - The publisher's request comes again after a pause: it was done, and resumes nothing.
-//! - Fifty thousand bookings are to be refunded, or were held: each `Tend` looks at a few, and the record says how
-//!   far it came, so that a new leader goes on from there.
-//! - A payment that was running at the cancellation succeeds after the list has passed it: it is
-//!   listed on its own.
+//! - The request to publish is repeated after a pause: it succeeds, and does not resume the sale.
+//! - Fifty thousand bookings must be refunded or released: each `Tend` processes a few and stores its progress, so that
+//!   a new leader continues from there.
+//! - A payment succeeds after the refund scan has passed its booking: the booking is added to the list of late sales.
 
 use std::collections::BTreeSet;
 
@@ -45,7 +44,7 @@ pub struct Lifecycle {
     pub refunds_seen: u32,
     /// Derived: confirmed bookings among those, which were paid only after that check.
     pub late: BTreeSet<u32>,
-    /// Derived: where the event stands in `Indexes::lifecycle_due`.
+    /// Derived: the event's time in `Indexes::lifecycle_due`.
     pub due_ms: Option<u64>,
 }
 
@@ -65,7 +64,7 @@ impl Event {
         }
     }
 
-    /// Returns true if nothing of it is going to be sold any more.
+    /// Returns true if the event's sale is over for good.
     pub(crate) fn is_over(&self, now_ms: u64) -> bool {
         match self.state_at(now_ms) {
             EventState::Cancelled | EventState::Ended => true,
@@ -75,7 +74,7 @@ impl Event {
         }
     }
 
-    /// Returns true if bookings of the cancelled event are still to be looked at.
+    /// Returns true if the event is cancelled and its refund scan is not finished.
     pub(crate) fn refunds_left(&self) -> bool {
         self.state == EventState::Cancelled
             && (self.lifecycle.refunds_seen < self.booking_count()
@@ -93,7 +92,7 @@ impl Event {
         }
     }
 
-    /// Returns the bookings that were paid after they were looked at.
+    /// Returns the bookings that were paid after the refund scan had passed them.
     pub(crate) fn late_sales(&self) -> BTreeSet<u32> {
         if self.state != EventState::Cancelled {
             return BTreeSet::new();
@@ -190,7 +189,7 @@ impl Context<'_> {
         }
     }
 
-    /// Rebuilds what is derived of an event's lifecycle, once its bookings are there.
+    /// Rebuilds the derived lifecycle data, once the event's bookings are loaded.
     pub(crate) fn rebuild_lifecycle(&mut self) {
         self.event.lifecycle.late = self.event.late_sales();
         self.event.lifecycle.due_ms = self.event.lifecycle_due_at();
@@ -199,9 +198,9 @@ impl Context<'_> {
             .extend(self.event.lifecycle.due_ms.map(|at| (at, self.event.id)));
     }
 
-    /// Lists a booking that was just sold for its own refund, if the event was cancelled meanwhile and the refunds are
-    /// past that booking.
-    pub(crate) fn sold_late(&mut self, seq: u32) {
+    /// Schedules the refund of a booking that was just sold, if the event is cancelled and the refund scan has passed
+    /// it.
+    pub(crate) fn record_late_sale(&mut self, seq: u32) {
         let passed =
             self.event.state == EventState::Cancelled && seq <= self.event.lifecycle.refunds_seen;
         if passed {
@@ -211,7 +210,7 @@ impl Context<'_> {
     }
 
     /// Removes a late sale from the list, after it was refunded in full.
-    pub(crate) fn no_longer_late(&mut self, seq: u32) {
+    pub(crate) fn remove_late_sale(&mut self, seq: u32) {
         if self.event.lifecycle.late.remove(&seq) {
             self.schedule_lifecycle();
         }

@@ -1,9 +1,9 @@
 //! Events, from the catalogue to the archive, and their venues and seat maps.
 //!
-//! Owns `Event`, and all data that it consists of: besides its seats also its terms, waiting room, waitlist, door log and
-//! revenue, with the methods that keep their derived values right. The commands that change these parts are one layer
-//! up, in `sales/`, `tickets/` and `payments/`, as methods of `Context` (`context.rs`). Holds end here (`expiry.rs`,
-//! P5), since every layer above retires due holds.
+//! Owns `Event`, and all data that it consists of: besides its seats also its terms, waiting room, waitlist, door log
+//! and revenue, with the methods that keep their derived values right. The commands that change these parts are one
+//! layer up, in `sales/`, `tickets/` and `payments/`, as methods of `Context` (`context.rs`). Holds end here
+//! (`expiry.rs`, P5), since every layer above retires due holds.
 //!
 //! Must not: look up another event, or call a rule of a higher layer.
 

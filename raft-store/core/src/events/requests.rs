@@ -6,15 +6,15 @@
 //!
 //! The code handles these failures:
 //! - Another request comes under the same key: refused, as with holds. Keys are each user's own.
-//! - The first copy was refused, and what stood in its way is gone when the next comes: it is refused again, as long
-//!   as a hold would be. Where nothing was decided, nothing is remembered.
+//! - A request was refused, and the cause is gone when its retry arrives: the retry gets the same refusal, for as long
+//!   as that of a hold is remembered. A refusal as overloaded is not remembered.
 //! - There is no event yet: nothing is remembered, and a copy that finds one is checked again.
-//! - More is asked than is remembered: the oldest go. See [`REQUESTS_MAX`].
-//! - A replica restarts, or gets a snapshot: there is a record of it.
-//! - The event is on disk: the command is about the event, so that it is read back before.
-//! - Nobody asked, which is key 0: nothing is remembered.
-//! - It all adds up: what is over a day old goes with the next request, or when the event is collected, which it is
-//!   before it goes into the archive.
+//! - There are more than [`REQUESTS_MAX`] requests: the oldest are dropped.
+//! - A replica restarts, or installs a snapshot: the requests are in a stored record.
+//! - The event is cold: the command names the event, so it is read back first.
+//! - The command is internal, with key 0: nothing is remembered.
+//! - Requests accumulate: those older than a day are dropped by the next request, or by garbage collection, which
+//!   always runs before archiving.
 //!
 //! Not covered: creating, publishing and cancelling an event. These can't be undone, so a copy finds them done.
 //!

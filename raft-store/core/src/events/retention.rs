@@ -1,11 +1,10 @@
-//! Garbage collection: forgets refusals nobody repeats any more and bookings that came to nothing, and in the end
-//! moves whole events into the archive.
+//! Garbage collection: drops old refusals and bookings that ended unpaid, and finally archives whole events.
 //!
 //! ```text
 //! refusals            ten minutes old --> forgotten
-//! orders              a day old --> forgotten (`requests.rs`)
+//! requests            a day old --> forgotten (`requests.rs`)
 //! Expired, Released   a day after their time, if no payment was ever begun --> collected
-//! allocated to a channel  the channel closes --> free to all: `sales/terms/closing.rs`
+//! allocated places    the channel closes --> free to all: `sales/terms/closing.rs`
 //! over (30 days)      nothing held, nothing owed --> archived: read by id, and in no list any more
 //! ```
 //!
@@ -19,11 +18,11 @@
 //!
 //! The code handles these failures:
 //! - The command comes twice, or late: it does what is due by the replicated clock, and no more.
-//! - A million bookings: each command looks at a few thousand, and the record says how far it came.
-//! - The event is on disk: the command is about the event, so that it is read back before.
-//! - A refund is owed when the event's time comes: it is looked at again a day later.
-//! - A refund is decided after that: the event leaves the archive, in which nobody looks for money that is
-//!   owed, until it is paid (`update_revenue`).
+//! - An event has a million bookings: each command scans a few thousand, and stores its progress.
+//! - The event is cold: the command names the event, so it is read back first.
+//! - A refund is still owed when the event is due for archiving: it is checked again a day later.
+//! - A refund is decided after archiving: the event leaves the archive until it is paid (`update_revenue`), since
+//!   nobody scans the archive for refunds.
 
 use std::ops::Range;
 
@@ -36,8 +35,8 @@ use super::{buyers, risk};
 use crate::record_key::RecordKey;
 use crate::seats::booking::Booking;
 
-/// Retention time of a booking that came to nothing, from the time that its customer was told; and the time from one
-/// collection of an event to the next.
+/// Retention time of a booking that ended unpaid, from the end of its hold. Also the interval between two collections
+/// of an event.
 pub const KEPT_MS: u64 = 24 * 60 * 60 * 1_000;
 /// From the date of an event to its archiving.
 pub const ARCHIVE_AFTER_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
@@ -87,7 +86,7 @@ impl Event {
     /// Returns true if booking `seq` will be collected in time.
     fn is_collectable(&self, seq: u32) -> bool {
         let offered = self.waitlist.as_ref().is_some_and(|list| list.offer(seq).is_some());
-        !offered && self.seats().booking_ever(seq).is_some_and(Booking::is_collectable)
+        !offered && self.seats().booking_or_collected(seq).is_some_and(Booking::is_collectable)
     }
 
     /// Counts the bookings and the refusals to be collected later.
@@ -125,14 +124,14 @@ impl Event {
         cleanup.into_iter().chain(archive).chain(of.closes_ms).min()
     }
 
-    /// Returns true if nothing can happen to it any more by itself, and nobody is owed anything.
+    /// Returns true if the event has no holds, nothing left to collect, and no unpaid refunds.
     fn is_settled(&self) -> bool {
         let held = self.counts().held > 0 || self.areas().iter().any(|area| area.held > 0);
         if held || self.refunds_left() || self.retention.lapsed > 0 {
             return false;
         }
         // This looks at every booking, so it is checked last: for most events only once in their life.
-        self.revenue.owed == 0 && !self.bookings().iter().any(Booking::owes_late)
+        self.revenue.owed == 0 && !self.bookings().iter().any(Booking::owes_late_refund)
     }
 }
 
@@ -212,7 +211,7 @@ impl Context<'_> {
             let is_old = self
                 .event
                 .seats()
-                .booking_ever(seq)
+                .booking_or_collected(seq)
                 .is_some_and(|booking| booking.expires_ms.saturating_add(KEPT_MS) <= clock_ms);
             if is_old && self.event.is_collectable(seq) {
                 self.event.collect_booking(seq);
@@ -259,7 +258,7 @@ impl Context<'_> {
         }
     }
 
-    /// Takes the event out of the archive, since something is to happen to it after all.
+    /// Takes the event out of the archive, because it has new work.
     pub(crate) fn leave_archive(&mut self) {
         if self.event.retention.is_archived() {
             self.event.retention.archived_ms = 0;

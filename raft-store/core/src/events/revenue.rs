@@ -19,10 +19,10 @@ pub struct Revenue {
     pub refunded: u128,
     /// Refunds that are not paid yet.
     pub owed: u128,
-    /// Sum and number of the chargebacks that stand.
+    /// Sum and number of the chargebacks that were not reversed.
     pub charged_back: u128,
     pub chargebacks: u64,
-    /// Number of bookings that were sold, whatever became of them since, and of those that were given away.
+    /// Number of bookings that were ever sold, and of the complimentary ones among them.
     pub sold: u64,
     pub complimentary: u64,
 }
@@ -38,7 +38,7 @@ impl Revenue {
         if booking.state() == BookingState::RefundDue {
             // The payment came too late, and all of it goes back.
             revenue.refunded = revenue.provider;
-            revenue.owed = if booking.owes_late() { revenue.provider } else { 0 };
+            revenue.owed = if booking.owes_late_refund() { revenue.provider } else { 0 };
             return revenue;
         }
         revenue.sold = 1;
@@ -85,7 +85,7 @@ impl Revenue {
         }
     }
 
-    /// One booking more.
+    /// Adds the sums of one booking.
     pub fn add(&mut self, booking: &Self) {
         *self = self.each(booking, u128::saturating_add);
     }

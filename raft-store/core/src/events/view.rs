@@ -52,27 +52,27 @@ impl Event {
     /// waitlist.
     pub(crate) fn counts_now(&self, deadlines: &Deadlines, clock: Clock) -> SeatCounts {
         let mut counts = self.counts();
-        if self.keeps_for_waitlist(clock.now_ms) {
+        if self.reserves_for_waitlist(clock.now_ms) {
             if self.is_pending(clock.now_ms) {
                 counts.held += std::mem::take(&mut counts.available);
             }
             return counts;
         }
         for deadline in deadlines.due_of(self.id, clock.now_ms) {
-            let seats = self.booking(deadline.seq).map_or(0, Booking::seats_here_count);
+            let seats = self.booking(deadline.seq).map_or(0, Booking::current_seat_count);
             counts.held -= seats;
             counts.available += seats;
         }
         counts
     }
 
-    /// Returns the counts of the areas as readers see them, likewise.
+    /// Returns the counts of the areas as readers see them, by the same rule as `counts_now`.
     pub(crate) fn areas_now(&self, deadlines: &Deadlines, clock: Clock) -> Vec<AreaCounts> {
         let mut areas = self.areas().to_vec();
         if areas.is_empty() {
             return areas;
         }
-        if self.keeps_for_waitlist(clock.now_ms) {
+        if self.reserves_for_waitlist(clock.now_ms) {
             if self.is_pending(clock.now_ms) {
                 areas.iter_mut().for_each(|area| area.held += area.available());
             }

@@ -7,32 +7,32 @@ use crate::record_key::RecordKey;
 
 /// Bugs that disable a check, with the error code of that check.
 const SKIPPED_CHECKS: &[(RuleBug, ErrorCode)] = &[
-    (RuleBug::TakenIsFree, ErrorCode::SeatTaken),
-    (RuleBug::AttemptUnchecked, ErrorCode::PaymentFenced),
+    (RuleBug::TakenSeatGranted, ErrorCode::SeatTaken),
+    (RuleBug::StaleAttemptAccepted, ErrorCode::PaymentFenced),
     (RuleBug::OwnerUnchecked, ErrorCode::BookingNotFound),
-    (RuleBug::RedeemedAgain, ErrorCode::TicketRedeemed),
-    (RuleBug::OldCodeGood, ErrorCode::TicketReplaced),
-    (RuleBug::OtherUnderKey, ErrorCode::IdempotencyKeyReused),
+    (RuleBug::TicketRedeemedTwice, ErrorCode::TicketRedeemed),
+    (RuleBug::OldTicketCodeAccepted, ErrorCode::TicketReplaced),
+    (RuleBug::FingerprintUnchecked, ErrorCode::IdempotencyKeyReused),
     (RuleBug::PassUnchecked, ErrorCode::QueuePassNeeded),
     (RuleBug::PauseIgnored, ErrorCode::SalePaused),
-    (RuleBug::VoidLetIn, ErrorCode::TicketVoid),
+    (RuleBug::VoidTicketAdmitted, ErrorCode::TicketVoid),
     (RuleBug::SellerUnchecked, ErrorCode::NotAllowed),
     (RuleBug::CaptureNotAwaited, ErrorCode::PaymentNotCaptured),
-    (RuleBug::DearerForNothing, ErrorCode::ExchangeDearer),
-    (RuleBug::FencedObeyed, ErrorCode::ConsumerFenced),
-    (RuleBug::KeptSold, ErrorCode::SeatKept),
-    (RuleBug::QuotaSold, ErrorCode::QuotaKept),
+    (RuleBug::UpgradeUncharged, ErrorCode::ExchangeDearer),
+    (RuleBug::StaleLeaseAccepted, ErrorCode::ConsumerFenced),
+    (RuleBug::AllocatedSeatSold, ErrorCode::SeatKept),
+    (RuleBug::QuotaIgnored, ErrorCode::QuotaKept),
     (RuleBug::PromotionOverused, ErrorCode::PromotionUsedUp),
     (RuleBug::LapsedUncounted, ErrorCode::TooManyLapsedHolds),
-    (RuleBug::SingleLeft, ErrorCode::SingleSeatLeft),
-    (RuleBug::ReturnedLate, ErrorCode::ReturnTooLate),
+    (RuleBug::OrphanSeatAllowed, ErrorCode::SingleSeatLeft),
+    (RuleBug::ReturnDeadlineIgnored, ErrorCode::ReturnTooLate),
     (RuleBug::OldPasswordSignsIn, ErrorCode::CredentialsChanged),
     (RuleBug::NoOwnerLeft, ErrorCode::LastOwner),
     (RuleBug::InvitationUsedAgain, ErrorCode::InvitationUnknown),
-    (RuleBug::SessionComesBack, ErrorCode::SessionEnded),
-    (RuleBug::TypesUnlimited, ErrorCode::TicketTypeLimit),
-    (RuleBug::CapacityPassed, ErrorCode::CapacityReached),
-    (RuleBug::DayIgnored, ErrorCode::TicketNotToday),
+    (RuleBug::EndedSessionRestarted, ErrorCode::SessionEnded),
+    (RuleBug::TicketTypeLimitIgnored, ErrorCode::TicketTypeLimit),
+    (RuleBug::CapacityExceeded, ErrorCode::CapacityReached),
+    (RuleBug::TicketDayIgnored, ErrorCode::TicketNotToday),
 ];
 
 /// Returns true if a failed check with this error code is to pass.
@@ -48,7 +48,7 @@ pub(crate) fn loses_write(key: RecordKey) -> bool {
     matches!(
         (bug, key),
         (RuleBug::ExtrasNotWritten, RecordKey::Extras(..))
-            | (RuleBug::LeftNotWritten, RecordKey::QueueLeft(..))
+            | (RuleBug::LeaversNotWritten, RecordKey::QueueLeft(..))
             | (RuleBug::MoneyNotWritten, RecordKey::Money(..))
             | (RuleBug::WaiterNotWritten, RecordKey::Waiters(..))
             | (RuleBug::TermsNotWritten, RecordKey::BookingTerms(..))
@@ -61,13 +61,13 @@ pub(crate) fn loses_write(key: RecordKey) -> bool {
 /// Returns the first entry of a waitlist.
 #[inline]
 pub(crate) fn first_in_line<T>(mut line: impl DoubleEndedIterator<Item = T>) -> Option<T> {
-    if has(RuleBug::LastFirst) { line.next_back() } else { line.next() }
+    if has(RuleBug::WaitlistReversed) { line.next_back() } else { line.next() }
 }
 
 /// Returns the preferences of the search for the best seats.
 #[inline]
 pub(crate) fn seat_preferences<T>(strictest_first: &[T]) -> &[T] {
-    let skipped = usize::from(has(RuleBug::SinglesLeft));
+    let skipped = usize::from(has(RuleBug::SearchLeavesOrphanSeats));
     strictest_first.get(skipped..).unwrap_or_default()
 }
 

@@ -3,292 +3,292 @@
 /// A bug in the rules of the inventory.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RuleBug {
-    /// A taken seat passes for a free one.
-    TakenIsFree,
-    /// Of seats that are wanted together, only the free ones are granted.
-    GrantedInPart,
-    /// A grant is not found by its key.
-    KeyForgotten,
-    /// A hold ends at the time that the customer was told, by a clock that may be ahead.
-    DueTooEarly,
+    /// A seat that is taken passes the check for free seats.
+    TakenSeatGranted,
+    /// A hold gets only the free ones of its seats, instead of all or none.
+    PartialGrant,
+    /// A retry of a granted hold is treated as a new request.
+    IdempotencyKeyForgotten,
+    /// A hold expires at the promised time, without allowing for a clock that is ahead.
+    ClockBoundIgnored,
     /// The sweep ends holds that are not due.
-    DueUnchecked,
+    LiveHoldSwept,
     /// An extended hold still ends at its first deadline.
-    DeadlineKept,
+    ExtensionIgnored,
     /// A booking in payment keeps the deadline of its hold.
     FenceIgnored,
-    /// An attempt that was overtaken is obeyed.
-    AttemptUnchecked,
+    /// A payment attempt is accepted after a later one has begun.
+    StaleAttemptAccepted,
     /// Places in areas don't count against the limit of a user.
     AreasUncounted,
     /// Anybody may act on a booking.
     OwnerUnchecked,
-    /// A ticket is let in again.
-    RedeemedAgain,
-    /// The code from before a transfer is good.
-    OldCodeGood,
-    /// A refund that is asked for twice is decided twice.
+    /// A redeemed ticket is admitted again.
+    TicketRedeemedTwice,
+    /// A ticket's code from before a transfer is accepted.
+    OldTicketCodeAccepted,
+    /// A retry of a refund makes a second refund.
     RefundRepeated,
-    /// Another request passes for the one that had its key before.
-    OtherUnderKey,
+    /// A different request with a used idempotency key is treated as a retry.
+    FingerprintUnchecked,
     /// Blocked seats are sold.
-    BlockedIsFree,
+    BlockedSeatSold,
     /// Places that were given back are still charged.
-    GoneIsCharged,
-    /// Single seats are left over without need.
-    SinglesLeft,
-    /// Any stretch will do, not the nearest.
-    FarthestFirst,
+    ReleasedPlacesCharged,
+    /// The search for the best seats leaves avoidable orphan seats.
+    SearchLeavesOrphanSeats,
+    /// The search for the best seats does not pick the nearest stretch.
+    SearchIgnoresDistance,
     /// Changes to a booking's extras are not written.
     ExtrasNotWritten,
     /// A cancelled event keeps its holds.
-    HoldsKept,
+    CancellationKeepsHolds,
     /// An event is evicted before its records are written.
     EvictedUnwritten,
     /// An event is evicted while it has holds.
     EvictedWhileHeld,
     /// The draw is first in, first out.
     DrawSkipped,
-    /// A user who left still counts as ahead of others.
-    HoleUncounted,
+    /// A user who left the waiting room still counts as ahead of others.
+    LeaverCountedAhead,
     /// A user who leaves before the draw and comes back has another entry in it.
-    RejoinedTwice,
-    /// A guarded event sells to everybody.
+    RejoinAddsDrawEntry,
+    /// An event with a waiting room sells to users without a pass.
     PassUnchecked,
-    /// A user who has bought goes on shopping.
-    PassKept,
-    /// It is not written who left.
-    LeftNotWritten,
+    /// A user keeps their pass after a purchase.
+    PassKeptAfterPurchase,
+    /// The record of who left a waiting room is not written.
+    LeaversNotWritten,
     /// A paused event sells.
     PauseIgnored,
-    /// A payment that succeeds after the list of refunds has passed it is not refunded.
-    LateSaleKept,
-    /// A voided ticket is let in.
-    VoidLetIn,
-    /// A scan that comes later takes the place of the first.
-    MergedOver,
-    /// A ticket that was let in by mistake still counts at the door.
-    DoorCountKept,
+    /// A payment that succeeds after a cancellation's refund scan has passed it is not refunded.
+    LateSaleNotRefunded,
+    /// A voided ticket is admitted.
+    VoidTicketAdmitted,
+    /// An offline scan replaces an earlier redemption.
+    FirstScanOverwritten,
+    /// An admission that was undone still counts at its door.
+    UndoneAdmissionCounted,
     /// Anybody may sell at the desk.
     SellerUnchecked,
-    /// Tickets that were given away have a price.
-    GiftIsCharged,
-    /// A payment attempt that was over pays for places that were sold at the desk meanwhile.
-    LateChargeKept,
-    /// A provider is asked for money that was taken at the desk.
-    DeskRefundSent,
+    /// Complimentary tickets have a price.
+    ComplimentaryTicketCharged,
+    /// A failed payment attempt can still pay for places that were sold at the desk meanwhile.
+    DeskSaleUnfenced,
+    /// A provider is asked to refund money that was taken at the desk.
+    DeskRefundSentToProvider,
     /// A ticket is valid before its payment is captured.
     CaptureNotAwaited,
-    /// A refund is owed though a bank has already paid it.
-    PaidTwice,
-    /// A ticket is let in while its money is charged back.
-    ChargedBackLetIn,
+    /// A refund stays owed although a chargeback has returned the money.
+    RefundedAfterChargeback,
+    /// A ticket is admitted while its payment is charged back.
+    ChargedBackTicketAdmitted,
     /// Changes to a booking's money are not written.
     MoneyNotWritten,
-    /// An exchange that is asked for twice is done twice.
+    /// A retry of an exchange makes a second exchange.
     ExchangeRepeated,
-    /// A customer who is refused other places loses the old ones.
-    RefusedGivesUp,
-    /// Money that is left over of an exchange is not owed.
-    LeftOverKept,
-    /// An exchange for dearer places costs nothing.
-    DearerForNothing,
-    /// A payment attempt that was over pays for other places than it was for.
+    /// A customer whose exchange is refused loses the old places.
+    RefusedExchangeLosesPlaces,
+    /// The surplus of an exchange for cheaper places is not refunded.
+    ExchangeSurplusKept,
+    /// An exchange for more expensive places costs nothing.
+    UpgradeUncharged,
+    /// A failed payment attempt can still pay for a hold whose places were exchanged.
     ExchangeUnfenced,
-    /// A holder is obeyed after another one has taken the lease.
-    FencedObeyed,
-    /// A lease is given to another at the end that its holder was told, by a clock that may be ahead.
+    /// A holder's commands are accepted after another has taken the lease.
+    StaleLeaseAccepted,
+    /// A lease expires at the promised time, without allowing for a clock that is ahead.
     LeaseTakenEarly,
-    /// An acknowledgement that comes late goes back.
-    AcknowledgedBack,
-    /// The last in line is served first.
-    LastFirst,
-    /// Places are offered to users who may hold no more.
-    OfferUnlimited,
-    /// Buyers are served before those who wait.
-    BuyerFirst,
+    /// A delayed acknowledgement moves a consumer's position back.
+    PositionMovesBack,
+    /// The last entry of a waitlist is served first.
+    WaitlistReversed,
+    /// Places are offered to users who are at their limit.
+    OfferIgnoresLimits,
+    /// New buyers are served before the waitlist.
+    BuyerOvertakesWaitlist,
     /// An offer that was declined is still held.
-    DeclinedKept,
+    DeclinedOfferKept,
     /// Changes to a waitlist entry are not written.
     WaiterNotWritten,
     /// The terms of a booking are not written.
     TermsNotWritten,
-    /// Seats that are kept for a channel are sold to all.
-    KeptSold,
-    /// Places that are promised to a channel are sold to all.
-    QuotaSold,
+    /// Seats that are allocated to a channel are sold to anybody.
+    AllocatedSeatSold,
+    /// Places in a channel's quota are sold to anybody.
+    QuotaIgnored,
     /// Sold seats still count as free for quotas.
-    PoolUncounted,
+    QuotaCountsSoldSeats,
     /// A promotion is used more often than it may be.
     PromotionOverused,
     /// A hold keeps its promotion though it gave back places that it needs.
     PromotionKept,
     /// Holds that end unpaid are not counted.
     LapsedUncounted,
-    /// A hold by name leaves a single seat over.
-    SingleLeft,
-    /// Places are given back after the time for it.
-    ReturnedLate,
+    /// A hold of named seats may leave an orphan seat.
+    OrphanSeatAllowed,
+    /// Places are returned after the refund policy's deadline.
+    ReturnDeadlineIgnored,
     /// The fee kept for places that were given back is not on record.
     ReturnFeeForgotten,
-    /// A listing that comes late takes the place of a newer one.
-    OldListingTaken,
+    /// A delayed listing replaces a newer one.
+    StaleListingAccepted,
     /// A booking that ended unpaid and was dropped from a list comes back.
     DroppedListedAgain,
     /// A row of a user's list is not written.
     ListingNotWritten,
-    /// A booking that ended unpaid is collected before its day is over.
+    /// A booking that ended unpaid is collected before its retention time is over.
     CollectedEarly,
     /// A booking is collected for which a payment was begun.
     PaymentCollected,
-    /// The request of a collected booking still leads to it.
+    /// The idempotency key of a collected booking stays in the index.
     CollectedKeyKept,
-    /// An event goes into the archive that owes money.
-    ArchivedOwing,
+    /// An event is archived while it owes a refund.
+    ArchivedWithUnpaidRefund,
     /// A session is started with a password that was changed meanwhile.
     OldPasswordSignsIn,
-    /// A secret that was exchanged and is shown again does not end its session.
-    StolenSecretKept,
+    /// Reuse of a rotated secret does not end its session.
+    SecretReuseIgnored,
     /// A new password leaves the sessions of the old one alive.
     SessionsOutlivePassword,
-    /// A password reset leaves the keys of an account's former holder valid.
-    FormerHolderStays,
-    /// A used letter is valid again.
+    /// A password reset leaves the API keys of the account's former holder valid.
+    ResetKeepsApiKeys,
+    /// A used password reset link is valid again.
     LinkUsedAgain,
     /// Changes to an account are not written.
     AccountNotWritten,
     /// Anybody may change an organisation.
-    StrangerLeads,
+    OrganisationOwnerUnchecked,
     /// The last owner leaves an organisation that has members.
     NoOwnerLeft,
-    /// A used invitation lets in again.
+    /// A used invitation is accepted again.
     InvitationUsedAgain,
-    /// A note about an organisation that comes late takes the place of a newer one.
-    OldMembershipNoted,
+    /// A delayed update of a user's memberships replaces a newer one.
+    StaleMembershipAccepted,
     /// Changes to an organisation are not written.
     OrganisationNotWritten,
-    /// A revoked key is issued again by a repeat of its request.
-    KeyComesBack,
+    /// A retry issues a revoked API key again.
+    RevokedApiKeyReissued,
     /// API keys stay valid for an organisation that has no members left.
     KeysOutliveMembers,
-    /// Customers exchange places that they may not give back for cheaper ones, and are paid the difference.
-    ReturnedByExchange,
+    /// An exchange for cheaper places refunds the difference, whatever the refund policy says.
+    ExchangeBypassesRefundPolicy,
     /// A channel that has closed keeps its places.
-    ClosedKeeps,
-    /// An organiser's request is done again by a copy that comes late.
-    OrderRepeated,
-    /// A session that has ended is started again by the request that made it.
-    SessionComesBack,
-    /// Anybody has as many tickets of any type as they like.
-    TypesUnlimited,
-    /// A refund leaves out that a part of it was tax.
-    TaxKept,
+    ClosedChannelKeepsPlaces,
+    /// A delayed retry of an organiser's request is applied again.
+    OrganiserRequestRepeated,
+    /// A retry starts a session again that has ended.
+    EndedSessionRestarted,
+    /// A booking may have any number of tickets of any type.
+    TicketTypeLimitIgnored,
+    /// A refund does not record its taxes.
+    RefundOmitsTax,
     /// More tickets are sold than a capacity allows.
-    CapacityPassed,
-    /// Tickets that went back still count towards their capacity.
-    CapacityKept,
-    /// More people are let into an area on a day than it has places.
-    DayCrowded,
-    /// A ticket for one day lets in on any.
-    DayIgnored,
+    CapacityExceeded,
+    /// Tickets that were released or refunded still count towards their capacity.
+    CapacityNotFreed,
+    /// An area sells more tickets for one day than it has places.
+    DailyAreaCapacityExceeded,
+    /// A ticket for one day is admitted on any day.
+    TicketDayIgnored,
 }
 
 #[cfg(test)]
 impl RuleBug {
     pub(crate) const ALL: &[Self] = &[
-        Self::TakenIsFree,
-        Self::GrantedInPart,
-        Self::KeyForgotten,
-        Self::DueTooEarly,
-        Self::DueUnchecked,
-        Self::DeadlineKept,
+        Self::TakenSeatGranted,
+        Self::PartialGrant,
+        Self::IdempotencyKeyForgotten,
+        Self::ClockBoundIgnored,
+        Self::LiveHoldSwept,
+        Self::ExtensionIgnored,
         Self::FenceIgnored,
-        Self::AttemptUnchecked,
+        Self::StaleAttemptAccepted,
         Self::AreasUncounted,
         Self::OwnerUnchecked,
-        Self::RedeemedAgain,
-        Self::OldCodeGood,
+        Self::TicketRedeemedTwice,
+        Self::OldTicketCodeAccepted,
         Self::RefundRepeated,
-        Self::OtherUnderKey,
-        Self::BlockedIsFree,
-        Self::GoneIsCharged,
-        Self::SinglesLeft,
-        Self::FarthestFirst,
+        Self::FingerprintUnchecked,
+        Self::BlockedSeatSold,
+        Self::ReleasedPlacesCharged,
+        Self::SearchLeavesOrphanSeats,
+        Self::SearchIgnoresDistance,
         Self::ExtrasNotWritten,
-        Self::HoldsKept,
+        Self::CancellationKeepsHolds,
         Self::EvictedUnwritten,
         Self::EvictedWhileHeld,
         Self::DrawSkipped,
-        Self::HoleUncounted,
-        Self::RejoinedTwice,
+        Self::LeaverCountedAhead,
+        Self::RejoinAddsDrawEntry,
         Self::PassUnchecked,
-        Self::PassKept,
-        Self::LeftNotWritten,
+        Self::PassKeptAfterPurchase,
+        Self::LeaversNotWritten,
         Self::PauseIgnored,
-        Self::LateSaleKept,
-        Self::VoidLetIn,
-        Self::MergedOver,
-        Self::DoorCountKept,
+        Self::LateSaleNotRefunded,
+        Self::VoidTicketAdmitted,
+        Self::FirstScanOverwritten,
+        Self::UndoneAdmissionCounted,
         Self::SellerUnchecked,
-        Self::GiftIsCharged,
-        Self::LateChargeKept,
-        Self::DeskRefundSent,
+        Self::ComplimentaryTicketCharged,
+        Self::DeskSaleUnfenced,
+        Self::DeskRefundSentToProvider,
         Self::CaptureNotAwaited,
-        Self::PaidTwice,
-        Self::ChargedBackLetIn,
+        Self::RefundedAfterChargeback,
+        Self::ChargedBackTicketAdmitted,
         Self::MoneyNotWritten,
         Self::ExchangeRepeated,
-        Self::RefusedGivesUp,
-        Self::LeftOverKept,
-        Self::DearerForNothing,
+        Self::RefusedExchangeLosesPlaces,
+        Self::ExchangeSurplusKept,
+        Self::UpgradeUncharged,
         Self::ExchangeUnfenced,
-        Self::FencedObeyed,
+        Self::StaleLeaseAccepted,
         Self::LeaseTakenEarly,
-        Self::AcknowledgedBack,
-        Self::LastFirst,
-        Self::OfferUnlimited,
-        Self::BuyerFirst,
-        Self::DeclinedKept,
+        Self::PositionMovesBack,
+        Self::WaitlistReversed,
+        Self::OfferIgnoresLimits,
+        Self::BuyerOvertakesWaitlist,
+        Self::DeclinedOfferKept,
         Self::WaiterNotWritten,
         Self::TermsNotWritten,
-        Self::KeptSold,
-        Self::QuotaSold,
-        Self::PoolUncounted,
+        Self::AllocatedSeatSold,
+        Self::QuotaIgnored,
+        Self::QuotaCountsSoldSeats,
         Self::PromotionOverused,
         Self::PromotionKept,
         Self::LapsedUncounted,
-        Self::SingleLeft,
-        Self::ReturnedLate,
+        Self::OrphanSeatAllowed,
+        Self::ReturnDeadlineIgnored,
         Self::ReturnFeeForgotten,
-        Self::OldListingTaken,
+        Self::StaleListingAccepted,
         Self::DroppedListedAgain,
         Self::ListingNotWritten,
         Self::CollectedEarly,
         Self::PaymentCollected,
         Self::CollectedKeyKept,
-        Self::ArchivedOwing,
+        Self::ArchivedWithUnpaidRefund,
         Self::OldPasswordSignsIn,
-        Self::StolenSecretKept,
+        Self::SecretReuseIgnored,
         Self::SessionsOutlivePassword,
-        Self::FormerHolderStays,
+        Self::ResetKeepsApiKeys,
         Self::LinkUsedAgain,
         Self::AccountNotWritten,
-        Self::StrangerLeads,
+        Self::OrganisationOwnerUnchecked,
         Self::NoOwnerLeft,
         Self::InvitationUsedAgain,
-        Self::OldMembershipNoted,
+        Self::StaleMembershipAccepted,
         Self::OrganisationNotWritten,
-        Self::KeyComesBack,
+        Self::RevokedApiKeyReissued,
         Self::KeysOutliveMembers,
-        Self::ReturnedByExchange,
-        Self::ClosedKeeps,
-        Self::OrderRepeated,
-        Self::SessionComesBack,
-        Self::TypesUnlimited,
-        Self::TaxKept,
-        Self::CapacityPassed,
-        Self::CapacityKept,
-        Self::DayCrowded,
-        Self::DayIgnored,
+        Self::ExchangeBypassesRefundPolicy,
+        Self::ClosedChannelKeepsPlaces,
+        Self::OrganiserRequestRepeated,
+        Self::EndedSessionRestarted,
+        Self::TicketTypeLimitIgnored,
+        Self::RefundOmitsTax,
+        Self::CapacityExceeded,
+        Self::CapacityNotFreed,
+        Self::DailyAreaCapacityExceeded,
+        Self::TicketDayIgnored,
     ];
 }

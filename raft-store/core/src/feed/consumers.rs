@@ -1,4 +1,4 @@
-//! Named consumers of the feed: how far each is, and which of many processes works for it now.
+//! Named consumers of the feed: the position of each, and the process that holds its lease.
 //!
 //! ```text
 //!   registered --Lease--> leased --Acknowledge--> leased, further on
@@ -6,11 +6,11 @@
 //!       '------Yield--------'  '--Lease by another, after its end: a new number, the old is fenced
 //! ```
 //!
-//! A consumer that is registered pins the feed: what it has not acknowledged is kept, up to a bound
-//! (`feed.rs`). The code handles these failures:
-//! - A holder is slow, its lease ends, another takes over, and the first acknowledges at last: each
-//!   lease has a number of its own in the shard, and only the latest is obeyed.
-//! - Nobody took over: the late acknowledgement is the truth, and is taken.
+//! A registered consumer pins the feed: changes that it has not acknowledged are kept, up to a bound (`feed.rs`). The
+//! code handles these failures:
+//! - A slow holder acknowledges after another has taken over: each lease has a unique number in the shard, and only the
+//!   latest is accepted.
+//! - A holder acknowledges after its lease expired, and nobody took over: the acknowledgement is accepted.
 //! - A clock is ahead: a lease is given to another only twice the clock bound after its end, so that it
 //!   has ended in real time too (P5 has the same rule for holds).
 //! - A command arrives twice: to register, renew, acknowledge, yield or unregister again changes
@@ -37,7 +37,7 @@ use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
 use crate::request::{refuse, require};
 
-/// Consumers of one shard: each may keep the feed from being cut.
+/// Limit of consumers of one shard, since each can delay the truncation of the feed.
 pub const CONSUMERS_MAX: usize = 64;
 
 /// All consumers of a shard.
@@ -92,13 +92,13 @@ impl Consumers {
         let revision = outbox.revision;
         let position = after.unwrap_or(revision);
         if position > revision {
-            return Err(ahead(revision));
+            return Err(position_ahead(revision));
         }
         if self.by_name.len() >= CONSUMERS_MAX {
             let refusal = Refusal::of(ErrorCode::ConsumerLimitReached);
             return Err(Refusal { limit: CONSUMERS_MAX as u64, ..refusal });
         }
-        // A consumer that begins with the next change begins after the one that registers it.
+        // A consumer that starts from now skips the change that registers it.
         let position = if after.is_none() { position.saturating_add(1) } else { position };
         let consumer = Consumer { position, moved_ms: outbox.clock.now_ms, lease: None };
         self.by_name.insert(name.to_owned(), consumer);
@@ -149,7 +149,7 @@ impl Consumers {
         let (newest, now_ms) = (outbox.revision, outbox.clock.now_ms);
         let consumer = self.leased_by(name, holder, lease)?;
         if revision > newest {
-            return Err(ahead(newest));
+            return Err(position_ahead(newest));
         }
         if revision > consumer.position {
             consumer.position = revision;
@@ -209,7 +209,7 @@ impl Consumers {
     }
 }
 
-fn ahead(revision: u64) -> Refusal {
+fn position_ahead(revision: u64) -> Refusal {
     Refusal { limit: revision, ..Refusal::of(ErrorCode::ConsumerPositionAhead) }
 }
 

@@ -6,7 +6,7 @@ use rowlock_proto::ids::RequestKey;
 use rowlock_types::ChangeKind;
 pub use rowlock_types::money::RefundLine;
 
-use super::Back;
+use super::NewRefund;
 use super::refunds::LATE_REASON;
 use crate::events::context::Context;
 use crate::events::event::Event;
@@ -18,14 +18,14 @@ const CANCELLED_KEY: RequestKey = RequestKey(0);
 const CANCELLED_REASON: &str = "event cancelled";
 
 impl Context<'_> {
-    /// Looks at bookings of a cancelled event, at most `max`, and records refunds for those that were paid. Returns
-    /// how many it looked at, and at least one.
-    pub(crate) fn refund_some(&mut self, max: u32) -> u32 {
+    /// Scans at most `max` bookings of a cancelled event, and records refunds for the paid ones. Returns how many it
+    /// scanned, and at least one.
+    pub(crate) fn refund_next_bookings(&mut self, max: u32) -> u32 {
         let mut seen = 0;
         while seen < max {
             let late = self.event.lifecycle.late.pop_first();
             let seq = late.unwrap_or(self.event.lifecycle.refunds_seen.saturating_add(1));
-            let Some(booking) = self.event.seats().booking_ever(seq) else { break };
+            let Some(booking) = self.event.seats().booking_or_collected(seq) else { break };
             let paid = booking.state() == BookingState::Confirmed;
             if late.is_none() {
                 self.event.lifecycle.refunds_seen = seq;
@@ -33,8 +33,8 @@ impl Context<'_> {
             }
             if paid {
                 self.refund_all(seq);
-            } else if let Some(into) = self.end_of_cancelled(seq) {
-                self.end_hold_alone(seq, into);
+            } else if let Some(into) = self.cancelled_hold_state(seq) {
+                self.end_single_hold(seq, into);
             }
             seen += 1;
         }
@@ -52,15 +52,15 @@ impl Context<'_> {
         let places: Vec<u32> = numbers.filter(|&number| !booking.is_gone(number)).collect();
         let reason = CANCELLED_REASON.to_owned();
         let (price, taxes) = (price.total(), price.taxes);
-        let back = Back { key: CANCELLED_KEY, reason, price, taxes, final_if_nothing: true };
-        let (returned, refund, amount) = self.owe(seq, &places, true, back);
-        self.note_back(of, returned, BookingState::Refunded);
+        let back = NewRefund { key: CANCELLED_KEY, reason, price, taxes, settle_if_zero: true };
+        let (returned, refund, amount) = self.refund_and_free(seq, &places, true, back);
+        self.note_returned(of, returned, BookingState::Refunded);
         self.outbox.note(ChangeKind::PlacesRefunded { booking: of, refund, places, amount });
     }
 }
 
 /// Returns the refunds of a booking: only those owed, or all.
-pub(crate) fn lines_of(event: &Event, booking: &Booking, owed_only: bool) -> Vec<RefundLine> {
+pub(crate) fn refund_lines(event: &Event, booking: &Booking, owed_only: bool) -> Vec<RefundLine> {
     let paid = booking.payment.as_ref().map(|payment| payment.intent.clone()).unwrap_or_default();
     let at_desk = booking.money.as_ref().map_or(&[][..], |money| &money.desk_refunds);
     let intent_of = |refund: Option<u32>| {
@@ -78,10 +78,10 @@ pub(crate) fn lines_of(event: &Event, booking: &Booking, owed_only: bool) -> Vec
             reference: reference.to_owned(),
             intent: intent_of(refund),
         };
-    if booking.owes_late() {
+    if booking.owes_late_refund() {
         return vec![line(None, event.total_of(booking), 0, LATE_REASON, "")];
     }
-    // Also once it is paid back, so that it is the same line.
+    // Stays true after the refund is paid, so that the line keeps its identity.
     let came_late = booking.state() == BookingState::RefundDue;
     let refunds = booking.extras.as_ref().map_or(&[][..], |extras| &extras.refunds);
     (0..)

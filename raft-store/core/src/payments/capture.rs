@@ -8,8 +8,8 @@
 //! Authorised money is not charged. The seats are the booking's for good from the commit on, so that
 //! nothing is captured for seats that are gone; no ticket is valid until the capture is in the log.
 //! The code handles these failures:
-//! - The server dies between commit and capture: the booking stays `Capturing`, and whoever reconciles
-//!   captures or gives up, as with any payment that was left behind.
+//! - The server crashes between commit and capture: the booking stays `Capturing`, and the reconciler captures or gives
+//!   up, as with any payment that was left behind.
 //! - The event is cancelled: nothing more is committed; what is captured all the same is refunded.
 
 use rowlock_proto::BookingState;

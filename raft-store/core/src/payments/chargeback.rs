@@ -3,20 +3,21 @@
 //! The code handles these failures:
 //! - A refund is decided after the bank has paid the customer: only what was not charged back is owed.
 //! - A refund was decided before, and is not paid yet: it is cut by what the bank has taken.
-//! - The chargeback is won after its places were given up: what was held against them is owed after all.
-//! - The provider tells twice: its own name for the chargeback says that it is the same.
+//! - The seller wins the dispute after the places were given up: the refund that was set off against the chargeback is
+//!   owed again.
+//! - The provider reports a chargeback twice: its reference identifies the duplicate.
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_types::money::{Chargeback, ChargebackOrder};
 use rowlock_types::{Answer, ChangeKind, MoneyChange, Refusal};
 
-use super::{Back, NOTHING_TO_PAY};
+use super::{NOTHING_TO_PAY, NewRefund};
 use crate::events::context::Context;
 use crate::request::{check_seller, refuse};
 use crate::seats::booking::Booking;
 
-/// Chargebacks of one booking.
+/// Limit of chargebacks of one booking.
 const CHARGEBACKS_MAX: usize = 8;
 /// Reason of a refund that a chargeback had held back.
 const WON_REASON: &str = "chargeback won";
@@ -70,7 +71,7 @@ impl Context<'_> {
         let Some(booking) = self.event.booking(seq) else {
             return;
         };
-        let (of, mut left) = (booking.id, booking.absorbable());
+        let (of, mut left) = (booking.id, booking.chargeback_to_offset());
         let mut cuts = Vec::new();
         for (number, refund) in (0_u32..).zip(booking.refunds()) {
             let cut = refund.amount.min(left);
@@ -136,8 +137,8 @@ impl Context<'_> {
             let left = booking.left_at_provider(self.event.total_of(booking));
             // The taxes were already refunded with the places.
             let (reason, taxes) = (WON_REASON.to_owned(), Vec::new());
-            let back = Back { key, reason, price, taxes, final_if_nothing: false };
-            let (refund, amount) = self.owe_money(seq, left, back);
+            let back = NewRefund { key, reason, price, taxes, settle_if_zero: false };
+            let (refund, amount) = self.record_refund_owed(seq, left, back);
             let places = Vec::new();
             self.outbox.note(ChangeKind::PlacesRefunded { booking: id, refund, places, amount });
         }

@@ -42,7 +42,7 @@ impl Context<'_> {
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::AmountMismatch) });
         }
         let seq = booking.seq();
-        self.take_directly(seq, receipt(sale, key, self.outbox.clock.now_ms));
+        self.record_direct_sale(seq, receipt(sale, key, self.outbox.clock.now_ms));
         self.record_sale(sale.tender, sale.amount);
         let DirectSale { tender, amount, reference, reason } = sale.clone();
         let change = MoneyChange::SoldDirect { booking: id, tender, amount, reference, reason };
@@ -50,7 +50,7 @@ impl Context<'_> {
         self.booking_answer(id)
     }
 
-    /// Refuses all but live holds that nobody is paying for.
+    /// Refuses unless the booking is a live hold with no payment in progress.
     fn check_unsold(&self, booking: &Booking) -> Result<(), Refusal> {
         let code = match booking.state() {
             BookingState::Held if !booking.is_due(self.outbox.clock) => return Ok(()),
@@ -64,13 +64,13 @@ impl Context<'_> {
         Err(Refusal::of(code))
     }
 
-    fn take_directly(&mut self, seq: u32, receipt: Receipt) {
+    fn record_direct_sale(&mut self, seq: u32, receipt: Receipt) {
         self.change_money(seq, |money| {
             money.direct = true;
             money.receipts.push(receipt);
         });
         // It is paid: an earlier attempt that succeeds after all must not pay it again.
-        self.change_booking(seq, Booking::fence_off);
+        self.change_booking(seq, Booking::clear_intent);
         self.sell(seq, "");
     }
 }

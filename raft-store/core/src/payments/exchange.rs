@@ -2,18 +2,17 @@
 //!
 //! The old places are returned while the new ones are searched, so that the two may overlap, and taken again if the
 //! exchange is refused. No other command comes between. The code handles these failures:
-//! - The other places can't be had: nothing is changed, and the refusal says why (P2).
-//! - They cost another price: what is left over is owed in the same command; what is missing is paid at
-//!   the desk, or the exchange is refused.
-//! - A customer exchanges two places for one, to be paid for what the event does not take back: money comes
-//!   back by its refund policy alone, less what that keeps for each place that goes and does not come again, and
-//!   not for such a place whose ticket was passed on.
-//! - A ticket that was given away would buy any place, since it costs nothing: only the organiser exchanges it.
+//! - The new places are not available: nothing changes, and the refusal says why (P2).
+//! - The new places have another price: a surplus is refunded by the same command. A shortfall is paid at the desk, or
+//!   the exchange is refused.
+//! - A customer exchanges two places for one, to get around the refund policy: the policy applies to the surplus, with
+//!   its fee for each place that is given up. A place whose ticket was transferred can't be given up this way.
+//! - A complimentary ticket could be exchanged for any place at no cost: only the organiser may exchange it.
 //! - The command arrives twice: its key names the exchange that it led to (P4).
 //! - An old place was admitted, or its ticket is void: it is refused, as a refund of it is.
-//! - The ticket of an old place was passed on: its holder has the ticket of the place that comes for it.
-//! - A buyer names the places so that this one is cheaper, to have the better place back, or money: it is refused.
-//! - A payment of the hold failed, and succeeds after all: its intent is forgotten, and it is given back.
+//! - The ticket of an old place was transferred: its holder gets the ticket of the place that replaces it.
+//! - The buyer orders the places so that this holder would get a cheaper one: the exchange is refused.
+//! - A failed payment of the hold succeeds after the exchange: its intent was cleared, so the payment is refunded.
 
 use std::collections::BTreeMap;
 
@@ -28,18 +27,18 @@ use rowlock_types::{
     Tender, Ticket, invalid, repeated,
 };
 
-use super::Back;
+use super::NewRefund;
 use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::request::{check_seller, fingerprint, refuse, reject};
 use crate::sales::cart::{Buyer, Choice, When, cart_fingerprint};
-use crate::sales::terms::validate::Stays;
+use crate::sales::terms::validate::ExistingBooking;
 use crate::seats::booking::{Booking, Place, Places};
 use crate::seats::ledger::Exchanged;
 
-/// Exchanges of one booking.
+/// Limit of exchanges of one booking.
 const EXCHANGES_MAX: usize = 32;
-/// Places that one booking ever has: a ticket's id says the number of its place in eight bits.
+/// Limit of places that one booking ever has: a ticket's ID has eight bits for the number of its place.
 const PLACES_EVER_MAX: u32 = 256;
 const EXCHANGED_REASON: &str = "exchanged";
 
@@ -48,18 +47,18 @@ struct Swap {
     seq: u32,
     user: UserId,
     terms: BookingTerms,
-    stays: Stays,
+    stays: ExistingBooking,
     when: When,
     /// Numbers of the places that are given up.
     given: Vec<u32>,
-    /// For each place that is given up, the user to whom its ticket was passed on.
+    /// For each place that is given up, the user to whom its ticket was transferred.
     holders: Vec<Option<UserId>>,
     /// Number of the first new place.
     next: u32,
 }
 
 impl Swap {
-    /// Returns the places that are given up and not taken again, and the users to whom their tickets were passed on.
+    /// Returns the places that are given up and not taken again, and the users to whom their tickets were transferred.
     fn given_up(
         &self,
         booking: &Booking,
@@ -79,9 +78,9 @@ impl Swap {
         given.filter(|&(number, _)| !comes_again(number)).collect()
     }
 
-    /// Returns a place whose ticket was passed on, and whose holder would have a cheaper one for it. New places come
-    /// for old ones in the order in which both are named.
-    fn worse_for_holder(&self, booking: &Booking, added: &[(Place, u64)]) -> Option<u32> {
+    /// Returns a place whose ticket was transferred, and whose holder would get a cheaper place. New places replace old
+    /// ones in the order in which both are named.
+    fn downgraded_transfer(&self, booking: &Booking, added: &[(Place, u64)]) -> Option<u32> {
         let cost = |no: u32| booking.all_places().find(|it| it.0 == no).map_or(0, |it| it.2);
         let mut pairs = self.given.iter().zip(&self.holders).zip(added);
         let worse = pairs.find(|((no, to), (_, price))| to.is_some() && *price < cost(**no));
@@ -95,7 +94,7 @@ struct Found {
     /// Numbers of their ticket types.
     types: Vec<u8>,
     /// Owed to the customer.
-    left_over: u64,
+    surplus: u64,
     taxes: Vec<TaxLine>,
     /// Part of the left-over amount that the refund policy keeps.
     fee: u64,
@@ -126,12 +125,12 @@ impl Context<'_> {
         self.serve_waitlist_first()?;
         let going = self.event.begin_exchange(swap.seq, &swap.given);
         let found = self
-            .find_others(&swap, order)
+            .find_new_places(&swap, order)
             .and_then(|choice| self.check_price(&swap, key, order, choice));
         match found {
             Ok(found) => {
                 let done = Exchanged { key, fingerprint: print, refund: None };
-                let refund = self.carry_out(id, swap, going, found, done);
+                let refund = self.complete_exchange(id, swap, going, found, done);
                 self.exchange_answer(id, refund)
             }
             Err(refusal) => {
@@ -186,7 +185,7 @@ impl Context<'_> {
         }
         // An exchange for more places than before counts as a new purchase.
         if count(given.len()) < comes && principal != SYSTEM {
-            // A hold made at the desk grows only there: no limit of a user binds it.
+            // Only the desk may enlarge a desk hold, since no per-user limit applies to it.
             if booking.terms.desk {
                 check_seller(principal)?;
             }
@@ -197,7 +196,7 @@ impl Context<'_> {
             seq,
             user: booking.user,
             terms: booking.terms,
-            stays: Stays { places: stays, given: count(given.len()), sold },
+            stays: ExistingBooking { places: stays, given: count(given.len()), sold },
             when: if organiser { When::UnlessCancelled } else { When::OnSale },
             given,
             holders,
@@ -205,7 +204,7 @@ impl Context<'_> {
         })
     }
 
-    /// Refuses all but live holds and paid bookings. Returns true if it is paid.
+    /// Refuses unless the booking is a live hold or is paid. Returns true if it is paid.
     fn check_exchangeable(&self, booking: &Booking) -> Result<bool, Refusal> {
         let code = match booking.state() {
             BookingState::Held if !booking.is_due(self.outbox.clock) => return Ok(false),
@@ -220,7 +219,7 @@ impl Context<'_> {
     }
 
     /// Finds the new places, after the old ones were returned.
-    fn find_others(&mut self, swap: &Swap, order: &ExchangeOrder) -> Result<Choice, Refusal> {
+    fn find_new_places(&mut self, swap: &Swap, order: &ExchangeOrder) -> Result<Choice, Refusal> {
         let (user, under) = (swap.user, swap.terms);
         let buyer = Buyer::Owner { user, under, stays: swap.stays, when: swap.when };
         self.find(buyer, &order.take)
@@ -251,17 +250,17 @@ impl Context<'_> {
         let (was, is) = (self.event.price_of(booking), self.event.price_of(&after));
         let taxes = was.taxes_without(&is);
         let (was, is) = (was.total(), is.total());
-        let missing = if swap.stays.sold { is.saturating_sub(was) } else { 0 };
-        let left_over = if swap.stays.sold { was.saturating_sub(is) } else { 0 };
+        let shortfall = if swap.stays.sold { is.saturating_sub(was) } else { 0 };
+        let surplus = if swap.stays.sold { was.saturating_sub(is) } else { 0 };
         let paid = match &order.paid {
-            None if missing == 0 => None,
+            None if shortfall == 0 => None,
             None => {
-                reject(Refusal { limit: missing, ..Refusal::of(ErrorCode::ExchangeDearer) })?;
+                reject(Refusal { limit: shortfall, ..Refusal::of(ErrorCode::ExchangeDearer) })?;
                 None
             }
-            // A payment of nothing is no receipt.
-            Some(sale) if sale.amount != missing || missing == 0 => {
-                let limit = missing;
+            // A payment of zero gets no receipt.
+            Some(sale) if sale.amount != shortfall || shortfall == 0 => {
+                let limit = shortfall;
                 return Err(Refusal { limit, ..Refusal::of(ErrorCode::AmountMismatch) });
             }
             Some(sale) => {
@@ -271,30 +270,30 @@ impl Context<'_> {
             }
         };
         if swap.stays.sold && matches!(swap.when, When::OnSale) {
-            self.event.check_promoted(booking, &after)?;
+            self.event.check_promotion_minimum(booking, &after)?;
         }
         if matches!(swap.when, When::OnSale)
-            && let Some(place) = swap.worse_for_holder(booking, &added)
+            && let Some(place) = swap.downgraded_transfer(booking, &added)
         {
-            return Err(about(ErrorCode::TicketPassedOn, place));
+            return Err(refusal_for_place(ErrorCode::TicketPassedOn, place));
         }
         let fee = match swap.when {
-            When::OnSale if left_over > 0 => {
+            When::OnSale if surplus > 0 => {
                 let back = swap.given_up(booking, &seats, &areas);
                 if let Some(&(place, _)) = back.iter().find(|(_, holder)| holder.is_some()) {
-                    return Err(about(ErrorCode::TicketPassedOn, place));
+                    return Err(refusal_for_place(ErrorCode::TicketPassedOn, place));
                 }
                 let policy = self.check_returnable(booking)?;
-                policy.fee_of(left_over, back.len().max(1), self.event.spec.currency)
+                policy.fee_of(surplus, back.len().max(1), self.event.spec.currency)
             }
             When::OnSale | When::UnlessCancelled => 0,
         };
-        Ok(Found { added, types, left_over: left_over - fee, taxes, fee, paid })
+        Ok(Found { added, types, surplus: surplus - fee, taxes, fee, paid })
     }
 
     /// Gives the new places to the booking, and records a refund of the left-over amount. Returns the number of the
     /// refund.
-    fn carry_out(
+    fn complete_exchange(
         &mut self,
         id: BookingId,
         swap: Swap,
@@ -302,8 +301,9 @@ impl Context<'_> {
         found: Found,
         done: Exchanged,
     ) -> Option<u32> {
-        let Swap { seq, user, stays: Stays { sold, .. }, given, holders, next, .. } = swap;
-        let Found { added, types, left_over, taxes, fee, paid } = found;
+        let Swap { seq, user, stays: ExistingBooking { sold, .. }, given, holders, next, .. } =
+            swap;
+        let Found { added, types, surplus, taxes, fee, paid } = found;
         let before = self.revenue_of(seq);
         let booking = self.event.booking(seq)?;
         let was = self.event.total_of(booking);
@@ -337,20 +337,20 @@ impl Context<'_> {
             money.return_fees = money.return_fees.saturating_add(fee);
         });
         if tried && !sold {
-            self.change_booking(seq, Booking::fence_off);
+            self.change_booking(seq, Booking::clear_intent);
         }
         let gone = if sold { BookingState::Refunded } else { BookingState::Released };
-        self.note_back(id, going, gone);
+        self.note_returned(id, going, gone);
         self.note_taken(id, places, (user, sold), (amount, expires_ms));
         for (place, to) in passed_on {
             self.outbox.note(ChangeKind::TicketTransferred { booking: id, place, to, version: 1 });
         }
         let change = MoneyChange::PlacesExchanged { booking: id, gone: given, came, amount };
         self.outbox.note(ChangeKind::Money(change));
-        let refund = (left_over > 0).then(|| {
+        let refund = (surplus > 0).then(|| {
             let (key, reason) = (done.key, EXCHANGED_REASON.to_owned());
-            let back = Back { key, reason, price: left_over, taxes, final_if_nothing: false };
-            let (refund, amount) = self.owe_money(seq, left_at_provider, back);
+            let back = NewRefund { key, reason, price: surplus, taxes, settle_if_zero: false };
+            let (refund, amount) = self.record_refund_owed(seq, left_at_provider, back);
             let places = Vec::new();
             self.outbox.note(ChangeKind::PlacesRefunded { booking: id, refund, places, amount });
             refund
@@ -418,7 +418,7 @@ pub(crate) fn check_given(
     let at = |number: u32| here.iter().find(|(its, _)| *its == number).copied();
     let on = |seat: u32| here.iter().find(|(_, place)| *place == Place::Seat(seat)).copied();
     if let Some(&number) = give.iter().find(|&&number| at(number).is_none()) {
-        return Err(about(ErrorCode::PlaceUnknown, number));
+        return Err(refusal_for_place(ErrorCode::PlaceUnknown, number));
     }
     let unknown = give_seats.iter().copied().filter(|&seat| on(seat).is_none());
     let seats: Vec<u32> = unknown.collect();
@@ -434,8 +434,8 @@ pub(crate) fn check_given(
     }
 }
 
-/// Refuses unless the tickets of these places may be given up for so many others. Returns, by place, to whom its
-/// ticket was passed on.
+/// Refuses unless the tickets of these places may be exchanged for `comes` others. Returns, for each place, the user to
+/// whom its ticket was transferred.
 pub(super) fn check_tickets(
     event: &Event,
     booking: &Booking,
@@ -448,10 +448,10 @@ pub(super) fn check_tickets(
     if let Some(&place) =
         given.iter().find(|&it| ticket(it).is_some_and(|it| it.redeemed.is_some()))
     {
-        return Err(about(ErrorCode::TicketRedeemed, place));
+        return Err(refusal_for_place(ErrorCode::TicketRedeemed, place));
     }
     if let Some(&place) = given.iter().find(|&&it| event.doors.void(seq, it).is_some()) {
-        return Err(about(ErrorCode::TicketVoid, place));
+        return Err(refusal_for_place(ErrorCode::TicketVoid, place));
     }
     let holder = |place| {
         let holder = ticket(place).and_then(|ticket| ticket.holder);
@@ -460,14 +460,14 @@ pub(super) fn check_tickets(
     let holders: Vec<Option<UserId>> = given.iter().map(holder).collect();
     let rest = given.iter().zip(&holders).skip(usize::try_from(comes).unwrap_or(usize::MAX));
     match rest.into_iter().find(|(_, holder)| holder.is_some()) {
-        Some((&place, _)) => Err(about(ErrorCode::TicketPassedOn, place)),
+        Some((&place, _)) => Err(refusal_for_place(ErrorCode::TicketPassedOn, place)),
         None => Ok(holders),
     }
 }
 
 /// Returns true if exchanges are consistent: places are numbered without gaps, each goes once, and what is owed for an
 /// exchange is one of the booking's refunds.
-pub(super) fn is_sound(booking: &Booking) -> bool {
+pub(super) fn is_consistent(booking: &Booking) -> bool {
     let gone = booking.extras.as_ref().map_or(&[][..], |extras| &extras.gone);
     let each_once = gone.is_sorted_by(|one, next| one < next);
     let known = gone.last().is_none_or(|&last| last < booking.place_count());
@@ -484,7 +484,7 @@ pub(super) fn is_sound(booking: &Booking) -> bool {
         && u64::from(booking.places().count()) <= SEATS_PER_HOLD_MAX as u64
 }
 
-pub(crate) fn about(code: ErrorCode, place: u32) -> Refusal {
+pub(crate) fn refusal_for_place(code: ErrorCode, place: u32) -> Refusal {
     Refusal { limit: place.into(), ..Refusal::of(code) }
 }
 

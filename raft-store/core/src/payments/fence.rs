@@ -9,12 +9,12 @@
 //! ```
 //!
 //! The code handles these failures:
-//! - The server dies anywhere: the booking stays `Paying` and keeps its seats; whoever reconciles asks
-//!   the provider about the intent in the log, and confirms or fails that attempt.
-//! - Two payments at once: the second finds `Paying` and is told so; the same request again joins.
+//! - The server crashes at any step: the booking stays `Paying` and keeps its seats. The reconciler asks the provider
+//!   about the intent in the log, and confirms or fails that attempt.
+//! - Two payments start at once: the second finds `Paying` and is refused. A retry of the first gets the same attempt.
 //! - A slow server comes back after its attempt was overtaken: its attempt number is refused.
-//! - A success arrives after the booking is gone: it takes the seats again if all are free, else it is
-//!   on record that the money must go back.
+//! - A payment succeeds after its hold has ended: the booking takes its seats again if all are free. Otherwise a refund
+//!   is recorded.
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
@@ -27,7 +27,7 @@ use crate::events::revenue::Revenue;
 use crate::request::{refuse, require};
 use crate::seats::booking::{Booking, Payment, Places, Request};
 
-/// Time that a booking in payment keeps its seats after its hold, before someone must ask the provider.
+/// Time after the end of its hold at which the provider must be asked about a booking that is still in payment.
 const PAYMENT_GRACE_MS: u64 = 5 * 60 * 1_000;
 
 /// P6: refuses every payment attempt but the booking's latest.
@@ -170,7 +170,7 @@ impl Context<'_> {
             BookingState::Paying | BookingState::Capturing => self.sell(seq, intent),
             BookingState::Held => {
                 if self.retire_if_due(self.deadline_of(booking)) {
-                    // As if the sweeper had retired the hold: others may have more of a right to the places.
+                    // Continue as for an expired hold: the waitlist may have first claim on the places.
                     return self.confirm_payment(principal, id, attempt, intent);
                 }
                 // The provider reports a success after all, and the seats are still here.
@@ -215,7 +215,7 @@ impl Context<'_> {
                 cancelled.then_some(BookingState::Released)
             };
             if let Some(into) = end {
-                self.end_hold_alone(seq, into);
+                self.end_single_hold(seq, into);
             }
         } else if booking.state().was_sold() {
             return refuse(ErrorCode::PaymentFenced);
@@ -231,10 +231,10 @@ impl Context<'_> {
             self.mark_waitlist_dirty();
         }
         self.finish_sale(seq, &before, places, intent);
-        self.sold_late(seq);
+        self.record_late_sale(seq);
     }
 
-    /// A success that came late takes the seats again, if every one of them is free.
+    /// Takes the places again for a payment that succeeded late. Returns false unless all are free.
     fn retake(&mut self, seq: u32, intent: &str) -> bool {
         let Some(places) = self.event.booking(seq).map(Booking::places) else { return false };
         if self.serve_waitlist_first().is_err() {

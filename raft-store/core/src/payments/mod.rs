@@ -5,12 +5,12 @@
 //! changes what was charged, refunded or charged back does so between `revenue_of` and `update_revenue`.
 //!
 //! The code handles these failures:
-//! - A hold is sold at the desk while its customer pays at home: whoever comes first wins, the other is
-//!   told. A payment that was over and succeeds after all finds its intent forgotten, and is given back.
+//! - A hold is sold at the desk while its customer pays online: the first command wins, and the other is refused. If a
+//!   failed payment succeeds later, its intent was cleared, so it is refunded.
 //! - The price of a hold changes after a payment of it failed: the same.
-//! - A booking is exchanged for places at other prices: what is left over is owed, what is missing is
-//!   paid at the desk or there is no exchange.
-//! - More is to go back than the provider charged: the rest is paid where it was taken.
+//! - A booking is exchanged for places at other prices: a surplus is refunded. A shortfall is paid at the desk, or the
+//!   exchange is refused.
+//! - A refund exceeds what the provider charged: the rest is paid at the desk.
 
 pub(crate) mod cancellation;
 pub(crate) mod capture;
@@ -37,17 +37,17 @@ use crate::seats::ledger::Money;
 /// Reference of a refund that nobody has to pay.
 pub(crate) const NOTHING_TO_PAY: &str = "nothing to pay";
 
-/// Money that is to go back.
+/// A refund to be recorded.
 #[derive(Clone, Debug)]
-pub(crate) struct Back {
+pub(crate) struct NewRefund {
     pub key: RequestKey,
     pub reason: String,
     /// The price of what is given up.
     pub price: u64,
     /// Tax in the amount.
     pub taxes: Vec<TaxLine>,
-    /// True: a refund of nothing is settled as soon as it is decided.
-    pub final_if_nothing: bool,
+    /// True if a refund of zero is settled as soon as it is recorded.
+    pub settle_if_zero: bool,
 }
 
 impl Context<'_> {
@@ -64,7 +64,7 @@ impl Context<'_> {
         let after = self.revenue_of(seq);
         self.event.revenue.remove(before);
         self.event.revenue.add(&after);
-        // To be paid, owed money must be found in the lists of events.
+        // The reconciler finds unpaid refunds only in events that are not archived.
         if self.event.revenue.owed > 0 && self.event.retention.is_archived() {
             self.leave_archive();
             self.event_changed();
@@ -73,13 +73,18 @@ impl Context<'_> {
 
     /// Records a refund, less the amount that was charged back. `left_at_provider` is the value from before the places
     /// were given up. Returns the number of the first refund, and the amount.
-    pub(crate) fn owe_money(&mut self, seq: u32, left_at_provider: u64, back: Back) -> (u32, u64) {
+    pub(crate) fn record_refund_owed(
+        &mut self,
+        seq: u32,
+        left_at_provider: u64,
+        back: NewRefund,
+    ) -> (u32, u64) {
         let Some(booking) = self.event.booking(seq) else {
             return (0, 0);
         };
         let of = booking.id;
         let money = booking.money.as_deref();
-        let absorbed = back.price.min(booking.absorbable());
+        let absorbed = back.price.min(booking.chargeback_to_offset());
         let amount = back.price - absorbed;
         let direct = money.is_some_and(|money| money.direct);
         let by_provider = amount.min(left_at_provider);
@@ -87,9 +92,9 @@ impl Context<'_> {
         let first = booking.extras.as_ref().map_or(0, |extras| extras.refunds.len());
         let first = u32::try_from(first).unwrap_or(u32::MAX);
         let decided_ms = self.outbox.clock.now_ms;
-        let Back { key, reason, mut taxes, final_if_nothing, .. } = back;
+        let NewRefund { key, reason, mut taxes, settle_if_zero, .. } = back;
         let mut refund = |amount: u64| {
-            let settled = amount == 0 && (final_if_nothing || direct);
+            let settled = amount == 0 && (settle_if_zero || direct);
             let reference = if settled { NOTHING_TO_PAY } else { "" }.to_owned();
             let (reason, taxes) = (reason.clone(), std::mem::take(&mut taxes));
             Refund { key, amount, decided_ms, reason, reference, taxes }
@@ -157,7 +162,7 @@ pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
         if !booking.is_balanced(total) {
             found.push(format!("booking {}: its money is not conserved", booking.id));
         }
-        if !exchange::is_sound(booking) {
+        if !exchange::is_consistent(booking) {
             found.push(format!("booking {}: its exchanges and its places disagree", booking.id));
         }
     }

@@ -1,12 +1,12 @@
-//! Receipts and credit notes of a booking, as they were first issued. The servers write and read them; here they are
-//! bytes with a place.
+//! Receipts and credit notes of a booking, as first issued. The API servers write and read them; the core stores opaque
+//! bytes by position.
 //!
 //! Receipts have names and addresses, so neither the changes of the feed nor the audit chains contain them. The code
 //! handles these failures:
 //! - The event is moved, the buyer's name corrected, a place refunded: the receipt stays what it was.
 //! - Two servers issue the same receipt at once: the first stays, and both read that one.
-//! - A server dies between the receipt and its running number (`receipt_numbers.rs`): the receipt is kept first, so
-//!   there is no number without a receipt, and whoever asks next goes on.
+//! - A server crashes between storing a receipt and numbering it (`receipt_numbers.rs`): the receipt is stored first,
+//!   so no number lacks a receipt, and the next request numbers it.
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, UserId};
@@ -16,7 +16,7 @@ use rowlock_types::{Answer, Reply, invalid};
 use crate::events::context::Context;
 use crate::request::{check_seller, refuse};
 
-/// Receipts of one booking: there are fewer payments and refunds.
+/// Limit of receipts of one booking. It is above the possible number of payments and refunds.
 const DOCUMENTS_MAX: usize = 512;
 
 impl Context<'_> {

@@ -1,13 +1,12 @@
-//! Money that goes back: the places first, then the payment.
+//! Refunds: the places are freed first, and the money is paid back later.
 //!
 //! The code handles these failures:
-//! - The server dies between the decision and the provider: the refund stands in the booking as owed,
-//!   and whoever reconciles pays it, under an idempotency key that is made of booking and number.
+//! - The server crashes before it calls the provider: the booking records the refund as owed. The reconciler pays it,
+//!   with an idempotency key made of the booking and the refund's number.
 //! - The command arrives twice: its key names the refund it led to (P4).
-//! - Another request comes under the same key: it is refused, else its sender would take the first refund
-//!   for its own.
+//! - Another request reuses the key: it is refused, or its sender would mistake the first refund for their own.
 //! - Two refunds of one seat: the second finds the place gone.
-//! - A refunded seat was admitted: it is refused, since who sat there has had the evening.
+//! - The ticket of the seat was already redeemed: the refund is refused.
 //! - A payment came when its seats were gone: all of it is owed, and settled as refund 0 of its booking.
 
 use rowlock_proto::BookingState;
@@ -17,23 +16,23 @@ use rowlock_proto::shard::hash64;
 use rowlock_types::terms::TaxLine;
 use rowlock_types::{Answer, ChangeKind, Refund, RefundOrder, Refusal, Reply, Tender};
 
-use super::Back;
+use super::NewRefund;
 use super::exchange::check_given;
 use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::events::terms::price::Price;
 use crate::request::{fingerprint, refuse, require};
-use crate::seats::booking::{Booking, Place, Places, RequestPrint};
+use crate::seats::booking::{Booking, Place, Places, RequestFingerprint};
 
 /// Number of the refund that a payment without seats is settled under: its booking has no other.
 const LATE_REFUND: u32 = 0;
-/// Why such a payment goes back.
+/// Reason of that refund.
 pub(crate) const LATE_REASON: &str = "the seats are gone";
 
-/// Places of a booking that are to go back.
-pub(crate) struct Going {
+/// Places of a booking that are to be refunded.
+pub(crate) struct RefundedPlaces {
     pub numbers: Vec<u32>,
-    /// None is left.
+    /// True if the booking keeps no place.
     pub is_all: bool,
     pub price: u64,
     pub taxes: Vec<TaxLine>,
@@ -41,12 +40,12 @@ pub(crate) struct Going {
 
 impl Event {
     /// Returns the places of a booking with these numbers and seats; all that are left if both lists are empty.
-    pub(crate) fn going_of(
+    pub(crate) fn places_to_refund(
         &self,
         booking: &Booking,
         places: &[u32],
         seats: &[u32],
-    ) -> Result<Going, Refusal> {
+    ) -> Result<RefundedPlaces, Refusal> {
         let here = booking.all_places().filter(|(number, ..)| !booking.is_gone(*number));
         let here: Vec<(u32, Place)> = here.map(|(number, place, _)| (number, place)).collect();
         let going = check_given(&here, places, seats)?;
@@ -56,13 +55,13 @@ impl Event {
         let whole = self.price_of(booking);
         let rest = if is_all { Price::default() } else { self.price_without(booking, &numbers) };
         let price = whole.total().saturating_sub(rest.total());
-        Ok(Going { numbers, is_all, price, taxes: whole.taxes_without(&rest) })
+        Ok(RefundedPlaces { numbers, is_all, price, taxes: whole.taxes_without(&rest) })
     }
 }
 
 impl Booking {
     /// Returns the number of the refund that a request led to. Refuses if another request had its key.
-    pub(crate) fn refund_by(&self, request: RequestPrint) -> Result<Option<u32>, Refusal> {
+    pub(crate) fn refund_by(&self, request: RequestFingerprint) -> Result<Option<u32>, Refusal> {
         let refunds = self.extras.as_ref().map_or(&[][..], |extras| &extras.refunds);
         let place = refunds.iter().position(|refund| refund.key == request.key);
         // Older refunds have no fingerprint of their request, so the key alone decides.
@@ -80,8 +79,9 @@ fn late_refund(amount: u64, decided_ms: u64) -> Refund {
     Refund { key: RequestKey(0), amount, decided_ms, reason, reference, taxes }
 }
 
-/// Returns how a refund at the desk is paid: as the money came, the last payment first. Empty if a provider pays it.
-fn ways_back(booking: &Booking, number: u32) -> Vec<(Tender, u64)> {
+/// Splits a desk refund by the tenders that the booking was paid with, the last payment first. Empty if a provider pays
+/// it.
+fn desk_refund_tenders(booking: &Booking, number: u32) -> Vec<(Tender, u64)> {
     let Some(money) = booking.money.as_deref() else { return Vec::new() };
     let refunds = booking.extras.as_ref().map_or(&[][..], |extras| &extras.refunds);
     let (mut gone, mut left) = (0_u64, 0);
@@ -104,7 +104,7 @@ fn ways_back(booking: &Booking, number: u32) -> Vec<(Tender, u64)> {
     ways
 }
 
-impl RequestPrint {
+impl RequestFingerprint {
     /// Returns the fingerprint of a request to refund places, whoever sends it.
     pub(crate) fn of_refund(key: RequestKey, order: &RefundOrder) -> Self {
         let RefundOrder { places, seats, reason, block } = order;
@@ -123,15 +123,15 @@ impl Context<'_> {
         order: &RefundOrder,
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
-        let print = RequestPrint::of_refund(key, order);
+        let print = RequestFingerprint::of_refund(key, order);
         if let Some(refund) = booking.refund_by(print)? {
             return self.refund_answer(id, refund);
         }
         if booking.state() != BookingState::Confirmed {
             return refuse(ErrorCode::BookingStateConflict);
         }
-        let Going { numbers: wanted, is_all, price, taxes } =
-            self.event.going_of(booking, &order.places, &order.seats)?;
+        let RefundedPlaces { numbers: wanted, is_all, price, taxes } =
+            self.event.places_to_refund(booking, &order.places, &order.seats)?;
         let tickets = booking.extras.as_ref().map(|extras| &extras.tickets);
         let used = |place: &&u32| {
             let ticket = tickets.and_then(|tickets| tickets.get(place));
@@ -143,11 +143,11 @@ impl Context<'_> {
         }
         let seq = booking.seq();
         let reason = order.reason.clone();
-        let back = Back { key, reason, price, taxes, final_if_nothing: false };
-        let (returned, refund, amount) = self.owe(seq, &wanted, is_all, back);
+        let back = NewRefund { key, reason, price, taxes, settle_if_zero: false };
+        let (returned, refund, amount) = self.refund_and_free(seq, &wanted, is_all, back);
         self.remember_fingerprint(seq, print);
         let blocked = order.block.then(|| returned.clone());
-        self.note_back(id, returned, BookingState::Refunded);
+        self.note_returned(id, returned, BookingState::Refunded);
         if let Some(places) = blocked {
             self.block_returned(&places, &order.reason);
         }
@@ -162,32 +162,32 @@ impl Context<'_> {
 
     /// Takes sold places back, all that are left if `whole`, and records the refund. Returns the places, the number of
     /// the refund, and its amount.
-    pub(crate) fn owe(
+    pub(crate) fn refund_and_free(
         &mut self,
         seq: u32,
         numbers: &[u32],
         whole: bool,
-        back: Back,
+        back: NewRefund,
     ) -> (Places, u32, u64) {
         let before = self.revenue_of(seq);
         let booking = self.event.booking(seq);
         let charged = booking.map_or(0, |booking| self.event.total_of(booking));
         let left_at_provider = booking.map_or(0, |booking| booking.left_at_provider(charged));
         let returned = if whole {
-            self.no_longer_late(seq);
+            self.remove_late_sale(seq);
             // The booking stays on record with the places that it had.
             let (places, _) = self.transition(seq, BookingState::Refunded);
             self.mark_waitlist_dirty();
             places
         } else {
-            self.take_back(seq, numbers)
+            self.free_places(seq, numbers)
         };
         self.change_extras(seq, |extras| {
             if extras.refunds.is_empty() {
                 extras.charged = charged;
             }
         });
-        let (refund, amount) = self.owe_money(seq, left_at_provider, back);
+        let (refund, amount) = self.record_refund_owed(seq, left_at_provider, back);
         self.update_revenue(seq, &before);
         (returned, refund, amount)
     }
@@ -204,7 +204,7 @@ impl Context<'_> {
         reference: &str,
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
-        let late = booking.owes_late() && refund == LATE_REFUND;
+        let late = booking.owes_late_refund() && refund == LATE_REFUND;
         let late = late.then(|| self.event.total_of(booking));
         let seq = booking.seq();
         let place = usize::try_from(refund).unwrap_or(usize::MAX);
@@ -213,13 +213,13 @@ impl Context<'_> {
             None if late.is_some() => {}
             None => return refuse(ErrorCode::RefundNotFound),
             Some(known) if known.reference.is_empty() => {}
-            // Paid with another reference: the provider was asked twice, which must be looked at.
+            // It was settled with another reference: the provider was asked twice, which needs investigation.
             Some(known) if known.reference != reference => {
                 return refuse(ErrorCode::BookingStateConflict);
             }
             Some(_) => return self.booking_answer(id),
         }
-        let at_desk = ways_back(booking, refund);
+        let at_desk = desk_refund_tenders(booking, refund);
         let (before, decided_ms) = (self.revenue_of(seq), self.outbox.clock.now_ms);
         for (tender, amount) in at_desk {
             self.record_refund(tender, amount);

@@ -1,11 +1,11 @@
 //! Sold places that a customer gives back on their own, by the refund policy that they were sold under.
 //!
 //! The code handles these failures:
-//! - The time for it ends while the request is on its way: it is checked here, by the replicated clock.
-//! - The ticket is admitted, or passed on, at the same moment: whichever comes first in the log wins.
+//! - The return period ends while the request is in flight: it is checked here, by the replicated clock.
+//! - The ticket is admitted, or transferred, at the same moment: whichever comes first in the log wins.
 //! - The organiser changes the policy after the sale: the booking stays under its own.
 //! - The command arrives twice: its key names the refund that it led to (P4).
-//! - The event is cancelled: then all of the price goes back by itself, and nothing is kept.
+//! - The event is cancelled: the full price is refunded automatically, without a fee.
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
@@ -14,11 +14,11 @@ use rowlock_types::money::ReturnOrder;
 use rowlock_types::terms::RefundPolicy;
 use rowlock_types::{Answer, ChangeKind, EventState, RefundOrder, Refusal};
 
-use super::Back;
+use super::NewRefund;
 use super::exchange::check_tickets;
 use crate::events::context::Context;
 use crate::request::reject;
-use crate::seats::booking::{Booking, RequestPrint};
+use crate::seats::booking::{Booking, RequestFingerprint};
 
 /// Reason of a refund if the customer gives none.
 const RETURNED_REASON: &str = "given back by the customer";
@@ -34,31 +34,32 @@ impl Context<'_> {
         let booking = self.event.owned_booking(principal, id)?;
         let ReturnOrder { places, seats, reason } = order.clone();
         let refund = RefundOrder { places, seats, reason, block: false };
-        let print = RequestPrint::of_refund(key, &refund);
+        let print = RequestFingerprint::of_refund(key, &refund);
         if let Some(refund) = booking.refund_by(print)? {
             return self.refund_answer(id, refund);
         }
         let policy = self.check_returnable(booking)?;
-        let going = self.event.going_of(booking, &order.places, &order.seats)?;
+        let going = self.event.places_to_refund(booking, &order.places, &order.seats)?;
         check_tickets(self.event, booking, &going.numbers, 0)?;
         if !going.is_all {
             let after = booking.without(&going.numbers);
-            self.event.check_promoted(booking, &after)?;
+            self.event.check_promotion_minimum(booking, &after)?;
             self.event.check_types(&booking.typed_without(&[]), &after.typed_without(&[]))?;
         }
         let fee = policy.fee_of(going.price, going.numbers.len(), self.event.spec.currency);
         let seq = booking.seq();
         let reason = if order.reason.is_empty() { RETURNED_REASON } else { &order.reason };
         let (reason, price, taxes) = (reason.to_owned(), going.price - fee, going.taxes);
-        let back = Back { key, reason, price, taxes, final_if_nothing: false };
-        let (returned, refund, amount) = self.owe(seq, &going.numbers, going.is_all, back);
+        let back = NewRefund { key, reason, price, taxes, settle_if_zero: false };
+        let (returned, refund, amount) =
+            self.refund_and_free(seq, &going.numbers, going.is_all, back);
         self.remember_fingerprint(seq, print);
         if fee > 0 {
             self.change_money(seq, |money| {
                 money.return_fees = money.return_fees.saturating_add(fee);
             });
         }
-        self.note_back(id, returned, BookingState::Refunded);
+        self.note_returned(id, returned, BookingState::Refunded);
         let places = going.numbers;
         self.outbox.note(ChangeKind::PlacesRefunded { booking: id, refund, places, amount });
         self.refund_answer(id, refund)

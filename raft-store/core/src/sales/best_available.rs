@@ -1,5 +1,5 @@
-//! The best seats for a party: chosen inside apply, so that a crowd which asks for 'two together' never
-//! collides: each command finds what the ones before it have left (P1), and gets all or nothing (P2).
+//! Best-available search. It runs inside apply, so concurrent requests for "two together" never collide: each command
+//! sees what earlier ones have left (P1), and gets all its seats or none (P2).
 //!
 //! In order of preference:
 //! 1. a plain seat before one with a restricted view;
@@ -45,8 +45,8 @@ pub(crate) fn search(
     let mut free = std::mem::take(cached);
     let touch = |free: &mut Free| besides.iter().for_each(|&seat| free.touch(&layout, seat));
     touch(&mut free);
-    let zones = allowed(event, &layout, wanted, channel);
-    let found = look(&layout, &mut free, zones, wanted, Open::of(event, besides, channel));
+    let zones = allowed_zones(event, &layout, wanted, channel);
+    let found = search_zones(&layout, &mut free, zones, wanted, Open::of(event, besides, channel));
     touch(&mut free);
     if let Some(cached) = event.free_indexes_mut().get_mut(&shared) {
         *cached = free;
@@ -63,13 +63,13 @@ pub(crate) fn search_allocated(
     channel: u8,
 ) -> Result<Vec<u32>, Refusal> {
     let layout = event.layout.clone();
-    let zones = allowed(event, &layout, wanted, channel);
-    let full = event.full_for(channel, wanted.quantity);
+    let zones = allowed_zones(event, &layout, wanted, channel);
+    let full = event.full_categories(channel, wanted.quantity);
     let open = Open { full: &full, ..Open::of(event, besides, channel) };
-    look(&layout, &mut Free::unknown(&layout), zones, wanted, open)
+    search_zones(&layout, &mut Free::unknown(&layout), zones, wanted, open)
 }
 
-fn look(
+fn search_zones(
     layout: &Layout,
     free: &mut Free,
     zones: Vec<usize>,
@@ -82,7 +82,7 @@ fn look(
     Ok(seats)
 }
 
-/// Checks that what searches remember of each seat is right, or marked as stale.
+/// Checks that the index of free seats is correct, or marked as stale, for each seat.
 pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
     for (&channel, free) in event.seats().free_indexes() {
         let is_wrong = |&seat: &u32| {
@@ -95,7 +95,7 @@ pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
 }
 
 /// The zones that may be searched, best first.
-fn allowed(event: &Event, layout: &Layout, wanted: &Wanted, channel: u8) -> Vec<usize> {
+fn allowed_zones(event: &Event, layout: &Layout, wanted: &Wanted, channel: u8) -> Vec<usize> {
     let cheap = |zone: &Zone| {
         let price = event.spec.prices.get(usize::from(zone.category)).copied();
         wanted.price_max.is_none_or(|most| price.is_some_and(|price| price <= most))
@@ -133,7 +133,8 @@ impl<'a> Open<'a> {
         self.owners.get(seat as usize).is_none_or(|owner| owner == 0)
             && self.closed.is_none_or(|(event, channel)| {
                 event.is_free_for(seat, channel)
-                    && (self.full.is_empty() || event.is_given(seat, channel, self.full))
+                    && (self.full.is_empty()
+                        || event.is_allowed_despite_quota(seat, channel, self.full))
             })
             && !self.besides.contains(&seat)
     }
@@ -211,7 +212,7 @@ impl Search<'_> {
         self.long_runs(zone, count).find(|&(_, has)| fits(has)).map(|(place, _)| place)
     }
 
-    /// Side by side.
+    /// Returns the best `count` adjacent seats.
     fn neighbours(&self, count: u32) -> Option<Range<u32>> {
         if self.wanted.accessible {
             return self.accessible(count);
@@ -244,8 +245,8 @@ impl Search<'_> {
         best
     }
 
-    /// Wheelchair places are few: each stretch that has some is looked at, and no more of them are given away than
-    /// must be.
+    /// Returns adjacent seats that include as few wheelchair places as possible, but at least one. There are few, so
+    /// every stretch that has some is searched.
     pub(super) fn accessible(&self, count: u32) -> Option<Range<u32>> {
         let stretches = self.zones.iter().flat_map(|&zone| {
             let places = self.layout.zones.get(zone).map_or(0, |zone| zone.stretches.len());
@@ -292,7 +293,7 @@ impl Search<'_> {
         best.map(|(_, seats)| seats)
     }
 
-    /// All in one row: the nearest row that has enough, with as few gaps as can be.
+    /// Returns seats in the nearest row that has enough, with as few gaps as possible.
     fn one_row(&self, count: u32) -> Option<Vec<u32>> {
         let kinds: &[SeatKind] = if self.wanted.accessible {
             &[SeatKind::Accessible]
@@ -356,7 +357,8 @@ impl Search<'_> {
             .map(|(_, window)| seats(window))
     }
 
-    /// Groups, the largest first. There are enough free seats, so it ends.
+    /// Splits the party into groups of adjacent seats, the largest first. The caller has checked that enough seats are
+    /// free.
     fn groups(&mut self, count: u32) -> Vec<u32> {
         let mut seats: Vec<u32> = Vec::new();
         let mut left = count;

@@ -4,8 +4,8 @@
 //! - The command arrives twice: seats are named, and of an area it is said how many places are blocked, not how
 //!   many more.
 //! - Due holds hide free places: they are retired first.
-//! - An area's place is free on Saturday alone: it is not blocked, since it would be on Friday too. A place that comes
-//!   back with a refund is.
+//! - A place in an area is free on only one day: it can't be blocked, since a block covers all days. A refunded place
+//!   can.
 //! - Every refund gives another reason: past [`REASONS_MAX`] its places are blocked under a common one.
 
 use std::sync::Arc;
@@ -21,8 +21,8 @@ use crate::request::refuse;
 use crate::seats::blocked::{AreaReason, Blocked};
 use crate::seats::booking::Places;
 
-/// Limit of reasons for blocked places in one event, counted for each area. Past it each area gets only one more, the
-/// common reason.
+/// Limit of reasons for blocked places in one event, counted for each area. Beyond it, each area gets only one more,
+/// the common reason.
 const REASONS_MAX: usize = 1_000;
 const COMMON_REASON: &str = "refunded";
 
@@ -92,7 +92,7 @@ impl Context<'_> {
         let most = free.saturating_add(before);
         if count > most {
             let refusal = Refusal { limit: most.into(), ..Refusal::of(ErrorCode::NotEnoughSeats) };
-            return Err(self.unless_more_is_due(refusal));
+            return Err(self.overloaded_if_holds_due(refusal));
         }
         if count == before {
             return Ok(Reply::Done);

@@ -1,5 +1,5 @@
-//! Buyers of bookings that belong to somebody else: of those that a clerk sold at the desk or by telephone, and of
-//! those that were made without an account.
+//! Contact details of buyers who don't own their booking: a clerk sold it at the desk or by telephone, or it was made
+//! without an account.
 //!
 //! This is personal data, so it is stored separately: no change of the feed has it, nor do the audit chains, and it
 //! can be deleted at any time. No decision here depends on it; it is read for emails and receipts.

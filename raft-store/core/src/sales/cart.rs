@@ -1,11 +1,11 @@
-//! Holds of several kinds of places, and what can be done to a hold before it is paid.
+//! Holds of carts with several kinds of places, and changes to a hold before it is paid.
 //!
 //! The code handles these failures:
-//! - One of the kinds can't be had: nothing of the cart is taken (P2). All is checked before the first
-//!   seat is given.
-//! - Two crowds ask for the best seats: each command searches what the ones before it have left.
-//! - Due holds hide free places: some are retired first, oldest first; and again as long as the cart
-//!   can't be had, more are due, and the log entry may retire more (`expiry.rs`).
+//! - One part of the cart is not available: nothing is taken (P2). Everything is checked before the first seat is
+//!   granted.
+//! - Two parties ask for the best seats at once: each command searches what earlier ones have left.
+//! - Due holds occupy places: some are retired first, oldest first. More are retired while the cart is not available,
+//!   up to the limit of the log entry (`expiry.rs`).
 //! - The command arrives twice: its key names the booking or the refusal it led to, or that it was this one
 //!   that extended the hold (P4).
 
@@ -19,15 +19,15 @@ use rowlock_types::{
 };
 
 use super::hold::{check_seats_free, check_user_limit};
-use super::terms::search::search_within;
+use super::terms::search::search_within_quotas;
 use super::terms::ticket_type::typed;
-use super::terms::validate::{Asked, Stays};
+use super::terms::validate::{ExistingBooking, HoldRequest};
 use crate::events::context::Context;
 use crate::events::deadlines::Deadline;
 use crate::events::event::Event;
 use crate::events::terms::window::{check_sale, check_state, check_times};
 use crate::request::{fingerprint, refuse, require};
-use crate::seats::booking::{Booking, Request, RequestPrint, seat_count};
+use crate::seats::booking::{Booking, Request, RequestFingerprint, seat_count};
 
 impl Context<'_> {
     /// Makes a hold for a user with or without an access code.
@@ -67,7 +67,7 @@ impl Context<'_> {
         }
     }
 
-    /// Returns the places for a cart, or the reason why it can't be had. Retires due holds on the way.
+    /// Returns the places for a cart, or the reason why it is not available. Retires due holds as needed.
     pub(crate) fn find(&mut self, buyer: Buyer<'_>, cart: &Cart) -> Result<Choice, Refusal> {
         self.retire_due_owners(&cart.seats);
         self.retire_due_over_limit(buyer.user(), cart.count())?;
@@ -80,8 +80,8 @@ impl Context<'_> {
                 Ok(found) => return Ok(found),
                 // Due holds hide free places, so retiring some can change the answer if places are lacking.
                 Err(refusal) => {
-                    if !for_want_of_places(refusal.code) || !self.retire_some_due() {
-                        return Err(self.unless_more_is_due(refusal));
+                    if !is_lack_of_places(refusal.code) || !self.retire_some_due() {
+                        return Err(self.overloaded_if_holds_due(refusal));
                     }
                 }
             }
@@ -100,11 +100,18 @@ impl Context<'_> {
         }
         let (seats, count) = (&cart.seats[..], cart.count());
         let stays = buyer.stays();
-        self.event.check_terms(&Asked { user, under, seats, areas: &cart.areas, count, stays })?;
+        self.event.check_terms(&HoldRequest {
+            user,
+            under,
+            seats,
+            areas: &cart.areas,
+            count,
+            stays,
+        })?;
         let mut seats = cart.seats.clone();
         if let Some(wanted) = &cart.best {
             let besides = (&cart.seats[..], &cart.areas[..]);
-            seats.extend(search_within(self.event, wanted, besides, under.channel)?);
+            seats.extend(search_within_quotas(self.event, wanted, besides, under.channel)?);
         }
         let types = match stays {
             None => self.event.check_new_types(&cart.types, &seats, &areas)?,
@@ -118,7 +125,7 @@ impl Context<'_> {
         Ok(Choice { seats, areas, types, under })
     }
 
-    /// Refuses all but live holds.
+    /// Refuses unless the booking is a live hold.
     pub(crate) fn check_live(&self, booking: &Booking) -> Result<(), Refusal> {
         match booking.state() {
             BookingState::Held if !booking.is_due(self.outbox.clock) => Ok(()),
@@ -182,7 +189,7 @@ impl Context<'_> {
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
         let named = places.iter().map(|&place| u64::from(place));
-        let print = RequestPrint { key, fingerprint: fingerprint(6, named) };
+        let print = RequestFingerprint { key, fingerprint: fingerprint(6, named) };
         if let Some(is_repeat) = booking.knows(print) {
             require(is_repeat, ErrorCode::IdempotencyKeyReused)?;
             // Repeats are answered, whatever became of the hold since.
@@ -194,7 +201,7 @@ impl Context<'_> {
             let limit = (*place).into();
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::PlaceUnknown) });
         }
-        // Places that are gone already are as the caller wanted them.
+        // Places that were released before are ignored.
         let fresh: Vec<u32> = places.iter().copied().filter(|&it| !booking.is_gone(it)).collect();
         let (left, tried) = (booking.places().count(), booking.payment.is_some());
         if seat_count(&fresh) >= left {
@@ -203,12 +210,12 @@ impl Context<'_> {
         if !fresh.is_empty() {
             self.event.check_types(&booking.typed_without(&[]), &booking.typed_without(&fresh))?;
             self.check_remaining_seats(seq, &fresh)?;
-            let places = self.take_back(seq, &fresh);
+            let places = self.free_places(seq, &fresh);
             self.remember_fingerprint(seq, print);
             if tried {
-                self.change_booking(seq, Booking::fence_off);
+                self.change_booking(seq, Booking::clear_intent);
             }
-            self.note_back(id, places, BookingState::Released);
+            self.note_returned(id, places, BookingState::Released);
             self.drop_unfit_promotion(id);
         }
         self.booking_answer(id)
@@ -232,7 +239,7 @@ pub(crate) enum Buyer<'a> {
     /// A clerk at the desk, with or without an access code.
     AtDesk { seller: UserId, code: &'a str },
     /// Somebody who has a booking already, which keeps its terms.
-    Owner { user: UserId, under: BookingTerms, stays: Stays, when: When },
+    Owner { user: UserId, under: BookingTerms, stays: ExistingBooking, when: When },
 }
 
 /// When an owner may take other places.
@@ -251,7 +258,7 @@ impl Buyer<'_> {
         }
     }
 
-    const fn stays(self) -> Option<Stays> {
+    const fn stays(self) -> Option<ExistingBooking> {
         match self {
             Self::New { .. } | Self::AtDesk { .. } => None,
             Self::Owner { stays, .. } => Some(stays),
@@ -268,7 +275,7 @@ impl Buyer<'_> {
             }
             Self::Owner { under, when: When::OnSale, .. } => {
                 check_state(event, clock_ms, under.desk)?;
-                check_times(event, clock_ms, event.terms_to_change(under, clock_ms))?;
+                check_times(event, clock_ms, event.terms_for_change(under, clock_ms))?;
                 Ok(under)
             }
             Self::Owner { under, when: When::UnlessCancelled, .. } => match event.state {
@@ -282,7 +289,7 @@ impl Buyer<'_> {
     }
 }
 
-fn for_want_of_places(code: ErrorCode) -> bool {
+fn is_lack_of_places(code: ErrorCode) -> bool {
     code == ErrorCode::NotEnoughSeats || code == ErrorCode::NotTogether
 }
 

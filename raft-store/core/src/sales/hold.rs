@@ -15,7 +15,7 @@ use rowlock_types::{
     Answer, AreaLine, BookingTerms, ChangeKind, Command, Refusal, Reply, check_seats,
 };
 
-use super::terms::validate::Asked;
+use super::terms::validate::HoldRequest;
 use crate::events::context::Context;
 use crate::events::event::{Event, KeyOwner, REFUSAL_MEMORY_MS, Remembered};
 use crate::events::terms::window::check_sale;
@@ -32,7 +32,7 @@ impl Context<'_> {
         }
         let user = command.principal;
         check_seats(seats)?;
-        // Not remembered: the same request is good once there is a pass.
+        // This refusal is not remembered: a retry succeeds once the user has a pass.
         self.check_pass(user)?;
         self.serve_waitlist_first()?;
         self.retire_due_owners(seats);
@@ -42,7 +42,7 @@ impl Context<'_> {
         match check_hold(self.event, self.outbox.clock.now_ms, user, seats) {
             Ok((under, types)) => self.give(command, fingerprint, (seats, &[], &types), under),
             Err(refusal) => {
-                self.refuse_hold(command, fingerprint, self.unless_more_is_due(refusal))
+                self.refuse_hold(command, fingerprint, self.overloaded_if_holds_due(refusal))
             }
         }
     }
@@ -104,7 +104,7 @@ impl Context<'_> {
         fingerprint: u64,
         refusal: Refusal,
     ) -> Answer {
-        // Nothing was decided.
+        // A retry must be evaluated again.
         if refusal.code == ErrorCode::Overloaded {
             return Err(refusal);
         }
@@ -162,11 +162,11 @@ impl Context<'_> {
             | BookingState::RefundDue
             | BookingState::Refunded => refuse(ErrorCode::BookingStateConflict),
             BookingState::Held if booking.is_due(self.outbox.clock) => {
-                self.end_hold_alone(seq, BookingState::Expired);
+                self.end_single_hold(seq, BookingState::Expired);
                 refuse(ErrorCode::BookingExpired)
             }
             BookingState::Held => {
-                self.end_hold_alone(seq, BookingState::Released);
+                self.end_single_hold(seq, BookingState::Released);
                 Ok(Reply::Done)
             }
         }
@@ -209,7 +209,7 @@ fn check_hold(
     check_seats_free(event, seats)?;
     let count = seat_count(seats);
     check_user_limit(event, user, count)?;
-    event.check_terms(&Asked { user, under, seats, areas: &[], count, stays: None })?;
+    event.check_terms(&HoldRequest { user, under, seats, areas: &[], count, stays: None })?;
     Ok((under, event.check_new_types(&[], seats, &[])?))
 }
 

@@ -3,13 +3,11 @@
 //! API servers know where an order comes from, and compute its risk points by their rules. This module keeps the
 //! result beside the booking, with no address and no card: the names of rules and their points. The code handles these
 //! failures:
-//! - Tickets of an order that has to be looked at are used before anybody has: doors refuse them here, whatever code is
-//!   shown.
-//! - Money is taken, and there are no seats (P6): the booking is paid for like any other, and keeps its seats. If it
-//!   was fraud, its places are refunded like any others.
-//! - The server dies after it has noted the order, and before it is paid: the note says nothing of a hold, and the next
-//!   attempt to pay replaces it.
-//! - Two people review at once: the last word stands, and can be taken back.
+//! - Tickets of an order under review are scanned: they are refused, whatever code is shown.
+//! - A flagged order is paid (P6): it keeps its seats like any other. If it turns out to be fraud, it is refunded.
+//! - The server crashes after it has flagged the order and before the payment: the note does not affect the hold, and
+//!   the next payment attempt replaces it.
+//! - Two people review at once: the last verdict wins, and can be changed.
 //!
 //! Invariant: every note belongs to a booking that is not collected.
 

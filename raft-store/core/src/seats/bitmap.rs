@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn runs_are_those_of_a_set() {
+    fn runs_match_a_sorted_set() {
         let (mut bits, mut set) = (Bits::new(500, false), BTreeSet::new());
         for number in 0..2_000_u64 {
             let dice = |salt: u64, sides: u64| {

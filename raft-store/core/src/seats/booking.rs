@@ -76,11 +76,11 @@ pub struct Extras {
     pub refunds: Vec<Refund>,
     /// Tickets that something happened to, by the number of their place.
     pub tickets: BTreeMap<u32, Ticket>,
-    /// Requests that nothing else has on record: at most the one that extended the hold, and those of `ATTEMPTS_MAX`
-    /// attempts to pay.
+    /// Requests that are recorded nowhere else: the one that extended the hold, and those of at most `ATTEMPTS_MAX`
+    /// payment attempts.
     pub requests: Vec<Request>,
     /// Fingerprints of the requests that gave places back: at most one for each place that was granted.
-    pub prints: Vec<RequestPrint>,
+    pub prints: Vec<RequestFingerprint>,
 }
 
 /// A request that was done, for its repeats (P4).
@@ -99,12 +99,12 @@ impl Request {
 
 /// Fingerprint of a request: it tells its repeats from another request under its key (P4).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
-pub struct RequestPrint {
+pub struct RequestFingerprint {
     pub key: RequestKey,
     pub fingerprint: u64,
 }
 
-/// Attempts to pay, before the last one, of which the requests are remembered; the oldest go.
+/// Limit of earlier payment attempts whose requests are remembered; the oldest are dropped.
 const ATTEMPTS_MAX: u32 = 8;
 
 impl Extras {
@@ -140,7 +140,7 @@ pub enum Place {
     Area(u16),
 }
 
-/// Seats, and places in areas, that go somewhere together.
+/// A set of seats and places in areas.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Places {
     pub seats: Vec<u32>,
@@ -185,7 +185,7 @@ impl Places {
     }
 }
 
-/// The fence: what the log knows of a booking's payment.
+/// The replicated state of a booking's payment (P6).
 #[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Payment {
     /// Number of the last attempt, from 1.
@@ -310,9 +310,9 @@ impl Booking {
         here.map(|(number, place, _)| (place, self.type_of(number))).collect()
     }
 
-    /// Forgets the intent of the last payment, since the booking has a new price or is sold in another way. If that
-    /// attempt was over and succeeds after all, it is refused, and its money goes back.
-    pub fn fence_off(&mut self) {
+    /// Clears the intent of the last payment attempt, because the booking has a new price or was sold another way. If
+    /// that attempt succeeds late, it is refused and refunded.
+    pub fn clear_intent(&mut self) {
         if let Some(payment) = &mut self.payment {
             payment.intent.clear();
         }
@@ -359,7 +359,7 @@ impl Booking {
     }
 
     /// The seats that are not gone, in the order in which they were granted.
-    pub fn seats_here(&self) -> impl Iterator<Item = u32> {
+    pub fn current_seats(&self) -> impl Iterator<Item = u32> {
         let here = self.all_places().filter(|(number, ..)| !self.is_gone(*number));
         here.filter_map(|(_, place, _)| match place {
             Place::Seat(seat) => Some(seat),
@@ -367,10 +367,10 @@ impl Booking {
         })
     }
 
-    pub fn seats_here_count(&self) -> u32 {
+    pub fn current_seat_count(&self) -> u32 {
         match &self.extras {
             None => u32::try_from(self.seats.len()).unwrap_or(u32::MAX),
-            Some(_) => u32::try_from(self.seats_here().count()).unwrap_or(u32::MAX),
+            Some(_) => u32::try_from(self.current_seats().count()).unwrap_or(u32::MAX),
         }
     }
 
@@ -385,9 +385,9 @@ impl Booking {
         request.map(|request| request.attempt)
     }
 
-    /// Returns true if the same request gave places back before, false if another one under its key did; `None`:
-    /// neither is known.
-    pub fn knows(&self, request: RequestPrint) -> Option<bool> {
+    /// Returns `Some(true)` if this request has freed places before, `Some(false)` if another request with its key has,
+    /// and `None` if the key is unknown.
+    pub fn knows(&self, request: RequestFingerprint) -> Option<bool> {
         let prints = self.extras.as_ref().map_or(&[][..], |extras| &extras.prints);
         let mut known = prints.iter().filter(|it| it.key == request.key).peekable();
         known.peek()?;
@@ -402,7 +402,7 @@ impl Booking {
     }
 }
 
-/// Returns true if a booking in this state counts as one that was let go unpaid.
+/// Returns true if a booking in this state ended unpaid.
 pub(crate) const fn is_lapsed(state: BookingState) -> bool {
     match state {
         BookingState::Released | BookingState::Expired => true,

@@ -106,7 +106,7 @@ impl Free {
         }
     }
 
-    /// A seat changed.
+    /// Marks a seat as stale.
     pub(crate) fn touch(&mut self, layout: &Layout, seat: u32) {
         if self.stale.has(seat) {
             return;

@@ -23,9 +23,9 @@ const AISLE_FOURTHS: u64 = 7;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SeatKind {
     Plain,
-    /// Offered only when no plain seat does.
+    /// Offered only if no plain seats fit.
     Restricted,
-    /// Wheelchair places and the seats of those who come along: offered only when asked for.
+    /// Wheelchair places and companion seats: offered only on request.
     Accessible,
 }
 
@@ -120,7 +120,7 @@ impl Layout {
     }
 
     /// Returns the counts of the areas while nobody has a place in them.
-    pub fn no_places_taken(&self) -> Vec<AreaCounts> {
+    pub fn empty_area_counts(&self) -> Vec<AreaCounts> {
         let empty = |&(_, capacity): &(u8, u32)| AreaCounts { capacity, ..AreaCounts::default() };
         self.areas.iter().map(empty).collect()
     }

@@ -1,8 +1,8 @@
 //! Money of a booking besides its one payment through the fence.
 //!
 //! Most bookings have none of it. Invariants, of a booking that was paid:
-//! - *conserved*: what was charged, less the refunds that were decided, less what was charged back for
-//!   places that are gone, less what was kept of places that were given back, is the price of what it owns.
+//! - Money is conserved: the amount charged equals the price of the places owned, plus refunds, return fees, and
+//!   chargebacks for places that were given up.
 //! - A provider is never asked to pay back more than it charged; the rest is paid at the desk.
 
 use rowlock_proto::BookingState;
@@ -76,7 +76,7 @@ fn sum(amounts: impl Iterator<Item = u64>) -> u64 {
 impl Booking {
     /// Returns true if its payment came when its seats were gone, and was not refunded yet: a refund, once made, is on
     /// record as its only one.
-    pub(crate) fn owes_late(&self) -> bool {
+    pub(crate) fn owes_late_refund(&self) -> bool {
         let refunded = self.extras.as_ref().is_some_and(|extras| !extras.refunds.is_empty());
         self.state == BookingState::RefundDue && !refunded
     }
@@ -124,7 +124,7 @@ impl Booking {
     }
 
     /// Returns the charged-back amount that is not yet set off against anything.
-    pub(crate) fn absorbable(&self) -> u64 {
+    pub(crate) fn chargeback_to_offset(&self) -> u64 {
         self.money.as_ref().map_or(0, |money| money.standing().saturating_sub(money.absorbed))
     }
 
@@ -146,7 +146,7 @@ impl Booking {
         }
     }
 
-    /// Returns the price of the places that the booking owns for good.
+    /// Returns the price of the places that the booking has bought and still owns.
     pub(crate) const fn worth(&self, total: u64) -> u64 {
         match self.state {
             BookingState::Confirmed => total,

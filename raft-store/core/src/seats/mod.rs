@@ -24,9 +24,9 @@
 //!
 //! **P2, a group is granted whole.** `Seats::hold` adds a booking and takes all its places in one call, which has no
 //! way to return in between. A booking's state is private to this folder, and only `Seats::transition` changes it: it
-//! checks the step against `TRANSITIONS`, and takes, sells or gives back *all* places of the booking. Single places move
-//! only in `give_up` and in an exchange, which record them in the booking as gone or added. `Seats::load` refuses records
-//! in which owners and bookings disagree.
+//! checks the step against `TRANSITIONS`, and takes, sells or gives back *all* places of the booking. Single places
+//! move only in `give_up` and in an exchange, which record them in the booking as gone or added. `Seats::load` refuses
+//! records in which owners and bookings disagree.
 //!
 //! A failed assertion halts the group before anything is written. Callers check first, and refuse the command instead.
 

@@ -6,7 +6,7 @@ use std::ops::Range;
 /// Largest booking number that fits into three bytes.
 const SMALL_MAX: u32 = (1 << 24) - 1;
 
-/// See the module. Empty until a seat has its first owner.
+/// The owner of each seat. Empty until a seat has its first owner.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Owners {
     low: Vec<u16>,
@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_of_any_size_come_back() {
+    fn owners_of_any_size_round_trip() {
         let mut owners = Owners::default();
         assert!(!owners.set(0, 1), "no room yet");
         owners.allocate(4);

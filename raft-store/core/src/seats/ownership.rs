@@ -143,7 +143,7 @@ impl Seats {
         self.move_places(seq, places, claim, Claim::None)
     }
 
-    /// Gives a booking the places that it offered again.
+    /// Gives the offered places back to a booking whose exchange was refused.
     pub(crate) fn cancel_exchange(&mut self, seq: u32, given: &[u32]) -> Moved {
         let (booking, claim) = self.owning(seq);
         let places = booking.places_numbered(given.iter().copied());
@@ -185,7 +185,7 @@ impl Seats {
     }
 
     fn move_places(&mut self, seq: u32, places: Places, from: Claim, to: Claim) -> Moved {
-        let booking = self.booking_ever(seq).expect("the caller has found the booking");
+        let booking = self.booking_or_collected(seq).expect("the caller has found the booking");
         let (user, terms) = (booking.user, booking.terms);
         if from == Claim::None {
             self.take(seq, &places);
@@ -309,7 +309,7 @@ impl Seats {
             evicted: false,
             counts: SeatCounts { total, available: total, ..SeatCounts::default() },
             taken: Vec::new(),
-            areas: layout.no_places_taken(),
+            areas: layout.empty_area_counts(),
             free: BTreeMap::new(),
             layout,
         }
@@ -349,7 +349,7 @@ impl Seats {
         Some(seats)
     }
 
-    /// Gives up all that is on disk, and keeps the counts.
+    /// Evicts all that is stored on disk, and keeps the counts.
     pub(crate) fn evict(&mut self) -> StoredSeats {
         self.evicted = true;
         self.free.clear();
@@ -370,7 +370,7 @@ impl Seats {
 /// Access that can't change an owner or a state.
 impl Seats {
     pub(crate) fn booking(&self, seq: u32) -> Option<&Booking> {
-        self.booking_ever(seq).filter(|booking| !booking.is_collected())
+        self.booking_or_collected(seq).filter(|booking| !booking.is_collected())
     }
 
     pub(crate) fn booking_mut(&mut self, seq: u32) -> Option<&mut Booking> {
@@ -380,7 +380,7 @@ impl Seats {
     }
 
     /// Returns a booking, even if it was collected.
-    pub(crate) fn booking_ever(&self, seq: u32) -> Option<&Booking> {
+    pub(crate) fn booking_or_collected(&self, seq: u32) -> Option<&Booking> {
         self.assert_whole();
         self.bookings.get(usize::try_from(seq.checked_sub(1)?).ok()?)
     }
@@ -437,7 +437,7 @@ impl Seats {
     /// Recounts the seats of each category that are owned or blocked.
     pub(crate) fn count_taken(&self) -> Vec<u32> {
         let live = self.bookings.iter().filter(|booking| booking.state.owns_seats());
-        let seats = live.flat_map(Booking::seats_here).chain(self.blocked.seats.keys().copied());
+        let seats = live.flat_map(Booking::current_seats).chain(self.blocked.seats.keys().copied());
         let mut taken = Vec::new();
         for category in seats.filter_map(|seat| self.layout.category(Place::Seat(seat))) {
             taken.resize(self.layout.category_count, 0);
@@ -450,7 +450,7 @@ impl Seats {
 
     /// Returns the counts of the areas as if nobody had a place in them.
     pub(crate) fn areas_without_owners(&self, days: u32) -> Vec<AreaCounts> {
-        let mut areas = self.layout.no_places_taken();
+        let mut areas = self.layout.empty_area_counts();
         areas.iter_mut().for_each(|area| area.capacity = area.capacity.saturating_mul(days));
         for ((area, _), count) in &self.blocked.places {
             if let Some(area) = areas.get_mut(usize::from(*area)) {

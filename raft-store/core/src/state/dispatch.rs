@@ -299,7 +299,8 @@ impl State {
 }
 
 impl Context<'_> {
-    /// Runs the rule of an organiser's request at most once for its key; key 0: no request asked for it.
+    /// Runs the rule of an organiser's request at most once for its key. Key 0 marks an internal command, which always
+    /// runs.
     pub(crate) fn once(
         &mut self,
         command: &Command,

@@ -1,4 +1,5 @@
-//! Evicts events from memory and reads them back. `events/eviction.rs` says which may go, and what stays of them.
+//! Evicts events from memory and reads them back. `events/eviction.rs` says which may be evicted, and what stays in
+//! memory.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
@@ -96,7 +97,7 @@ impl State {
         }
         let dirty = self.dirty_events();
         let archived = self.indexes.archived_here.iter().filter_map(|id| self.events.get(id));
-        let archived = archived.filter(|event| event.may_go(&dirty)).map(|event| event.id);
+        let archived = archived.filter(|event| event.may_evict(&dirty)).map(|event| event.id);
         let archived: Vec<EventId> = archived.collect();
         let mut gone: Vec<Left> = archived.into_iter().filter_map(|id| self.evict(id)).collect();
         if self.resident_bytes > bytes_max {
@@ -122,7 +123,7 @@ impl State {
     fn evict_idle(&mut self, aim: u64, dirty: &BTreeSet<EventNo>, near_too: bool) -> Vec<Left> {
         let clock_ms = self.outbox.clock.now_ms;
         let idle = self.events.values();
-        let idle = idle.filter(|event| event.residency.bytes > 0 && event.may_go(dirty));
+        let idle = idle.filter(|event| event.residency.bytes > 0 && event.may_evict(dirty));
         let by_use = idle.map(|event| {
             let order = (event.sale_is_near(clock_ms), event.residency.used, event.no());
             (order, event.id)
@@ -153,7 +154,7 @@ impl State {
         let left = event.booking_count();
         self.indexes.booked.remove(&id);
         self.resident_bytes -= event.residency.bytes;
-        let evicted = event.leave();
+        let evicted = event.evict();
         event.allocated = allocated.map(Box::new);
         event.residency = Residency { bytes: 0, left: Some(left), presale_ms, ..event.residency };
         if event.retention.is_archived() {
@@ -215,8 +216,8 @@ impl State {
         Ok(Apart { state, no })
     }
 
-    /// Takes in a cold event that was read from disk. The part in memory is newer than the records: a timed change may
-    /// have happened since.
+    /// Installs a cold event that was read from disk. The part in memory may be newer than the records, because of
+    /// timed changes.
     pub fn take_in(&mut self, no: EventNo, mut event: Event) -> Result<(), Error> {
         let id = *self.by_no.get(&no).filter(|&&id| id == event.id).ok_or(Error::Orphan)?;
         let resident = self.events.remove(&id);

@@ -2,13 +2,14 @@
 //!
 //! - A seat has one owner at most; each live booking and its seats point at one another (`audit_seats`).
 //! - Counts of seats and areas are the sums of what bookings have, and areas are not overfull.
-//! - Keys and users lead to their bookings, and to nothing else (`audit_keys`). What organisers asked is
-//!   remembered in order (`requests.rs`).
-//! - What a search for the best seats remembers is so (`best_available.rs`).
-//! - Deadlines are those of live holds; revisions are dense; event numbers are.
-//! - A waiting room's positions are dense (`waiting_room/audit.rs`); who waits is found by their wish (`waitlist/audit.rs`).
+//! - The indexes by key and by user match the bookings (`audit_keys`). Organisers' requests are stored in order
+//!   (`requests.rs`).
+//! - The index of free seats matches the owners (`best_available.rs`).
+//! - Deadlines are those of live holds. Revisions and event numbers have no gaps.
+//! - A waiting room's positions have no gaps (`waiting_room/audit.rs`). Waitlist entries are indexed by their wish
+//!   (`waitlist/audit.rs`).
 //! - A ticket was admitted once, and doors count what they admitted (`doors.rs`).
-//! - What was charged, less what went back, is the price of what is owned (`events/revenue.rs`).
+//! - The amount charged, less refunds, is the price of the places owned (`events/revenue.rs`).
 //! - Promotions, codes, channels and quotas are used as often as live bookings say (`sales/terms/audit.rs`).
 //! - A user's bookings in memory are found by the user.
 //! - Lists of users, accounts, organisations, consumers: as their own modules say.
@@ -28,13 +29,13 @@ use crate::payments;
 use crate::sales::terms::audit::audit_terms;
 use crate::sales::waiting_room::audit::audit_waiting_room;
 use crate::sales::waitlist::audit::audit_waitlist;
-use crate::sales::waitlist::wish::fits_plainly;
+use crate::sales::waitlist::wish::fits_by_full_scan;
 use crate::sales::{best_available, buyers, risk};
 use crate::seats::booking::{Places, is_lapsed, seat_count};
 use crate::tickets::doors;
 
 /// Limit of reported violations of one shard; one is already too many.
-const TOLD_MAX: usize = 100;
+const VIOLATIONS_MAX: usize = 100;
 /// Number of commands between two full checks, where invariants are checked all the time.
 pub const AUDIT_EVERY: usize = 1_000;
 
@@ -53,7 +54,7 @@ impl State {
         }
         let events = events.iter().filter_map(|id| self.events.get(id));
         let whole = events.filter(|event| !event.residency.is_cold());
-        whole.flat_map(audit_event).take(TOLD_MAX).collect()
+        whole.flat_map(audit_event).take(VIOLATIONS_MAX).collect()
     }
 
     /// Checks every invariant of the events that are whole. Returns an empty list if all hold.
@@ -61,14 +62,14 @@ impl State {
         let mut found = Vec::new();
         for &event in self.events.keys() {
             found.extend(self.audit_one(event));
-            found.truncate(TOLD_MAX);
+            found.truncate(VIOLATIONS_MAX);
         }
         found.extend(self.audit_shared());
-        found.truncate(TOLD_MAX);
+        found.truncate(VIOLATIONS_MAX);
         found
     }
 
-    /// Events that [`Self::audit_one`] has something to check of.
+    /// Returns the events that [`Self::audit_one`] can check.
     pub fn audited_events(&self) -> Vec<EventId> {
         self.events.keys().copied().collect()
     }
@@ -134,7 +135,7 @@ impl State {
         }) {
             found.push("revisions are not dense".to_owned());
         }
-        found.truncate(TOLD_MAX);
+        found.truncate(VIOLATIONS_MAX);
         found
     }
 
@@ -203,7 +204,7 @@ impl State {
             if !settled || check_sale(event, now_ms, "").is_err() {
                 continue;
             }
-            for wish in list.heads.values().filter(|wish| fits_plainly(wish, event)) {
+            for wish in list.heads.values().filter(|wish| fits_by_full_scan(wish, event)) {
                 found.push(format!("waitlist of {id}: {wish:?} waits for what is free"));
             }
         }
@@ -247,7 +248,8 @@ fn audit_seats(event: &Event, found: &mut Vec<String>) {
         *owned.entry(owner).or_default() += 1;
         match event.booking(owner) {
             Some(booking)
-                if booking.state().owns_seats() && booking.seats_here().any(|its| its == seat) =>
+                if booking.state().owns_seats()
+                    && booking.current_seats().any(|its| its == seat) =>
             {
                 if booking.state() == BookingState::Confirmed {
                     counts.sold += 1;

@@ -21,7 +21,7 @@ use rowlock_types::{Answer, Applied, Change, Command, EventSpec, Reply};
 use crate::clock::Config;
 use crate::cluster::ClusterRecord;
 use crate::directory::Directory;
-use crate::events::catalogue::wrong_prices;
+use crate::events::catalogue::price_count_mismatch;
 use crate::events::context::{Context, Indexes};
 use crate::events::event::Event;
 use crate::events::venues::Venues;
@@ -122,7 +122,7 @@ impl State {
 
     fn create_event(&mut self, id: EventId, spec: &EventSpec) -> Answer {
         if let Some(event) = self.events.get(&id) {
-            // Ids are made from the request, so the same id and content is the same request again.
+            // IDs are derived from the request, so the same ID and content mean a retry.
             let same = event.spec == *spec;
             return if same { Ok(Reply::Done) } else { refuse(ErrorCode::EventExists) };
         }
@@ -130,7 +130,7 @@ impl State {
             return refuse(ErrorCode::SeatMapNotFound);
         };
         if spec.prices.len() != map.layout.category_count {
-            return wrong_prices(map.layout.category_count, spec.prices.len());
+            return price_count_mismatch(map.layout.category_count, spec.prices.len());
         }
         let slot = id.slot();
         let created = self.events_created.get(&slot.number()).copied().unwrap_or(0);

@@ -39,7 +39,7 @@ impl State {
             && let Some(mut context) = self.context(id)
         {
             if context.event.state == EventState::Cancelled {
-                left -= context.refund_some(left);
+                left -= context.refund_next_bookings(left);
             } else {
                 context.enter(EventState::Ended, |lifecycle| lifecycle.pause_reason.clear());
                 left -= 1;
@@ -51,8 +51,8 @@ impl State {
         }
     }
 
-    /// Serves the waitlists of all events to which places came back, with a limited number of offers. If there is nothing
-    /// to do, it only looks at the first element of two ordered sets.
+    /// Serves the waitlists of all events to which places came back, with a limited number of offers. If there is
+    /// nothing to do, it only looks at the first element of two ordered sets.
     pub(super) fn serve_waitlists(&mut self) {
         let now_ms = self.outbox.clock.now_ms;
         let mut holds = EXPIRE_MAX.min(self.outbox.may_retire());
@@ -65,8 +65,8 @@ impl State {
             holds -= retired;
         }
         let mut offers = OFFERS_MAX;
-        // A waiting user may have a hold that is over and not retired yet. It would count against them, and others
-        // would come first: the rest of the due holds is retired before, with a later command.
+        // A waiting user may have a due hold that is not retired yet. It would count against their limits and cost them
+        // their turn, so no offer is made until later commands have retired all due holds.
         while offers > 0
             && let Some(id) = first_due(&self.indexes.offers_due, now_ms)
             && let Some(mut context) = self.context(id)

@@ -1,20 +1,19 @@
 //! Doors: tickets that were voided, how many were admitted, and scans that a door made on its own.
 //!
-//! A door without a network lets in what looks valid and sends its scans later. The code handles these failures:
-//! - The batch arrives twice, or its scans in another batch: each scan has a key of its own, and one
-//!   that is known is answered so and changes nothing (P4). A key from an online scan whose answer
-//!   was lost is the same key, so that its visitor is no conflict.
-//! - Two doors let the same ticket in: the first that arrives is the redemption (P7), the other is
-//!   told which door and when, and a change says so. Asked again, it is told again, without a change.
+//! An offline door admits tickets that look valid, and sends its scans later. The code handles these failures:
+//! - A scan arrives twice, in any batch: each scan has its own key, and a known one changes nothing (P4). An online
+//!   scan whose answer was lost has the same key offline, so it causes no conflict.
+//! - Two doors admit the same ticket: the first scan to arrive is the redemption (P7). The other gets its door and
+//!   time, and adds a conflict to the feed. A retry gets the same answer without another change.
 //! - A redemption was undone since: its scan, sent again in whichever way, does not bring it back. The request
 //!   that undid it, sent again, does not undo the next one.
 //! - The door's clock is ahead: the time on the ticket is never after the log's.
-//! - A pass was admitted on Friday without a network, and on Saturday with one, before Friday's scan arrives: it was
-//!   right, and changes nothing any more.
+//! - Friday's offline scan of a multi-day pass arrives after Saturday's online scan: it is accepted, and changes
+//!   nothing.
 //! - The scan is of another event, or of a place that was refunded: each scan is answered apart.
 //!
-//! A voided ticket is dead for good, and its place stays sold until it is refunded. A ticket that was
-//! admitted is not voided: the visitor is inside. On the next day of a pass that entry is over, and ends with the void.
+//! Voiding a ticket is permanent, and its place stays sold until it is refunded. A ticket can't be voided while its
+//! visitor is inside. A multi-day pass can be voided on a later day, which also ends its earlier admission.
 
 use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, RequestKey};
@@ -40,17 +39,17 @@ impl Context<'_> {
         }
         let over = self.unused_ticket(id, place)?;
         if let Some(entry) = over {
-            self.end_entry((id, place), &entry, key);
+            self.end_admission((id, place), &entry, key);
         }
         let void = Void { key, at_ms: self.outbox.clock.now_ms, reason: reason.to_owned() };
-        self.note_at_door(seq, place, |note| note.void = Some(void));
+        self.change_door_note(seq, place, |note| note.void = Some(void));
         let reason = reason.to_owned();
         let change = DoorChange::TicketVoided { booking: id, place, reason };
         self.outbox.note(ChangeKind::Door(change));
         self.booking_answer(id)
     }
 
-    /// Takes in the scans that a door made without a network.
+    /// Merges the scans that a door made offline.
     pub(crate) fn merge_scans(&mut self, scans: &[Scan]) -> Answer {
         Ok(Reply::Scans(scans.iter().map(|scan| self.merge(scan)).collect()))
     }
@@ -86,7 +85,7 @@ impl Context<'_> {
             return ScanOutcome::Void;
         }
         let at_ms = seen_ms.min(self.outbox.clock.now_ms);
-        let Ok(today) = self.event.day_at_door(booking.type_of(place), at_ms) else {
+        let Ok(today) = self.event.valid_day(booking.type_of(place), at_ms) else {
             self.note_conflict(scan, None);
             return ScanOutcome::Void;
         };
@@ -106,14 +105,14 @@ impl Context<'_> {
             return ScanOutcome::Taken;
         }
         if let Some(entry) = entry.filter(|it| it.is_before(today)) {
-            self.end_entry((id, place), &entry, key);
+            self.end_admission((id, place), &entry, key);
         }
         let redeemed = Redeemed { door: scan.door.clone(), at_ms, key };
         self.change_extras(seq, |extras| {
             extras.tickets.entry(place).or_default().redeemed = Some(redeemed);
         });
         let merged = Merged { key, seen_ms };
-        self.note_at_door(seq, place, |note| note.merged = Some(merged));
+        self.change_door_note(seq, place, |note| note.merged = Some(merged));
         self.count_admission(&scan.door);
         let door = scan.door.clone();
         self.outbox.note(ChangeKind::TicketRedeemed { booking: id, place, door });
@@ -129,7 +128,7 @@ impl Context<'_> {
         if note.is_some_and(|note| note.conflicts.contains(&key)) {
             return;
         }
-        self.note_at_door(seq, place, |note| note.add_conflict(key));
+        self.change_door_note(seq, place, |note| note.add_conflict(key));
         let (first_door, first_ms) = before.unwrap_or_default();
         let (door, first_door) = (scan.door.clone(), first_door.to_owned());
         let change =
@@ -137,7 +136,7 @@ impl Context<'_> {
         self.outbox.note(ChangeKind::Door(change));
     }
 
-    fn note_at_door(&mut self, seq: u32, place: u32, change: impl FnOnce(&mut Note)) {
+    fn change_door_note(&mut self, seq: u32, place: u32, change: impl FnOnce(&mut Note)) {
         change(self.event.doors.note_mut(seq, place));
         let no = self.event.no();
         self.outbox.touch(RecordKey::Doors(no, DoorLog::block(seq)));
@@ -145,24 +144,24 @@ impl Context<'_> {
 
     /// Records that a redemption was undone as a mistake.
     pub(crate) fn note_undone(&mut self, seq: u32, place: u32, undone: Undone) {
-        self.note_at_door(seq, place, |note| note.add_undone(undone));
+        self.change_door_note(seq, place, |note| note.add_undone(undone));
     }
 
-    /// Counts one more at a door.
+    /// Counts an admission at a door.
     pub(crate) fn count_admission(&mut self, door: &str) {
-        self.event.doors.count_in(door);
+        self.event.doors.add_admission(door);
     }
 
-    /// Subtracts one at a door: a ticket was admitted by mistake.
+    /// Subtracts an admission that was undone.
     pub(crate) fn uncount_admission(&mut self, door: &str) {
-        self.event.doors.count_out(door);
+        self.event.doors.remove_admission(door);
     }
 }
 
 /// Checks that the counts and notes agree with the tickets.
 pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
     let mut counted = event.doors.clone();
-    counted.count_again(event.bookings());
+    counted.rebuild_counts(event.bookings());
     if counted != event.doors {
         found.push(format!("{}: the counts at its doors are not those of its tickets", event.id));
     }

@@ -2,15 +2,14 @@
 //!
 //! A ticket is stored only once something has happened to it. The code handles these failures:
 //! - A code is shown twice at two doors: the second scan finds the first (P7).
-//! - A pass for several days comes again on the next: the entry of the day before is over, as if its visitor had been
-//!   let out.
-//! - Such a pass is passed on between its days: the entry stays on record until the next scan, or its buyer could
-//!   pass it on and back, and return a pass that was used.
+//! - A multi-day pass is scanned on the next day: the admission of the day before is ended first.
+//! - Such a pass is transferred between its days: the admission stays on record until the next scan. Otherwise its
+//!   buyer could transfer it away and back, and return a used pass.
 //! - The same scan arrives twice: its key says that it was this one, also if it was undone since (P4).
-//! - A code was copied before the ticket was passed on: its version is refused.
+//! - A code was copied before the ticket was transferred: its version is refused.
 //! - The place was refunded, its ticket voided, or the event cancelled: there is no ticket any more.
-//! - The payment is not captured yet, or was charged back: it waits.
-//! - The order may be fraud, and nobody has looked (`risk.rs`): it waits too.
+//! - The payment is not captured yet, or was charged back: the ticket is refused until that changes.
+//! - The order awaits a fraud review (`risk.rs`): the ticket is refused until then.
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
@@ -79,11 +78,11 @@ impl Context<'_> {
         let day = self.day_of_ticket(id, place, self.outbox.clock.now_ms);
         let over = ticket.redeemed.clone().filter(|entry| match &day {
             Ok(today) => entry.is_before(*today),
-            // Not valid now. The bound is when it is valid next; 0: never again.
+            // The ticket is not valid now. `limit` is the time at which it is valid next, or 0 for never.
             Err(refusal) => refusal.limit > 0,
         });
         if over.is_none() {
-            used(ticket)?;
+            check_not_redeemed(ticket)?;
         }
         Ok(over)
     }
@@ -137,11 +136,11 @@ impl Context<'_> {
         let today = self.day_of_ticket(id, place, at_ms)?;
         let over = ticket.redeemed.clone().filter(|entry| entry.is_before(today));
         if over.is_none() {
-            used(&ticket)?;
+            check_not_redeemed(&ticket)?;
         }
         require(ticket.version == version, ErrorCode::TicketReplaced)?;
         if let Some(entry) = over {
-            self.end_entry((id, place), &entry, key);
+            self.end_admission((id, place), &entry, key);
         }
         let redeemed = Redeemed { door: door.to_owned(), at_ms, key };
         self.change_extras(seq, |extras| {
@@ -161,17 +160,18 @@ impl Context<'_> {
         let Some(redeemed) = &ticket.redeemed else {
             return refuse(ErrorCode::TicketNotRedeemed);
         };
-        self.end_entry((id, place), redeemed, key);
+        self.end_admission((id, place), redeemed, key);
         self.booking_answer(id)
     }
 
     /// Returns the day for which the ticket of a place is valid at `at_ms`, if it has days.
     fn day_of_ticket(&self, id: BookingId, place: u32, at_ms: u64) -> Result<Option<Day>, Refusal> {
-        self.event.day_at_door(self.event.find_booking(id)?.type_of(place), at_ms)
+        self.event.valid_day(self.event.find_booking(id)?.type_of(place), at_ms)
     }
 
-    /// Ends an entry: it was a mistake, its visitor left, or it was on another day. `by` is the request that says so.
-    pub(crate) fn end_entry(
+    /// Ends an admission: it was a mistake, the visitor left, or it was on an earlier day. `by` is the key of the
+    /// request that ends it.
+    pub(crate) fn end_admission(
         &mut self,
         (id, place): (BookingId, u32),
         entry: &Redeemed,
@@ -193,7 +193,7 @@ fn ticket_of(booking: &Booking, place: u32) -> Ticket {
 }
 
 /// Refuses a ticket that was already used.
-fn used(ticket: &Ticket) -> Result<(), Refusal> {
+fn check_not_redeemed(ticket: &Ticket) -> Result<(), Refusal> {
     match &ticket.redeemed {
         None => Ok(()),
         Some(Redeemed { door, at_ms, .. }) => reject(Refusal {

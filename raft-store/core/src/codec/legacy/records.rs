@@ -457,7 +457,7 @@ mod tests {
 
     use super::*;
     use crate::events::door_log::Undone;
-    use crate::seats::booking::{Request, RequestPrint};
+    use crate::seats::booking::{Request, RequestFingerprint};
 
     /// Golden bytes for a hold that request 0xa1 extended, in the second place of its block.
     const EXTENDED: &str = concat!(
@@ -484,7 +484,7 @@ mod tests {
 
     #[test]
     fn request_fingerprints_are_appended_after_requests() {
-        let prints = vec![RequestPrint { key: RequestKey(0xa2), fingerprint: 7 }];
+        let prints = vec![RequestFingerprint { key: RequestKey(0xa2), fingerprint: 7 }];
         let extras = Extras { gone: vec![3], prints, ..Extras::default() };
         let bytes = BlockOfExtras::encode([Some(&extras)].into_iter());
         let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();

@@ -14,14 +14,14 @@ use rowlock_types::accounts::ApiKey;
 
 /// Limit of keys of one user or organisation.
 pub(crate) const API_KEYS_MAX: usize = 16;
-/// Limit of tombstones. Past it the one that was revoked first is dropped.
+/// Limit of tombstones. Beyond it, the oldest is dropped.
 const REVOKED_MAX: usize = 64;
 
-/// By their numbers.
+/// Indexed by number.
 pub(crate) type Keys = BTreeMap<u128, ApiKey>;
 
-/// Returns the keys that were not taken back.
-pub(crate) fn shown(keys: &Keys) -> Vec<(u128, ApiKey)> {
+/// Returns the keys that are not revoked.
+pub(crate) fn active(keys: &Keys) -> Vec<(u128, ApiKey)> {
     let here = keys.iter().filter(|(_, key)| !key.is_taken_back());
     here.map(|(&number, key)| (number, key.clone())).collect()
 }
@@ -37,7 +37,7 @@ pub(crate) fn change(
     match grant {
         Some(grant) if known == Some(grant) => Ok(false),
         Some(_) if known.is_some() => Err(Refusal::of(ErrorCode::IdempotencyKeyReused)),
-        Some(_) if shown(keys).len() >= API_KEYS_MAX => {
+        Some(_) if active(keys).len() >= API_KEYS_MAX => {
             let refusal = Refusal::of(ErrorCode::ApiKeyLimitReached);
             Err(Refusal { limit: API_KEYS_MAX as u64, ..refusal })
         }
@@ -50,9 +50,9 @@ pub(crate) fn change(
     }
 }
 
-/// Revokes all keys: nobody is left for whom programs could act, or the account has another owner than before.
+/// Revokes all keys, because the organisation has no members left or the account has a new owner.
 pub(crate) fn revoke_all(keys: &mut Keys, now_ms: u64) {
-    for (number, _) in shown(keys) {
+    for (number, _) in active(keys) {
         revoke(keys, now_ms, number);
     }
 }
@@ -68,6 +68,6 @@ fn revoke(keys: &mut Keys, now_ms: u64, number: u128) {
 
 /// Returns true if there are more keys than allowed.
 pub(crate) fn too_many(keys: &Keys) -> bool {
-    let here = shown(keys).len();
+    let here = active(keys).len();
     here > API_KEYS_MAX || keys.len() - here > REVOKED_MAX
 }

@@ -1,4 +1,4 @@
-//! Protection of a user's account: sessions, links that were sent by mail, and deletion.
+//! Account security: sessions, links sent by email, and deletion.
 //!
 //! ```text
 //!   Start --> session --Rotate--> session with the next secret --...--> ended: End, SetPassword,
@@ -7,27 +7,25 @@
 //!   Delete: the user and all of this are gone; the id is never used again
 //! ```
 //!
-//! Secrets are stored only as hashes; the secrets themselves are with their users. The code handles these failures:
-//! - A secret was stolen and used, and its owner uses it too, or the other way round: the second use of a
-//!   secret that was already exchanged ends the session, for both.
-//! - The answer to an exchange was lost, and its sender asks again: that is no theft. The next secret is
-//!   made from the old one, so the same request asks for the same; it gets it within [`GRACE_MS`], or as
-//!   long as the next one is unused if the request has a key, which a thief does not know.
-//! - Somebody signs in with a password that is being changed: a session is only started for the password
-//!   that was seen, by its number.
-//! - The request that started a session comes again after it has ended, by whatever way: refused. Sessions that ended
-//!   with their password need no mark, since nothing is started with that any more.
-//! - A link is used twice: the same request again is answered as the first was, another is refused.
-//! - Somebody opened the account with another's address, or stole it: who sets a password by an email has it
-//!   for themselves, without the keys of programs and the telephone number that were there before.
-//! - A deleted id is registered again by a request that was held up: refused.
+//! Only the hashes of secrets are stored. The code handles these failures:
+//! - A thief and the owner both use a session's secret: reuse of a rotated secret ends the session for both.
+//! - The answer to a rotation is lost, and the client retries. The next secret is derived from the old one, so the
+//!   retry asks for the same secret. It succeeds within [`GRACE_MS`]. With an idempotency key, which a thief does not
+//!   know, it succeeds as long as the next secret is unused.
+//! - A sign-in races with a password change: a session starts only for the password version that was verified.
+//! - The request that started a session is repeated after the session has ended: it is refused. Sessions that a
+//!   password change ended need no tombstone, since the old password starts no session.
+//! - A link is used twice: a retry gets the first answer, and any other request is refused.
+//! - An account was stolen, or registered with another person's address: a password reset by email also revokes the API
+//!   keys and deletes the telephone number.
+//! - A delayed request registers a deleted ID again: it is refused.
 //!
-//! The feed has no changes for sessions that start or go on, only for all that an owner should hear of.
+//! Starting or renewing a session adds no change to the feed. Only changes that the owner should be told about do.
 //!
 //! Invariants:
 //! - At most [`SESSIONS_MAX`] sessions of a user, [`ENDED_MAX`] that are known to have ended, [`LINKS_MAX`] links, and
 //!   the keys of `keys.rs`.
-//! - A deleted account has none of these, and there is no such user. Sessions and links are a user's.
+//! - A deleted account has none of these, and no user record. Only registered users have sessions and links.
 
 pub(crate) mod keys;
 
@@ -45,14 +43,14 @@ use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
 use crate::request::{refuse, require};
 
-/// Sessions of one user; one more ends the one that was not used for longest.
+/// Limit of sessions of one user. One more ends the least recently used.
 pub const SESSIONS_MAX: usize = 16;
-/// Limit of remembered sessions that ended under the current password; past it the first is forgotten. All may end at
-/// once, and as many again while a request is under way.
+/// Limit of tombstones of sessions that ended under the current password; beyond it, the oldest is dropped. All
+/// sessions may end at once, and as many again while a request is in flight.
 pub const ENDED_MAX: usize = 2 * SESSIONS_MAX;
-/// Links of one user: one of each purpose.
+/// Limit of links of one user: one for each purpose.
 pub const LINKS_MAX: usize = 2;
-/// Time in which the exchange of a session's secret may be repeated without a key.
+/// Time in which the rotation of a session's secret may be retried without an idempotency key.
 pub const GRACE_MS: u64 = 10_000;
 
 /// Data of a user's account, apart from their profile.
@@ -66,9 +64,9 @@ pub struct Account {
     pub links: BTreeMap<Purpose, Link>,
     /// The user was deleted, and the ID is never given to another.
     pub deleted: bool,
-    /// API keys of the user. Users of other issuers, who are not registered here, have them too.
+    /// API keys of the user. Users of external identity providers have them too, though they are not registered here.
     pub api_keys: Keys,
-    /// The user wants to hear of their tickets by text messages too.
+    /// True if the user also wants notifications by SMS.
     pub texts: bool,
     /// Sessions that ended since the password was set, in that order: none of them is started again.
     pub ended: Vec<u128>,
@@ -109,7 +107,7 @@ impl Account {
         over.into_iter().for_each(|id| self.end_session(id));
     }
 
-    /// The session that was not used for longest.
+    /// Returns the least recently used session.
     fn oldest(&self) -> Option<u128> {
         let by_use = |(id, session): &(&u128, &Session)| (session.used_ms, **id);
         self.sessions.iter().min_by_key(by_use).map(|(id, _)| *id)
@@ -170,7 +168,7 @@ impl Directory {
         let now_ms = outbox.clock.now_ms;
         let account = self.accounts.entry(user).or_default();
         require(account.passwords == passwords, ErrorCode::CredentialsChanged)?;
-        // The same request again, perhaps after the session went on.
+        // A retry, possibly after the secret was rotated.
         if account.sessions.contains_key(&id) {
             return Ok(Reply::Done);
         }
@@ -185,11 +183,11 @@ impl Directory {
         let session =
             Session { secret, before: None, started_ms: now_ms, used_ms: now_ms, until_ms };
         account.sessions.insert(id, session);
-        self.account_touched(outbox, user);
+        self.touch_account(outbox, user);
         Ok(Reply::Done)
     }
 
-    /// Exchanges the session's secret for `to`. Returns true if the session goes on.
+    /// Rotates the session's secret to `to`. Returns true if the session is still valid.
     fn rotate_session(
         &mut self,
         outbox: &mut Outbox,
@@ -204,7 +202,7 @@ impl Directory {
         let Some(session) = account.sessions.get_mut(&id) else { return false };
         if session.until_ms <= now_ms {
             account.end_session(id);
-            self.account_touched(outbox, user);
+            self.touch_account(outbox, user);
             return false;
         }
         if session.secret == from {
@@ -212,15 +210,14 @@ impl Directory {
             session.secret = to;
             session.used_ms = now_ms;
             session.until_ms = now_ms.saturating_add(ttl_ms);
-            self.account_touched(outbox, user);
+            self.touch_account(outbox, user);
             return true;
         }
         let asked_again = session.before == Some(from) && session.secret == to;
         if asked_again && (keyed || now_ms.saturating_sub(session.used_ms) <= GRACE_MS) {
             return true;
         }
-        // An exchanged secret is used again, and not by a repeated request: one of its two holders is a thief, and it
-        // is unknown which.
+        // A rotated secret is reused, and not by a retry: one of its two holders is a thief, and it is unknown which.
         account.end_session(id);
         self.account_changed(outbox, user);
         false
@@ -253,7 +250,7 @@ impl Directory {
         let same = doc.password_hash == password_hash;
         match proof {
             Proof::Passwords(seen) if seen == account.passwords => {}
-            // The same request again.
+            // A retry.
             Proof::Passwords(seen) if seen.saturating_add(1) == account.passwords && same => {
                 return Ok(Reply::Done);
             }
@@ -262,7 +259,7 @@ impl Directory {
                 let link = account.links.get_mut(&Purpose::Reset);
                 match link.filter(|link| link.secret == secret) {
                     Some(link) if link.used && same => return Ok(Reply::Done),
-                    Some(link) if is_good(link, now_ms) => link.used = true,
+                    Some(link) if is_usable(link, now_ms) => link.used = true,
                     Some(_) | None => return refuse(ErrorCode::LinkUnknown),
                 }
                 // Reading the email proves that the address is the user's.
@@ -301,7 +298,7 @@ impl Directory {
         // A repeated request must not make a used link valid again, or valid for longer than promised.
         if account.links.get(&purpose).is_none_or(|link| link.secret != secret) {
             account.links.insert(purpose, Link { secret, until_ms, used: false });
-            self.account_touched(outbox, user);
+            self.touch_account(outbox, user);
         }
         Ok(Reply::Done)
     }
@@ -314,7 +311,7 @@ impl Directory {
         let link = account.links.get_mut(&Purpose::Verify);
         match link.filter(|link| link.secret == *secret) {
             Some(link) if link.used => return Ok(Reply::Done),
-            Some(link) if is_good(link, now_ms) => link.used = true,
+            Some(link) if is_usable(link, now_ms) => link.used = true,
             Some(_) | None => return refuse(ErrorCode::LinkUnknown),
         }
         if account.verified_ms == 0 {
@@ -369,21 +366,21 @@ impl Directory {
         Ok(Reply::Done)
     }
 
-    /// Returns true if the id was that of a user who is gone.
+    /// Returns true if the user was deleted.
     pub(crate) fn is_deleted(&self, user: UserId) -> bool {
         self.accounts.get(&user).is_some_and(|account| account.deleted)
     }
 
     fn account_changed(&mut self, outbox: &mut Outbox, user: UserId) {
         outbox.note(ChangeKind::UserChanged { user });
-        self.account_touched(outbox, user);
+        self.touch_account(outbox, user);
     }
 
-    fn account_touched(&mut self, outbox: &mut Outbox, user: UserId) {
+    fn touch_account(&mut self, outbox: &mut Outbox, user: UserId) {
         outbox.touch(RecordKey::Account(user));
     }
 
-    /// A user who never signed in has no record, and is shown as an account in which nothing happened.
+    /// Returns a user's account. A user who never signed in has no record, and gets an empty one.
     pub(crate) fn account(&self, clock: Clock, user: UserId) -> AccountView {
         let Some(account) = self.accounts.get(&user) else { return AccountView::default() };
         let alive = |(_, session): &(&u128, &Session)| session.until_ms > clock.now_ms;
@@ -398,7 +395,7 @@ impl Directory {
             verified_ms: account.verified_ms,
             deleted: account.deleted,
             sessions: account.sessions.iter().filter(alive).map(view).collect(),
-            api_keys: keys::shown(&account.api_keys),
+            api_keys: keys::active(&account.api_keys),
             texts: account.texts,
         }
     }
@@ -424,6 +421,6 @@ impl Directory {
     }
 }
 
-fn is_good(link: &Link, now_ms: u64) -> bool {
+fn is_usable(link: &Link, now_ms: u64) -> bool {
     !link.used && link.until_ms > now_ms
 }

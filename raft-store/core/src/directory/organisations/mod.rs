@@ -8,21 +8,20 @@
 //! An organisation is stored in the shard of its own id; events and venues refer to it. The servers decide what a role
 //! allows with those. This module decides who may change the organisation itself: its owners, and the cluster, for its
 //! administrators. The code handles these failures:
-//! - Nobody is left who may ask others in: the last owner can't leave, nor become something else. Only a user
-//!   who is alone in it, and whose account ends, may be taken out; nobody is left whom it could lock out, and
-//!   the first to come in again must be an owner.
-//! - An email is read twice, or by somebody who was removed since: an invitation is good once. It stays
-//!   until its time is over, so that the same request again is answered as the first was.
-//! - A user looks for their organisations, which are in other shards: their own shard keeps a note of each. It
-//!   says where to look, not who is a member, so that a note which comes late does no harm.
+//! - No owner would be left: the last owner can neither leave nor change their role. The exception is a sole member
+//!   whose account is deleted. The next member to join must then be an owner.
+//! - An invitation is used twice, or by a member who was removed since: it is valid once. It is stored until it
+//!   expires, so that a retry gets the first answer.
+//! - A user lists their organisations, which are in other shards: the user's shard keeps an index of them. The index
+//!   only says where to look, so a stale entry does no harm.
 //!
 //! Changes carry ids of users, never addresses.
 //!
 //! Invariants:
 //! - An organisation that has members has an owner.
-//! - At most [`MEMBERS_MAX`] members, [`INVITATIONS_MAX`] open invitations, and the keys of `accounts/keys.rs`;
-//!   without members no key is good, and nobody is called (`webhooks.rs`).
-//! - A deleted user has no notes.
+//! - At most [`MEMBERS_MAX`] members, [`INVITATIONS_MAX`] open invitations, and the keys of `accounts/keys.rs`. An
+//!   organisation without members has no valid API key and no webhook.
+//! - A deleted user has no entries in the index of memberships.
 
 pub mod receipt_numbers;
 pub mod shifts;
@@ -51,9 +50,9 @@ use crate::request::{PAGE_MAX, after, refuse, require};
 pub const MEMBERS_MAX: usize = 256;
 /// Limit of invitations that can still be accepted.
 pub const INVITATIONS_MAX: usize = 64;
-/// Limit of used or withdrawn invitations, kept for the repeats of their requests. Past it the first to expire goes.
+/// Limit of used or withdrawn invitations, which are kept to answer retries. Beyond it, the first to expire is dropped.
 const CLOSED_MAX: usize = 256;
-/// Limit of organisations noted for one user. Members of more have to know them by name.
+/// Limit of organisations in one user's index. A member of more must know their IDs.
 pub const MEMBERSHIPS_MAX: usize = 256;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,16 +71,16 @@ pub struct Organisation {
 /// Change that a command made, if any.
 type Changed = Result<Option<OrganisationChange>, Refusal>;
 
-/// Returns the refusal for when there are `most` of something already.
-fn full(most: usize) -> Refusal {
+/// Returns the refusal for a limit that is reached.
+fn limit_reached(most: usize) -> Refusal {
     Refusal { limit: most as u64, ..Refusal::of(ErrorCode::OrganisationFull) }
 }
 
 impl Organisation {
     /// Applies a command of `principal` to an existing organisation.
-    fn obey(&mut self, now_ms: u64, principal: UserId, command: &OrganisationCommand) -> Changed {
+    fn apply(&mut self, now_ms: u64, principal: UserId, command: &OrganisationCommand) -> Changed {
         let is_owner = self.members.get(&principal) == Some(&MemberRole::Owner);
-        let leads = is_owner || principal == SYSTEM;
+        let may_manage = is_owner || principal == SYSTEM;
         match command {
             OrganisationCommand::Accept { organisation, invitation, secret, user }
                 if principal == *user || principal == SYSTEM =>
@@ -89,28 +88,30 @@ impl Organisation {
                 self.accept(*organisation, now_ms, *invitation, secret, *user)
             }
             // Everybody may leave.
-            OrganisationCommand::Remove { organisation, user } if leads || principal == *user => {
+            OrganisationCommand::Remove { organisation, user }
+                if may_manage || principal == *user =>
+            {
                 self.remove(*organisation, now_ms, *user, principal)
             }
-            OrganisationCommand::Rename { organisation, name } if leads => {
+            OrganisationCommand::Rename { organisation, name } if may_manage => {
                 let same = std::mem::replace(&mut self.name, name.clone()) == *name;
                 let organisation = *organisation;
                 Ok((!same).then_some(OrganisationChange::Changed { organisation }))
             }
-            OrganisationCommand::SetLegal { organisation, legal } if leads => {
+            OrganisationCommand::SetLegal { organisation, legal } if may_manage => {
                 let same = std::mem::replace(&mut self.legal, legal.as_ref().clone()) == **legal;
                 let organisation = *organisation;
                 Ok((!same).then_some(OrganisationChange::Changed { organisation }))
             }
-            OrganisationCommand::SetLanguage { organisation, language } if leads => {
+            OrganisationCommand::SetLanguage { organisation, language } if may_manage => {
                 let same = std::mem::replace(&mut self.language, language.clone()) == *language;
                 let organisation = *organisation;
                 Ok((!same).then_some(OrganisationChange::Changed { organisation }))
             }
-            OrganisationCommand::Invite { organisation, invitation, invite } if leads => {
+            OrganisationCommand::Invite { organisation, invitation, invite } if may_manage => {
                 self.invite(*organisation, now_ms, *invitation, invite)
             }
-            OrganisationCommand::Withdraw { organisation, invitation } if leads => {
+            OrganisationCommand::Withdraw { organisation, invitation } if may_manage => {
                 let known = self.invitations.get_mut(invitation);
                 let open = known.filter(|known| known.is_open());
                 let organisation = *organisation;
@@ -119,15 +120,15 @@ impl Organisation {
                     OrganisationChange::Changed { organisation }
                 }))
             }
-            OrganisationCommand::SetRole { organisation, user, role } if leads => {
+            OrganisationCommand::SetRole { organisation, user, role } if may_manage => {
                 self.set_role(*organisation, *user, *role)
             }
-            OrganisationCommand::SetApiKey { organisation, key, grant } if leads => {
+            OrganisationCommand::SetApiKey { organisation, key, grant } if may_manage => {
                 let organisation = *organisation;
                 let changed = keys::change(&mut self.api_keys, now_ms, *key, grant.as_deref())?;
                 Ok(changed.then_some(OrganisationChange::Changed { organisation }))
             }
-            OrganisationCommand::SetWebhook { organisation, webhook, endpoint } if leads => {
+            OrganisationCommand::SetWebhook { organisation, webhook, endpoint } if may_manage => {
                 let (organisation, endpoint) = (*organisation, endpoint.as_deref());
                 let changed = webhooks::change(&mut self.webhooks, now_ms, *webhook, endpoint)?;
                 Ok(changed.then_some(OrganisationChange::Changed { organisation }))
@@ -161,13 +162,13 @@ impl Organisation {
     ) -> Changed {
         let live = |known: &&Invitation| known.until_ms > now_ms;
         if let Some(known) = self.invitations.get(&invitation).filter(live) {
-            // A repeated request must not make a used email valid again.
+            // A retry must not make a used invitation valid again.
             let same = known.secret == invite.secret;
             return if same { Ok(None) } else { Err(Refusal::of(ErrorCode::IdempotencyKeyReused)) };
         }
         let open = self.invitations.values().filter(live).filter(|known| known.is_open());
         if open.count() >= INVITATIONS_MAX {
-            return Err(full(INVITATIONS_MAX));
+            return Err(limit_reached(INVITATIONS_MAX));
         }
         // Nothing was changed until here, so a refusal needs no write.
         self.invitations.retain(|_, known| known.until_ms > now_ms);
@@ -200,13 +201,13 @@ impl Organisation {
         }
         require(known.is_open(), ErrorCode::InvitationUnknown)?;
         if !is_member && self.members.len() >= MEMBERS_MAX {
-            return Err(full(MEMBERS_MAX));
+            return Err(limit_reached(MEMBERS_MAX));
         }
         if self.members.is_empty() && known.role != MemberRole::Owner {
             return Err(Refusal::of(ErrorCode::LastOwner));
         }
         known.email.clear();
-        // Somebody who is a member already keeps their role: only owners change that.
+        // An existing member keeps their role: only owners change roles.
         if is_member {
             return Ok(Some(OrganisationChange::Changed { organisation }));
         }
@@ -237,9 +238,9 @@ impl Organisation {
         user: UserId,
         principal: UserId,
     ) -> Changed {
-        // A user whose account ends may leave if nobody is left behind.
-        let is_alone = principal == SYSTEM && self.members.len() == 1;
-        require(is_alone || !self.is_last_owner(user), ErrorCode::LastOwner)?;
+        // The last owner may be removed if their account is deleted and they are the only member.
+        let is_sole_member_deleted = principal == SYSTEM && self.members.len() == 1;
+        require(is_sole_member_deleted || !self.is_last_owner(user), ErrorCode::LastOwner)?;
         let gone = self.members.remove(&user).is_some();
         if gone && self.members.is_empty() {
             keys::revoke_all(&mut self.api_keys, now_ms);
@@ -311,7 +312,7 @@ impl Directory {
         let Some(organisation) = self.organisations.get_mut(&id) else {
             return refuse(ErrorCode::OrganisationNotFound);
         };
-        if let Some(change) = organisation.obey(outbox.clock.now_ms, principal, command)? {
+        if let Some(change) = organisation.apply(outbox.clock.now_ms, principal, command)? {
             self.organisation_changed(outbox, id, change);
         }
         Ok(Reply::Done)
@@ -329,7 +330,7 @@ impl Directory {
             return refuse(ErrorCode::NotAllowed);
         }
         if let Some(known) = self.organisations.get(&organisation) {
-            // Ids are made from the request, so the same id and name is the same request again.
+            // IDs are derived from the request, so the same ID and name mean a retry.
             let same = known.name == name;
             return if same { Ok(Reply::Done) } else { refuse(ErrorCode::IdempotencyKeyReused) };
         }
@@ -360,8 +361,8 @@ impl Directory {
         outbox.touch(RecordKey::Organisation(id));
     }
 
-    /// Notes a membership. Adds no change to the feed: the process that follows the feed to bring notes would
-    /// otherwise make work for itself.
+    /// Updates a user's index of memberships. Adds no change to the feed, since the consumer that sends these updates
+    /// would then read its own output.
     fn note_membership(
         &mut self,
         outbox: &mut Outbox,
@@ -376,16 +377,16 @@ impl Directory {
             return Ok(Reply::Done);
         }
         let mut notes = self.memberships.remove(&user).unwrap_or_default();
-        let news = match notes.get(&organisation) {
+        let is_newer = match notes.get(&organisation) {
             Some(&known) => known < revision,
             None => member && notes.len() < MEMBERSHIPS_MAX,
         };
-        if news && member {
+        if is_newer && member {
             notes.insert(organisation, revision);
-        } else if news {
+        } else if is_newer {
             notes.remove(&organisation);
         }
-        if news {
+        if is_newer {
             outbox.touch(RecordKey::Memberships(user));
         }
         if !notes.is_empty() {
@@ -394,7 +395,7 @@ impl Directory {
         Ok(Reply::Done)
     }
 
-    /// Deletes the notes of a deleted user, who looks for nothing any more.
+    /// Deletes the index of memberships of a deleted user.
     pub(crate) fn drop_memberships(&mut self, outbox: &mut Outbox, user: UserId) {
         if self.memberships.remove(&user).is_some() {
             outbox.touch(RecordKey::Memberships(user));
@@ -416,8 +417,8 @@ impl Directory {
             created_ms: it.created_ms,
             members: it.members.iter().map(|(&user, &role)| (user, role)).collect(),
             invitations: invitations.map(|(&id, known)| (id, known.clone())).collect(),
-            api_keys: keys::shown(&it.api_keys),
-            webhooks: webhooks::shown(&it.webhooks),
+            api_keys: keys::active(&it.api_keys),
+            webhooks: webhooks::active(&it.webhooks),
             legal: it.legal.clone(),
             language: it.language.clone(),
         }
@@ -444,7 +445,7 @@ impl Directory {
         (page, rest.next().is_some())
     }
 
-    /// Returns the organisations that a user may be in: only their own records say for sure.
+    /// Returns the organisations in a user's index. It may be stale: each organisation's own record is authoritative.
     pub(crate) fn memberships(&self, user: UserId) -> Vec<OrganisationId> {
         self.memberships.get(&user).map(|notes| notes.keys().copied().collect()).unwrap_or_default()
     }

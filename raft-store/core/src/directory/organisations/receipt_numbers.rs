@@ -1,6 +1,6 @@
 //! Running numbers of receipts and credit notes, by seller and year, without gaps.
 //!
-//! A number belongs to a receipt for good. It is given to receipts that are kept already (`payments/receipts.rs`). The code
+//! A receipt's number never changes. Only receipts that are already stored get one (`payments/receipts.rs`). The code
 //! handles these failures:
 //! - The answer is lost, or two servers ask for the same receipt: it has its number, and gets no other.
 //! - A receipt of last year gets its number in January: it is the next one of last year.
@@ -22,7 +22,7 @@ use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
 use crate::request::refuse;
 
-/// A receipt that has a number, by its booking and its place there.
+/// Identifies a receipt by its booking and its position among the booking's receipts.
 pub type Numbered = (BookingId, u32);
 
 /// The numbers of one seller.
@@ -78,7 +78,7 @@ impl Directory {
         Ok(Reply::Done)
     }
 
-    /// Numbers of the receipts of one booking, by their places.
+    /// Returns the numbers of one booking's receipts, by their positions.
     pub(crate) fn paper_numbers(
         &self,
         seller: OrganisationId,

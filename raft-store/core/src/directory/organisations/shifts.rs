@@ -5,12 +5,12 @@
 //!   shard of the seller  OpenShift (sums of all tills, float) --> open --CloseShift (sums again, count)--> closed
 //! ```
 //!
-//! A shift took the difference between its two sums. The code handles these failures:
+//! A shift's revenue is the difference between its closing and opening sums. The code handles these failures:
 //! - An answer is lost: a shift has the key of the request that opened it, and knows the one that closed it.
 //! - Two shifts share a drawer: a clerk has one open shift of a seller and currency.
 //! - The clerk sells while the shift is being closed: the sale is in its sums or not, never twice.
-//! - Events are archived, and feeds end: tills are kept apart from both.
-//! - Logs of before have sales at the desk: only a till that was opened counts, so they lead to the same state.
+//! - Events are archived, and feeds are truncated: tills are stored apart from both.
+//! - Old logs have desk sales without tills: only an opened till counts sales, so replaying them gives the same state.
 //!
 //! Invariants:
 //! - A till only grows.
@@ -30,7 +30,7 @@ use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
 use crate::request::refuse;
 
-/// Shifts of one answer.
+/// Limit of shifts in one answer.
 pub const SHIFTS_MAX: usize = 1_000;
 
 /// Seller (0: no organisation), clerk, currency.
@@ -108,7 +108,7 @@ impl Directory {
         its.map(|(&(_, clerk, currency), &till)| (clerk, currency, till)).collect()
     }
 
-    /// Shifts of one clerk or of all that were opened in this time, the newest first; [`SHIFTS_MAX`] at most.
+    /// Returns the shifts that were opened in this period, of one clerk or of all, the newest first.
     pub(crate) fn shifts(
         &self,
         seller: OrganisationId,

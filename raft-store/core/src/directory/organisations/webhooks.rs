@@ -1,18 +1,18 @@
-//! Webhooks: endpoints that are told what happened to an organisation's events, and how far each was told.
+//! Webhooks: endpoints that receive the changes of an organisation's events, and the delivery progress of each.
 //!
 //! ```text
-//!   in step --Missed--> late --CaughtUp to all that was missed--> in step
-//!                        '--nothing was taken for days--> disabled, until somebody enables it
+//!   current --Missed--> lagging --CaughtUp to all that was missed--> current
+//!                        '--no delivery succeeds for days--> disabled, until somebody enables it
 //! ```
 //!
 //! The servers that call an endpoint report the results. Missed changes are not stored here, but read from the feeds
 //! again: there is one [`Late`] for each shard. The code handles these failures:
-//! - One server reports that an endpoint caught up, while another passes it over since it was late a moment ago: what
-//!   is passed over is reported as missed too, and it has caught up only once it is behind all of that.
-//! - Two owners change an endpoint at once: each change needs the edition before it, so that none is lost unseen.
-//! - The request that made an endpoint comes again after it was taken away: what is left of it refuses that.
+//! - One server reports that an endpoint caught up, while another still skips it as lagging: skipped changes are
+//!   reported as missed too, and the endpoint has caught up only once it has received all of them.
+//! - Two owners change an endpoint at once: each change must name the next edition, so no update is lost.
+//! - The request that created an endpoint is repeated after its removal: the tombstone refuses it.
 //!
-//! Invariant: what came up to `after` was taken or given up, and `after < until`.
+//! Invariant: all changes up to `after` were delivered or abandoned, and `after < until`.
 
 use std::collections::BTreeMap;
 
@@ -21,39 +21,39 @@ use rowlock_proto::ids::{OrganisationId, UserId};
 use rowlock_types::webhooks::{Endpoint, Report, Webhook};
 use rowlock_types::{Answer, OrganisationChange, Refusal, Reply, SYSTEM};
 
-use super::full;
+use super::limit_reached;
 use crate::directory::Directory;
 use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
 use crate::request::refuse;
 
-/// Endpoints of one organisation.
+/// Limit of endpoints of one organisation.
 pub const WEBHOOKS_MAX: usize = 8;
-/// Limit of tombstones of removed endpoints. Past it the first is dropped.
-const GONE_MAX: usize = 32;
+/// Limit of tombstones of removed endpoints. Beyond it, the first is dropped.
+const TOMBSTONES_MAX: usize = 32;
 
-/// By their numbers.
+/// Indexed by number.
 pub type Webhooks = BTreeMap<u128, Webhook>;
 
 /// Returns the webhooks that were not removed.
-pub(super) fn shown(webhooks: &Webhooks) -> Vec<(u128, Webhook)> {
+pub(super) fn active(webhooks: &Webhooks) -> Vec<(u128, Webhook)> {
     let here = webhooks.iter().filter(|(_, webhook)| !webhook.is_gone());
     here.map(|(&number, webhook)| (number, webhook.clone())).collect()
 }
 
-fn count_shown(webhooks: &Webhooks) -> usize {
+fn count_active(webhooks: &Webhooks) -> usize {
     webhooks.values().filter(|webhook| !webhook.is_gone()).count()
 }
 
 /// Returns true if there are more than allowed.
 pub(super) fn too_many(webhooks: &Webhooks) -> bool {
-    let here = count_shown(webhooks);
-    here > WEBHOOKS_MAX || webhooks.len() - here > GONE_MAX
+    let here = count_active(webhooks);
+    here > WEBHOOKS_MAX || webhooks.len() - here > TOMBSTONES_MAX
 }
 
-/// Removes all endpoints, since nobody is left who could be told anything.
+/// Removes all endpoints, because the organisation has no members left.
 pub(super) fn remove_all(webhooks: &mut Webhooks, now_ms: u64) {
-    for (number, _) in shown(webhooks) {
+    for (number, _) in active(webhooks) {
         remove(webhooks, now_ms, number);
     }
 }
@@ -62,7 +62,7 @@ fn remove(webhooks: &mut Webhooks, now_ms: u64, number: u128) {
     webhooks.insert(number, Webhook::gone(now_ms));
     let gone = webhooks.iter().filter(|(_, webhook)| webhook.is_gone());
     let first = gone.clone().map(|(&number, webhook)| (webhook.taken_ms, number)).min();
-    if let Some((_, first)) = first.filter(|_| gone.count() > GONE_MAX) {
+    if let Some((_, first)) = first.filter(|_| gone.count() > TOMBSTONES_MAX) {
         webhooks.remove(&first);
     }
 }
@@ -92,8 +92,8 @@ pub(super) fn change(
         known.set(now_ms, endpoint);
         return Ok(true);
     }
-    if count_shown(webhooks) >= WEBHOOKS_MAX {
-        return Err(full(WEBHOOKS_MAX));
+    if count_active(webhooks) >= WEBHOOKS_MAX {
+        return Err(limit_reached(WEBHOOKS_MAX));
     }
     let (late, deliveries) = (BTreeMap::new(), Vec::new());
     let made = Webhook { endpoint: endpoint.clone(), late, taken_ms: 0, deliveries };
@@ -102,8 +102,8 @@ pub(super) fn change(
 }
 
 impl Directory {
-    /// Takes in a report on deliveries. Adds no change to the feed unless the endpoint is disabled: the process that
-    /// follows the feed to call endpoints would otherwise make work for itself.
+    /// Records a delivery report. Adds no change to the feed unless the endpoint is disabled, since the webhook
+    /// dispatcher would then read its own output.
     pub(super) fn report_webhook(
         &mut self,
         outbox: &mut Outbox,
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_passed_over_meanwhile_has_not_caught_up() {
+    fn endpoint_skipped_during_catch_up_is_still_lagging() {
         let mut webhook = webhook();
         let missed = |after, until| report(3, Progress::Missed { after, until }, &[]);
         webhook.hear(1_000, &missed(6, 7));
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn who_takes_nothing_for_days_is_disabled_and_one_message_alone_does_not_do_that() {
+    fn endpoint_is_disabled_only_if_all_deliveries_fail_for_days() {
         let mut silent = webhook();
         silent.hear(0, &report(3, Progress::Missed { after: 6, until: 7 }, &[500]));
         let again = report(3, Progress::CaughtUp { to: 6 }, &[500]);
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_of_what_was_not_seen_is_refused() {
+    fn update_with_wrong_edition_is_refused() {
         let mut webhooks = Webhooks::new();
         let mut set =
             |edition, enabled| change(&mut webhooks, 9, 1, Some(&endpoint(edition, enabled)));
@@ -203,13 +203,13 @@ mod tests {
         for number in 2..=8 {
             assert_eq!(change(&mut webhooks, 9, number, Some(&endpoint(1, true))), Ok(true));
         }
-        assert_eq!(change(&mut webhooks, 9, 9, Some(&endpoint(1, true))), Err(full(8)));
+        assert_eq!(change(&mut webhooks, 9, 9, Some(&endpoint(1, true))), Err(limit_reached(8)));
         assert_eq!(change(&mut webhooks, 9, 8, None), Ok(true));
         assert_eq!(change(&mut webhooks, 9, 8, None), Ok(false));
     }
 
     #[test]
-    fn what_was_taken_away_does_not_come_back_with_the_request_that_made_it() {
+    fn removed_endpoint_is_not_recreated_by_a_retry() {
         let (mut webhooks, made) = (Webhooks::new(), endpoint(1, true));
         for number in 1..=40 {
             assert_eq!(change(&mut webhooks, 9, number, Some(&made)), Ok(true));
@@ -217,7 +217,7 @@ mod tests {
             let refused = Err(Refusal::of(ErrorCode::IdempotencyKeyReused));
             assert_eq!(change(&mut webhooks, 9, number, Some(&made)), refused);
         }
-        assert_eq!((webhooks.len(), shown(&webhooks).len()), (GONE_MAX, 0));
+        assert_eq!((webhooks.len(), active(&webhooks).len()), (TOMBSTONES_MAX, 0));
         assert!(!too_many(&webhooks));
     }
 

@@ -9,7 +9,7 @@ use crate::seats::booking::{Place, Typed};
 /// Tickets held or sold, by standing area, if any, and by the number of their type.
 pub(crate) type Tickets = BTreeMap<(Option<u16>, u8), u32>;
 
-pub(crate) const fn counted_as((place, no): Typed) -> (Option<u16>, u8) {
+pub(crate) const fn ticket_count_key((place, no): Typed) -> (Option<u16>, u8) {
     match place {
         Place::Seat(_) => (None, no),
         Place::Area(area) => (Some(area), no),

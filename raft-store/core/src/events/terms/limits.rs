@@ -43,9 +43,8 @@ pub(crate) fn check_lapsed(limits: Limits, lapsed: u32) -> Result<(), Refusal> {
 }
 
 impl Event {
-    /// Refuses `user` if they may never hold so many places at once, whatever they hold now: then there is nothing to
-    /// wait for.
-    pub(crate) fn check_waiting(&self, user: UserId, count: u32) -> Result<(), Refusal> {
+    /// Refuses a waitlist entry if the user's limits would never allow so many places at once.
+    pub(crate) fn check_waitlist_limits(&self, user: UserId, count: u32) -> Result<(), Refusal> {
         let Some(terms) = self.terms.as_deref() else { return Ok(()) };
         let counts = self.per_user.get(user).unwrap_or_default();
         check_order_size(terms.limits, count)?;

@@ -6,17 +6,18 @@
 //! the time at which they were made.
 //!
 //! Invariants (checked by `sales/terms/audit.rs`):
-//! - A promotion, an access code, a channel or a capacity has no more live bookings or places than it allows.
+//! - No promotion, access code, channel or capacity is used beyond its limit.
 //! - Derived values (uses, places taken, free seats by category) follow from the bookings alone.
 //! - A place that is allocated to a channel is sold through no other: seats by name, places by number.
 //!
 //! The code handles these failures:
-//! - Two buyers, one use left of a code: uses are counted where seats are given, so the second is refused.
-//! - A hold that is due still counts as a use: of an event with terms, due holds are retired first. Where
-//!   they are too many for one log entry, nobody is refused for what they use: the answer is to try again.
+//! - Two buyers race for the last use of a code: uses are counted when seats are granted, so the second is refused.
+//! - A due hold still counts as a use, so an event with terms retires its due holds first. If they are too many for one
+//!   log entry, the refusal is *overloaded*, and the client retries.
 //! - Prices or fees change under a cart: a booking keeps its prices and the fees it was made under.
-//! - A late success comes back when its promotion is used up: the money goes back instead.
-//! - A presale is over, and nobody thinks of what was allocated to it: it goes back to all by itself (`sales/terms/closing.rs`).
+//! - A payment succeeds late, when its promotion is used up: it is refunded.
+//! - A presale ends with places still allocated to it: they go on general sale automatically
+//!   (`sales/terms/closing.rs`).
 
 pub(crate) mod days;
 pub(crate) mod limits;

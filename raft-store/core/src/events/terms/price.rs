@@ -43,15 +43,15 @@ pub(super) fn sum(places: &[Priced]) -> u64 {
 }
 
 /// Returns the places that a fee or a promotion for `categories` applies to.
-fn those_in(places: &[Priced], categories: &[u8]) -> Vec<Priced> {
+fn in_categories(places: &[Priced], categories: &[u8]) -> Vec<Priced> {
     let fits = |category: Option<u8>| {
         categories.is_empty() || category.is_some_and(|it| categories.contains(&it))
     };
     places.iter().copied().filter(|&(category, _)| fits(category)).collect()
 }
 
-/// The same as a discount: what is left is rounded up to a multiple of `step`.
-fn part_off(amount: u64, hundredths: u32, step: u64) -> u64 {
+/// Returns a percentage discount. The remaining price is rounded up to a multiple of `step`.
+fn percentage_discount(amount: u64, hundredths: u32, step: u64) -> u64 {
     let rest = u128::from(amount) * u128::from(WHOLE.saturating_sub(hundredths));
     let rest = rest.div_ceil(u128::from(WHOLE) * u128::from(step)) * u128::from(step);
     amount.saturating_sub(u64::try_from(rest).unwrap_or(u64::MAX))
@@ -59,8 +59,8 @@ fn part_off(amount: u64, hundredths: u32, step: u64) -> u64 {
 
 fn discount(discount: Discount, places: &[Priced], step: u64) -> u64 {
     match discount {
-        Discount::Share(hundredths) => part_off(sum(places), hundredths, 1),
-        Discount::RoundedShare(hundredths) => part_off(sum(places), hundredths, step),
+        Discount::Share(hundredths) => percentage_discount(sum(places), hundredths, 1),
+        Discount::RoundedShare(hundredths) => percentage_discount(sum(places), hundredths, step),
         Discount::PerPlace(most) => {
             places.iter().fold(0, |sum, (_, price)| sum.saturating_add(most.min(*price)))
         }
@@ -75,14 +75,14 @@ pub(super) fn discount_on(
     places: &[Priced],
     step: u64,
 ) -> u64 {
-    let some = those_in(some, &promotion.categories);
+    let some = in_categories(some, &promotion.categories);
     match promotion.discount {
         Discount::Share(_) | Discount::RoundedShare(_) | Discount::PerPlace(_) => {
             discount(promotion.discount, &some, step)
         }
         // One discount for all these places: each gets a share in proportion to its price.
         Discount::PerBooking(_) => {
-            let all = those_in(places, &promotion.categories);
+            let all = in_categories(places, &promotion.categories);
             let off = u128::from(discount(promotion.discount, &all, step)) * u128::from(sum(&some));
             let part = off.checked_div(u128::from(sum(&all))).unwrap_or(0);
             u64::try_from(part).unwrap_or(u64::MAX)
@@ -91,7 +91,7 @@ pub(super) fn discount_on(
 }
 
 pub(super) fn fee(fee: &Fee, places: &[Priced], promotion: Option<&Promotion>, step: u64) -> u64 {
-    let its = those_in(places, &fee.categories);
+    let its = in_categories(places, &fee.categories);
     match fee.kind {
         _ if its.is_empty() => 0,
         FeeKind::PerPlace(minor) => minor.saturating_mul(its.len() as u64),
@@ -108,7 +108,11 @@ impl Terms {
     pub(crate) fn price(&self, under: BookingTerms, places: &[Priced], currency: [u8; 3]) -> Price {
         let (promotion, steps) = (self.promotion(under.promotion), steps(&currency));
         let off = promotion.map_or(0, |promotion| {
-            discount(promotion.discount, &those_in(places, &promotion.categories), steps.charged)
+            discount(
+                promotion.discount,
+                &in_categories(places, &promotion.categories),
+                steps.charged,
+            )
         });
         let version = usize::from(under.fees).checked_sub(1);
         let fees =

@@ -15,7 +15,7 @@ use super::Terms;
 use super::price::{Price, Priced, discount_on, fee, sum};
 
 /// Returns the index of the first tax that fits; taxes at the same rate count as one.
-fn place_of(taxes: &[Tax], fits: impl Fn(&Tax) -> bool) -> Option<usize> {
+fn tax_index(taxes: &[Tax], fits: impl Fn(&Tax) -> bool) -> Option<usize> {
     let first = taxes.iter().find(|tax| fits(tax))?;
     taxes.iter().position(|tax| tax.is_at(first))
 }
@@ -26,7 +26,7 @@ fn signed(minor: u64) -> i64 {
 
 impl Price {
     /// Returns the same price with its taxes. The discount at each rate is the one on the places at that rate, so that
-    /// giving up a place can't make the others dearer.
+    /// giving up a place can't make the others more expensive.
     pub(super) fn taxed(
         mut self,
         taxes: &[Tax],
@@ -39,13 +39,13 @@ impl Price {
         let rates = (0..taxes.len()).map(Some).chain([None]);
         for at in rates {
             let is_its =
-                |category: Option<u8>| place_of(taxes, |tax| tax.is_on_place(category)) == at;
+                |category: Option<u8>| tax_index(taxes, |tax| tax.is_on_place(category)) == at;
             let its: Vec<Priced> = places.iter().copied().filter(|it| is_its(it.0)).collect();
             let discount = promotion
                 .map_or(0, |promotion| discount_on(promotion, &its, places, steps.charged));
             off += discount;
             let Some(tax) = at.and_then(|at| taxes.get(at)) else { continue };
-            let its_fees = fees.iter().filter(|it| place_of(taxes, |tax| tax.is_on_fee(it)) == at);
+            let its_fees = fees.iter().filter(|it| tax_index(taxes, |tax| tax.is_on_fee(it)) == at);
             let its_fees = its_fees.map(|it| fee(it, places, promotion, steps.charged));
             let paid = its_fees.fold(sum(&its).saturating_sub(discount), u64::saturating_add);
             if paid == 0 {
@@ -77,7 +77,7 @@ impl Price {
         self
     }
 
-    /// Returns the taxes on the places that go, if `rest` is left.
+    /// Returns the taxes on the places that are given up. `rest` is the price of the others.
     pub(crate) fn taxes_without(&self, rest: &Self) -> Vec<TaxLine> {
         let mut lines = self.taxes.clone();
         for left in &rest.taxes {

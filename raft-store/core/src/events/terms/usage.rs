@@ -1,11 +1,11 @@
-//! Usage of an event's terms by live bookings: counted where places are given and come back.
+//! Usage of an event's terms by live bookings, updated whenever places are taken or freed.
 
 use std::collections::BTreeMap;
 
 use rowlock_proto::ids::UserId;
 use rowlock_types::BookingTerms;
 
-use super::days::{Tickets, counted_as};
+use super::days::{Tickets, ticket_count_key};
 use crate::events::event::Event;
 use crate::seats::booking::{Place, Places};
 use crate::seats::layout::Layout;
@@ -64,11 +64,12 @@ impl Event {
     pub(crate) fn count_places(&mut self, places: &Places, by: BookingTerms, take: bool) {
         let Some(terms) = self.terms.as_deref_mut() else { return };
         for &it in &places.typed {
-            step(&mut terms.used.tickets, counted_as(it), 1, take);
+            step(&mut terms.used.tickets, ticket_count_key(it), 1, take);
         }
         if by.channel != 0 {
             step(&mut terms.used.places, by.channel, places.count(), take);
-            for (category, count) in unnamed(&self.layout, &terms.allocated, places) {
+            for (category, count) in unallocated_by_category(&self.layout, &terms.allocated, places)
+            {
                 step(&mut terms.used.quotas, (by.channel, category), count, take);
             }
         }
@@ -135,13 +136,15 @@ impl Event {
             fresh.count_booking(by, booking.user, true);
             let places = booking.places();
             for &it in &places.typed {
-                step(&mut fresh.tickets, counted_as(it), 1, true);
+                step(&mut fresh.tickets, ticket_count_key(it), 1, true);
             }
             if by.channel == 0 {
                 continue;
             }
             step(&mut fresh.places, by.channel, places.count(), true);
-            for (category, count) in unnamed(&self.layout, &terms.allocated, &places) {
+            for (category, count) in
+                unallocated_by_category(&self.layout, &terms.allocated, &places)
+            {
                 step(&mut fresh.quotas, (by.channel, category), count, true);
             }
         }
@@ -155,7 +158,7 @@ impl Event {
         fresh
     }
 
-    pub(crate) fn count_terms_again(&mut self) {
+    pub(crate) fn rebuild_terms_usage(&mut self) {
         let used = self.recount();
         if let Some(terms) = self.terms.as_deref_mut() {
             terms.used = used;
@@ -170,7 +173,7 @@ impl Event {
 }
 
 /// Places by category, without the seats that are allocated by name.
-pub(crate) fn unnamed(
+pub(crate) fn unallocated_by_category(
     layout: &Layout,
     allocated: &BTreeMap<u32, u8>,
     places: &Places,

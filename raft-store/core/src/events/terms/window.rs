@@ -78,8 +78,7 @@ pub(crate) fn check_sale(
     check_window(event, clock_ms, code)
 }
 
-/// Refuses unless the event is in a state in which anything is sold. A pause is for those who buy on their own: the
-/// desk goes on.
+/// Refuses unless the event is on sale. A pause stops online sales only, not those at the desk.
 pub(crate) fn check_state(event: &Event, clock_ms: u64, desk: bool) -> Result<(), Refusal> {
     match event.state_at(clock_ms) {
         EventState::Published => Ok(()),

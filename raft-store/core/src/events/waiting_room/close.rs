@@ -20,20 +20,20 @@ impl Outbox {
 impl Context<'_> {
     pub(crate) fn close_waiting_room(&mut self) -> Answer {
         let no = self.event.no();
-        let Some(queue) = self.event.waiting_room.as_deref_mut() else {
+        let Some(room) = self.event.waiting_room.as_deref_mut() else {
             return refuse(ErrorCode::QueueNotFound);
         };
-        if queue.phase == Phase::Closed {
+        if room.phase == Phase::Closed {
             return Ok(Reply::Done);
         }
-        for key in waiting_room_keys(no, queue) {
+        for key in waiting_room_keys(no, room) {
             self.outbox.touch(key);
         }
         let (rules, drawn, admitted) =
-            (queue.rules.clone(), queue.drawn.clone(), queue.counters.admitted);
+            (room.rules.clone(), room.drawn.clone(), room.counters.admitted);
         // Entries are no longer needed here: the feed has them all.
-        *queue = WaitingRoom { phase: Phase::Closed, drawn, ..WaitingRoom::new(rules) };
-        queue.counters.admitted = admitted;
+        *room = WaitingRoom { phase: Phase::Closed, drawn, ..WaitingRoom::new(rules) };
+        room.counters.admitted = admitted;
         self.indexes.waiting_rooms.remove(&self.event.id);
         self.outbox.note_waiting_room(self.event.id, QueueChange::Closed);
         Ok(Reply::Done)
@@ -43,11 +43,11 @@ impl Context<'_> {
 /// Keys of all records of a waiting room.
 pub(crate) fn waiting_room_keys(
     no: EventNo,
-    queue: &WaitingRoom,
+    room: &WaitingRoom,
 ) -> impl Iterator<Item = RecordKey> {
-    let total = queue.total();
+    let total = room.total();
     let passes: std::collections::BTreeSet<u32> =
-        queue.passes.keys().map(|place| place / PASSES_PER_BLOCK).collect();
+        room.passes.keys().map(|position| position / PASSES_PER_BLOCK).collect();
     std::iter::once(RecordKey::Queue(no))
         .chain(
             (0..total.div_ceil(ENTRIES_PER_BLOCK)).map(move |it| RecordKey::QueueEntries(no, it)),

@@ -1,4 +1,4 @@
-//! The order that a draw puts its entries in: a keyed shuffle that is never written down.
+//! The order of a draw: a keyed permutation that is computed on demand and never stored.
 //!
 //! ```text
 //! seed            SHA-256(secret, 32 bytes, then the public value)
@@ -6,13 +6,13 @@
 //! an entry x      stands in column x mod A and line x / A of a table of B lines
 //! round i of 20   i even: column += f(i, line) mod A;  i odd: line += f(i, column) mod B
 //! f(i, v)         the first 8 bytes, big-endian, of SHA-256(seed, i as 1 byte, v as 4 bytes big-endian)
-//! place of x      line * A + column after the rounds; if that is no entry (the table has up to A - 1
-//!                 places more than there are entries), go on with all rounds from there
+//! position of x   line * A + column after the rounds; if that is no entry (the table has up to A - 1
+//!                 cells more than there are entries), go on with all rounds from there
 //! ```
 //!
 //! Every round can be undone, so this is a permutation, and either direction costs at most twenty hashes, whatever the
-//! number of entries: nothing is sorted, and a million entries don't stall a shard. Columns and lines are few, so
-//! there are few different hashes, and each is cached: a crowd that asks for its places again and again costs almost
+//! number of entries: nothing is sorted, and a million entries don't stall a shard. Columns and lines are few, so there
+//! are few different hashes, and each is cached: a crowd that asks for its positions again and again costs almost
 //! nothing.
 //!
 //! Why it is fair: each round adds a number that nobody can predict without the seed, and a different one for each
@@ -102,8 +102,8 @@ impl Draw {
         line * self.columns + column
     }
 
-    /// The place of an entry, both counted from 0. `entry` is below the count.
-    pub(super) fn place(&self, entry: u32) -> u32 {
+    /// The position of an entry, both counted from 0. `entry` is below the count.
+    pub(super) fn position(&self, entry: u32) -> u32 {
         let mut x = self.shuffle(entry);
         // The loop ends: the shuffle is a permutation of the table, so its walk from an entry comes back to that
         // entry, at the latest.
@@ -113,9 +113,9 @@ impl Draw {
         x
     }
 
-    /// The entry in a place.
-    pub(super) fn entry(&self, place: u32) -> u32 {
-        let mut x = self.unshuffle(place);
+    /// The entry in a position.
+    pub(super) fn entry(&self, position: u32) -> u32 {
+        let mut x = self.unshuffle(position);
         while x >= self.count {
             x = self.unshuffle(x);
         }
@@ -141,19 +141,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_place_and_its_entry_lead_to_one_another() {
+    fn position_and_entry_are_inverses() {
         for count in (1..200).chain([1_000, 4_095, 4_096, 4_097, 65_537]) {
             let draw = Draw::new(seed(&[7; 32], &[1, 2]), count);
             let mut seen = BTreeSet::new();
             for entry in 0..count {
-                let place = draw.place(entry);
-                assert_eq!(draw.entry(place), entry);
-                assert!(place < count && seen.insert(place), "of {count}");
+                let position = draw.position(entry);
+                assert_eq!(draw.entry(position), entry);
+                assert!(position < count && seen.insert(position), "of {count}");
             }
         }
         let million = Draw::new([9; 32], 1_000_000);
         for entry in (0..1_000_000).step_by(9_973) {
-            assert_eq!(million.entry(million.place(entry)), entry);
+            assert_eq!(million.entry(million.position(entry)), entry);
         }
     }
 
@@ -165,7 +165,7 @@ mod tests {
             let mut times = BTreeMap::<Vec<u32>, usize>::new();
             for number in 0..draws as u64 {
                 let draw = Draw::new(seed(&[3; 32], &number.to_be_bytes()), count);
-                let order = (0..count).map(|entry| draw.place(entry)).collect();
+                let order = (0..count).map(|entry| draw.position(entry)).collect();
                 *times.entry(order).or_default() += 1;
             }
             assert_eq!(times.len(), orders, "every order of {count} comes up");
@@ -181,12 +181,13 @@ mod tests {
         for number in 0..1_000_u64 {
             let draw = Draw::new(seed(&[4; 32], &number.to_be_bytes()), 1_000);
             for tenth in 0..10_u32 {
-                let place = draw.place(tenth * 100) / 100;
-                *tenths.entry((tenth, place)).or_default() += 1;
+                let position = draw.position(tenth * 100) / 100;
+                *tenths.entry((tenth, position)).or_default() += 1;
             }
         }
         for tenth in 0..10 {
-            let times = (0..10).map(|place| tenths.get(&(tenth, place)).copied().unwrap_or(0));
+            let times =
+                (0..10).map(|position| tenths.get(&(tenth, position)).copied().unwrap_or(0));
             let off = times.map(|times| times.abs_diff(100).pow(2)).sum::<usize>() / 100;
             assert!(off < 30, "chi square {off} of tenth {tenth}");
         }

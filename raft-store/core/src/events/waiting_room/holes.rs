@@ -1,9 +1,9 @@
-//! Empty places of a line, and their number before a given one: a bit a place, and sums of blocks of bits in a Fenwick
-//! tree, so that counting costs a few words and the logarithm of the blocks.
+//! The set of empty positions in a line, with a fast count of those before a given position. It is a bitmap with a
+//! Fenwick tree over its blocks, so a count reads a few words and takes logarithmic time.
 
 const BITS_PER_WORD: u32 = u64::BITS;
 const WORDS_PER_BLOCK: u32 = 16;
-const PLACES_PER_BLOCK: u32 = BITS_PER_WORD * WORDS_PER_BLOCK;
+const POSITIONS_PER_BLOCK: u32 = BITS_PER_WORD * WORDS_PER_BLOCK;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Holes {
@@ -17,9 +17,9 @@ const fn low_bit(i: usize) -> usize {
 }
 
 impl Holes {
-    /// Makes room for places up to and including `place`.
-    fn reach(&mut self, place: u32) {
-        let blocks = (place / PLACES_PER_BLOCK) as usize + 1;
+    /// Makes room for positions up to and including `position`.
+    fn grow_to(&mut self, position: u32) {
+        let blocks = (position / POSITIONS_PER_BLOCK) as usize + 1;
         while self.sums.len() < blocks {
             let i = self.sums.len() + 1;
             let sum = self.blocks_before(i - 1) - self.blocks_before(i - low_bit(i));
@@ -38,23 +38,23 @@ impl Holes {
         sum
     }
 
-    pub(crate) fn contains(&self, place: u32) -> bool {
-        let word = self.words.get((place / BITS_PER_WORD) as usize);
-        word.is_some_and(|word| word >> (place % BITS_PER_WORD) & 1 == 1)
+    pub(crate) fn contains(&self, position: u32) -> bool {
+        let word = self.words.get((position / BITS_PER_WORD) as usize);
+        word.is_some_and(|word| word >> (position % BITS_PER_WORD) & 1 == 1)
     }
 
-    /// Returns false if the place was a hole already.
-    pub(crate) fn insert(&mut self, place: u32) -> bool {
-        if self.contains(place) {
+    /// Returns false if the position was a hole already.
+    pub(crate) fn insert(&mut self, position: u32) -> bool {
+        if self.contains(position) {
             return false;
         }
-        if (place / BITS_PER_WORD) as usize >= self.words.len() {
-            self.reach(place);
+        if (position / BITS_PER_WORD) as usize >= self.words.len() {
+            self.grow_to(position);
         }
-        if let Some(word) = self.words.get_mut((place / BITS_PER_WORD) as usize) {
-            *word |= 1 << (place % BITS_PER_WORD);
+        if let Some(word) = self.words.get_mut((position / BITS_PER_WORD) as usize) {
+            *word |= 1 << (position % BITS_PER_WORD);
         }
-        let mut i = (place / PLACES_PER_BLOCK) as usize + 1;
+        let mut i = (position / POSITIONS_PER_BLOCK) as usize + 1;
         while let Some(sum) = self.sums.get_mut(i - 1) {
             *sum += 1;
             i += low_bit(i);
@@ -62,17 +62,17 @@ impl Holes {
         true
     }
 
-    /// Returns how many places before `place` are empty.
-    pub(crate) fn before(&self, place: u32) -> u32 {
-        let block = (place / PLACES_PER_BLOCK) as usize;
+    /// Returns how many positions before `position` are empty.
+    pub(crate) fn before(&self, position: u32) -> u32 {
+        let block = (position / POSITIONS_PER_BLOCK) as usize;
         let first = block * WORDS_PER_BLOCK as usize;
-        let last = (place / BITS_PER_WORD) as usize;
+        let last = (position / BITS_PER_WORD) as usize;
         let words = self.words.get(first.min(self.words.len())..last.min(self.words.len()));
         let whole: u32 = words.unwrap_or(&[]).iter().map(|word| word.count_ones()).sum();
         let part = self
             .words
             .get(last)
-            .map_or(0, |word| (word & ((1_u64 << (place % BITS_PER_WORD)) - 1)).count_ones());
+            .map_or(0, |word| (word & ((1_u64 << (position % BITS_PER_WORD)) - 1)).count_ones());
         self.blocks_before(block) + whole + part
     }
 }
@@ -84,13 +84,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn counts_are_those_of_a_list() {
+    fn counts_match_a_sorted_set() {
         let mut holes = Holes::default();
         let mut list = std::collections::BTreeSet::new();
         for number in 0..3_000_u64 {
-            // Place numbers grow over time, as in a growing line.
-            let place = u32::try_from(mix64(number) % (1 + number * 7)).unwrap();
-            assert_eq!(holes.insert(place), list.insert(place));
+            // Position numbers grow over time, as in a growing line.
+            let position = u32::try_from(mix64(number) % (1 + number * 7)).unwrap();
+            assert_eq!(holes.insert(position), list.insert(position));
             let at = u32::try_from(mix64(number ^ 0xff) % 25_000).unwrap();
             assert_eq!(holes.before(at) as usize, list.range(..at).count(), "before {at}");
             assert_eq!(holes.contains(at), list.contains(&at));

@@ -1,4 +1,4 @@
-//! The waiting room of an event: who may shop, and in which order.
+//! The waiting room of an event: admits users to the sale in a fair order.
 //!
 //! ```text
 //! opened ──> entries for the draw ──> drawing ──────────────> admitting ──> closed
@@ -13,17 +13,17 @@
 //! orders, which the feed shows.
 //!
 //! The code handles these failures:
-//! - A user enters twice, or a message arrives twice: one place a user, the same answer.
+//! - A user enters twice, or a message arrives twice: one position a user, the same answer.
 //! - A user leaves and comes back: before the draw to the same entry, after it to the end of the line.
-//! - The leader dies, or its clock goes back: admission goes by the replicated clock, and the rate by
-//!   what was admitted, which is in the state.
-//! - A million users: an entry is sixteen bytes and a bit; a place, and how many are ahead, is computed
-//!   when asked for.
+//! - The leader crashes, or its clock goes back: admission goes by the replicated clock, and the rate by what was
+//!   admitted, which is in the state.
+//! - A million users: an entry is sixteen bytes and a bit; a position, and how many are ahead, is computed when asked
+//!   for.
 //!
 //! Invariants (`audit`):
-//! - Places are 0 to the number of entries; entries and places belong to one another one to one.
-//! - Places before `head` were admitted, or left. Positions of those who wait are dense: 1, 2, 3, ...
-//! - `passes` are of places before `head`; a user has at most one entry that waits or shops.
+//! - Positions are 0 to the number of entries; entries and positions belong to one another one to one.
+//! - Positions before `head` were admitted, or left. Positions of those who wait are dense: 1, 2, 3, ...
+//! - `passes` are of positions before `head`; a user has at most one entry that waits or shops.
 
 pub(crate) mod close;
 pub(crate) mod draw;
@@ -41,7 +41,7 @@ use self::holes::Holes;
 pub(crate) const ENTRIES_PER_BLOCK: u32 = 256;
 /// Entries whose `left` bits share one record.
 pub(crate) const LEFT_PER_BLOCK: u32 = 8_192;
-/// Places whose passes share one record.
+/// Positions whose passes share one record.
 pub(crate) const PASSES_PER_BLOCK: u32 = 256;
 
 /// A user who may shop.
@@ -55,9 +55,10 @@ pub struct Pass {
 /// Counters of a waiting room, written apart from entries and passes.
 #[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Counters {
-    /// Number of entries of the draw that were looked at: of those that left before it, the places are known.
+    /// Number of draw entries that were scanned. For those among them that left before the draw, the positions are in
+    /// `holes`.
     pub placed: u32,
-    /// The first place that was not admitted yet.
+    /// The first position that was not admitted yet.
     pub head: u32,
     /// Admissions that are due, in units of 1/60,000: the rate is per minute, and time is in milliseconds.
     pub credit: u64,
@@ -83,14 +84,14 @@ pub struct WaitingRoom {
     pub entries: Vec<UserId>,
     /// Bits by entry number: set if the user gave up while waiting.
     pub left: Vec<u64>,
-    /// By place.
+    /// By position.
     pub passes: BTreeMap<u32, Pass>,
 
     // Derived; rebuilt after a load.
     pub(crate) by_user: BTreeMap<UserId, Latest>,
-    /// Places of those who left, as far as places are known.
+    /// Positions of the users who left, as far as they are known.
     pub(crate) holes: Holes,
-    /// Ends of passes, with their places.
+    /// Ends of passes, with their positions.
     pub(crate) ends: BTreeSet<(u64, u32)>,
     /// Number of entries that wait.
     pub(crate) waiting: u32,
@@ -140,31 +141,31 @@ impl WaitingRoom {
         }
     }
 
-    /// The place of an entry, once it is known.
-    pub fn place(&self, entry: u32) -> Option<u32> {
+    /// The position of an entry, once it is known.
+    pub fn position(&self, entry: u32) -> Option<u32> {
         match (self.phase, &self.draw) {
             (Phase::Entering | Phase::Closed, _) => None,
             _ if entry >= self.drawn.entries => Some(entry),
-            (_, Some(draw)) => Some(draw.place(entry)),
+            (_, Some(draw)) => Some(draw.position(entry)),
             (_, None) => None,
         }
     }
 
-    pub(crate) fn entry_at(&self, place: u32) -> u32 {
+    pub(crate) fn entry_at(&self, position: u32) -> u32 {
         match &self.draw {
-            Some(draw) if place < self.drawn.entries => draw.entry(place),
-            Some(_) | None => place,
+            Some(draw) if position < self.drawn.entries => draw.entry(position),
+            Some(_) | None => position,
         }
     }
 
-    /// Returns how many wait before `place`: a subtraction, however long the line is.
-    pub(crate) fn ahead(&self, place: u32) -> u32 {
+    /// Returns how many wait before `position`: a subtraction, however long the line is.
+    pub(crate) fn ahead(&self, position: u32) -> u32 {
         let head = self.counters.head;
-        let holes = self.holes.before(place) - self.holes.before(head);
-        (place - head) - holes
+        let holes = self.holes.before(position) - self.holes.before(head);
+        (position - head) - holes
     }
 
-    /// Sets the seed, from which all places follow.
+    /// Sets the seed, from which all positions follow.
     pub(crate) fn set_seed(&mut self, seed: [u8; 32]) {
         self.drawn.seed = Some(seed);
         self.draw = Some(Draw::new(seed, self.drawn.entries));
@@ -184,16 +185,16 @@ impl WaitingRoom {
         self.counters.credited_ms = now_ms;
     }
 
-    /// Looks up the places of users who left before the draw, at most `max`; when all are known, admission begins.
-    pub(crate) fn place_holes(&mut self, max: u32, now_ms: u64) {
+    /// Looks up the positions of users who left before the draw, at most `max`; when all are known, admission begins.
+    pub(crate) fn locate_holes(&mut self, max: u32, now_ms: u64) {
         let mut budget = max;
         while self.counters.placed < self.drawn.entries && budget > 0 {
             let entry = self.counters.placed;
             self.counters.placed += 1;
             if self.has_left(entry) {
                 budget -= 1;
-                if let Some(place) = self.place(entry) {
-                    self.holes.insert(place);
+                if let Some(position) = self.position(entry) {
+                    self.holes.insert(position);
                 }
             }
         }
@@ -218,14 +219,14 @@ impl WaitingRoom {
         self.waiting += 1;
     }
 
-    /// Gives up an entry that waits.
+    /// Marks a waiting entry as having left.
     pub(crate) fn give_up(&mut self, entry: u32) {
         self.set_left(entry, true);
         self.waiting -= 1;
-        // Draw entries whose places are not known yet are looked up later.
+        // Draw entries whose positions are not known yet are looked up later.
         let known = entry >= self.drawn.entries || entry < self.counters.placed;
-        if let Some(place) = self.place(entry).filter(|_| known) {
-            self.holes.insert(place);
+        if let Some(position) = self.position(entry).filter(|_| known) {
+            self.holes.insert(position);
         }
     }
 
@@ -233,13 +234,13 @@ impl WaitingRoom {
         if self.phase != Phase::Admitting {
             return None;
         }
-        let place = self.place(entry)?;
-        Some((place, *self.passes.get(&place)?))
+        let position = self.position(entry)?;
+        Some((position, *self.passes.get(&position)?))
     }
 
-    pub(crate) fn end_pass(&mut self, place: u32) -> Option<Pass> {
-        let pass = self.passes.remove(&place)?;
-        self.ends.remove(&(pass.until_ms, place));
+    pub(crate) fn end_pass(&mut self, position: u32) -> Option<Pass> {
+        let pass = self.passes.remove(&position)?;
+        self.ends.remove(&(pass.until_ms, position));
         Some(pass)
     }
 
@@ -261,7 +262,7 @@ impl WaitingRoom {
     }
 
     /// Returns how many users may be admitted now, by the rate and by how many are shopping.
-    pub(crate) fn room(&self, credit: u64) -> u32 {
+    pub(crate) fn admissible(&self, credit: u64) -> u32 {
         let admission = self.rules.admission;
         if admission.paused {
             return 0;
@@ -281,15 +282,15 @@ impl WaitingRoom {
     pub(crate) fn admit(&mut self, max: u32, until_ms: u64) -> Vec<(UserId, u32)> {
         let mut admitted = Vec::new();
         while count(admitted.len()) < max && self.waiting > 0 && self.counters.head < self.total() {
-            let place = self.counters.head;
+            let position = self.counters.head;
             self.counters.head += 1;
-            if self.holes.contains(place) {
+            if self.holes.contains(position) {
                 continue;
             }
-            let entry = self.entry_at(place);
+            let entry = self.entry_at(position);
             let Some(&user) = self.entries.get(entry as usize) else { continue };
-            self.passes.insert(place, Pass { entry, until_ms });
-            self.ends.insert((until_ms, place));
+            self.passes.insert(position, Pass { entry, until_ms });
+            self.ends.insert((until_ms, position));
             self.waiting -= 1;
             admitted.push((user, entry));
         }
@@ -309,14 +310,14 @@ impl WaitingRoom {
             *latest = Latest { entry, entries: latest.entries.saturating_add(1) };
         }
         self.draw = self.drawn.seed.map(|seed| Draw::new(seed, self.drawn.entries));
-        self.ends = self.passes.iter().map(|(&place, pass)| (pass.until_ms, place)).collect();
+        self.ends = self.passes.iter().map(|(&position, pass)| (pass.until_ms, position)).collect();
         self.holes = Holes::default();
         let left = (0..self.total()).filter(|&entry| self.has_left(entry)).collect::<Vec<u32>>();
         let gone = count(left.len());
         for entry in left {
             let known = entry >= self.drawn.entries || entry < self.counters.placed;
-            if let Some(place) = self.place(entry).filter(|_| known) {
-                self.holes.insert(place);
+            if let Some(position) = self.position(entry).filter(|_| known) {
+                self.holes.insert(position);
             }
         }
         let head = self.counters.head;

@@ -1,4 +1,4 @@
-//! Blocking of waiting users for the time being, because of what they hold and have not paid for.
+//! Temporary blocking of waitlist entries whose users are at a limit because of unpaid holds.
 //!
 //! Blocking follows from the users' counts and the limits, so code that changes either must update it here. Only users
 //! who hold something can be blocked, so after a change of the limits only waiting users with holds are checked.
@@ -9,8 +9,8 @@ use super::WaiterStatus;
 use crate::events::event::Event;
 
 impl Event {
-    /// Returns true if `user` may not have so many places more now, but might if they held none. Users who may not
-    /// have them for another reason get their turn, and are told.
+    /// Returns true if only the user's unpaid holds keep so many more places over their limits. Users who are over a
+    /// limit for another reason are not blocked: they are passed over when their turn comes.
     pub(crate) fn is_user_blocked(&self, user: UserId, places: u32) -> bool {
         let counts = self.per_user.get(user).unwrap_or_default();
         let over = |max: u32, owned: u32| max != 0 && owned.saturating_add(places) > max;
@@ -18,11 +18,11 @@ impl Event {
         let held_max = self.terms.as_deref().map_or(0, |terms| terms.limits.held_places_max);
         (over(seats_max, counts.seats) || over(held_max, counts.held))
             && !over(seats_max, counts.seats - counts.held)
-            && self.check_waiting(user, places).is_ok()
+            && self.check_waitlist_limits(user, places).is_ok()
     }
 
-    /// Updates whether `user` is blocked, after a change of what they have or hold. True: they wait, and are blocked no
-    /// more.
+    /// Updates whether `user` is blocked, after their counts changed. Returns true if they are waiting and were just
+    /// unblocked.
     pub(crate) fn refresh_blocked_user(&mut self, user: UserId) -> bool {
         let waiting = self.waitlist.as_deref().and_then(|list| list.waiting_of(user));
         let Some((entry, waiter)) = waiting else { return false };

@@ -10,9 +10,9 @@
 //! moment at which they come back, and all guarantees of a hold (P1, P2, P5, P6, limits) apply to an offer. The
 //! outcome of an offer is that of its booking, and is stored only there.
 //!
-//! Order of service: of the entries whose wish fits what is free, the one with the least number is first. Entries are
-//! numbered from 0 in the order of the log. A user who could have the places but for what they hold and have not paid
-//! for is *blocked*: others are served before them, and they keep their turn until they have paid, or let go.
+//! Order of service: among the entries whose wish fits the free places, the lowest number is first. Entries are
+//! numbered from 0 in log order. A user who is at a limit only because of unpaid holds is *blocked*: others are served
+//! first, and the user keeps their position until they pay for or release those holds.
 //!
 //! Nobody can overtake the waitlist: every command first offers it the places that came back by timeout, and at its
 //! end those that the command itself gave back, `OFFERS_MAX` offers at most. If more could be offered, the event is
@@ -25,8 +25,7 @@
 //! - A hundred thousand wait and a seat comes back every millisecond: entries are kept by wish, so that
 //!   finding the next costs the number of different wishes, which is bounded, and not that of entries.
 //! - Ten thousand holds are due at once: each command retires and offers a bounded number.
-//! - The first in line may have no more places, whatever they pay for or let go: their entry is over, and does
-//!   not stop the others.
+//! - The first in line is over a limit even without unpaid holds: their entry ends, and does not block the others.
 //!
 //! Invariants (`audit`):
 //! - A user has at most one entry that waits or has an open offer: the latest.
@@ -125,8 +124,8 @@ impl Waitlist {
         self.waiting > 0
     }
 
-    /// Returns true if it is due to be served at some time.
-    pub const fn has_a_time(&self) -> bool {
+    /// Returns true if it is scheduled to be served.
+    pub const fn is_scheduled(&self) -> bool {
         self.due_at.is_some()
     }
 
@@ -276,7 +275,7 @@ impl Waitlist {
     }
 }
 
-/// Returns true if an offer may still be paid, or let go.
+/// Returns true if an offer may still be paid, or released.
 pub(crate) const fn is_open_offer(booking: &Booking) -> bool {
     match booking.state() {
         BookingState::Held | BookingState::Paying | BookingState::Capturing => true,

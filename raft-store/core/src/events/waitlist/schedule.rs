@@ -15,8 +15,8 @@ impl Event {
         (pending && on_sale).then_some(self.spec.sale_start_ms)
     }
 
-    /// Returns true if places that come back are for those who wait.
-    pub(crate) fn keeps_for_waitlist(&self, now_ms: u64) -> bool {
+    /// Returns true if freed places are reserved for the waitlist.
+    pub(crate) fn reserves_for_waitlist(&self, now_ms: u64) -> bool {
         let waits = self.waitlist.as_deref().is_some_and(|list| list.waits());
         waits && check_sale(self, now_ms, "").is_ok()
     }

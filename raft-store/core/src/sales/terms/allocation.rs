@@ -1,8 +1,9 @@
-//! Counts the free places that are allocated to channels, which need an access code, and those that nobody can have, since
-//! no tickets are left for them.
+//! Counts the free places that are not on general sale: those allocated to channels, and those for which a capacity has
+//! no tickets left.
 //!
-//! Seats that are allocated by name, and places that quotas ask for, are counted as they change hands (`events/terms/usage.rs`). The rest
-//! is computed here on each read: its cost grows with the event's quotas and areas, not with its seats.
+//! Seats that are allocated by name, and places that quotas ask for, are counted as they change hands
+//! (`events/terms/usage.rs`). The rest is computed here on each read: its cost grows with the event's quotas and areas,
+//! not with its seats.
 
 use std::collections::BTreeMap;
 
@@ -13,8 +14,8 @@ use crate::clock::Clock;
 use crate::events::deadlines::Deadlines;
 use crate::events::event::Event;
 use crate::events::terms::Terms;
-use crate::events::terms::days::{Tickets, counted_as};
-use crate::events::terms::usage::{step, unnamed};
+use crate::events::terms::days::{Tickets, ticket_count_key};
+use crate::events::terms::usage::{step, unallocated_by_category};
 use crate::seats::booking::{Booking, Places};
 
 /// Also counts free places as allocated if no tickets are left for them.
@@ -65,17 +66,17 @@ impl<'a> Free<'a> {
         let (allocated, places) = (&self.terms.allocated, booking.places());
         let named = places.seats.iter().filter(|seat| allocated.contains_key(seat)).count();
         self.named += u32::try_from(named).unwrap_or(u32::MAX);
-        places.typed.iter().for_each(|&it| step(&mut self.tickets, counted_as(it), 1, false));
+        places.typed.iter().for_each(|&it| step(&mut self.tickets, ticket_count_key(it), 1, false));
         if self.others.is_empty() {
             return;
         }
-        for (category, count) in unnamed(&event.layout, allocated, &places) {
+        for (category, count) in unallocated_by_category(&event.layout, allocated, &places) {
             if let Some(filled) = self.filled.get_mut(&(booking.terms.channel, category)) {
                 *filled -= count;
             }
         }
         let seats = Places { areas: Vec::new(), ..places };
-        for (category, count) in unnamed(&event.layout, allocated, &seats) {
+        for (category, count) in unallocated_by_category(&event.layout, allocated, &seats) {
             if let Some(free) = self.others.get_mut(usize::from(category)) {
                 *free += count;
             }
@@ -119,8 +120,8 @@ impl<'a> Free<'a> {
 }
 
 impl Event {
-    /// Returns how many of the free places that readers see are allocated; `areas` are as they see them. `None`: none of
-    /// the event's places is allocated, free or not.
+    /// Returns how many of the free places that readers see are allocated; `areas` are as they see them. `None`: none
+    /// of the event's places is allocated, free or not.
     pub(crate) fn allocated_now(
         &self,
         deadlines: &Deadlines,
@@ -132,7 +133,7 @@ impl Event {
             return None;
         }
         let mut free = Free::of(self, terms);
-        if self.keeps_for_waitlist(clock.now_ms) {
+        if self.reserves_for_waitlist(clock.now_ms) {
             if self.is_pending(clock.now_ms) {
                 // No place of a pending event reads as free.
                 return Some(KeptPlaces::default());

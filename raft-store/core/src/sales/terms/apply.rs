@@ -6,7 +6,7 @@ use rowlock_types::terms::{AccessCode, Channel, Fee, Limits, Promotion, RefundPo
 use rowlock_types::{Answer, ChangeKind, EventState, Refusal, Reply, TermsChange, invalid};
 
 use super::{CHANNELS_MAX, CODES_MAX, FEES_MAX, POLICIES_MAX, PROMOTIONS_MAX};
-use crate::events::catalogue::wrong_prices;
+use crate::events::catalogue::price_count_mismatch;
 use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::events::terms::Terms;
@@ -22,15 +22,15 @@ impl Context<'_> {
     }
 
     /// Retires due holds of an event with terms, since they count as uses until then: all of them, or as many as the
-    /// log entry may. Holds that are left over can only turn a grant into a refusal: see `unless_more_is_due`.
+    /// log entry may. Holds that are left over can only turn a grant into a refusal: see `overloaded_if_holds_due`.
     pub(crate) fn retire_for_terms(&mut self) {
         if self.is_any_due() && self.event.terms.is_some() {
             while self.retire_some_due() {}
         }
     }
 
-    /// Does the same before a hold is checked. Due holds that could turn a refusal into a grant are retired in any
-    /// case: the user's own, and those beside the named seats.
+    /// Retires due holds before a hold is checked. The user's own, and those beside the named seats, are retired even
+    /// beyond the entry's limit, since they could turn a refusal into a grant.
     pub(crate) fn retire_for_buyer(&mut self, user: UserId, seats: &[u32]) -> Result<(), Refusal> {
         self.retire_for_terms();
         if !self.is_any_due() || self.due_holds().next().is_none() {
@@ -61,7 +61,7 @@ impl Context<'_> {
         }
     }
 
-    /// Records a change of the terms. Most changes let other buyers than before have places, or change the codes.
+    /// Records a change of the terms.
     fn terms_changed(&mut self, change: TermsChange) -> Answer {
         let shares_change = match change {
             TermsChange::LimitsSet { .. }
@@ -79,7 +79,7 @@ impl Context<'_> {
             | TermsChange::ChannelReleased { .. } => true,
         };
         if shares_change {
-            self.shares_changed();
+            self.allocations_changed();
         } else {
             self.outbox.touch(RecordKey::Terms(self.event.no()));
         }
@@ -102,7 +102,7 @@ impl Context<'_> {
     pub(crate) fn set_fees(&mut self, fees: &[Fee]) -> Answer {
         let event = self.open_terms()?;
         let categories = fees.iter().flat_map(|fee| &fee.categories);
-        known_categories(event, categories)?;
+        check_categories(event, categories)?;
         let terms = event.terms_mut();
         if terms.fees.last().map_or(&[][..], Vec::as_slice) == fees {
             return Ok(Reply::Done);
@@ -118,7 +118,7 @@ impl Context<'_> {
     pub(crate) fn reprice(&mut self, prices: &[u64]) -> Answer {
         let event = self.open_terms()?;
         if prices.len() != event.spec.prices.len() {
-            return wrong_prices(event.spec.prices.len(), prices.len());
+            return price_count_mismatch(event.spec.prices.len(), prices.len());
         }
         if event.spec.prices != prices {
             event.spec.prices = prices.to_vec();
@@ -130,7 +130,7 @@ impl Context<'_> {
     pub(crate) fn put_channel(&mut self, channel: &Channel) -> Answer {
         let clock_ms = self.outbox.clock.now_ms;
         let event = self.open_terms()?;
-        known_categories(event, channel.quotas.iter().map(|(category, _)| category))?;
+        check_categories(event, channel.quotas.iter().map(|(category, _)| category))?;
         let terms = event.terms_mut();
         let full = terms.channels.len() >= CHANNELS_MAX;
         let known = terms.channels.iter_mut().find(|known| known.name == channel.name);
@@ -273,7 +273,7 @@ impl Context<'_> {
 
     pub(crate) fn add_promotion(&mut self, promotion: &Promotion) -> Answer {
         let event = self.open_terms()?;
-        known_categories(event, promotion.categories.iter())?;
+        check_categories(event, promotion.categories.iter())?;
         let terms = event.terms_mut();
         let no = terms.promotion_no(&promotion.code);
         if let Some(known) = no.and_then(|no| terms.promotion(no)) {
@@ -321,7 +321,7 @@ impl Context<'_> {
                 if booking.terms.promotion != no {
                     self.event
                         .check_new_promotion(terms, no, booking, clock_ms)
-                        .map_err(|refusal| self.unless_more_is_due(refusal))?;
+                        .map_err(|refusal| self.overloaded_if_holds_due(refusal))?;
                 }
                 no
             }
@@ -340,7 +340,7 @@ impl Context<'_> {
         let mut after = before;
         after.promotion = no;
         booking.terms = after;
-        booking.fence_off();
+        booking.clear_intent();
         self.event.count_booking(before, user, false);
         self.event.count_booking(after, user, true);
         let at = self.event.no();
@@ -356,7 +356,9 @@ impl Context<'_> {
     pub(crate) fn drop_unfit_promotion(&mut self, id: BookingId) {
         let event = &*self.event;
         let is_unfit = event.find_booking(id).is_ok_and(|booking| {
-            event.promotion_of(booking).is_some_and(|it| event.promoted(it, booking) < it.least())
+            event
+                .promotion_of(booking)
+                .is_some_and(|it| event.promoted_places(it, booking) < it.least())
         });
         if is_unfit {
             self.put_promotion(id, 0, "");
@@ -370,7 +372,7 @@ impl Event {
     }
 
     /// Counts the places of the booking that a promotion is for.
-    fn promoted(&self, promotion: &Promotion, booking: &Booking) -> u32 {
+    fn promoted_places(&self, promotion: &Promotion, booking: &Booking) -> u32 {
         let places = booking.all_places().filter(|(number, ..)| !booking.is_gone(*number));
         let its = places.filter(|(_, place, _)| {
             let category = self.category(*place);
@@ -381,11 +383,15 @@ impl Event {
     }
 
     /// Refuses a customer's change of a paid booking to `after` if that has too few places for its promotion.
-    pub(crate) fn check_promoted(&self, before: &Booking, after: &Booking) -> Result<(), Refusal> {
+    pub(crate) fn check_promotion_minimum(
+        &self,
+        before: &Booking,
+        after: &Booking,
+    ) -> Result<(), Refusal> {
         let Some(promotion) = self.promotion_of(before) else { return Ok(()) };
         let least = promotion.least();
-        let had_enough = self.promoted(promotion, before) >= least;
-        if had_enough && self.promoted(promotion, after) < least {
+        let had_enough = self.promoted_places(promotion, before) >= least;
+        if had_enough && self.promoted_places(promotion, after) < least {
             let limit = least.into();
             return Err(Refusal {
                 limit,
@@ -410,7 +416,7 @@ impl Event {
         if promotion.closed || later || over {
             return Err(about(ErrorCode::PromotionNotNow, code));
         }
-        if self.promoted(promotion, booking) < promotion.least() {
+        if self.promoted_places(promotion, booking) < promotion.least() {
             let limit = promotion.least().into();
             return Err(Refusal { limit, ..about(ErrorCode::PromotionDoesNotFit, code) });
         }
@@ -418,8 +424,8 @@ impl Event {
     }
 }
 
-/// Categories that the event's map has.
-fn known_categories<'a>(
+/// Refuses categories that the event's seat map does not have.
+fn check_categories<'a>(
     event: &Event,
     mut categories: impl Iterator<Item = &'a u8>,
 ) -> Result<(), Refusal> {
@@ -446,7 +452,7 @@ fn open_channel(event: &Event, name: &str) -> Result<u8, Refusal> {
 impl Context<'_> {
     pub(crate) fn set_taxes(&mut self, taxes: &[Tax]) -> Answer {
         let event = self.open_terms()?;
-        known_categories(event, taxes.iter().flat_map(|tax| &tax.categories))?;
+        check_categories(event, taxes.iter().flat_map(|tax| &tax.categories))?;
         let terms = event.terms_mut();
         if terms.taxes_of(terms.fees_now()) == taxes {
             return Ok(Reply::Done);

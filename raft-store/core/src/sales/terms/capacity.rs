@@ -15,7 +15,7 @@
 //! - A capacity is set below what is held or sold: refused. So there are never more tickets than it allows, and whoever
 //!   exchanges one for another of its type is never refused for it.
 //! - A payment succeeds after its hold has ended, and others have the tickets: the money goes back.
-//! - Somebody waits, and of the first type none is left: they are offered another, or nothing.
+//! - The first ticket type is sold out when a waitlist entry is served: it is offered another type, or nothing.
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_types::terms::{Capacity, Day, TicketType, about};
@@ -142,8 +142,7 @@ impl Event {
 
     /// Refuses tickets that exceed a capacity, together with those held or sold.
     pub(crate) fn check_capacities(&self, wanted: &[Typed]) -> Result<(), Refusal> {
-        let terms = self.terms.as_deref().filter(|terms| !terms.capacities.is_empty());
-        let Some(terms) = terms else {
+        let Some(terms) = self.terms.as_deref().filter(|terms| !terms.capacities.is_empty()) else {
             return Ok(());
         };
         let all: Vec<u8> = wanted.iter().map(|it| it.1).collect();
@@ -201,7 +200,7 @@ impl Event {
     }
 
     /// Returns the day for which a ticket of this type is valid at `at_ms`. `None`: it admits once, at any time.
-    pub(crate) fn day_at_door(&self, no: u8, at_ms: u64) -> Result<Option<Day>, Refusal> {
+    pub(crate) fn valid_day(&self, no: u8, at_ms: u64) -> Result<Option<Day>, Refusal> {
         let its = self.terms.iter().flat_map(|terms| &terms.capacities);
         let days = its.filter(|it| it.types.contains(&no)).filter_map(|it| it.day);
         let days: Vec<Day> = days.collect();
@@ -248,7 +247,7 @@ impl Context<'_> {
         };
         let capacities = new.iter().map(numbered).collect::<Result<Vec<_>, Refusal>>()?;
         if let Err(refusal) = event.check_capacities_fit(&capacities) {
-            return Err(self.unless_more_is_due(refusal));
+            return Err(self.overloaded_if_holds_due(refusal));
         }
         if event.terms_mut().capacities != capacities {
             event.terms_mut().capacities = capacities;

@@ -58,7 +58,7 @@ impl Event {
     }
 
     /// Returns true if a seat is free that is allocated to `channel` by name.
-    pub(super) fn has_named(&self, channel: u8) -> bool {
+    pub(super) fn has_free_allocated_seat(&self, channel: u8) -> bool {
         let named = |terms: &Terms| terms.used.named.keys().any(|&(by, _)| by == channel);
         self.terms.as_deref().is_some_and(named)
     }
@@ -71,23 +71,24 @@ impl Event {
     }
 
     /// Places of a category that `channel` may have besides `places`; `None`: as many as are free.
-    pub(super) fn left_beside(&self, places: &Places, category: u8, channel: u8) -> Option<u32> {
+    pub(super) fn headroom_after(&self, places: &Places, category: u8, channel: u8) -> Option<u32> {
         let left = self.headroom(category, channel)?;
         let allocated = &self.terms.as_deref()?.allocated;
-        let own = usage::unnamed(&self.layout, allocated, places).get(&category).copied();
+        let own =
+            usage::unallocated_by_category(&self.layout, allocated, places).get(&category).copied();
         Some(left.saturating_sub(own.unwrap_or(0)))
     }
 
     /// Returns the categories with fewer than `count` places left for `channel`, besides the seats allocated to it by
     /// name.
-    pub(crate) fn full_for(&self, channel: u8, count: u32) -> Vec<u8> {
+    pub(crate) fn full_categories(&self, channel: u8, count: u32) -> Vec<u8> {
         let categories = (0..=u8::MAX).take(self.spec.prices.len());
         let full = |&it: &u8| self.headroom(it, channel).is_some_and(|left| left < count);
         categories.filter(full).collect()
     }
 
     /// Returns true if `channel` may have the seat although the categories `full` have no more to give.
-    pub(crate) fn is_given(&self, seat: u32, channel: u8, full: &[u8]) -> bool {
+    pub(crate) fn is_allowed_despite_quota(&self, seat: u32, channel: u8, full: &[u8]) -> bool {
         let allocated = self.terms.as_deref().and_then(|terms| terms.allocated.get(&seat));
         allocated == Some(&channel)
             || self.category(Place::Seat(seat)).is_some_and(|category| !full.contains(&category))
@@ -96,7 +97,7 @@ impl Event {
     /// Returns the first category in which `channel` may not have as many places as `places` has, and how many it may.
     pub(super) fn over_quota(&self, places: &Places, channel: u8) -> Option<(u8, u32)> {
         let terms = self.terms.as_deref().filter(|terms| terms.has_quotas())?;
-        let wanted = usage::unnamed(&self.layout, &terms.allocated, places);
+        let wanted = usage::unallocated_by_category(&self.layout, &terms.allocated, places);
         wanted.into_iter().find_map(|(category, count)| {
             let headroom = self.headroom(category, channel)?;
             (count > headroom).then_some((category, headroom))

@@ -4,7 +4,7 @@
 //! free. For readers, leaders propose `Collect`, since `Indexes::collecting` lists every event with such a channel.
 //!
 //! The code handles these failures:
-//! - A hundred channels close at once: they are gone through together.
+//! - A hundred channels close at once: they are processed in one pass.
 //! - The organiser wants to keep the places: without a time to close, a channel keeps them until it is released.
 //! - The request that made the channel comes again after its time: it was done (`put_channel`).
 
@@ -17,7 +17,7 @@ use crate::record_key::RecordKey;
 impl Event {
     /// Returns the terms under which a booking can be changed. If its channel has closed, it is treated as one without
     /// a channel.
-    pub(crate) fn terms_to_change(&self, under: BookingTerms, clock_ms: u64) -> BookingTerms {
+    pub(crate) fn terms_for_change(&self, under: BookingTerms, clock_ms: u64) -> BookingTerms {
         let channel = self.terms.as_deref().and_then(|terms| terms.channel(under.channel));
         let is_closed = channel.is_some_and(|it| it.released || it.has_closed(clock_ms));
         BookingTerms { channel: if is_closed { 0 } else { under.channel }, ..under }
@@ -43,7 +43,7 @@ impl Event {
 }
 
 impl Context<'_> {
-    /// The event must be whole, unless none of its channels is due.
+    /// Closes the channels that are due. The event must be whole if there are any.
     pub(crate) fn close_channels(&mut self) {
         let clock_ms = self.outbox.clock.now_ms;
         let of = &self.event.retention;
@@ -57,8 +57,8 @@ impl Context<'_> {
         let (numbers, names): (Vec<u8>, Vec<String>) =
             due.map(|(no, channel)| (no, channel.name.clone())).unzip();
         self.event.release(&numbers);
-        self.by_itself(|context| {
-            context.shares_changed();
+        self.as_system(|context| {
+            context.allocations_changed();
             for channel in names {
                 let change = TermsChange::ChannelReleased { channel };
                 context.outbox.note(ChangeKind::Terms { event: context.event.id, change });
@@ -68,7 +68,7 @@ impl Context<'_> {
     }
 
     /// Notes a change of the places that each channel may have.
-    pub(super) fn shares_changed(&mut self) {
+    pub(super) fn allocations_changed(&mut self) {
         self.event.retention.closes_ms = self.event.channel_closes_at();
         self.outbox.touch(RecordKey::Terms(self.event.no()));
         self.schedule_collection();

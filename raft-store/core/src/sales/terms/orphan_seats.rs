@@ -1,8 +1,8 @@
-//! Single seats that a choice of seats would leave over.
+//! Orphan seats: single free seats that a choice of seats would leave.
 //!
-//! A free seat is *left over* if both its neighbours are taken or missing, and it was not so before. A choice from a
-//! run of free neighbours is refused for this only if another choice would avoid it: in a run of five, that is
-//! possible when taking one seat, but not when taking four, since one is always left.
+//! A free seat becomes an *orphan* when its last free neighbour is taken. A choice from a run of free seats is refused
+//! only if another choice would leave no orphan. In a run of five, that is possible when taking one seat, but not when
+//! taking four.
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_types::Refusal;
@@ -13,9 +13,9 @@ use crate::request::reject;
 use crate::seats::booking::Places;
 use crate::seats::free_index;
 
-/// Returns the seats that taking `seats` through `channel` would needlessly leave over, in order. The buyer's `own`
+/// Returns the avoidable orphan seats that taking `seats` through `channel` would leave, in order. The buyer's `own`
 /// seats count as free.
-pub(super) fn left_over(event: &Event, seats: &[u32], channel: u8, own: &[u32]) -> Vec<u32> {
+pub(super) fn orphan_seats(event: &Event, seats: &[u32], channel: u8, own: &[u32]) -> Vec<u32> {
     let is_free = |seat: u32| event.is_free_for(seat, channel) || own.contains(&seat);
     let mut over: Vec<u32> = Vec::new();
     let mut looked: Vec<usize> = Vec::new();
@@ -44,18 +44,18 @@ pub(super) fn left_over(event: &Event, seats: &[u32], channel: u8, own: &[u32]) 
 }
 
 impl Context<'_> {
-    /// Refuses to give back these places of a hold if what stays could not have been chosen by name. Else whoever
-    /// wants nobody beside them holds four seats, and gives the outer two back.
+    /// Refuses to release these places of a hold if that leaves orphan seats. Otherwise a buyer could keep the seats
+    /// beside them empty by holding four and releasing the outer two.
     pub(crate) fn check_remaining_seats(&mut self, seq: u32, going: &[u32]) -> Result<(), Refusal> {
         let applies = self.event.terms.as_deref().is_some_and(|terms| terms.limits.no_single_seats);
         let Some(booking) = self.event.booking(seq).filter(|_| applies) else { return Ok(()) };
-        let own: Vec<u32> = booking.seats_here().collect();
+        let own: Vec<u32> = booking.current_seats().collect();
         let leaving = booking.all_places().filter(|(number, ..)| going.contains(number));
         let leaving = Places::of(leaving.map(|(_, place, _)| (place, 0))).seats;
         let staying: Vec<u32> = own.iter().copied().filter(|it| !leaving.contains(it)).collect();
         let (channel, beside) = (booking.terms.channel, self.event.layout.beside(&own));
         self.retire_due_owners(&beside);
-        let mut seats = left_over(self.event, &staying, channel, &own);
+        let mut seats = orphan_seats(self.event, &staying, channel, &own);
         seats.retain(|seat| own.contains(seat));
         if seats.is_empty() {
             return Ok(());

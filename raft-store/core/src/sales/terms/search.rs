@@ -18,7 +18,7 @@ use crate::seats::booking::Places;
 type Besides<'a> = (&'a [u32], &'a [(u16, u32)]);
 
 /// The seats for `wanted`, in order, or why there are none.
-pub(crate) fn search_within(
+pub(crate) fn search_within_quotas(
     event: &mut Event,
     wanted: &Wanted,
     besides: Besides<'_>,
@@ -36,17 +36,17 @@ pub(crate) fn search_within(
         Err(refusal) => refusal,
     };
     if refusal.code == ErrorCode::QuotaKept
-        && event.has_named(channel)
+        && event.has_free_allocated_seat(channel)
         && let Ok(found) = search_allocated(event, wanted, named, channel)
         && check(event, &found).is_ok()
     {
         return Ok(found);
     }
-    search_apart(event, wanted, besides, channel).ok_or(refusal)
+    search_by_category(event, wanted, besides, channel).ok_or(refusal)
 }
 
 /// Searches category by category, for parties that may sit apart.
-fn search_apart(
+fn search_by_category(
     event: &mut Event,
     wanted: &Wanted,
     (named, areas): Besides<'_>,
@@ -61,7 +61,7 @@ fn search_apart(
         |category: &u8| wanted.categories.is_empty() || wanted.categories.contains(category);
     let room = |category: u8| {
         let free = event.open_seats(category, channel);
-        let left = event.left_beside(&besides, category, channel);
+        let left = event.headroom_after(&besides, category, channel);
         (category, left.unwrap_or(free).min(free))
     };
     let near = event.layout.categories_by_distance().into_iter().filter(is_wanted);

@@ -14,7 +14,7 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_types::terms::{TicketType, TypePrice, WHOLE, about, to_step};
 use rowlock_types::{Answer, AreaLine, Refusal, Reply};
 
-use crate::events::catalogue::wrong_prices;
+use crate::events::catalogue::price_count_mismatch;
 use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::events::terms::Terms;
@@ -22,7 +22,7 @@ use crate::record_key::RecordKey;
 use crate::request::{refuse, reject};
 use crate::seats::booking::{Place, Typed};
 
-/// Types that one event ever has: bookings name them in a byte.
+/// Limit of ticket types that one event ever has: bookings store the number in a byte.
 const TYPES_MAX: usize = 200;
 
 /// Returns the places of a cart with the numbers of their ticket types; 0 if none is given.
@@ -45,7 +45,7 @@ impl Terms {
 
 impl Event {
     /// Current price of a place of a category as a ticket of this type.
-    pub(crate) fn price_as(&self, category: u8, no: u8) -> u64 {
+    pub(crate) fn price_for_type(&self, category: u8, no: u8) -> u64 {
         let category = usize::from(category);
         let full = self.spec.prices.get(category).copied().unwrap_or(0);
         match self.terms.as_deref().and_then(|terms| terms.ticket_type(no)).map(|it| &it.price) {
@@ -68,7 +68,7 @@ impl Event {
         let mut types = types.iter().copied().chain(std::iter::repeat(0));
         let mut price = |place| {
             let no = types.next().unwrap_or(0);
-            self.category(place).map_or(0, |category| self.price_as(category, no))
+            self.category(place).map_or(0, |category| self.price_for_type(category, no))
         };
         let prices = seats.iter().map(|&seat| price(Place::Seat(seat))).collect();
         let mut lines: Vec<AreaLine> = Vec::new();
@@ -144,7 +144,7 @@ impl Event {
             if it.per_booking_max != 0 && has > it.per_booking_max.max(had) {
                 return refused(it, it.per_booking_max);
             }
-            // A companion may sit on a wheelchair place, but that brings nobody else along.
+            // A companion may sit on a wheelchair place, but that place then allows no companion ticket.
             let others = |places| count(places, &|at| is_wheelchair(at) && !is_its(at));
             let alone = |count: u32, places| count.saturating_sub(others(places));
             if it.companion && alone(has, after) > alone(had, before) {
@@ -164,7 +164,7 @@ impl Context<'_> {
             if let TypePrice::Fixed(prices) = &it.price
                 && prices.len() != categories
             {
-                return wrong_prices(categories, prices.len());
+                return price_count_mismatch(categories, prices.len());
             }
         }
         let terms = event.terms_mut();

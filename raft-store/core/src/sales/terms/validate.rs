@@ -4,7 +4,7 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::UserId;
 use rowlock_types::{BookingTerms, Refusal};
 
-use super::orphan_seats::left_over;
+use super::orphan_seats::orphan_seats;
 use crate::events::event::Event;
 use crate::events::terms::Terms;
 use crate::events::terms::limits::{
@@ -14,7 +14,7 @@ use crate::request::reject;
 use crate::seats::booking::{Booking, Places};
 
 /// Request for one hold.
-pub(crate) struct Asked<'a> {
+pub(crate) struct HoldRequest<'a> {
     pub user: UserId,
     /// Channel and access code; the fees in force.
     pub under: BookingTerms,
@@ -24,12 +24,12 @@ pub(crate) struct Asked<'a> {
     /// Number of places, including those that are still to be searched for.
     pub count: u32,
     /// The existing booking that takes more places; `None`: it is a new one.
-    pub stays: Option<Stays>,
+    pub stays: Option<ExistingBooking>,
 }
 
 /// A booking that takes more places.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Stays {
+pub(crate) struct ExistingBooking {
     /// Places that it keeps.
     pub places: u32,
     /// Places that it gives in exchange for new ones.
@@ -40,7 +40,7 @@ pub(crate) struct Stays {
 
 impl Event {
     /// Refuses places, asked for by name or by count, that the terms forbid.
-    pub(crate) fn check_terms(&self, asked: &Asked<'_>) -> Result<(), Refusal> {
+    pub(crate) fn check_terms(&self, asked: &HoldRequest<'_>) -> Result<(), Refusal> {
         let Some(terms) = self.terms.as_deref() else { return Ok(()) };
         let channel = asked.under.channel;
         let allocated =
@@ -53,7 +53,7 @@ impl Event {
         self.check_channel(terms, asked)?;
         self.check_quotas(asked.seats, asked.areas, channel)?;
         if terms.limits.no_single_seats {
-            let seats = left_over(self, asked.seats, channel, &[]);
+            let seats = orphan_seats(self, asked.seats, channel, &[]);
             if !seats.is_empty() {
                 return reject(Refusal { seats, ..Refusal::of(ErrorCode::SingleSeatLeft) });
             }
@@ -61,7 +61,7 @@ impl Event {
         Ok(())
     }
 
-    fn check_limits(&self, terms: &Terms, asked: &Asked<'_>) -> Result<(), Refusal> {
+    fn check_limits(&self, terms: &Terms, asked: &HoldRequest<'_>) -> Result<(), Refusal> {
         let limits = terms.limits;
         if asked.stays.is_some_and(|stays| asked.count <= stays.given) {
             return Ok(());
@@ -81,13 +81,13 @@ impl Event {
     pub(crate) fn check_offer(&self, user: UserId, count: u32) -> Result<BookingTerms, Refusal> {
         let under = self.terms_for("")?;
         if let Some(terms) = self.terms.as_deref() {
-            let asked = Asked { user, under, seats: &[], areas: &[], count, stays: None };
+            let asked = HoldRequest { user, under, seats: &[], areas: &[], count, stays: None };
             self.check_limits(terms, &asked)?;
         }
         Ok(under)
     }
 
-    fn check_channel(&self, terms: &Terms, asked: &Asked<'_>) -> Result<(), Refusal> {
+    fn check_channel(&self, terms: &Terms, asked: &HoldRequest<'_>) -> Result<(), Refusal> {
         let under = asked.under;
         // An existing booking is already counted among the code's uses.
         if let Some(code) = terms.code(under.code).filter(|_| asked.stays.is_none()) {
@@ -125,12 +125,12 @@ impl Event {
         }
     }
 
-    /// Returns true if a booking that was gone may have its places again: nothing of what it used is used up, and
-    /// nothing that it had is allocated to others.
+    /// Returns true if an ended booking may take its places again: its code, promotion, quota and capacity are not used
+    /// up, and none of its seats is allocated to another channel.
     pub(crate) fn may_retake(&self, booking: &Booking, places: &Places) -> bool {
         let Some(terms) = self.terms.as_deref() else { return true };
         let under = booking.terms;
-        let asked = Asked {
+        let asked = HoldRequest {
             user: booking.user,
             under,
             seats: &places.seats,

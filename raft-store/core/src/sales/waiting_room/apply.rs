@@ -22,8 +22,8 @@ impl Outbox {
     fn touch_left(&mut self, no: EventNo, entry: u32) {
         self.touch(RecordKey::QueueLeft(no, entry / LEFT_PER_BLOCK));
     }
-    fn touch_pass(&mut self, no: EventNo, place: u32) {
-        self.touch(RecordKey::QueuePasses(no, place / PASSES_PER_BLOCK));
+    fn touch_pass(&mut self, no: EventNo, position: u32) {
+        self.touch(RecordKey::QueuePasses(no, position / PASSES_PER_BLOCK));
     }
 }
 
@@ -31,7 +31,7 @@ impl Outbox {
 struct Open<'a> {
     event: EventId,
     no: EventNo,
-    queue: &'a mut WaitingRoom,
+    room: &'a mut WaitingRoom,
     outbox: &'a mut Outbox,
     /// Time by which a pass outlasts the end that its user was told.
     grace_ms: u64,
@@ -40,13 +40,13 @@ struct Open<'a> {
 impl Context<'_> {
     pub(crate) fn open_waiting_room(&mut self, rules: &QueueRules) -> Answer {
         let now_ms = self.outbox.clock.now_ms;
-        if let Some(queue) = &self.event.waiting_room {
+        if let Some(room) = &self.event.waiting_room {
             // The admission may have been changed since then, so it is not compared.
-            let admission = queue.rules.admission;
-            if queue.rules == (QueueRules { admission, ..rules.clone() }) {
+            let admission = room.rules.admission;
+            if room.rules == (QueueRules { admission, ..rules.clone() }) {
                 return Ok(Reply::Done);
             }
-            if queue.phase != Phase::Closed {
+            if room.phase != Phase::Closed {
                 return refuse(ErrorCode::QueueExists);
             }
         }
@@ -70,13 +70,13 @@ impl Context<'_> {
     fn in_waiting_room(&mut self, work: impl FnOnce(&mut Open<'_>) -> Answer) -> Answer {
         let grace_ms = self.outbox.clock.grace_ms();
         let no = self.event.no();
-        let Some(queue) = self.event.waiting_room.as_deref_mut() else {
+        let Some(room) = self.event.waiting_room.as_deref_mut() else {
             return refuse(ErrorCode::QueueNotFound);
         };
-        if queue.phase == Phase::Closed {
+        if room.phase == Phase::Closed {
             return refuse(ErrorCode::QueueClosed);
         }
-        let mut open = Open { event: self.event.id, no, queue, outbox: self.outbox, grace_ms };
+        let mut open = Open { event: self.event.id, no, room, outbox: self.outbox, grace_ms };
         open.close_entries_if_due();
         work(&mut open)
     }
@@ -87,7 +87,7 @@ impl Context<'_> {
 
     pub(crate) fn leave_waiting_room(&mut self, user: UserId) -> Answer {
         self.in_waiting_room(|open| open.leave(user))?;
-        self.place_answer(user)
+        self.position_answer(user)
     }
 
     pub(crate) fn fix_public_value(&mut self, value: &[u8]) -> Answer {
@@ -112,18 +112,18 @@ impl Context<'_> {
             return refuse(ErrorCode::SaleClosed);
         }
         self.in_waiting_room(|open| open.join(user))?;
-        self.place_answer(user)
+        self.position_answer(user)
     }
 
     /// Refuses unless `user` may hold in the event: an open waiting room asks for a pass. Staff need none.
     pub(crate) fn check_pass(&self, user: UserId) -> Result<(), Refusal> {
-        let Some(queue) =
-            self.event.waiting_room.as_deref().filter(|queue| queue.phase != Phase::Closed)
+        let Some(room) =
+            self.event.waiting_room.as_deref().filter(|room| room.phase != Phase::Closed)
         else {
             return Ok(());
         };
-        let latest = queue.by_user.get(&user);
-        let pass = latest.and_then(|latest| queue.pass_of(latest.entry));
+        let latest = room.by_user.get(&user);
+        let pass = latest.and_then(|latest| room.pass_of(latest.entry));
         let is_valid = pass.is_some_and(|(_, pass)| {
             self.outbox.clock.due_at(pass.until_ms) > self.outbox.clock.now_ms
         });
@@ -135,18 +135,18 @@ impl Context<'_> {
     pub(crate) fn end_pass_after_purchase(&mut self, user: UserId) {
         let grace_ms = self.outbox.clock.grace_ms();
         let no = self.event.no();
-        let Some(queue) = self.event.waiting_room.as_deref_mut() else { return };
-        let entry = queue.by_user.get(&user).map(|latest| latest.entry);
-        let Some((place, _)) = entry.and_then(|entry| queue.pass_of(entry)) else { return };
-        let mut open = Open { event: self.event.id, no, queue, outbox: self.outbox, grace_ms };
-        open.end_passes(&[place], PassEnd::Bought);
+        let Some(room) = self.event.waiting_room.as_deref_mut() else { return };
+        let entry = room.by_user.get(&user).map(|latest| latest.entry);
+        let Some((position, _)) = entry.and_then(|entry| room.pass_of(entry)) else { return };
+        let mut open = Open { event: self.event.id, no, room, outbox: self.outbox, grace_ms };
+        open.end_passes(&[position], PassEnd::Bought);
     }
 
-    fn place_answer(&self, user: UserId) -> Answer {
-        let (clock, queue) = (self.outbox.clock, self.event.waiting_room.as_deref());
-        match queue
-            .and_then(|queue| queue.place_view(self.event.id, user, clock.now_ms, clock.grace_ms()))
-        {
+    fn position_answer(&self, user: UserId) -> Answer {
+        let (clock, room) = (self.outbox.clock, self.event.waiting_room.as_deref());
+        match room.and_then(|room| {
+            room.position_view(self.event.id, user, clock.now_ms, clock.grace_ms())
+        }) {
             Some(view) => Ok(Reply::Queue(QueueReply::Place(Box::new(view)))),
             None => refuse(ErrorCode::QueueNotJoined),
         }
@@ -164,23 +164,23 @@ impl Open<'_> {
     /// Closes the entries for the draw if it is time.
     fn close_entries_if_due(&mut self) {
         let now_ms = self.outbox.clock.now_ms;
-        if self.queue.phase == Phase::Entering && now_ms >= self.queue.rules.opens_ms {
-            self.queue.close_entries(now_ms);
+        if self.room.phase == Phase::Entering && now_ms >= self.room.rules.opens_ms {
+            self.room.close_entries(now_ms);
             self.touch();
-            let entries = self.queue.drawn.entries;
-            let asked = self.outbox.act_alone();
+            let entries = self.room.drawn.entries;
+            let asked = self.outbox.act_as_system();
             self.note(QueueChange::EntriesClosed { entries });
-            self.outbox.act_for(asked);
+            self.outbox.restore_request(asked);
         }
     }
 
     fn set_admission(&mut self, admission: Admission) -> Answer {
-        if self.queue.rules.admission != admission {
-            if self.queue.phase == Phase::Admitting {
+        if self.room.rules.admission != admission {
+            if self.room.phase == Phase::Admitting {
                 // Admissions that were due at the old rate stay due.
-                self.queue.credit(self.outbox.clock.now_ms);
+                self.room.credit(self.outbox.clock.now_ms);
             }
-            self.queue.rules.admission = admission;
+            self.room.rules.admission = admission;
             self.touch();
             self.note(QueueChange::AdmissionSet { admission });
         }
@@ -189,19 +189,19 @@ impl Open<'_> {
 
     fn join(&mut self, user: UserId) -> Answer {
         let now_ms = self.outbox.clock.now_ms;
-        let opens_ms = self.queue.rules.draw_opens_ms;
+        let opens_ms = self.room.rules.draw_opens_ms;
         if now_ms < opens_ms {
             return Err(Refusal { limit: opens_ms, ..Refusal::of(ErrorCode::QueueNotOpen) });
         }
-        if let Some(latest) = self.queue.by_user.get(&user).copied() {
-            let (waits, left) = (self.waits(latest.entry), self.queue.has_left(latest.entry));
+        if let Some(latest) = self.room.by_user.get(&user).copied() {
+            let (waits, left) = (self.waits(latest.entry), self.room.has_left(latest.entry));
             let shops =
-                self.queue.pass_of(latest.entry).is_some_and(|(_, pass)| !self.is_over(&pass));
+                self.room.pass_of(latest.entry).is_some_and(|(_, pass)| !self.is_over(&pass));
             if waits || shops {
                 return Ok(Reply::Done);
             }
-            if left && self.queue.phase == Phase::Entering {
-                self.queue.revive(latest.entry);
+            if left && self.room.phase == Phase::Entering {
+                self.room.revive(latest.entry);
                 self.outbox.touch_left(self.no, latest.entry);
                 self.note(QueueChange::Joined { user, entry: latest.entry });
                 return Ok(Reply::Done);
@@ -211,14 +211,14 @@ impl Open<'_> {
                 return Err(Refusal { limit, ..Refusal::of(ErrorCode::LimitExceeded) });
             }
             // The expired pass ends here, or it would count for another entry.
-            if let Some((place, _)) = self.queue.pass_of(latest.entry) {
-                self.end_passes(&[place], PassEnd::Over);
+            if let Some((position, _)) = self.room.pass_of(latest.entry) {
+                self.end_passes(&[position], PassEnd::Over);
             }
         }
-        if self.queue.total() >= ENTRIES_MAX {
+        if self.room.total() >= ENTRIES_MAX {
             return refuse(ErrorCode::QueueFull);
         }
-        let entry = self.queue.enter(user);
+        let entry = self.room.enter(user);
         self.outbox.touch(RecordKey::QueueEntries(self.no, entry / ENTRIES_PER_BLOCK));
         self.note(QueueChange::Joined { user, entry });
         Ok(Reply::Done)
@@ -226,7 +226,7 @@ impl Open<'_> {
 
     /// Returns true if the entry is neither given up nor admitted.
     fn waits(&self, entry: u32) -> bool {
-        self.queue.waits(entry)
+        self.room.waits(entry)
     }
 
     fn is_over(&self, pass: &Pass) -> bool {
@@ -234,14 +234,14 @@ impl Open<'_> {
     }
 
     fn leave(&mut self, user: UserId) -> Answer {
-        let Some(entry) = self.queue.by_user.get(&user).map(|latest| latest.entry) else {
+        let Some(entry) = self.room.by_user.get(&user).map(|latest| latest.entry) else {
             return refuse(ErrorCode::QueueNotJoined);
         };
-        if let Some((place, pass)) = self.queue.pass_of(entry) {
+        if let Some((position, pass)) = self.room.pass_of(entry) {
             let why = if self.is_over(&pass) { PassEnd::Over } else { PassEnd::Left };
-            self.end_passes(&[place], why);
+            self.end_passes(&[position], why);
         } else if self.waits(entry) {
-            self.queue.give_up(entry);
+            self.room.give_up(entry);
             self.outbox.touch_left(self.no, entry);
             self.note(QueueChange::Left { user, entry });
         }
@@ -249,83 +249,83 @@ impl Open<'_> {
     }
 
     fn fix(&mut self, value: &[u8]) -> Answer {
-        if self.queue.drawn.public_value == value {
+        if self.room.drawn.public_value == value {
             return Ok(Reply::Done);
         }
         // P8: fixed once, after the last entry of the draw and before anybody knows the secret.
-        if self.queue.phase != Phase::Drawing
-            || !self.queue.drawn.public_value.is_empty()
-            || self.queue.drawn.seed.is_some()
+        if self.room.phase != Phase::Drawing
+            || !self.room.drawn.public_value.is_empty()
+            || self.room.drawn.seed.is_some()
             || value.is_empty()
             || value.len() > PUBLIC_VALUE_BYTES_MAX
         {
             return refuse(ErrorCode::QueueStateConflict);
         }
-        self.queue.drawn.public_value = value.to_vec();
+        self.room.drawn.public_value = value.to_vec();
         self.touch();
         self.note(QueueChange::PublicValueFixed { value: value.to_vec() });
         Ok(Reply::Done)
     }
 
     fn reveal(&mut self, secret: [u8; 32]) -> Answer {
-        if self.queue.drawn.secret == Some(secret) {
+        if self.room.drawn.secret == Some(secret) {
             return Ok(Reply::Done);
         }
-        let drawn = &self.queue.drawn;
-        let ready = self.queue.phase == Phase::Drawing
+        let drawn = &self.room.drawn;
+        let ready = self.room.phase == Phase::Drawing
             && !drawn.public_value.is_empty()
             && drawn.seed.is_none();
         if !ready {
             return refuse(ErrorCode::QueueStateConflict);
         }
-        if <[u8; 32]>::from(Sha256::digest(secret)) != self.queue.rules.commitment {
+        if <[u8; 32]>::from(Sha256::digest(secret)) != self.room.rules.commitment {
             return refuse(ErrorCode::QueueSecretWrong);
         }
-        self.queue.drawn.secret = Some(secret);
-        let seed = draw::seed(&secret, &self.queue.drawn.public_value);
+        self.room.drawn.secret = Some(secret);
+        let seed = draw::seed(&secret, &self.room.drawn.public_value);
         self.draw(seed);
         Ok(Reply::Done)
     }
 
     fn draw(&mut self, seed: [u8; 32]) {
-        self.queue.set_seed(seed);
+        self.room.set_seed(seed);
         self.touch();
-        let secret = self.queue.drawn.secret;
-        let public_value = self.queue.drawn.public_value.clone();
+        let secret = self.room.drawn.secret;
+        let public_value = self.room.drawn.public_value.clone();
         self.note(QueueChange::Drawn { secret, public_value, seed });
-        self.queue.place_holes(PLACE_MAX, self.outbox.clock.now_ms);
+        self.room.locate_holes(PLACE_MAX, self.outbox.clock.now_ms);
     }
 
     /// Does what is due by now, limited so as not to block the shard.
     fn step(&mut self) -> Answer {
         let now_ms = self.outbox.clock.now_ms;
-        let drawing = self.queue.phase == Phase::Drawing;
-        if drawing && self.queue.drawn.seed.is_some() {
-            self.queue.place_holes(PLACE_MAX, now_ms);
+        let drawing = self.room.phase == Phase::Drawing;
+        if drawing && self.room.drawn.seed.is_some() {
+            self.room.locate_holes(PLACE_MAX, now_ms);
             self.touch();
-        } else if drawing && now_ms >= self.queue.rules.reveal_by_ms {
-            let value = &self.queue.drawn.public_value;
-            let seed = draw::fallback_seed(&self.queue.rules.commitment, value);
+        } else if drawing && now_ms >= self.room.rules.reveal_by_ms {
+            let value = &self.room.drawn.public_value;
+            let seed = draw::fallback_seed(&self.room.rules.commitment, value);
             self.draw(seed);
         }
         let due: Vec<u32> = self
-            .queue
+            .room
             .ends
             .iter()
             .take_while(|(until_ms, _)| until_ms.saturating_add(self.grace_ms) <= now_ms)
             .take(ADMIT_MAX as usize)
-            .map(|&(_, place)| place)
+            .map(|&(_, position)| position)
             .collect();
         self.end_passes(&due, PassEnd::Over);
         let mut admitted = Vec::new();
-        if self.queue.phase == Phase::Admitting {
-            self.queue.credit(now_ms);
+        if self.room.phase == Phase::Admitting {
+            self.room.credit(now_ms);
             self.touch();
-            let until_ms = now_ms.saturating_add(self.queue.rules.admission.pass_ms);
-            let from = self.queue.counters.head;
-            let room = self.queue.room(self.queue.counters.credit).min(ADMIT_MAX);
-            admitted = self.queue.admit(room, until_ms);
-            for block in from / PASSES_PER_BLOCK..=self.queue.counters.head / PASSES_PER_BLOCK {
+            let until_ms = now_ms.saturating_add(self.room.rules.admission.pass_ms);
+            let from = self.room.counters.head;
+            let admissible = self.room.admissible(self.room.counters.credit).min(ADMIT_MAX);
+            admitted = self.room.admit(admissible, until_ms);
+            for block in from / PASSES_PER_BLOCK..=self.room.counters.head / PASSES_PER_BLOCK {
                 if !admitted.is_empty() {
                     self.outbox.touch(RecordKey::QueuePasses(self.no, block));
                 }
@@ -337,16 +337,16 @@ impl Open<'_> {
         }
         let (admitted, ended) =
             (waiting_room::count(admitted.len()), waiting_room::count(due.len()));
-        let more = self.queue.is_step_due(now_ms, self.grace_ms);
+        let more = self.room.is_step_due(now_ms, self.grace_ms);
         Ok(Reply::Queue(QueueReply::Stepped { admitted, ended, more }))
     }
 
-    fn end_passes(&mut self, places: &[u32], why: PassEnd) {
+    fn end_passes(&mut self, positions: &[u32], why: PassEnd) {
         let mut users = Vec::new();
-        for &place in places {
-            let Some(pass) = self.queue.end_pass(place) else { continue };
-            self.outbox.touch_pass(self.no, place);
-            let user = self.queue.entries.get(pass.entry as usize).copied();
+        for &position in positions {
+            let Some(pass) = self.room.end_pass(position) else { continue };
+            self.outbox.touch_pass(self.no, position);
+            let user = self.room.entries.get(pass.entry as usize).copied();
             users.extend(user.map(|user| (user, pass.entry)));
         }
         if !users.is_empty() {

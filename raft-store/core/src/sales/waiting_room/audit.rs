@@ -6,70 +6,70 @@ use crate::events::event::Event;
 use crate::events::waiting_room;
 use crate::events::waiting_room::WaitingRoom;
 
-/// Limit of places that are checked one by one; of a longer line only samples are.
-const LOOKED_AT_MAX: u32 = 4_096;
+/// Limit of positions that are checked one by one; of a longer line only samples are.
+const CHECKED_MAX: u32 = 4_096;
 
 pub(crate) fn audit_waiting_room(event: &Event, found: &mut Vec<String>) {
-    let Some(queue) = event.waiting_room.as_deref() else { return };
+    let Some(room) = event.waiting_room.as_deref() else { return };
     let mut say = |what: String| found.push(format!("queue of {}: {what}", event.id));
-    let total = queue.total();
-    let waiting = (0..total).filter(|&entry| !queue.has_left(entry)).count();
-    let admitted = queue.counters.head - queue.holes.before(queue.counters.head);
-    if waiting_room::count(waiting).checked_sub(admitted) != Some(queue.waiting) {
-        let counted = queue.waiting;
+    let total = room.total();
+    let waiting = (0..total).filter(|&entry| !room.has_left(entry)).count();
+    let admitted = room.counters.head - room.holes.before(room.counters.head);
+    if waiting_room::count(waiting).checked_sub(admitted) != Some(room.waiting) {
+        let counted = room.waiting;
         say(format!("{waiting} entries, {admitted} admitted, {counted} counted as waiting"));
     }
-    for (user, latest) in &queue.by_user {
-        if queue.entries.get(latest.entry as usize) != Some(user) {
+    for (user, latest) in &room.by_user {
+        if room.entries.get(latest.entry as usize) != Some(user) {
             say(format!("entry {} is not that of its user", latest.entry));
         }
     }
-    for (&place, pass) in &queue.passes {
-        if place >= queue.counters.head
-            || queue.place(pass.entry) != Some(place)
-            || !queue.ends.contains(&(pass.until_ms, place))
+    for (&position, pass) in &room.passes {
+        if position >= room.counters.head
+            || room.position(pass.entry) != Some(position)
+            || !room.ends.contains(&(pass.until_ms, position))
         {
-            say(format!("the pass of place {place} is not that of entry {}", pass.entry));
+            say(format!("the pass of position {position} is not that of entry {}", pass.entry));
         }
     }
-    if queue.ends.len() != queue.passes.len() {
+    if room.ends.len() != room.passes.len() {
         say("passes and their ends differ in count".to_owned());
     }
-    if queue.phase == Phase::Admitting {
-        audit_positions(queue, &mut say);
+    if room.phase == Phase::Admitting {
+        audit_positions(room, &mut say);
     }
 }
 
-/// P8: entries and places belong to one another one to one; positions are dense.
-fn audit_positions(queue: &WaitingRoom, say: &mut impl FnMut(String)) {
-    let total = queue.total();
-    let stride = total.div_ceil(LOOKED_AT_MAX).max(1);
-    for place in (0..total).step_by(stride as usize) {
-        let entry = queue.entry_at(place);
-        if queue.place(entry) != Some(place) {
-            say(format!("entry {entry} is not in place {place}"));
+/// P8: entries and positions belong to one another one to one; positions are dense.
+fn audit_positions(room: &WaitingRoom, say: &mut impl FnMut(String)) {
+    let total = room.total();
+    let stride = total.div_ceil(CHECKED_MAX).max(1);
+    for position in (0..total).step_by(stride as usize) {
+        let entry = room.entry_at(position);
+        if room.position(entry) != Some(position) {
+            say(format!("entry {entry} is not in position {position}"));
         }
-        if queue.holes.contains(place) != queue.has_left(entry) {
-            say(format!("place {place} is empty, or its entry {entry} left, but not both"));
+        if room.holes.contains(position) != room.has_left(entry) {
+            say(format!("position {position} is empty, or its entry {entry} left, but not both"));
         }
     }
     if stride > 1 {
         return;
     }
     let mut ahead = 0;
-    for place in queue.counters.head..total {
-        if queue.holes.contains(place) {
+    for position in room.counters.head..total {
+        if room.holes.contains(position) {
             continue;
         }
-        if queue.ahead(place) != ahead {
+        if room.ahead(position) != ahead {
             say(format!(
-                "{} are said to be ahead of place {place}, {ahead} are",
-                queue.ahead(place)
+                "{} are said to be ahead of position {position}, {ahead} are",
+                room.ahead(position)
             ));
         }
         ahead += 1;
     }
-    if ahead != queue.waiting {
-        say(format!("{ahead} wait, {} are counted", queue.waiting));
+    if ahead != room.waiting {
+        say(format!("{ahead} wait, {} are counted", room.waiting));
     }
 }

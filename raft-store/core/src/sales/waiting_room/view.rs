@@ -10,8 +10,8 @@ impl WaitingRoom {
     /// Returns true if the entry is neither given up nor admitted.
     pub(crate) fn waits(&self, entry: u32) -> bool {
         let passed = || {
-            let place = self.place(entry).filter(|_| self.phase == Phase::Admitting);
-            place.is_some_and(|place| place < self.counters.head)
+            let position = self.position(entry).filter(|_| self.phase == Phase::Admitting);
+            position.is_some_and(|position| position < self.counters.head)
         };
         !self.has_left(entry) && !passed()
     }
@@ -58,12 +58,12 @@ impl WaitingRoom {
         match self.phase {
             Phase::Entering => now_ms >= self.rules.opens_ms,
             Phase::Drawing => self.drawn.seed.is_some() || now_ms >= self.rules.reveal_by_ms,
-            Phase::Admitting => self.waiting > 0 && self.room(self.credit_at(now_ms)) > 0,
+            Phase::Admitting => self.waiting > 0 && self.admissible(self.credit_at(now_ms)) > 0,
             Phase::Closed => false,
         }
     }
 
-    pub(crate) fn place_view(
+    pub(crate) fn position_view(
         &self,
         event: EventId,
         user: UserId,
@@ -92,7 +92,7 @@ impl WaitingRoom {
             view.standing = Standing::Over;
         } else if self.phase == Phase::Admitting {
             view.standing = Standing::Waiting;
-            view.ahead = self.ahead(self.place(entry)?);
+            view.ahead = self.ahead(self.position(entry)?);
             view.position = view.ahead + 1;
             view.wait_ms = self.wait_ms(view.ahead);
         }

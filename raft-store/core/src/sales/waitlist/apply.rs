@@ -77,8 +77,8 @@ impl Context<'_> {
         self.retire_due_over_limit(user, wish.quantity)?;
         self.retire_for_buyer(user, &[])?;
         check_user_limit(self.event, user, wish.quantity)?;
-        self.event.check_waiting(user, wish.quantity)?;
-        if self.could_have(&wish)? {
+        self.event.check_waitlist_limits(user, wish.quantity)?;
+        if self.is_available_now(&wish)? {
             return Err(Refusal::of(ErrorCode::WaitlistNotNeeded));
         }
         let no = self.event.no();
@@ -97,9 +97,9 @@ impl Context<'_> {
         Ok(entry)
     }
 
-    /// Returns true if anybody might hold it now: then there is nothing to wait for. Due holds hide free places. Users
-    /// who wait already come first.
-    fn could_have(&mut self, wish: &Wish) -> Result<bool, Refusal> {
+    /// Returns true if the wish can be held now, so that there is no need to wait. Serves the waitlist and retires due
+    /// holds first.
+    fn is_available_now(&mut self, wish: &Wish) -> Result<bool, Refusal> {
         if self.serve_waitlist_first().is_err() {
             return Ok(false);
         }
@@ -133,7 +133,7 @@ impl Context<'_> {
                 }
                 let held = booking.filter(|it| it.state() == BookingState::Held);
                 if held.is_some_and(|it| !it.is_due(self.outbox.clock)) {
-                    self.end_hold_alone(seq, BookingState::Released);
+                    self.end_single_hold(seq, BookingState::Released);
                 }
             }
             WaiterStatus::Left | WaiterStatus::PassedOver => {}

@@ -6,7 +6,7 @@ use crate::events::event::Event;
 use crate::events::waitlist::{WaiterStatus, Waitlist, is_open_offer};
 
 /// Longest list in which every entry's position is checked; in a longer one, every nth is.
-const LOOKED_AT_MAX: u32 = 1_024;
+const CHECKED_MAX: u32 = 1_024;
 
 pub(crate) fn audit_waitlist(event: &Event, found: &mut Vec<String>) {
     let Some(list) = event.waitlist.as_deref() else { return };
@@ -75,7 +75,7 @@ fn audit_entries(event: &Event, list: &Waitlist, say: &mut impl FnMut(String)) {
 }
 
 fn audit_positions(list: &Waitlist, say: &mut impl FnMut(String)) {
-    let stride = list.total().div_ceil(LOOKED_AT_MAX).max(1);
+    let stride = list.total().div_ceil(CHECKED_MAX).max(1);
     let mut ahead = 0;
     for (entry, waiter) in (0_u32..).zip(&list.entries) {
         if entry.is_multiple_of(stride) && list.ahead(entry) != ahead {

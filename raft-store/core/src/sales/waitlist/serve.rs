@@ -47,7 +47,7 @@ impl Context<'_> {
     /// Returns true if free places, or those of due holds, may have to be offered to the waitlist.
     fn is_waitlist_behind(&self) -> bool {
         let now_ms = self.outbox.clock.now_ms;
-        let due = self.event.keeps_for_waitlist(now_ms) && self.due_holds().next().is_some();
+        let due = self.event.reserves_for_waitlist(now_ms) && self.due_holds().next().is_some();
         due || self.event.is_pending(now_ms)
     }
 
@@ -72,7 +72,7 @@ impl Context<'_> {
                 None => from += 1,
                 Some(fit) => {
                     *offers -= 1;
-                    self.by_itself(|context| context.offer(entry, &fit));
+                    self.as_system(|context| context.offer(entry, &fit));
                 }
             }
         }

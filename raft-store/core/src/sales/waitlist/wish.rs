@@ -5,7 +5,7 @@ use rowlock_types::{AreaLine, Together, Wanted};
 
 use crate::events::event::Event;
 use crate::sales::cart::check_areas;
-use crate::sales::terms::search::search_within;
+use crate::sales::terms::search::search_within_quotas;
 use crate::sales::terms::ticket_type::typed;
 
 /// Free places that fit a wish.
@@ -30,15 +30,15 @@ pub(super) fn fit(wish: &Wish, event: &mut Event) -> Option<Fit> {
             accessible: wish.accessible,
             ..Wanted::default()
         };
-        if let Ok(seats) = search_within(event, &wanted, (&[], &[]), 0) {
-            return Some(Fit { seats, areas: Vec::new(), types: all_as(wish, first) });
+        if let Ok(seats) = search_within_quotas(event, &wanted, (&[], &[]), 0) {
+            return Some(Fit { seats, areas: Vec::new(), types: same_type_for_all(wish, first) });
         }
     }
     fitting_area(wish, event, &types)
 }
 
 /// Returns ticket type `no` for each place.
-fn all_as(wish: &Wish, no: u8) -> Vec<u8> {
+fn same_type_for_all(wish: &Wish, no: u8) -> Vec<u8> {
     (0..wish.quantity).filter(|_| no != 0).map(|_| no).collect()
 }
 
@@ -54,17 +54,17 @@ fn fitting_area(wish: &Wish, event: &Event, types: &[u8]) -> Option<Fit> {
         event.check_quotas(&[], &wanted, 0).ok()?;
         let areas = check_areas(event, &wanted).ok()?;
         let fits = |no: &&u8| {
-            let all = typed(&[], &areas, &all_as(wish, **no));
+            let all = typed(&[], &areas, &same_type_for_all(wish, **no));
             event.check_capacities(&all).is_ok()
         };
-        let types = all_as(wish, *types.iter().find(fits)?);
+        let types = same_type_for_all(wish, *types.iter().find(fits)?);
         Some(Fit { seats: Vec::new(), areas, types })
     })
 }
 
 /// Returns true if free places fit the wish, by looking at every seat, for the audit. Accessible places and events
 /// with quotas are left to the search.
-pub(crate) fn fits_plainly(wish: &Wish, event: &Event) -> bool {
+pub(crate) fn fits_by_full_scan(wish: &Wish, event: &Event) -> bool {
     use crate::seats::free_index::runs;
     use crate::seats::layout::SeatKind;
     let types = event.types_to_offer(wish.quantity);

@@ -26,7 +26,7 @@ fn stretches(map: &SeatMap) -> Vec<(u32, u32)> {
 }
 
 #[test]
-fn an_aisle_parts_neighbours_and_a_wider_seat_does_not() {
+fn aisle_splits_a_stretch_and_a_wider_seat_does_not() {
     let at = |xs: &[i32]| row("1", xs.iter().map(|&x| seat(x, 0, 0, 0)).collect());
     assert_eq!(stretches(&map(vec![at(&[0, 500, 1000, 1500])])), [(0, 4)]);
     assert_eq!(stretches(&map(vec![at(&[0, 500, 1000, 1800, 2300])])), [(0, 5)]);
@@ -34,7 +34,7 @@ fn an_aisle_parts_neighbours_and_a_wider_seat_does_not() {
 }
 
 #[test]
-fn rows_categories_and_kinds_part_neighbours() {
+fn rows_categories_and_kinds_split_stretches() {
     let kinds = vec![
         seat(0, 0, 0, 0),
         seat(500, 0, 0, 0),
@@ -61,7 +61,7 @@ fn a_table_has_no_aisle() {
 }
 
 #[test]
-fn the_nearer_to_the_focus_the_better() {
+fn stretches_are_ranked_by_distance_to_the_focus() {
     let line = |label: &str, y| row(label, (0..5).map(|x| seat(x * 500, y, 0, 0)).collect());
     let mut map = map(vec![line("1", 0), line("2", 900), line("3", 1_800)]);
     let order = |map: &SeatMap| Layout::of(map).zones[0].stretches.clone();

@@ -10,22 +10,22 @@ use rowlock_types::{BookingView, DoorCounts};
 
 use crate::events::event::Event;
 use crate::events::revenue::Revenue;
-use crate::payments::cancellation::{RefundLine, lines_of};
+use crate::payments::cancellation::{RefundLine, refund_lines};
 use crate::request::PAGE_MAX;
 use crate::seats::booking::Booking;
 use crate::state::State;
 
-/// Bookings of one user that are shown at once.
+/// Limit of one user's bookings in one answer.
 const USER_BOOKINGS_MAX: usize = 200;
 
-/// Bookings that one page of refunds looks through.
+/// Limit of bookings that one page of refunds scans.
 const SCAN_MAX: usize = 10_000;
 
-/// Doors that one answer lists.
+/// Limit of doors in one answer.
 const DOORS_LISTED_MAX: usize = 1_000;
 
 impl State {
-    /// Returns the event and the booking of an ID, if every bit of it matches.
+    /// Returns the booking with this ID, and its event. The random part of the ID must match too.
     fn find_booking(&self, id: BookingId) -> Option<(&Event, &Booking)> {
         let event = self.events.get(&self.event_of(id.locator())?)?;
         Some((event, event.find_booking(id).ok()?))
@@ -90,7 +90,7 @@ impl State {
                 break;
             }
             next = next.saturating_add(1);
-            lines.extend(lines_of(event, booking, owed_only));
+            lines.extend(refund_lines(event, booking, owed_only));
         }
         let last = usize::try_from(next).is_ok_and(|next| next >= event.bookings().len());
         Ok((lines, if last { 0 } else { next }))

@@ -22,7 +22,7 @@ impl State {
         Some((id, self.directory.users.get(&id)?))
     }
 
-    /// A user who never signed in has no record, and is shown as an account in which nothing happened.
+    /// Returns a user's account. A user who never signed in has no record, and gets an empty one.
     pub fn account(&self, user: UserId) -> AccountView {
         self.directory.account(self.outbox.clock, user)
     }
@@ -40,12 +40,12 @@ impl State {
         self.directory.organisations_after(self.outbox.clock, from, limit)
     }
 
-    /// Returns the organisations that a user may be in: only their own records say for sure.
+    /// Returns the organisations in a user's index. It may be stale: each organisation's own record is authoritative.
     pub fn memberships(&self, user: UserId) -> Vec<OrganisationId> {
         self.directory.memberships(user)
     }
 
-    /// Numbers of the receipts of one booking, by their places.
+    /// Returns the numbers of one booking's receipts, by their positions.
     pub fn paper_numbers(
         &self,
         seller: OrganisationId,
@@ -59,7 +59,7 @@ impl State {
         self.directory.tills(seller)
     }
 
-    /// Shifts of one clerk or of all that were opened in this time, the newest first.
+    /// Returns the shifts that were opened in this period, of one clerk or of all, the newest first.
     pub fn shifts(
         &self,
         seller: OrganisationId,
@@ -80,8 +80,8 @@ impl State {
         self.directory.user_list(user, after, skip, limit)
     }
 
-    /// Returns a page of the user's paid bookings and tickets, without those in `known`: these are shown as read from
-    /// the shards where they were made.
+    /// Returns a page of the user's paid bookings and tickets, except those in `known`, which the caller has read from
+    /// their own shards.
     pub fn paid_list(
         &self,
         user: UserId,

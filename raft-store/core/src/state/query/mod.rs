@@ -90,7 +90,7 @@ impl State {
     pub fn seats(&self, id: EventId) -> Option<Vec<u8>> {
         let event = self.events.get(&id)?;
         let (kept, pending) = (
-            event.keeps_for_waitlist(self.outbox.clock.now_ms),
+            event.reserves_for_waitlist(self.outbox.clock.now_ms),
             event.is_pending(self.outbox.clock.now_ms),
         );
         let state = |(seat, owner): (u32, u32)| match owner {

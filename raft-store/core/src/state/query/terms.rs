@@ -34,7 +34,7 @@ impl State {
             uses: terms.used.codes.get(&no).copied().unwrap_or(0),
         };
         let ticket_type = |no: u8| {
-            let prices = (0..).zip(&event.spec.prices).map(|(it, _)| event.price_as(it, no));
+            let prices = (0..).zip(&event.spec.prices).map(|(it, _)| event.price_for_type(it, no));
             Some((terms.ticket_type(no)?.clone(), prices.collect()))
         };
         let skip = usize::try_from(after).ok()?;

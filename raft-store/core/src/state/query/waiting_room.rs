@@ -6,34 +6,34 @@ use rowlock_types::waiting_room::{Phase, QueuePlace, QueueView};
 use crate::state::State;
 
 impl State {
-    /// A user's place in the waiting room of an event.
+    /// Returns a user's position in the waiting room of an event.
     pub fn queue_place(&self, id: EventId, user: UserId) -> Option<QueuePlace> {
-        let queue = self.events.get(&id)?.waiting_room.as_deref()?;
-        queue.place_view(id, user, self.outbox.clock.now_ms, self.outbox.clock.grace_ms())
+        let room = self.events.get(&id)?.waiting_room.as_deref()?;
+        room.position_view(id, user, self.outbox.clock.now_ms, self.outbox.clock.grace_ms())
     }
 
     pub fn queue(&self, id: EventId) -> Option<QueueView> {
-        let queue = self.events.get(&id)?.waiting_room.as_deref()?;
+        let room = self.events.get(&id)?.waiting_room.as_deref()?;
         let now_ms = self.outbox.clock.now_ms;
-        let phase = queue.phase_at(now_ms);
-        let mut drawn = queue.drawn.clone();
-        if queue.phase == Phase::Entering && phase != Phase::Entering {
-            drawn.entries = queue.total();
+        let phase = room.phase_at(now_ms);
+        let mut drawn = room.drawn.clone();
+        if room.phase == Phase::Entering && phase != Phase::Entering {
+            drawn.entries = room.total();
         }
         Some(QueueView {
             event: id,
-            rules: queue.rules.clone(),
+            rules: room.rules.clone(),
             phase,
             drawn,
-            entries: queue.total(),
-            waiting: queue.waiting,
-            shopping: queue.shopping(now_ms, self.outbox.clock.grace_ms()),
-            admitted: queue.counters.admitted,
+            entries: room.total(),
+            waiting: room.waiting,
+            shopping: room.shopping(now_ms, self.outbox.clock.grace_ms()),
+            admitted: room.counters.admitted,
         })
     }
 
-    /// Returns at most `max` events whose waiting room has something to do at `now_ms`, the least recently served first, so
-    /// that no waiting room starves another.
+    /// Returns at most `max` events whose waiting room has something to do at `now_ms`, the least recently served
+    /// first, so that no waiting room starves another.
     pub fn queue_steps_due(&self, now_ms: u64, max: usize) -> Vec<EventId> {
         let now_ms = now_ms.max(self.outbox.clock.now_ms);
         let grace_ms = self.outbox.clock.grace_ms();
@@ -43,7 +43,7 @@ impl State {
             over || event
                 .waiting_room
                 .as_ref()
-                .is_some_and(|queue| queue.is_step_due(now_ms, grace_ms))
+                .is_some_and(|room| room.is_step_due(now_ms, grace_ms))
         });
         let mut due: Vec<EventId> = due.copied().collect();
         due.sort_by_key(|id| {

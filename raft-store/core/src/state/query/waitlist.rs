@@ -7,7 +7,7 @@ use crate::events::waitlist;
 use crate::request::PAGE_MAX;
 use crate::state::State;
 
-/// Entries that one page looks through.
+/// Limit of entries that one page scans.
 const SCAN_MAX: usize = 10_000;
 
 impl State {

@@ -27,7 +27,10 @@ impl State {
     }
 
     pub(crate) fn encode_waiting_room(&self, key: RecordKey) -> Option<Vec<u8>> {
-        #[expect(clippy::wildcard_enum_match_arm, reason = "the keys of a queue, and no others")]
+        #[expect(
+            clippy::wildcard_enum_match_arm,
+            reason = "the keys of a waiting room, and no others"
+        )]
         match key {
             RecordKey::Queue(no) => Some(QueueRecord::encode(self.waiting_room_at(no)?)),
             RecordKey::QueueEntries(no, block) => {
@@ -53,27 +56,30 @@ impl State {
     }
 
     pub(crate) fn load_waiting_room(&mut self, key: RecordKey, bytes: &[u8]) -> Result<(), Error> {
-        #[expect(clippy::wildcard_enum_match_arm, reason = "the keys of a queue, and no others")]
+        #[expect(
+            clippy::wildcard_enum_match_arm,
+            reason = "the keys of a waiting room, and no others"
+        )]
         match key {
             RecordKey::Queue(no) => {
                 let loaded = QueueRecord::decode(bytes)?;
                 self.loading(no)?.waiting_room = Some(Box::new(loaded));
             }
             RecordKey::QueueEntries(no, block) => {
-                let queue = self.loading_waiting_room(no)?;
-                if queue.entries.len() != block as usize * ENTRIES_PER_BLOCK as usize {
+                let room = self.loading_waiting_room(no)?;
+                if room.entries.len() != block as usize * ENTRIES_PER_BLOCK as usize {
                     return Err(Error::Orphan);
                 }
-                queue.entries.extend(BlockOfEntries::decode(bytes)?);
+                room.entries.extend(BlockOfEntries::decode(bytes)?);
             }
             RecordKey::QueueLeft(no, block) => {
-                let queue = self.loading_waiting_room(no)?;
+                let room = self.loading_waiting_room(no)?;
                 let first = block as usize * WORDS_PER_BLOCK;
-                if first < queue.left.len() || first / 2 > queue.entries.len() {
+                if first < room.left.len() || first / 2 > room.entries.len() {
                     return Err(Error::Orphan);
                 }
-                queue.left.resize(first, 0);
-                queue.left.extend(BlockOfLeft::decode(bytes)?);
+                room.left.resize(first, 0);
+                room.left.extend(BlockOfLeft::decode(bytes)?);
             }
             RecordKey::QueuePasses(no, _) => {
                 self.loading_waiting_room(no)?.passes.extend(BlockOfPasses::decode(bytes)?);
@@ -87,7 +93,7 @@ impl State {
 impl Event {
     /// Rebuilds the derived fields of the waiting room, once its records are loaded.
     pub(crate) fn rebuild_waiting_room(&mut self) -> Result<(), Error> {
-        let is_sound = self.waiting_room.as_deref_mut().is_none_or(|queue| queue.rebuild());
-        if is_sound { Ok(()) } else { Err(Error::Meaning) }
+        let is_consistent = self.waiting_room.as_deref_mut().is_none_or(|room| room.rebuild());
+        if is_consistent { Ok(()) } else { Err(Error::Meaning) }
     }
 }

@@ -14,18 +14,18 @@ use crate::fault_injection::RuleBug;
 use crate::record_key::RecordKey;
 
 pub(super) const BUGS: &[Entry] = &[
-    (RuleBug::StolenSecretKept, keep_session_after_secret_reuse),
+    (RuleBug::SecretReuseIgnored, keep_session_after_secret_reuse),
     (RuleBug::SessionsOutlivePassword, keep_sessions_after_password_change),
-    (RuleBug::FormerHolderStays, keep_api_keys_after_reset),
+    (RuleBug::ResetKeepsApiKeys, keep_api_keys_after_reset),
     (RuleBug::LinkUsedAgain, accept_used_link),
-    (RuleBug::KeyComesBack, drop_api_key_tombstones),
-    (RuleBug::StrangerLeads, let_anybody_manage),
+    (RuleBug::RevokedApiKeyReissued, drop_api_key_tombstones),
+    (RuleBug::OrganisationOwnerUnchecked, let_anybody_manage),
     (RuleBug::KeysOutliveMembers, keep_api_keys_without_members),
-    (RuleBug::OldMembershipNoted, accept_stale_membership),
-    (RuleBug::OldListingTaken, accept_stale_listings),
+    (RuleBug::StaleMembershipAccepted, accept_stale_membership),
+    (RuleBug::StaleListingAccepted, accept_stale_listings),
     (RuleBug::DroppedListedAgain, relist_dropped_bookings),
     (RuleBug::LeaseTakenEarly, take_lease_early),
-    (RuleBug::AcknowledgedBack, move_position_back),
+    (RuleBug::PositionMovesBack, move_position_back),
 ];
 
 /// Returns the account that the command is about.

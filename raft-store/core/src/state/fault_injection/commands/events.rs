@@ -9,13 +9,13 @@ use crate::fault_injection::RuleBug;
 use crate::seats::booking::{Booking, is_lapsed};
 
 pub(super) const BUGS: &[Entry] = &[
-    (RuleBug::HoldsKept, keep_holds_on_cancellation),
-    (RuleBug::LateSaleKept, forget_late_sales),
-    (RuleBug::OrderRepeated, forget_organiser_request),
+    (RuleBug::CancellationKeepsHolds, keep_holds_on_cancellation),
+    (RuleBug::LateSaleNotRefunded, forget_late_sales),
+    (RuleBug::OrganiserRequestRepeated, forget_organiser_request),
     (RuleBug::CollectedEarly, collect_early),
     (RuleBug::PaymentCollected, collect_despite_payment),
     (RuleBug::CollectedKeyKept, keep_collected_keys),
-    (RuleBug::ArchivedOwing, archive_despite_refunds),
+    (RuleBug::ArchivedWithUnpaidRefund, archive_despite_refunds),
 ];
 
 fn keep_holds_on_cancellation(call: &mut Call<'_>) -> Option<()> {

@@ -15,19 +15,19 @@ use crate::seats::layout::Layout;
 use crate::state::fault_injection::set_expiry;
 
 pub(super) const BUGS: &[Entry] = &[
-    (RuleBug::GrantedInPart, grant_only_free_seats),
-    (RuleBug::KeyForgotten, forget_idempotency_key),
-    (RuleBug::DueTooEarly, ignore_clock_bound),
-    (RuleBug::DueUnchecked, sweep_live_holds),
-    (RuleBug::DeadlineKept, keep_first_deadline),
+    (RuleBug::PartialGrant, grant_only_free_seats),
+    (RuleBug::IdempotencyKeyForgotten, forget_idempotency_key),
+    (RuleBug::ClockBoundIgnored, ignore_clock_bound),
+    (RuleBug::LiveHoldSwept, sweep_live_holds),
+    (RuleBug::ExtensionIgnored, keep_first_deadline),
     (RuleBug::AreasUncounted, limit_only_named_seats),
-    (RuleBug::BlockedIsFree, sell_blocked_seats),
-    (RuleBug::FarthestFirst, invert_distances),
-    (RuleBug::PoolUncounted, count_taken_seats_as_free),
-    (RuleBug::DayCrowded, ignore_daily_area_capacity),
-    (RuleBug::CapacityKept, keep_ticket_counts),
+    (RuleBug::BlockedSeatSold, sell_blocked_seats),
+    (RuleBug::SearchIgnoresDistance, invert_distances),
+    (RuleBug::QuotaCountsSoldSeats, count_taken_seats_as_free),
+    (RuleBug::DailyAreaCapacityExceeded, ignore_daily_area_capacity),
+    (RuleBug::CapacityNotFreed, keep_ticket_counts),
     (RuleBug::PromotionKept, ignore_promotion_minimum),
-    (RuleBug::ClosedKeeps, keep_closed_channels),
+    (RuleBug::ClosedChannelKeepsPlaces, keep_closed_channels),
 ];
 
 /// Returns the user and the cart of a command that asks for a new hold.

@@ -22,8 +22,11 @@ const BUGS: [&[Entry]; 6] =
     [directory::BUGS, events::BUGS, holds::BUGS, payments::BUGS, queues::BUGS, tickets::BUGS];
 
 /// Bugs in the work that is due before a command. All others see the state after that work.
-const BEFORE_CATCH_UP: [RuleBug; 3] =
-    [RuleBug::DueTooEarly, RuleBug::BuyerFirst, RuleBug::ClosedKeeps];
+const BEFORE_CATCH_UP: [RuleBug; 3] = [
+    RuleBug::ClockBoundIgnored,
+    RuleBug::BuyerOvertakesWaitlist,
+    RuleBug::ClosedChannelKeepsPlaces,
+];
 
 impl State {
     /// Lets the injected bug run the command. Returns `None` if it did not, and the caller has to.

@@ -12,23 +12,23 @@ use rowlock_types::{Command, CommandKind, MoneyCommand, Tender};
 use super::{Call, Entry};
 use crate::events::terms::refund_policy::PolicySet;
 use crate::fault_injection::RuleBug;
-use crate::seats::booking::{Booking, RequestPrint};
+use crate::seats::booking::{Booking, RequestFingerprint};
 
 pub(super) const BUGS: &[Entry] = &[
     (RuleBug::FenceIgnored, keep_deadline_in_payment),
-    (RuleBug::GoneIsCharged, charge_released_places),
-    (RuleBug::GiftIsCharged, price_complimentary_tickets),
-    (RuleBug::LateChargeKept, keep_intent_after_direct_sale),
+    (RuleBug::ReleasedPlacesCharged, charge_released_places),
+    (RuleBug::ComplimentaryTicketCharged, price_complimentary_tickets),
+    (RuleBug::DeskSaleUnfenced, keep_intent_after_direct_sale),
     (RuleBug::RefundRepeated, repeat_refund),
-    (RuleBug::DeskRefundSent, refund_through_provider),
-    (RuleBug::TaxKept, refund_without_taxes),
+    (RuleBug::DeskRefundSentToProvider, refund_through_provider),
+    (RuleBug::RefundOmitsTax, refund_without_taxes),
     (RuleBug::ReturnFeeForgotten, forget_return_fee),
-    (RuleBug::PaidTwice, keep_refunds_after_chargeback),
+    (RuleBug::RefundedAfterChargeback, keep_refunds_after_chargeback),
     (RuleBug::ExchangeRepeated, repeat_exchange),
     (RuleBug::ExchangeUnfenced, keep_intent_after_exchange),
-    (RuleBug::RefusedGivesUp, lose_places_on_refusal),
-    (RuleBug::LeftOverKept, drop_exchange_refund),
-    (RuleBug::ReturnedByExchange, exchange_without_refund_policy),
+    (RuleBug::RefusedExchangeLosesPlaces, lose_places_on_refusal),
+    (RuleBug::ExchangeSurplusKept, drop_exchange_refund),
+    (RuleBug::ExchangeBypassesRefundPolicy, exchange_without_refund_policy),
 ];
 
 /// Refusals of an exchange that come after its old places were freed.
@@ -111,7 +111,7 @@ fn keep_intent_after_exchange(call: &mut Call<'_>) -> Option<()> {
 fn repeat_refund(call: &mut Call<'_>) -> Option<()> {
     let command = call.command;
     let CommandKind::RefundPlaces { refund, .. } = &command.kind else { return None };
-    call.booking()?.refund_by(RequestPrint::of_refund(command.key, refund)).ok()??;
+    call.booking()?.refund_by(RequestFingerprint::of_refund(command.key, refund)).ok()??;
     let key = RequestKey(command.key.0 ^ (u128::from(call.state.outbox.index) << 64));
     call.run_instead(&Command { key, ..command.clone() })
 }
@@ -170,7 +170,7 @@ fn lose_places_on_refusal(call: &mut Call<'_>) -> Option<()> {
     call.answer.as_ref()?.as_ref().err().filter(|it| LATE_REFUSALS.contains(&it.code))?;
     let booking = call.booking()?.clone();
     let event = call.event()?;
-    let given = event.going_of(&booking, &order.give, &order.give_seats).ok()?.numbers;
+    let given = event.places_to_refund(&booking, &order.give, &order.give_seats).ok()?.numbers;
     event.begin_exchange(booking.seq(), &given);
     Some(())
 }

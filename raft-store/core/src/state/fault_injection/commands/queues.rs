@@ -10,12 +10,12 @@ use crate::events::waitlist::WaiterStatus;
 use crate::fault_injection::RuleBug;
 
 pub(super) const BUGS: &[Entry] = &[
-    (RuleBug::HoleUncounted, count_leavers_as_ahead),
-    (RuleBug::RejoinedTwice, enter_draw_again),
-    (RuleBug::PassKept, keep_pass_after_purchase),
-    (RuleBug::BuyerFirst, serve_buyer_first),
-    (RuleBug::OfferUnlimited, offer_without_limits),
-    (RuleBug::DeclinedKept, keep_declined_offer),
+    (RuleBug::LeaverCountedAhead, count_leavers_as_ahead),
+    (RuleBug::RejoinAddsDrawEntry, enter_draw_again),
+    (RuleBug::PassKeptAfterPurchase, keep_pass_after_purchase),
+    (RuleBug::BuyerOvertakesWaitlist, serve_buyer_first),
+    (RuleBug::OfferIgnoresLimits, offer_without_limits),
+    (RuleBug::DeclinedOfferKept, keep_declined_offer),
 ];
 
 fn count_leavers_as_ahead(call: &mut Call<'_>) -> Option<()> {

@@ -7,9 +7,9 @@ use super::{Call, Entry};
 use crate::fault_injection::RuleBug;
 
 pub(super) const BUGS: &[Entry] = &[
-    (RuleBug::MergedOver, overwrite_first_scan),
-    (RuleBug::DoorCountKept, keep_door_count),
-    (RuleBug::ChargedBackLetIn, ignore_chargebacks),
+    (RuleBug::FirstScanOverwritten, overwrite_first_scan),
+    (RuleBug::UndoneAdmissionCounted, keep_door_count),
+    (RuleBug::ChargedBackTicketAdmitted, ignore_chargebacks),
 ];
 
 /// Hides the redemptions that offline scans would conflict with. Restores those that no scan has replaced.
@@ -40,7 +40,7 @@ fn keep_door_count(call: &mut Call<'_>) -> Option<()> {
     call.run()?;
     let doors = &mut call.event()?.doors;
     if doors.total() < total {
-        doors.count_in(&door);
+        doors.add_admission(&door);
     }
     Some(())
 }

@@ -114,21 +114,21 @@ const SEEDS_MAX: u64 = 1_000;
 /// Returns the one kind of history that finds a rare bug. Searching all kinds would take minutes.
 fn histories_for(bug: RuleBug) -> Option<fn() -> Histories> {
     match bug {
-        RuleBug::LateChargeKept
-        | RuleBug::LateSaleKept
+        RuleBug::DeskSaleUnfenced
+        | RuleBug::LateSaleNotRefunded
         | RuleBug::CaptureNotAwaited
         | RuleBug::ExchangeUnfenced
-        | RuleBug::PaidTwice
-        | RuleBug::DeskRefundSent
-        | RuleBug::ChargedBackLetIn
-        | RuleBug::GiftIsCharged => Some(payments::payment_history),
-        RuleBug::ArchivedOwing => Some(retention::retention_history),
-        RuleBug::BuyerFirst => Some(waitlists::waitlist_history),
+        | RuleBug::RefundedAfterChargeback
+        | RuleBug::DeskRefundSentToProvider
+        | RuleBug::ChargedBackTicketAdmitted
+        | RuleBug::ComplimentaryTicketCharged => Some(payments::payment_history),
+        RuleBug::ArchivedWithUnpaidRefund => Some(retention::retention_history),
+        RuleBug::BuyerOvertakesWaitlist => Some(waitlists::waitlist_history),
         RuleBug::PromotionKept => Some(terms::group_promotion_history),
-        RuleBug::CapacityPassed
-        | RuleBug::CapacityKept
-        | RuleBug::DayCrowded
-        | RuleBug::DayIgnored => Some(terms::multi_day_history),
+        RuleBug::CapacityExceeded
+        | RuleBug::CapacityNotFreed
+        | RuleBug::DailyAreaCapacityExceeded
+        | RuleBug::TicketDayIgnored => Some(terms::multi_day_history),
         _ => None,
     }
 }
@@ -137,22 +137,27 @@ fn histories_for(bug: RuleBug) -> Option<fn() -> Histories> {
 /// other seeds.
 fn first_seed(bug: RuleBug) -> u64 {
     match bug {
-        RuleBug::FormerHolderStays
-        | RuleBug::KeptSold
-        | RuleBug::KeyComesBack
-        | RuleBug::ReturnedByExchange
-        | RuleBug::VoidLetIn => 2,
-        RuleBug::AttemptUnchecked
-        | RuleBug::LastFirst
-        | RuleBug::LeftOverKept
+        RuleBug::ResetKeepsApiKeys
+        | RuleBug::AllocatedSeatSold
+        | RuleBug::RevokedApiKeyReissued
+        | RuleBug::ExchangeBypassesRefundPolicy
+        | RuleBug::VoidTicketAdmitted => 2,
+        RuleBug::StaleAttemptAccepted
+        | RuleBug::WaitlistReversed
+        | RuleBug::ExchangeSurplusKept
         | RuleBug::LinkUsedAgain
+        | RuleBug::DrawSkipped
+        | RuleBug::ExtensionIgnored
         | RuleBug::ReturnFeeForgotten => 3,
-        RuleBug::RejoinedTwice => 11,
-        RuleBug::OfferUnlimited => 19,
+        RuleBug::BuyerOvertakesWaitlist => 6,
+        RuleBug::PaymentCollected => 7,
+        RuleBug::RejoinAddsDrawEntry => 11,
         RuleBug::CaptureNotAwaited => 20,
-        RuleBug::LateSaleKept => 21,
+        RuleBug::LateSaleNotRefunded => 21,
+        RuleBug::OfferIgnoresLimits => 38,
         RuleBug::ExchangeUnfenced => 41,
-        RuleBug::ArchivedOwing => 158,
+        RuleBug::DailyAreaCapacityExceeded => 45,
+        RuleBug::ArchivedWithUnpaidRefund => 158,
         _ => 0,
     }
 }
