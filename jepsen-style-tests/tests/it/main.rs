@@ -7,6 +7,7 @@ mod brute;
 mod by_stateright;
 mod good_histories;
 mod injected_bugs;
+mod layers;
 mod machine;
 mod models;
 mod office_histories;

@@ -168,7 +168,7 @@ fn host() -> String {
 }
 
 /// Every source file of ours, relative to the root.
-fn sources() -> Vec<(String, String)> {
+pub(crate) fn sources() -> Vec<(String, String)> {
     fn walk(dir: &Path, root: &Path, found: &mut Vec<(String, String)>) {
         let mut entries: Vec<_> =
             fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).collect();
