@@ -65,16 +65,16 @@ pub enum RecordKey {
     Refusals(EventNo, u64),
     Blocked(EventNo),
     Extras(EventNo, u32),
-    Life(EventNo),
+    Lifecycle(EventNo),
     Terms(EventNo),
     Account(UserId),
     BookingTerms(EventNo, u32),
     Doors(EventNo, u32),
     Money(EventNo, u32),
-    Queue(EventNo),
-    QueueEntries(EventNo, u32),
-    QueueLeft(EventNo, u32),
-    QueuePasses(EventNo, u32),
+    WaitingRoom(EventNo),
+    WaitingRoomEntries(EventNo, u32),
+    WaitingRoomLeft(EventNo, u32),
+    WaitingRoomPasses(EventNo, u32),
     Waitlist(EventNo),
     Waiters(EventNo, u32),
     Consumers,
@@ -88,7 +88,7 @@ pub enum RecordKey {
     Requests(EventNo),
     Buyers(EventNo, u32),
     /// Seller, booking, and position of the receipt in the booking.
-    PaperNumber(OrganisationId, BookingId, u32),
+    ReceiptNumber(OrganisationId, BookingId, u32),
     /// Seller, clerk, currency.
     Till(OrganisationId, UserId, [u8; 3]),
     /// Seller, and the request that opened it.
@@ -127,7 +127,7 @@ impl RecordKey {
             | Self::Cluster
             | Self::Organisation(_)
             | Self::Memberships(_)
-            | Self::PaperNumber(..)
+            | Self::ReceiptNumber(..)
             | Self::Till(..)
             | Self::Shift(..)
             | Self::UserList(..) => None,
@@ -137,15 +137,15 @@ impl RecordKey {
             | Self::Refusals(no, _)
             | Self::Blocked(no)
             | Self::Extras(no, _)
-            | Self::Life(no)
+            | Self::Lifecycle(no)
             | Self::Terms(no)
             | Self::BookingTerms(no, _)
             | Self::Doors(no, _)
             | Self::Money(no, _)
-            | Self::Queue(no)
-            | Self::QueueEntries(no, _)
-            | Self::QueueLeft(no, _)
-            | Self::QueuePasses(no, _)
+            | Self::WaitingRoom(no)
+            | Self::WaitingRoomEntries(no, _)
+            | Self::WaitingRoomLeft(no, _)
+            | Self::WaitingRoomPasses(no, _)
             | Self::Waitlist(no)
             | Self::Waiters(no, _)
             | Self::Chain(no)
@@ -186,7 +186,7 @@ impl RecordKey {
                 out.push(27);
                 out.extend_from_slice(&user.to_bytes());
             }
-            Self::PaperNumber(seller, booking, place) => {
+            Self::ReceiptNumber(seller, booking, place) => {
                 out.push(31);
                 out.extend_from_slice(&seller.to_bytes());
                 out.extend_from_slice(&booking.to_bytes());
@@ -239,7 +239,7 @@ impl RecordKey {
                 out.extend_from_slice(&block.to_be_bytes());
             }
             Self::Blocked(no) => event(&mut out, 8, no),
-            Self::Life(no) => event(&mut out, 10, no),
+            Self::Lifecycle(no) => event(&mut out, 10, no),
             Self::Terms(no) => event(&mut out, 11, no),
             Self::BookingTerms(no, block) => {
                 event(&mut out, 13, no);
@@ -257,16 +257,16 @@ impl RecordKey {
                 event(&mut out, 15, no);
                 out.extend_from_slice(&block.to_be_bytes());
             }
-            Self::Queue(no) => event(&mut out, 16, no),
-            Self::QueueEntries(no, block) => {
+            Self::WaitingRoom(no) => event(&mut out, 16, no),
+            Self::WaitingRoomEntries(no, block) => {
                 event(&mut out, 17, no);
                 out.extend_from_slice(&block.to_be_bytes());
             }
-            Self::QueueLeft(no, block) => {
+            Self::WaitingRoomLeft(no, block) => {
                 event(&mut out, 18, no);
                 out.extend_from_slice(&block.to_be_bytes());
             }
-            Self::QueuePasses(no, block) => {
+            Self::WaitingRoomPasses(no, block) => {
                 event(&mut out, 19, no);
                 out.extend_from_slice(&block.to_be_bytes());
             }
@@ -306,9 +306,9 @@ impl RecordKey {
                     13 => Self::BookingTerms(no, block),
                     14 => Self::Doors(no, block),
                     15 => Self::Money(no, block),
-                    17 => Self::QueueEntries(no, block),
-                    18 => Self::QueueLeft(no, block),
-                    19 => Self::QueuePasses(no, block),
+                    17 => Self::WaitingRoomEntries(no, block),
+                    18 => Self::WaitingRoomLeft(no, block),
+                    19 => Self::WaitingRoomPasses(no, block),
                     21 => Self::Waiters(no, block),
                     29 => Self::Buyers(no, block),
                     40 => Self::Risk(no, block),
@@ -320,10 +320,10 @@ impl RecordKey {
                 Self::Refusals(event(no)?, u64::from_be_bytes(block.try_into().ok()?))
             }
             8 => Self::Blocked(event(rest)?),
-            10 => Self::Life(event(rest)?),
+            10 => Self::Lifecycle(event(rest)?),
             11 => Self::Terms(event(rest)?),
             12 => Self::Account(UserId::from_slice(rest)?),
-            16 => Self::Queue(event(rest)?),
+            16 => Self::WaitingRoom(event(rest)?),
             20 => Self::Waitlist(event(rest)?),
             23 => Self::Chain(event(rest)?),
             25 => Self::Retention(event(rest)?),
@@ -335,7 +335,7 @@ impl RecordKey {
                 let (booking, place) = rest.split_first_chunk::<16>()?;
                 let place = u32::from_be_bytes(place.try_into().ok()?);
                 let seller = OrganisationId::from_bytes(*seller);
-                Self::PaperNumber(seller, BookingId::from_bytes(*booking), place)
+                Self::ReceiptNumber(seller, BookingId::from_bytes(*booking), place)
             }
             32 => {
                 let (seller, rest) = rest.split_first_chunk::<16>()?;

@@ -51,7 +51,7 @@ records! {
     /// Organisations that a user may be a member of, and as of which revision.
     MembershipsRecord: &BTreeMap<OrganisationId, u64> => BTreeMap<OrganisationId, u64>, 64;
     /// Running number of a receipt or credit note.
-    PaperNumberRecord: RunningNumber => RunningNumber, 8;
+    ReceiptNumberRecord: RunningNumber => RunningNumber, 8;
     TillRecord: &Till => Till, 32;
     /// The cluster's membership record.
     ClusterRow: &ClusterRecord => ClusterRecord, 1_024;
@@ -207,9 +207,9 @@ impl RetentionRecord {
 
 /// A waiting room without its entries and passes.
 #[derive(Debug)]
-pub struct QueueRecord;
+pub struct WaitingRoomRecord;
 
-impl QueueRecord {
+impl WaitingRoomRecord {
     pub fn encode(room: &WaitingRoom) -> Vec<u8> {
         encode((&room.rules, room.phase, &room.drawn, &room.counters), 256)
     }

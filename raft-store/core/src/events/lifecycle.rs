@@ -173,7 +173,7 @@ impl Context<'_> {
         self.event.state = state;
         change(&mut self.event.lifecycle);
         if (self.event.state, &self.event.lifecycle) != (before.0, &before.1) {
-            self.outbox.touch(RecordKey::Life(self.event.no()));
+            self.outbox.touch(RecordKey::Lifecycle(self.event.no()));
             self.event_changed();
             self.schedule_lifecycle();
         }

@@ -48,7 +48,7 @@ pub(crate) fn loses_write(key: RecordKey) -> bool {
     matches!(
         (bug, key),
         (RuleBug::ExtrasNotWritten, RecordKey::Extras(..))
-            | (RuleBug::LeaversNotWritten, RecordKey::QueueLeft(..))
+            | (RuleBug::LeaversNotWritten, RecordKey::WaitingRoomLeft(..))
             | (RuleBug::MoneyNotWritten, RecordKey::Money(..))
             | (RuleBug::WaiterNotWritten, RecordKey::Waiters(..))
             | (RuleBug::TermsNotWritten, RecordKey::BookingTerms(..))

@@ -29,7 +29,7 @@ impl Context<'_> {
             let paid = booking.state() == BookingState::Confirmed;
             if late.is_none() {
                 self.event.lifecycle.refunds_seen = seq;
-                self.outbox.touch(RecordKey::Life(self.event.no()));
+                self.outbox.touch(RecordKey::Lifecycle(self.event.no()));
             }
             if paid {
                 self.refund_all(seq);

@@ -81,9 +81,9 @@ impl EventRecord {
 
 /// An event's lifecycle, without derived data. Version 2 appends its times.
 #[derive(Debug)]
-pub struct LifeRecord;
+pub struct LifecycleRecord;
 
-impl LifeRecord {
+impl LifecycleRecord {
     /// `None`: there is nothing to store.
     pub fn encode(lifecycle: &Lifecycle) -> Option<Vec<u8>> {
         let value =

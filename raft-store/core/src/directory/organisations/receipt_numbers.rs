@@ -73,7 +73,7 @@ impl Directory {
         if series.get((booking, place)).is_none() {
             let number = series.last.get(&year).map_or(1, |last| last + 1);
             series.put((booking, place), RunningNumber { year, number });
-            outbox.touch(RecordKey::PaperNumber(seller, booking, place));
+            outbox.touch(RecordKey::ReceiptNumber(seller, booking, place));
         }
         Ok(Reply::Done)
     }

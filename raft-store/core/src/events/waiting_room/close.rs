@@ -48,10 +48,13 @@ pub(crate) fn waiting_room_keys(
     let total = room.total();
     let passes: std::collections::BTreeSet<u32> =
         room.passes.keys().map(|position| position / PASSES_PER_BLOCK).collect();
-    std::iter::once(RecordKey::Queue(no))
+    std::iter::once(RecordKey::WaitingRoom(no))
         .chain(
-            (0..total.div_ceil(ENTRIES_PER_BLOCK)).map(move |it| RecordKey::QueueEntries(no, it)),
+            (0..total.div_ceil(ENTRIES_PER_BLOCK))
+                .map(move |it| RecordKey::WaitingRoomEntries(no, it)),
         )
-        .chain((0..total.div_ceil(LEFT_PER_BLOCK)).map(move |it| RecordKey::QueueLeft(no, it)))
-        .chain(passes.into_iter().map(move |it| RecordKey::QueuePasses(no, it)))
+        .chain(
+            (0..total.div_ceil(LEFT_PER_BLOCK)).map(move |it| RecordKey::WaitingRoomLeft(no, it)),
+        )
+        .chain(passes.into_iter().map(move |it| RecordKey::WaitingRoomPasses(no, it)))
 }

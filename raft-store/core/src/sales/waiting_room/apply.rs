@@ -20,10 +20,10 @@ use crate::request::{refuse, require};
 
 impl Outbox {
     fn touch_left(&mut self, no: EventNo, entry: u32) {
-        self.touch(RecordKey::QueueLeft(no, entry / LEFT_PER_BLOCK));
+        self.touch(RecordKey::WaitingRoomLeft(no, entry / LEFT_PER_BLOCK));
     }
     fn touch_pass(&mut self, no: EventNo, position: u32) {
-        self.touch(RecordKey::QueuePasses(no, position / PASSES_PER_BLOCK));
+        self.touch(RecordKey::WaitingRoomPasses(no, position / PASSES_PER_BLOCK));
     }
 }
 
@@ -59,7 +59,7 @@ impl Context<'_> {
             return Err(Refusal { limit, detail, ..Refusal::of(ErrorCode::QueueStateConflict) });
         }
         self.event.waiting_room = Some(Box::new(WaitingRoom::new(rules.clone())));
-        self.outbox.touch(RecordKey::Queue(self.event.no()));
+        self.outbox.touch(RecordKey::WaitingRoom(self.event.no()));
         self.indexes.waiting_rooms.insert(self.event.id);
         let rules = Box::new(rules.clone());
         self.outbox.note_waiting_room(self.event.id, QueueChange::Opened { rules });
@@ -158,7 +158,7 @@ impl Open<'_> {
         self.outbox.note_waiting_room(self.event, change);
     }
     fn touch(&mut self) {
-        self.outbox.touch(RecordKey::Queue(self.no));
+        self.outbox.touch(RecordKey::WaitingRoom(self.no));
     }
 
     /// Closes the entries for the draw if it is time.
@@ -219,7 +219,7 @@ impl Open<'_> {
             return refuse(ErrorCode::QueueFull);
         }
         let entry = self.room.enter(user);
-        self.outbox.touch(RecordKey::QueueEntries(self.no, entry / ENTRIES_PER_BLOCK));
+        self.outbox.touch(RecordKey::WaitingRoomEntries(self.no, entry / ENTRIES_PER_BLOCK));
         self.note(QueueChange::Joined { user, entry });
         Ok(Reply::Done)
     }
@@ -327,7 +327,7 @@ impl Open<'_> {
             admitted = self.room.admit(admissible, until_ms);
             for block in from / PASSES_PER_BLOCK..=self.room.counters.head / PASSES_PER_BLOCK {
                 if !admitted.is_empty() {
-                    self.outbox.touch(RecordKey::QueuePasses(self.no, block));
+                    self.outbox.touch(RecordKey::WaitingRoomPasses(self.no, block));
                 }
             }
             if !admitted.is_empty() {

@@ -20,9 +20,9 @@ use super::State;
 use crate::codec::{
     AccountRecord, BlockOfBookings, BlockOfBuyers, BlockOfExtras, BlockOfNotes, BlockOfRefusals,
     BlockOfRisk, BlockOfSeats, BlockOfTerms, BlockedRecord, ClusterRow, ConsumersRecord, Error,
-    EventRecord, LifeRecord, MapPartRecord, MembershipsRecord, OrganisationRecord,
-    PaperNumberRecord, RequestsRecord, RetentionRecord, RiskLimitsRecord, ShardRecord, ShiftRecord,
-    TermsRecord, TillRecord, UserListRecord, UserRecord, UserRowRecord, VenueRecord,
+    EventRecord, LifecycleRecord, MapPartRecord, MembershipsRecord, OrganisationRecord,
+    ReceiptNumberRecord, RequestsRecord, RetentionRecord, RiskLimitsRecord, ShardRecord,
+    ShiftRecord, TermsRecord, TillRecord, UserListRecord, UserRecord, UserRowRecord, VenueRecord,
 };
 use crate::directory::accounts::Account;
 use crate::directory::user_lists::UserList;
@@ -90,7 +90,7 @@ impl State {
             RecordKey::Memberships(user) => {
                 MembershipsRecord::encode(self.directory.memberships.get(&user)?)
             }
-            RecordKey::PaperNumber(seller, booking, place) => PaperNumberRecord::encode(
+            RecordKey::ReceiptNumber(seller, booking, place) => ReceiptNumberRecord::encode(
                 self.directory.series.get(&seller)?.get((booking, place))?,
             ),
             RecordKey::Till(seller, clerk, currency) => {
@@ -145,7 +145,7 @@ impl State {
                 }
                 BlockedRecord::encode(blocked)
             }
-            RecordKey::Life(no) => LifeRecord::encode(&self.event_at(no)?.lifecycle)?,
+            RecordKey::Lifecycle(no) => LifecycleRecord::encode(&self.event_at(no)?.lifecycle)?,
             RecordKey::Retention(no) => RetentionRecord::encode(&self.event_at(no)?.retention)?,
             RecordKey::Requests(no) => RequestsRecord::encode(&self.whole_at(no)?.requests)?,
             RecordKey::Terms(no) => TermsRecord::encode(self.whole_at(no)?.terms.as_deref()?),
@@ -189,10 +189,10 @@ impl State {
                 let bookings = self.whole_at(no)?.bookings().block(block);
                 money::encode(bookings)?
             }
-            RecordKey::Queue(_)
-            | RecordKey::QueueEntries(..)
-            | RecordKey::QueueLeft(..)
-            | RecordKey::QueuePasses(..) => return self.encode_waiting_room(key),
+            RecordKey::WaitingRoom(_)
+            | RecordKey::WaitingRoomEntries(..)
+            | RecordKey::WaitingRoomLeft(..)
+            | RecordKey::WaitingRoomPasses(..) => return self.encode_waiting_room(key),
             RecordKey::Waitlist(_) | RecordKey::Waiters(..) => return self.encode_waitlist(key),
             RecordKey::Refusals(no, block) => {
                 let event = self.whole_at(no)?;
@@ -246,8 +246,8 @@ impl State {
             RecordKey::Memberships(user) => {
                 self.directory.memberships.insert(user, MembershipsRecord::decode(bytes)?);
             }
-            RecordKey::PaperNumber(seller, booking, place) => {
-                let number = PaperNumberRecord::decode(bytes)?;
+            RecordKey::ReceiptNumber(seller, booking, place) => {
+                let number = ReceiptNumberRecord::decode(bytes)?;
                 self.directory.series.entry(seller).or_default().put((booking, place), number);
             }
             RecordKey::Till(seller, clerk, currency) => {
@@ -291,15 +291,17 @@ impl State {
                 }
                 event.refusals.extend(refusals);
             }
-            RecordKey::Queue(_)
-            | RecordKey::QueueEntries(..)
-            | RecordKey::QueueLeft(..)
-            | RecordKey::QueuePasses(..) => self.load_waiting_room(key, bytes)?,
+            RecordKey::WaitingRoom(_)
+            | RecordKey::WaitingRoomEntries(..)
+            | RecordKey::WaitingRoomLeft(..)
+            | RecordKey::WaitingRoomPasses(..) => self.load_waiting_room(key, bytes)?,
             RecordKey::Waitlist(_) | RecordKey::Waiters(..) => self.load_waitlist(key, bytes)?,
             RecordKey::Blocked(no) => {
                 self.loading_seats(no)?.blocked = BlockedRecord::decode(bytes)?
             }
-            RecordKey::Life(no) => self.loading(no)?.lifecycle = LifeRecord::decode(bytes)?,
+            RecordKey::Lifecycle(no) => {
+                self.loading(no)?.lifecycle = LifecycleRecord::decode(bytes)?
+            }
             RecordKey::Retention(no) => {
                 self.loading(no)?.retention = RetentionRecord::decode(bytes)?;
             }
@@ -430,7 +432,7 @@ impl State {
         keys.extend(self.directory.memberships.keys().map(|&user| RecordKey::Memberships(user)));
         for (&seller, series) in &self.directory.series {
             let receipts = series.receipts();
-            keys.extend(receipts.map(|(id, place)| RecordKey::PaperNumber(seller, id, place)));
+            keys.extend(receipts.map(|(id, place)| RecordKey::ReceiptNumber(seller, id, place)));
         }
         keys.extend(
             self.directory
@@ -455,7 +457,7 @@ impl State {
             keys.extend((0..bookings).map(|block| RecordKey::Money(no, block)));
             keys.insert(RecordKey::Blocked(no));
             keys.extend(event.waiting_room.iter().flat_map(|queue| waiting_room_keys(no, queue)));
-            keys.insert(RecordKey::Life(no));
+            keys.insert(RecordKey::Lifecycle(no));
             keys.insert(RecordKey::Retention(no));
             keys.insert(RecordKey::Requests(no));
             keys.extend(waitlist_keys(event));

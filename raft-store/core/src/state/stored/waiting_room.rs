@@ -1,6 +1,6 @@
 //! A waiting room as records, and back.
 
-use crate::codec::{BlockOfEntries, BlockOfLeft, BlockOfPasses, Error, QueueRecord};
+use crate::codec::{BlockOfEntries, BlockOfLeft, BlockOfPasses, Error, WaitingRoomRecord};
 use crate::events::event::Event;
 use crate::events::waiting_room::{
     ENTRIES_PER_BLOCK, LEFT_PER_BLOCK, PASSES_PER_BLOCK, WaitingRoom,
@@ -32,19 +32,21 @@ impl State {
             reason = "the keys of a waiting room, and no others"
         )]
         match key {
-            RecordKey::Queue(no) => Some(QueueRecord::encode(self.waiting_room_at(no)?)),
-            RecordKey::QueueEntries(no, block) => {
+            RecordKey::WaitingRoom(no) => {
+                Some(WaitingRoomRecord::encode(self.waiting_room_at(no)?))
+            }
+            RecordKey::WaitingRoomEntries(no, block) => {
                 let entries =
                     block_of(&self.waiting_room_at(no)?.entries, block, ENTRIES_PER_BLOCK as usize);
                 (!entries.is_empty()).then(|| BlockOfEntries::encode(entries))
             }
-            RecordKey::QueueLeft(no, block) => {
+            RecordKey::WaitingRoomLeft(no, block) => {
                 let left = block_of(&self.waiting_room_at(no)?.left, block, WORDS_PER_BLOCK);
                 // Without trailing zeros, of which there may be more or fewer.
                 let used = left.iter().rposition(|&word| word != 0)? + 1;
                 Some(BlockOfLeft::encode(left.get(..used)?))
             }
-            RecordKey::QueuePasses(no, block) => {
+            RecordKey::WaitingRoomPasses(no, block) => {
                 let first = block.checked_mul(PASSES_PER_BLOCK)?;
                 let last = first.saturating_add(PASSES_PER_BLOCK - 1);
                 let mut passes = self.waiting_room_at(no)?.passes.range(first..=last).peekable();
@@ -61,18 +63,18 @@ impl State {
             reason = "the keys of a waiting room, and no others"
         )]
         match key {
-            RecordKey::Queue(no) => {
-                let loaded = QueueRecord::decode(bytes)?;
+            RecordKey::WaitingRoom(no) => {
+                let loaded = WaitingRoomRecord::decode(bytes)?;
                 self.loading(no)?.waiting_room = Some(Box::new(loaded));
             }
-            RecordKey::QueueEntries(no, block) => {
+            RecordKey::WaitingRoomEntries(no, block) => {
                 let room = self.loading_waiting_room(no)?;
                 if room.entries.len() != block as usize * ENTRIES_PER_BLOCK as usize {
                     return Err(Error::Orphan);
                 }
                 room.entries.extend(BlockOfEntries::decode(bytes)?);
             }
-            RecordKey::QueueLeft(no, block) => {
+            RecordKey::WaitingRoomLeft(no, block) => {
                 let room = self.loading_waiting_room(no)?;
                 let first = block as usize * WORDS_PER_BLOCK;
                 if first < room.left.len() || first / 2 > room.entries.len() {
@@ -81,7 +83,7 @@ impl State {
                 room.left.resize(first, 0);
                 room.left.extend(BlockOfLeft::decode(bytes)?);
             }
-            RecordKey::QueuePasses(no, _) => {
+            RecordKey::WaitingRoomPasses(no, _) => {
                 self.loading_waiting_room(no)?.passes.extend(BlockOfPasses::decode(bytes)?);
             }
             _ => return Err(Error::Meaning),
