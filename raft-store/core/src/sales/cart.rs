@@ -37,6 +37,9 @@ impl Context<'_> {
     }
 
     /// Makes a hold for a clerk at the desk, who owns it until it is sold. The caller has checked that a seller asks.
+    ///
+    /// A clerk sells to many, so the hold needs no pass, counts towards no user's limit, and may be made while the sale
+    /// is paused or before it opens. Order limits and allocations apply, and an open sale serves its waitlist first.
     pub(crate) fn hold_at_desk(
         &mut self,
         command: &Command,
