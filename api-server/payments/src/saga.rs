@@ -15,6 +15,8 @@
 //!                              '--the server was only slow--> (it is checked again)
 //! ```
 //!
+//! `Attach` and `Close` send the command `AttachIntent`, `Record` sends `ConfirmPayment`, and `Fail` sends `FailPayment`.
+//!
 //! If the cluster or the provider doesn't respond after the intent is attached, the payment stays *open*: the booking
 //! keeps its seats, and the next check resumes from the provider's state.
 

@@ -5,8 +5,11 @@
 //!   (the server creates an unconfirmed intent at the provider)
 //! AttachIntent n        the intent is in the log, or is refused and was never charged
 //!   (only now does the server confirm the intent at the provider)
-//! ConfirmPayment n      Paying -> Confirmed        FailPayment n   Paying -> Held or Expired
+//! ConfirmPayment n      Paying -> Confirmed
+//! FailPayment n         Paying -> Held; then Expired if it is due, or Released if the event is cancelled
 //! ```
+//!
+//! If the provider only authorises, the booking becomes `Capturing` before the money is captured (`capture.rs`).
 //!
 //! The code handles these failures:
 //! - The server crashes at any step: the booking stays `Paying` and keeps its seats. The reconciler asks the provider

@@ -1,7 +1,8 @@
-//! Who owns which seat of one event, and the state of each booking. This folder alone proves P1 and P2.
+//! Who owns which seat of one event, and the state of each booking. This folder keeps P1 and P2.
 //!
-//! Must not: know of events, terms of sale, payments or the shard. Higher layers decide whether a hold is allowed; no
-//! mistake of theirs can give a seat to two bookings.
+//! It stores a booking's terms and money, but must not know events or decide whether a sale is allowed. Higher layers
+//! can't write an owner or a state. They must change a booking's places only through `Seats`, and cancel or finish
+//! every exchange that they begin. `State::audit` compares owners and bookings.
 //!
 //! ```text
 //!                   .----------declined-----------.
@@ -14,6 +15,8 @@
 //!                 v late success, no seats    v all of it refunded
 //!             RefundDue                    Refunded
 //! ```
+//!
+//! A payment that is only authorised makes a booking `Capturing`. `TRANSITIONS` is the full list of steps.
 //!
 //! To check the proof, read `ownership.rs`:
 //!

@@ -367,7 +367,7 @@ impl Seats {
     }
 }
 
-/// Access that can't change an owner or a state.
+/// Access. Callers of `booking_mut` must not replace the booking, or change which places it has.
 impl Seats {
     pub(crate) fn booking(&self, seq: u32) -> Option<&Booking> {
         self.booking_or_collected(seq).filter(|booking| !booking.is_collected())
