@@ -19,7 +19,7 @@ const ECHOED_ID_CHARS_MAX: usize = 64;
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct AreaRequest {
-    /// An id from `areas` of `GET /events/{eventId}/seats`. Each area at most once.
+    /// An area's index, the number of places wanted in it, and the ticket type name of each place.
     area_id: String,
     #[schema(minimum = 1, maximum = 100)]
     quantity: u32,
@@ -67,13 +67,13 @@ pub(crate) fn parse_requests(
         )?;
         areas.push((area, request.quantity, types));
     }
-    // The cluster numbers places in request order but lists them in seat map order. Sorting makes
-    // the two agree.
+    // The cluster numbers places in request order but lists them in seat map order. Sorting the
+    // request by area makes the two orders agree.
     areas.sort_unstable();
     Ok(areas)
 }
 
-/// Returns one ticket type name per place. The names are empty if the request has none.
+/// Returns one ticket type name per place. If the request names no types, each name is the empty string.
 pub(crate) fn ticket_types_per_place(
     field: &str,
     names: Option<&[String]>,

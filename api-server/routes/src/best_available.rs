@@ -52,7 +52,7 @@ enum SeatProximity {
 }
 
 impl BestAvailable {
-    /// Returns one ticket type name per seat. The names are empty if the request has none.
+    /// Returns one ticket type name per seat. If the request names no types, each name is the empty string.
     pub(crate) fn types(&self) -> Result<Vec<String>, Problem> {
         ticket_types_per_place(
             "bestAvailable.ticketTypes",

@@ -129,7 +129,7 @@ pub(crate) struct BookedSeatView {
 
 impl BookedSeatView {
     /// Returns the seats of a booking, without its places in areas.
-    pub(crate) fn all(booking: &Booking, layout: &Layout) -> Vec<Self> {
+    pub(crate) fn list_of_booking(booking: &Booking, layout: &Layout) -> Vec<Self> {
         let seats = places(booking).filter_map(|place| {
             let PlaceKind::Seat(seat) = place.kind else { return None };
             let SeatLabel { section, row, seat_number, .. } = SeatLabel::of(layout, seat);
@@ -183,8 +183,8 @@ impl BookingView {
     ) -> Self {
         let confirmed = booking.state == BookingState::Confirmed;
         let paid = booking.state.was_paid();
-        // The booking stores only an id derived from the owner's subject, so take the subject from
-        // the token.
+        // The booking stores only an id derived from the owner's subject, so the subject itself is
+        // known only when the caller is the owner.
         let owner = || caller.subject.clone();
         let user_id = if caller.user == booking.user { owner() } else { booking.user.to_string() };
         let declined = booking.decline_reason.clone();
@@ -202,7 +202,7 @@ impl BookingView {
             user_id,
             buyer: None,
             status: status(booking.state),
-            seats: BookedSeatView::all(booking, layout),
+            seats: BookedSeatView::list_of_booking(booking, layout),
             areas: areas::of_booking(booking, layout),
             discount: amount(extras.discount),
             fees: amount(extras.fees),
@@ -210,7 +210,7 @@ impl BookingView {
             paid_amount: amount(paid_minor),
             remaining_amount: amount(paid_minor)
                 .map(|_| Amount::new(remaining_minor, &booking.currency)),
-            taxes: TaxLineView::all(&extras.taxes, &booking.currency),
+            taxes: TaxLineView::from_lines(&extras.taxes, &booking.currency),
             currency: booking.currency.clone(),
             promotion: non_empty(&extras.promotion),
             channel: non_empty(&extras.channel),
@@ -222,8 +222,12 @@ impl BookingView {
                 .then(|| time::rfc3339(booking.confirmed_ms)),
             decline_reason: (!paid && !declined.is_empty()).then_some(declined),
             tickets: confirmed.then(|| ticket_views(app, booking, layout)),
-            receipts: ReceiptView::all(booking, is_manager),
-            chargebacks: if is_manager { ChargebackView::all(booking) } else { Vec::new() },
+            receipts: ReceiptView::list_of_booking(booking, is_manager),
+            chargebacks: if is_manager {
+                ChargebackView::list_of_booking(booking)
+            } else {
+                Vec::new()
+            },
             refunds: refunds.collect(),
             refund_policy: policy.map(|it| RefundPolicyView::of(it, &booking.currency)),
             risk: extras.risk.as_deref().filter(|_| is_manager).map(RiskView::of),
@@ -267,8 +271,8 @@ pub(crate) async fn build_view(
     let now_ms = booking.at.log_time_ms.max(time::now_ms());
     let is_manager = shows_manager_details(app, caller, &booking.value).await;
     let mut view = BookingView::of(app, caller, &booking.value, &layout, now_ms, is_manager);
-    // Only sellers can see another user's booking, and they also see the buyer. The request has
-    // already succeeded, so a failure to read the name is ignored.
+    // Only sellers can see another user's booking, and they are also shown who bought it. A failure
+    // to read the buyer's name is ignored, because the request itself has already succeeded.
     view.buyer = PersonView::of_buyer(&booking.value);
     if booking.value.user != caller.user {
         if view.buyer.is_none() {
@@ -282,7 +286,7 @@ pub(crate) async fn build_view(
 }
 
 /// Returns true if the booking has manager-only details and the caller manages the event. Most
-/// bookings have none, which saves the access check.
+/// bookings have no such details, and then the access check is skipped.
 pub(crate) async fn shows_manager_details(app: &App, caller: &Caller, booking: &Booking) -> bool {
     (booking.extras.money.is_some() || booking.extras.risk.is_some())
         && access::is_allowed_best_effort(app, caller, Permission::Manage, booking.event).await
@@ -349,7 +353,7 @@ pub(crate) struct ReceiptView {
 }
 
 impl ReceiptView {
-    pub(crate) fn all(booking: &Booking, is_manager: bool) -> Vec<Self> {
+    pub(crate) fn list_of_booking(booking: &Booking, is_manager: bool) -> Vec<Self> {
         let non_empty = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
         let view = |it: &Receipt| Self {
             tender: TenderKind::of(it.tender),
@@ -379,7 +383,7 @@ pub(crate) struct ChargebackView {
 }
 
 impl ChargebackView {
-    pub(crate) fn all(booking: &Booking) -> Vec<Self> {
+    pub(crate) fn list_of_booking(booking: &Booking) -> Vec<Self> {
         let view = |it: &Chargeback| Self {
             reference: it.order.reference.clone(),
             amount: Amount::new(it.order.amount, &booking.currency),
@@ -420,7 +424,7 @@ impl RefundView {
             reason: refund.reason.clone(),
             decided_at: time::rfc3339(refund.decided_ms),
             refund_id: paid.then(|| refund.reference.clone()),
-            taxes: TaxLineView::all(&refund.taxes, currency),
+            taxes: TaxLineView::from_lines(&refund.taxes, currency),
         }
     }
 }

@@ -59,7 +59,7 @@ pub(crate) struct NewBooking {
     buyer: Option<NewBuyer>,
 }
 
-/// Holds all of the seats or none.
+/// Holds every place in the cart for the caller, or none if any of them can't be held.
 pub async fn hold(
     app: &App,
     caller: &Caller,
@@ -188,8 +188,8 @@ pub(crate) async fn create(
     // done.
     let layout = find::layout_of(&app, event).await?;
     let email = buyer.as_ref().map(|buyer| buyer.email.clone()).filter(|_| is_guest);
-    // Apply the rate limit before the hold too. If a hold were made and then released, a retry
-    // would still get the original success.
+    // Check the rate limit before the hold, too. If the hold were made first and then released
+    // because of the limit, a retry would still get the cached success.
     if let Some(email) = &email {
         rate_limit::check_account(&app.limiter, Policy::GuestAccount, email)?;
     }
@@ -204,8 +204,7 @@ pub(crate) async fn create(
         && let Err(problem) =
             orders::check_purchase_limit(&app, email, &cached_event, &held.value).await
     {
-        // Keep the hold only if the guest can retry the request. If the release fails, the hold
-        // expires.
+        // Keep the hold only if the guest can retry the request. If the release fails, the hold expires by itself.
         if problem.code() == ErrorCode::LimitExceeded || !request.repeatable {
             drop(release_hold(&app, held.value.id, caller.user).await);
             return Err(problem);
@@ -254,7 +253,7 @@ pub(crate) async fn release(
     Ok(reply::no_content(release_hold(&app, id, caller.user).await?))
 }
 
-/// Releases a hold. If the outcome is unknown, reads the booking to find out.
+/// Releases a hold. If the release's outcome is unknown, reads the booking to learn whether it took effect.
 pub async fn release_hold(app: &App, id: BookingId, user: UserId) -> Result<Position, Error> {
     match app.inventory.release(id, user, key::request_key()).await {
         Ok(released) => Ok(released.at),

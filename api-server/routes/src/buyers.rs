@@ -51,12 +51,12 @@ impl NewBuyer {
             phone: trimmed(self.phone),
             address: trimmed(self.address),
         };
-        check(&buyer)?;
+        check_buyer(&buyer)?;
         Ok(buyer)
     }
 }
 
-fn check(buyer: &Buyer) -> Result<(), Problem> {
+fn check_buyer(buyer: &Buyer) -> Result<(), Problem> {
     if !buyer.email.is_empty() {
         check_email(&buyer.email).map_err(|problem| problem.with("field", "buyer.email".into()))?;
     }
@@ -93,7 +93,8 @@ fn require_email(buyer: &Buyer) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Sets the buyer of a new hold. A retry must not overwrite later corrections.
+/// Sets the buyer of a new hold. A retried request sets it only if it is still missing, so that
+/// later corrections are not overwritten.
 pub(crate) async fn set_on_new_hold(
     app: &App,
     held: &Answered<Booking>,
@@ -163,8 +164,8 @@ pub(crate) async fn set(
     let is_new =
         !buyer.email.is_empty() && orders::buyer_email(&before) != Some(buyer.email.as_str());
     if !is_staff && is_new && before.state == BookingState::Confirmed {
-        // Every new address gets an email, so the rate limit is per booking rather than per
-        // address.
+        // Every change of address sends an email to the new one, so the rate limit is per booking
+        // rather than per address.
         rate_limit::check_account(&app.limiter, Policy::MailAccount, &before.id.to_string())?;
     }
     let is_staff = is_staff && before.user != caller.user;
@@ -174,8 +175,8 @@ pub(crate) async fn set(
         if old != new {
             emails::send_booking_link(&app, &set.value, old);
         }
-        // Update the list even if the address is unchanged: this may be a retry of a request that
-        // failed at this step.
+        // List the booking under its buyer's address even if the address is unchanged: this may be
+        // a retry of a request that failed at this step.
         let listed = Box::pin(app.inventory.list_again(before.id)).await;
         listed.map_err(|error| Problem::from(error).after_side_effect())?;
     }

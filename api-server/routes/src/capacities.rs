@@ -81,7 +81,7 @@ pub(crate) struct CapacityView {
 }
 
 impl CapacityView {
-    pub(crate) fn all(terms: &EventTerms, zone: &str) -> Vec<Self> {
+    pub(crate) fn list_of_terms(terms: &EventTerms, zone: &str) -> Vec<Self> {
         let view = |(it, tickets): &(Capacity, u32)| Self {
             name: it.name.clone(),
             places: it.places,
@@ -130,6 +130,6 @@ pub(crate) async fn set(
     managed.position_of(changed)?;
     let found = app.inventory.terms(event, 0, 0).await;
     let found = found.map_err(|error| Problem::from(error).after_side_effect())?;
-    let view = CapacitiesView { capacities: CapacityView::all(&found.value, zone) };
+    let view = CapacitiesView { capacities: CapacityView::list_of_terms(&found.value, zone) };
     Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }

@@ -1,7 +1,7 @@
 //! Matches promotion and access codes regardless of case and surrounding whitespace.
 //!
 //! The cluster compares codes byte by byte. When it rejects a code as unknown, this module looks
-//! for a match among the event's codes, and the caller retries with that.
+//! for a match among the event's codes, and the caller retries with the stored spelling.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,17 +20,18 @@ use crate::late_sales;
 /// Access codes per read; the cluster has the same limit.
 const PAGE_CODES: u32 = 1_000;
 
-/// Trims and case-folds a code. It converts to upper case first, so that `ß` matches `SS`.
+/// Trims and case-folds a code. Converting to upper case first makes `ß` match `SS`.
 fn normalise(code: &str) -> String {
-    trimmed(code).to_uppercase().to_lowercase()
+    trim_code(code).to_uppercase().to_lowercase()
 }
 
 /// Removes whitespace and invisible characters around a code: copied text often has some.
-fn trimmed(code: &str) -> &str {
+fn trim_code(code: &str) -> &str {
     code.trim_matches(|character: char| character.is_whitespace() || is_invisible(character))
 }
 
-/// Finds the code that matches `typed`. If several match, an active one wins.
+/// Finds the code that matches `typed`. Each of `codes` comes with a flag that is true if it can no
+/// longer be used; if several match, a usable one wins.
 fn find_match(typed: &str, codes: impl Iterator<Item = (String, bool)>) -> Option<String> {
     let normalised = normalise(typed);
     let same = codes.filter(|(code, _)| normalise(code) == normalised);
@@ -91,7 +92,8 @@ pub(crate) async fn code_for_retry(
             let codes = access_codes(app, event).await?.into_iter();
             find_match(typed, codes.map(|it| (it.code, it.revoked))).filter(|code| code != typed)
         }
-        // A refusal without an end time means that the organiser ended the sale manually.
+        // `limit` is the time at which the sale ended. It is 0 if the organiser ended the sale
+        // manually, and then there is no late sale.
         ErrorCode::SaleClosed if typed.is_empty() && refusal.limit != 0 => {
             late_sales::has_channel(app, event).await?.then(|| late_sales::CODE.to_owned())
         }
@@ -110,7 +112,7 @@ pub(crate) async fn canonicalise(
 ) -> Result<Vec<String>, Error> {
     let codes = access_codes(app, event).await?;
     let exact: BTreeSet<&str> = codes.iter().map(|it| it.code.as_str()).collect();
-    // In reverse, so that the first of several matches wins.
+    // Iterate in reverse, so that the first of several codes with the same normalised form stays in the map.
     let by_normalised: BTreeMap<String, &str> =
         codes.iter().rev().map(|it| (normalise(&it.code), it.code.as_str())).collect();
     let canonical = |code: String| match by_normalised.get(&normalise(&code)) {
@@ -142,11 +144,11 @@ impl ExistingCodes {
     }
 
     /// Adds a code and returns it trimmed. Refuses a code that differs from an existing one only in
-    /// case or whitespace. An exact duplicate passes, because the cluster decides whether it is a
-    /// retry.
+    /// case or whitespace. An exact duplicate is accepted here, because only the cluster can tell
+    /// whether the request is a retry.
     pub(crate) fn add(&mut self, typed: &str) -> Result<String, Problem> {
         let same = self.0.entry(normalise(typed)).or_default();
-        if let Some(known) = same.iter().find(|it| *it == typed || *it == trimmed(typed)) {
+        if let Some(known) = same.iter().find(|it| *it == typed || *it == trim_code(typed)) {
             return Ok(known.clone());
         }
         if let Some(other) = same.first() {
@@ -154,8 +156,8 @@ impl ExistingCodes {
                 format!("the code {other:?} exists; upper and lower case make no difference");
             return Err(Problem::new(ErrorCode::CodeExists, detail).with("name", json!(other)));
         }
-        same.push(trimmed(typed).to_owned());
-        Ok(trimmed(typed).to_owned())
+        same.push(trim_code(typed).to_owned());
+        Ok(trim_code(typed).to_owned())
     }
 }
 

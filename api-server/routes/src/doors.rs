@@ -26,7 +26,7 @@ use crate::values;
 
 pub(crate) const DOOR_BYTES_MAX: usize = 64;
 pub(crate) const CODE_BYTES_MAX: usize = 512;
-/// Time within which door staff can undo an admission. After that they can't remember who went in.
+/// Time within which door staff can undo an admission. It is short, because later they no longer remember who went in.
 const UNDO_WINDOW_MS: u64 = 10 * 60 * 1_000;
 /// Route name in the idempotency key of a scan, shared by online and offline scans.
 pub(crate) const REDEEM_ROUTE: &str = "POST /tickets/redeem";
@@ -184,8 +184,8 @@ async fn ticket_by_id(app: &App, caller: &Caller, id: &str) -> Result<Payload, P
     Ok(code_payload(&booking, place))
 }
 
-/// Returns the ticket of a single-ticket booking. If there are several, the door must name one:
-/// otherwise a retry would admit the next ticket.
+/// Finds a booking by its reference and returns its only ticket. If it has several, the request
+/// must name one: otherwise a retry would admit the next ticket.
 async fn ticket_by_reference(
     app: &App,
     caller: &Caller,
@@ -200,7 +200,7 @@ async fn ticket_by_reference(
     let tickets: Vec<_> = places(&booking).filter(|_| valid).collect();
     match tickets.as_slice() {
         [] => Err(Problem::new(ErrorCode::TicketVoid, "the booking has no valid ticket")),
-        // A buyer who transferred the ticket is not admitted with it.
+        // The reference must not admit a buyer who has transferred the ticket to somebody else.
         [only] if only.holder(&booking) == booking.user => Ok(code_payload(&booking, *only)),
         _ => {
             let layout = find::layout_of(app, booking.event).await?;
@@ -224,7 +224,7 @@ fn no_such_ticket() -> Problem {
     Problem::new(ErrorCode::TicketNotFound, "there is no ticket with this id")
 }
 
-/// Refuses a ticket for `event` unless that is the `expected` event.
+/// Refuses a ticket whose `event` is not the one that the door expects.
 async fn require_event(
     app: &App,
     caller: &Caller,
@@ -234,12 +234,12 @@ async fn require_event(
     if find::event_id(expected)? == event {
         return Ok(());
     }
-    // Reveal the ticket's event only to callers who may admit to the expected one.
+    // Reveal the ticket's event only to callers who may admit visitors to the expected event.
     access::event(app, expected, caller, Permission::Admit).await?;
     let detail = "the ticket is for another event; nothing was changed";
     let problem = Problem::new(ErrorCode::TicketOfAnotherEvent, detail);
     let problem = problem.with("eventId", json!(event.to_string()));
-    // The event's name helps door staff, but the error is valid without it.
+    // The name of the ticket's event helps door staff, but is left out if it can't be read.
     let Ok(other) = app.events.get(&app.inventory, event).await else { return Err(problem) };
     let problem = problem.with("eventName", json!(other.spec.name));
     Err(problem.with("eventDate", json!(time::rfc3339(other.spec.date_ms))))
@@ -281,7 +281,7 @@ pub(crate) async fn unredeem(
     if let Some(id) = query.get("eventId") {
         require_event(&app, &caller, found.value.event, id).await?;
     }
-    // This is a retry of a request that succeeded: it must not undo a later admission.
+    // A retry of an undo that already succeeded must not undo a later admission.
     if request.repeatable && app.idempotency_cache.was_applied(request.key(), found.at).await? {
         return admission_response(&app, ticket, found).await;
     }

@@ -75,7 +75,7 @@ impl EventBookingView {
             booking_reference: booking.id.reference().to_string(),
             status: status(booking.state),
             buyer,
-            seats: BookedSeatView::all(&booking, layout),
+            seats: BookedSeatView::list_of_booking(&booking, layout),
             areas: areas::of_booking(&booking, layout),
             total_amount: Amount::new(booking.total, &booking.currency),
             created_at: time::rfc3339(booking.created_ms),
@@ -172,7 +172,7 @@ pub(crate) async fn read_page(
     Ok(BookingPage { bookings, next: has_more.then_some(after) })
 }
 
-/// Reads the buyers of bookings.
+/// Pairs each booking with its buyer.
 async fn with_buyers(
     app: &App,
     bookings: Vec<Booking>,
@@ -197,7 +197,7 @@ async fn with_buyers(
 
 /// Returns up to `max` bookings after sequence number `after` whose buyer or reference contains
 /// `needle`, and the number to continue after. Large events take several requests to search.
-async fn search(
+async fn search_bookings(
     app: &App,
     event: EventId,
     (status_filter, needle): (Option<&str>, &str),
@@ -235,8 +235,8 @@ struct CsvExport {
 }
 
 impl CsvExport {
-    /// Returns the lines of one page of bookings, and the number to continue after.
-    async fn page(&self, after: u32) -> Result<(String, Option<u32>), Problem> {
+    /// Returns the CSV lines of one page of bookings, and the sequence number to continue after.
+    async fn read_csv_page(&self, after: u32) -> Result<(String, Option<u32>), Problem> {
         // Filter after reading: matching bookings may be far apart, and a page must stay bounded.
         let found = read_page(&self.app, self.event, None, after, PAGE_BOOKINGS).await?;
         let mut bookings = found.bookings;
@@ -248,14 +248,14 @@ impl CsvExport {
         Ok((lines, found.next))
     }
 
-    async fn send(self, after: u32) -> Result<Response, Problem> {
+    async fn into_streamed_response(self, after: u32) -> Result<Response, Problem> {
         // An error on the first page gets a normal error response. A later error aborts the
         // transfer, so that a partial file can't be mistaken for a complete one.
-        let (first, next) = self.page(after).await?;
+        let (first, next) = self.read_csv_page(after).await?;
         let head = self.csv.header(&COLUMNS);
         let rest = stream::try_unfold((self, next), |(table, next)| async move {
             let Some(after) = next else { return Ok(None) };
-            let part = table.page(after).await;
+            let part = table.read_csv_page(after).await;
             match part {
                 Ok((lines, next)) => Ok(Some((lines, (table, next)))),
                 Err(problem) => {
@@ -310,11 +310,14 @@ pub(crate) async fn list(
             return Err(Problem::field("q", "can't be combined with format=csv"));
         }
         let found =
-            search(&app, event, (status_filter, &needle.to_lowercase()), after, limit).await?;
+            search_bookings(&app, event, (status_filter, &needle.to_lowercase()), after, limit)
+                .await?;
         return Ok(list_response(found, &layout));
     }
     if let (Some(csv), None) = (csv, query.get("limit")) {
-        return CsvExport { app, csv, event, status_filter, layout }.send(after).await;
+        return CsvExport { app, csv, event, status_filter, layout }
+            .into_streamed_response(after)
+            .await;
     }
     let found = read_page(&app, event, status_filter, after, limit).await?;
     let bookings = with_buyers(&app, found.bookings).await?;

@@ -164,7 +164,7 @@ impl EventView {
         let max = spec.max_seats_per_user;
         let places = place_counts::count_places(event);
         let left = match event.state {
-            // The event is not on sale any more.
+            // No places are available, because the event is no longer on sale.
             EventState::Cancelled | EventState::Ended => 0,
             EventState::Draft | EventState::Published | EventState::Paused => {
                 places.left(spec.sale_start_ms, now_ms)
@@ -235,8 +235,9 @@ fn check_description(description: &str) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Returns one price for each category of the map, in its order. A category without places needs none, and gets the
-/// lowest of the others, so that it doesn't change the event's price range.
+/// Returns one price for each category of the seat map, in the map's order. A category without
+/// places needs no price in the request: it gets the lowest of the other prices, so that it doesn't
+/// change the event's price range.
 pub(crate) fn parse_prices(
     given: &BTreeMap<String, Decimal>,
     layout: &Layout,
@@ -431,9 +432,9 @@ fn event_location(spec: &EventSpec) -> EventPlace {
     EventPlace { venue_name, city, country, position_e6, time_zone }
 }
 
-/// Copies a venue's details to those of its upcoming events that the caller manages. Any
-/// organisation can use a venue without an owner, and others must not change the location on its
-/// tickets.
+/// Copies a venue's details to those of its upcoming events that the caller manages. Other events
+/// are skipped: any organisation can use a venue that has no owner, and one organisation must not
+/// change the location on another's tickets.
 pub(crate) async fn apply_venue_change(
     app: &App,
     entry: &VenueEntry,
@@ -522,8 +523,8 @@ pub(crate) async fn get(
 ) -> Result<Response, Problem> {
     let age = MaxAge::from_query(&query)?.unwrap_or(MaxAge::default_for(caller.is_some()));
     let found = age.reads(&app, find::event_id(&id)?).visible_event(caller.as_ref()).await?;
-    let mut view = EventView::of(&app, &found.value, now(&found));
-    // Only managers see drafts.
+    let mut view = EventView::of(&app, &found.value, current_time_ms(&found));
+    // Only managers can see a draft, so the caller who found one is a manager.
     let is_manager = found.value.state == EventState::Draft
         || match &caller {
             Some(caller) => {
@@ -556,7 +557,7 @@ async fn reload_and_respond(
     let found = app.inventory.event(id).await?;
     app.events.refresh(&found.value);
     app.index.put(found.value.clone(), found.at.revision);
-    let mut view = EventView::of(app, &found.value, now(&found));
+    let mut view = EventView::of(app, &found.value, current_time_ms(&found));
     view.prices = prices_by_category(app, &found.value).await?;
     Ok(reply::json_at(status, found.at, &view))
 }
@@ -572,7 +573,8 @@ async fn prices_by_category(
     Ok(Some(named.collect()))
 }
 
-/// Returns the later of this machine's clock and the shard's, which only advances with commands.
-fn now<T>(found: &Answered<T>) -> u64 {
+/// Returns the later of this machine's clock and the shard's clock. The shard's alone would lag,
+/// because it advances only with commands.
+fn current_time_ms<T>(found: &Answered<T>) -> u64 {
     found.at.log_time_ms.max(time::now_ms())
 }

@@ -23,7 +23,7 @@ use crate::cart::parse_cart;
 use crate::desk::NewSale;
 use crate::seat_ids::parse_seat_ids;
 
-/// Returns true if a paid booking returns more places than it takes, which amounts to a refund.
+/// Returns true if the exchange gives back more places of a paid booking than it takes, which amounts to a refund.
 fn reduces_places(booking: &Booking, order: &ExchangeOrder) -> bool {
     let ExchangeOrder { give, give_seats, take, .. } = order;
     let standing =
@@ -120,13 +120,13 @@ pub(crate) async fn exchange(
     let (seats, types, areas) =
         (new.seat_ids.as_deref(), new.ticket_types.as_deref(), new.areas.as_deref());
     let take: Cart = parse_cart(&app, event, seats, types, new.best_available, areas).await?;
-    // Pass seat ids rather than place numbers: on a retry the numbers have changed or are gone.
+    // Pass seat ids rather than place numbers: by the time of a retry, the exchange has changed or removed the numbers.
     let give_seats =
         new.give.map(|ids| parse_seat_ids(event, &ids)).transpose()?.unwrap_or_default();
     let named = new.give_places.is_some();
     let give = new.give_places.unwrap_or_default();
     if named && give.is_empty() && give_seats.is_empty() {
-        // An empty list would mean all places.
+        // Refuse an empty list, which the cluster would take to mean all places.
         return Err(Problem::field("givePlaces", "must have at least one place, or be left out"));
     }
     if needs_staff && !is_staff {

@@ -81,7 +81,7 @@ const DECODERS: &[fn(&[u8]) -> bool] = &[
     parses_as::<waitlist::NewWaitlistEntry>,
 ];
 
-/// Decodes `bytes` as every type of body, and returns how many succeed.
+/// Decodes `bytes` as every type of request body, and returns the number of types that accept them.
 pub fn body_kinds(bytes: &[u8]) -> usize {
     DECODERS.iter().filter(|is_of| is_of(bytes)).count()
 }

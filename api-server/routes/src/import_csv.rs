@@ -84,7 +84,7 @@ fn line_error(line: u64, reason: &str) -> Problem {
     Problem::invalid(format!("line {line}: {reason}")).with("line", json!(line))
 }
 
-/// Refuses a row that names another venue.
+/// Refuses a row that names a venue other than `venue`.
 fn require_venue(listed: &Listed, venue: &Venue) -> Result<(), String> {
     let normalise = |name: &str| name.trim().to_lowercase();
     if listed.hall.is_empty() || normalise(&listed.hall) == normalise(&venue.name) {
@@ -107,7 +107,7 @@ fn parse_prices(
                 "it has no price for {category}; call the column 'price {category}'"
             ));
         };
-        // Accepts forms such as `24,50 €`.
+        // Strip currency signs and accept a decimal comma, as in `24,50 €`.
         let number =
             cell.trim_matches(|character: char| !character.is_ascii_digit()).replace(',', ".");
         // `12,000` is ambiguous: twelve thousand or twelve, depending on the locale.

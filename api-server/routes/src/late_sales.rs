@@ -1,7 +1,8 @@
 //! Ticket sales after an event has started, as at festivals.
 //!
-//! The cluster ends the public sale when an event starts, but a channel can stay open longer. A
-//! later end of sale therefore opens a channel whose access code is applied for every buyer.
+//! The cluster ends the public sale when an event starts, but a channel can stay open longer. An
+//! end of sale that is later than the start therefore opens a channel, whose access code is applied
+//! automatically for every buyer.
 
 use api_app::app::App;
 use rowlock_client::terms::Channel;
@@ -17,8 +18,13 @@ pub(crate) async fn has_channel(app: &App, event: EventId) -> Result<bool, Error
     Ok(terms.channels.iter().any(|(channel, ..)| channel.name == CHANNEL))
 }
 
-/// Opens the channel until `ends_ms`, or closes it if that is not after the event's start.
-pub(crate) async fn set(app: &App, event: &Event, ends_ms: u64, user: UserId) -> Result<(), Error> {
+/// Opens the late-sale channel until `ends_ms`, or closes it if `ends_ms` is not after the event's start.
+pub(crate) async fn set_end(
+    app: &App,
+    event: &Event,
+    ends_ms: u64,
+    user: UserId,
+) -> Result<(), Error> {
     let begins_ms = event.spec.date_ms;
     let is_late = ends_ms > begins_ms;
     if !is_late && !has_channel(app, event.id).await? {

@@ -42,7 +42,7 @@ pub(crate) struct EventTimes {
 }
 
 /// Checks that the caller manages the event, and returns the event's id and the request key.
-async fn authorise(
+async fn authorise_change(
     app: &App,
     caller: &Caller,
     id: &str,
@@ -56,7 +56,7 @@ async fn authorise(
 }
 
 /// Responds with the changed event, or with the error.
-async fn respond(
+async fn event_or_error_response(
     app: &App,
     event: EventId,
     done: Result<Answered<()>, Error>,
@@ -84,9 +84,10 @@ pub(crate) async fn pause(
     body: Json<SalePause>,
 ) -> Result<Response, Problem> {
     check_text("reason", &body.value.reason, REASON_BYTES_MAX)?;
-    let (event, key) = authorise(&app, &caller, &id, (&key, body.fingerprint), "pause").await?;
+    let (event, key) =
+        authorise_change(&app, &caller, &id, (&key, body.fingerprint), "pause").await?;
     let paused = app.inventory.pause_sales(event, &body.value.reason, caller.user, key).await;
-    respond(&app, event, paused).await
+    event_or_error_response(&app, event, paused).await
 }
 
 /// Resume a paused sale.
@@ -102,8 +103,9 @@ pub(crate) async fn resume(
     key: IdempotencyKey,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let (event, key) = authorise(&app, &caller, &id, (&key, NO_BODY), "resume").await?;
-    respond(&app, event, app.inventory.resume_sales(event, caller.user, key).await).await
+    let (event, key) = authorise_change(&app, &caller, &id, (&key, NO_BODY), "resume").await?;
+    event_or_error_response(&app, event, app.inventory.resume_sales(event, caller.user, key).await)
+        .await
 }
 
 /// End the sale for good.
@@ -121,8 +123,9 @@ pub(crate) async fn end(
     key: IdempotencyKey,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let (event, key) = authorise(&app, &caller, &id, (&key, NO_BODY), "end").await?;
-    respond(&app, event, app.inventory.end_sales(event, caller.user, key).await).await
+    let (event, key) = authorise_change(&app, &caller, &id, (&key, NO_BODY), "end").await?;
+    event_or_error_response(&app, event, app.inventory.end_sales(event, caller.user, key).await)
+        .await
 }
 
 /// Set when the sale ends.
@@ -147,10 +150,10 @@ pub(crate) async fn set_end(
     let event = access::event(&app, &id, &caller, Permission::Manage).await?.value;
     let set = app.inventory.set_sale_end(event.id, ends_ms, caller.user, key::request_key()).await;
     let set = match set {
-        Ok(set) => late_sales::set(&app, &event, ends_ms, caller.user).await.map(|()| set),
+        Ok(set) => late_sales::set_end(&app, &event, ends_ms, caller.user).await.map(|()| set),
         Err(error) => Err(error),
     };
-    respond(&app, event.id, set).await
+    event_or_error_response(&app, event.id, set).await
 }
 
 /// Set when doors open and when the event ends.
@@ -184,7 +187,7 @@ pub(crate) async fn set_times(
     };
     let times = (before_ms, lasts_ms);
     let set = app.inventory.set_event_times(event.id, times, caller.user, key::request_key()).await;
-    respond(&app, event.id, set).await
+    event_or_error_response(&app, event.id, set).await
 }
 
 /// Returns the milliseconds from `earlier` to `later`, if that is positive.

@@ -113,10 +113,10 @@ pub(crate) async fn stream(
     };
     let max = query.number::<usize>("max")?.unwrap_or(usize::MAX);
     let viewer = subscribe_to_seats(&app, event, seen)?;
-    Ok(sse_response(messages(&app, viewer), max))
+    Ok(sse_response(viewer_messages(&app, viewer), max))
 }
 
-/// Sends messages as server-sent events, at most `max`.
+/// Sends at most `max` of the messages as server-sent events.
 pub(crate) fn sse_response(messages: BoxStream<'static, Message>, max: usize) -> Response {
     let sent = messages.take(max).map(|message| {
         let sent = Sent::default().event(message.kind).id(message.revision.to_string());
@@ -126,7 +126,7 @@ pub(crate) fn sse_response(messages: BoxStream<'static, Message>, max: usize) ->
         Sse::new(sent).keep_alive(KeepAlive::new().interval(KEEP_ALIVE_INTERVAL)).into_response();
     let headers = response.headers_mut();
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    // Tells proxies not to buffer the stream, which would make it useless.
+    // Tells proxies not to buffer the stream, because buffering would hold back the updates.
     headers.insert("x-accel-buffering", HeaderValue::from_static("no"));
     response
 }
@@ -151,7 +151,7 @@ pub(crate) async fn socket(
     let seen = query.number("after")?;
     let upgrade = upgrade.map_err(|_| not_a_websocket())?;
     let viewer = subscribe_to_seats(&app, event, seen)?;
-    Ok(websocket_response(upgrade, messages(&app, viewer)))
+    Ok(websocket_response(upgrade, viewer_messages(&app, viewer)))
 }
 
 pub(crate) fn not_a_websocket() -> Problem {
@@ -193,7 +193,7 @@ async fn run_socket(mut messages: BoxStream<'static, Message>, mut socket: WebSo
     }
 }
 
-fn messages(app: &App, viewer: Viewer) -> BoxStream<'static, Message> {
+fn viewer_messages(app: &App, viewer: Viewer) -> BoxStream<'static, Message> {
     let messages = stream::unfold(viewer, |mut viewer| async move {
         let message = viewer.next().await?;
         Some((message, viewer))
@@ -201,7 +201,7 @@ fn messages(app: &App, viewer: Viewer) -> BoxStream<'static, Message> {
     until_stopped(app, messages)
 }
 
-/// Ends the messages when the server stops, so that viewers connect to another server.
+/// Ends the stream of messages when the server stops, so that viewers reconnect to another server.
 pub(crate) fn until_stopped(
     app: &App,
     messages: impl Stream<Item = Message> + Send + 'static,

@@ -33,14 +33,14 @@ use utoipa::ToSchema;
 
 use crate::event_bookings::read_page;
 
-/// Bookings per request; small, so that the response is quick.
+/// Bookings handled per request. The number is small, so that the response is quick.
 const SEND_BATCH: usize = 50;
 const DRY_RUN_BATCH: usize = 500;
 const CONCURRENT_SENDS_MAX: usize = 8;
 const SUBJECT_CHARS_MAX: usize = 200;
 const TEXT_CHARS_MAX: usize = 10_000;
-/// Messages are recorded among a booking's stored documents, from this slot upwards. Receipts and
-/// credit notes use the lower slots.
+/// The hashes of sent messages are recorded among a booking's stored documents, from this slot
+/// upwards. Receipts and credit notes use the lower slots.
 const FIRST_SLOT: u32 = 1 << 31;
 
 #[derive(Deserialize, ToSchema)]
@@ -76,7 +76,8 @@ struct ProgressView {
 }
 
 impl NewMessage {
-    fn check(&self) -> Result<u32, Problem> {
+    /// Validates the message, and returns the sequence number of the booking to continue after.
+    fn validate_and_parse_cursor(&self) -> Result<u32, Problem> {
         let parts =
             [("subject", &self.subject, SUBJECT_CHARS_MAX), ("text", &self.text, TEXT_CHARS_MAX)];
         for (name, text, max) in parts {
@@ -122,7 +123,7 @@ async fn recipients(app: &App, booking: &Booking) -> Result<BTreeMap<String, Str
             recipients.insert(orders::buyer_email(booking).unwrap_or_default().to_owned(), link);
             continue;
         }
-        // Desk sales without a named buyer belong to the clerk.
+        // A desk sale without a named buyer is owned by the clerk, who must not get the email.
         if is_buyer && is_desk {
             continue;
         }
@@ -207,7 +208,7 @@ pub(crate) async fn send(
     app.recent_requests.check(&request, body.fingerprint)?;
     let found = access::event(&app, &id, &caller, Permission::Manage).await?;
     let (message, event) = (&body.value, &found.value);
-    let after = message.check()?;
+    let after = message.validate_and_parse_cursor()?;
     require_mailer(&app)?;
     let max = if message.dry_run { DRY_RUN_BATCH } else { SEND_BATCH };
     let page = read_page(&app, event.id, Some("CONFIRMED"), after, max).await?;

@@ -256,11 +256,11 @@ const EXAMPLES: &str = include_str!("examples.json");
 pub fn openapi() -> &'static Value {
     static DOCUMENT: OnceLock<Value> = OnceLock::new();
     DOCUMENT.get_or_init(|| {
-        // A derived `Serialize` can't fail here.
+        // The default is never used: serialising the derived document can't fail.
         let mut document = serde_json::to_value(Document::openapi()).unwrap_or_default();
         schemas::complete(&mut document);
         let examples = serde_json::from_str(EXAMPLES).unwrap_or_default();
-        complete(&mut document, &examples);
+        complete_operations(&mut document, &examples);
         list_codes(&mut document);
         document
     })
@@ -274,7 +274,7 @@ pub(crate) async fn openapi_json() -> Response {
 }
 
 /// Adds the shared responses and the examples to every operation.
-fn complete(document: &mut Value, examples: &Map<String, Value>) {
+fn complete_operations(document: &mut Value, examples: &Map<String, Value>) {
     let Some(paths) = document.get_mut("paths").and_then(Value::as_object_mut) else { return };
     for (path, item) in paths {
         for (method, operation) in item.as_object_mut().into_iter().flatten() {
@@ -315,7 +315,8 @@ fn add_examples(name: &str, operation: &mut Map<String, Value>, examples: &Map<S
     }
 }
 
-/// Returns the default error statuses and their descriptions. A route's own take precedence.
+/// Returns an operation's default error statuses and their descriptions. Descriptions that the
+/// route declares itself take precedence.
 fn common_errors(path: &str, operation: &Map<String, Value>) -> Vec<(&'static str, &'static str)> {
     let has_body = operation.contains_key("requestBody");
     let secured = operation.contains_key("security");

@@ -124,7 +124,7 @@ pub(crate) struct WebhookTestView {
     taken: bool,
 }
 
-fn sender(app: &App) -> Result<&Sender, Problem> {
+fn require_webhook_sender(app: &App) -> Result<&Sender, Problem> {
     let detail = "this server sends no webhooks";
     app.webhooks.as_deref().ok_or_else(|| Problem::new(ErrorCode::Unavailable, detail))
 }
@@ -172,7 +172,7 @@ pub(crate) async fn create(
     let request = key.request(&caller.subject, &format!("POST /organisations/{id}/webhooks"));
     app.recent_requests.check(&request, body.fingerprint)?;
     let (Answered { value: found, at }, principal) = find_as_manager(&app, &caller, &id).await?;
-    let sender = sender(&app)?;
+    let sender = require_webhook_sender(&app)?;
     let NewWebhook { url, types } = body.value;
     sender.check(&url)?;
     let (kinds, number) = (validate_types(types.unwrap_or_default())?, request.id());
@@ -184,7 +184,7 @@ pub(crate) async fn create(
         {
             return Err(Problem::key_reused());
         }
-        // This is a retry.
+        // The webhook exists already, so this request is a retry.
         Some((_, existing)) => (existing.clone(), at),
         None => {
             let secrets = vec![(number, 0)];
@@ -246,7 +246,7 @@ struct Changed {
 }
 
 /// Applies `change` to the current version of an endpoint, and retries after a concurrent update.
-async fn edit(
+async fn update_endpoint(
     app: &App,
     caller: &Caller,
     (id, webhook): (&str, &str),
@@ -292,7 +292,7 @@ pub(crate) async fn update(
 ) -> Result<Response, Problem> {
     let WebhookPatch { url, types, enabled } = body.value;
     if let Some(url) = &url {
-        sender(&app)?.check(url)?;
+        require_webhook_sender(&app)?.check(url)?;
     }
     let kinds = types.map(validate_types).transpose()?;
     let change = |endpoint: &mut Endpoint| {
@@ -304,7 +304,8 @@ pub(crate) async fn update(
         }
         endpoint.enabled = enabled.unwrap_or(endpoint.enabled);
     };
-    let Changed { number, webhook, at, .. } = edit(&app, &caller, (&id, &webhook), change).await?;
+    let Changed { number, webhook, at, .. } =
+        update_endpoint(&app, &caller, (&id, &webhook), change).await?;
     Ok(reply::json_at(StatusCode::OK, at, &WebhookView::of(number, &webhook, None)))
 }
 
@@ -349,7 +350,7 @@ pub(crate) async fn rotate(
     let next = key.request(&caller.subject, &route).id();
     let until_ms = time::now_ms().saturating_add(SECRET_OVERLAP_MS);
     let change = |endpoint: &mut Endpoint| {
-        // A retry changes nothing.
+        // If the new secret is already there, this request is a retry and must not rotate again.
         if endpoint.secrets.iter().any(|(existing, _)| *existing == next) {
             return;
         }
@@ -360,11 +361,15 @@ pub(crate) async fn rotate(
         let old = endpoint.secrets.len().saturating_sub(SECRETS_MAX);
         endpoint.secrets.drain(..old);
     };
-    sender(&app)?;
+    require_webhook_sender(&app)?;
     let Changed { organisation, number, webhook, at } =
-        edit(&app, &caller, (&id, &webhook), change).await?;
+        update_endpoint(&app, &caller, (&id, &webhook), change).await?;
     let endpoint = webhook.endpoint.clone();
-    let secret = sender(&app)?.secret_text(&Target { organisation, webhook: number, endpoint });
+    let secret = require_webhook_sender(&app)?.secret_text(&Target {
+        organisation,
+        webhook: number,
+        endpoint,
+    });
     Ok(reply::json_at(StatusCode::OK, at, &WebhookView::of(number, &webhook, secret)))
 }
 
@@ -386,7 +391,7 @@ pub(crate) async fn test(
     let (found, _) = find_as_manager(&app, &caller, &id).await?;
     let (number, Webhook { endpoint, .. }) = find_webhook(&found.value, &webhook)?;
     let target = Target { organisation: found.value.id, webhook: number, endpoint };
-    let status = sender(&app)?.send(&target, &Message::test(time::now_ms())).await;
+    let status = require_webhook_sender(&app)?.send(&target, &Message::test(time::now_ms())).await;
     let taken = (200..300).contains(&status);
     let status = Some(status).filter(|status| *status != 0);
     Ok(reply::json(StatusCode::OK, &WebhookTestView { status, taken }))

@@ -76,8 +76,8 @@ pub(crate) struct OrganisationPatch {
 }
 
 impl OrganisationPatch {
-    /// Applies the patch to the legal details, and validates the result.
-    fn legal(&self, now: &Legal) -> Result<Legal, Problem> {
+    /// Applies the patch to the current legal details (`now`), and validates the result.
+    fn patched_legal_details(&self, now: &Legal) -> Result<Legal, Problem> {
         let read = |field: &str, new: &Option<String>, now: &str, max: usize| {
             let text = new.as_deref().unwrap_or(now).trim();
             let is_line = field != "address";
@@ -279,7 +279,7 @@ pub(crate) async fn update(
 ) -> Result<Response, Problem> {
     let (found, principal) = organisations::find_as_owner(&app, &caller, &id).await?;
     let (patch, mut at, mut now) = (body.value, found.at, found.value);
-    let legal = patch.legal(&now.legal)?;
+    let legal = patch.patched_legal_details(&now.legal)?;
     let language = patch.language.unwrap_or_else(|| now.language.clone());
     if !language.is_empty() && !Language::ALL.iter().any(|it| it.tag() == language) {
         let detail = "must be en or de, or empty for the language of the hall's country";

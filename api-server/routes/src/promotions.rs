@@ -175,7 +175,7 @@ pub(crate) async fn close(
     let event = managed.event.id;
     let user = caller.user;
     let mut changed = app.inventory.close_promotion(event, &code, user, key::request_key()).await;
-    if is_unknown(&changed)
+    if is_unknown_promotion(&changed)
         && let Some(canonical) = codes::find_promotion(&app, event, &code).await?
     {
         changed = app.inventory.close_promotion(event, &canonical, user, key::request_key()).await;
@@ -231,7 +231,7 @@ pub(crate) async fn remove(
     set_and_respond(&app, &caller, &id, "", key::request_key()).await
 }
 
-fn is_unknown<T>(changed: &Result<T, Error>) -> bool {
+fn is_unknown_promotion<T>(changed: &Result<T, Error>) -> bool {
     matches!(changed, Err(error) if error.code() == Some(ErrorCode::PromotionUnknown))
 }
 
@@ -242,12 +242,12 @@ async fn set_and_respond(
     code: &str,
     key: RequestKey,
 ) -> Result<Response, Problem> {
-    let changed = set(app, caller, id, code, key).await?;
+    let changed = set_hold_promotion(app, caller, id, code, key).await?;
     booking_view::booking_response(app, caller, changed).await
 }
 
 /// Replaces the promotion of the caller's hold. An empty code removes it.
-pub async fn set(
+pub async fn set_hold_promotion(
     app: &App,
     caller: &Caller,
     id: &str,
@@ -257,7 +257,7 @@ pub async fn set(
     let booking = access::own_booking(app, id, caller).await?.value;
     let changed = async {
         let mut changed = app.inventory.apply_promotion(booking.id, code, caller.user, key).await;
-        if is_unknown(&changed)
+        if is_unknown_promotion(&changed)
             && let Some(canonical) = codes::find_promotion(app, booking.event, code).await?
         {
             changed = app.inventory.apply_promotion(booking.id, &canonical, caller.user, key).await;

@@ -41,7 +41,7 @@ pub(crate) async fn stripe(
 ) -> Result<Response, Problem> {
     let signature = headers.get("stripe-signature").and_then(|value| value.to_str().ok());
     let signature = signature.ok_or_else(|| Problem::malformed("Stripe-Signature is missing"))?;
-    receive(&app, "stripe", signature, body).await
+    verify_and_handle(&app, "stripe", signature, body).await
 }
 
 /// Receive a webhook from PayPal.
@@ -71,10 +71,10 @@ pub(crate) async fn paypal(
         "paypal-transmission-sig",
         "paypal-cert-url",
     ];
-    receive(&app, "paypal", &signature.map(header_value).join("|"), body).await
+    verify_and_handle(&app, "paypal", &signature.map(header_value).join("|"), body).await
 }
 
-async fn receive(
+async fn verify_and_handle(
     app: &App,
     provider: &'static str,
     signature: &str,

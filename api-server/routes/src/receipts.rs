@@ -103,10 +103,15 @@ pub(crate) async fn download(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Response, Problem> {
-    pdf(&app, &caller, &id, &query).await
+    pdf_download(&app, &caller, &id, &query).await
 }
 
-pub async fn pdf(app: &App, caller: &Caller, id: &str, query: &Query) -> Result<Response, Problem> {
+pub async fn pdf_download(
+    app: &App,
+    caller: &Caller,
+    id: &str,
+    query: &Query,
+) -> Result<Response, Problem> {
     let subject = match (query.number("refund")?, query.number("payment")?) {
         (Some(refund), _) => Subject::Refund(refund),
         (None, Some(payment)) => Subject::Payment(payment),

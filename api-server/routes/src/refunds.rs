@@ -74,8 +74,8 @@ pub(crate) async fn refund(
     app.recent_requests.check(&request, body.fingerprint)?;
     let new = body.value;
     check_text("reason", &new.reason, REASON_BYTES_MAX)?;
-    // Pass seat ids rather than place numbers: on a retry the seats are gone, and the cluster
-    // recognises the request by their ids.
+    // Pass seat ids rather than place numbers: by the time of a retry the seats have left the
+    // booking, and the cluster recognises the request by their ids.
     let mut seats = match &new.seat_ids {
         Some(ids) => parse_seat_ids(booking.event, ids)?,
         None => Vec::new(),
@@ -229,8 +229,8 @@ pub(crate) async fn settle(
     let money = booking.extras.money.as_deref();
     let is_desk = money.is_some_and(|money| money.desk_refunds.contains(&number));
     let manual_from_ms = refund.decided_ms.saturating_add(PROVIDER_TIME_MS);
-    // After a day of retries the provider has reported whether it paid, so nobody is refunded
-    // twice.
+    // A refund that the provider pays may be settled manually only after a day of retries. By then
+    // the provider has reported whether it paid, so nobody is refunded twice.
     if !is_desk && (now_ms < manual_from_ms || !refund.reference.is_empty()) {
         let detail = format!(
             "the payment provider pays this refund; if it can't, it can be settled by hand from {} on",

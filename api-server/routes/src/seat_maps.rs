@@ -120,7 +120,7 @@ pub(crate) async fn get(
     };
     let found = find::venue(&app, &id).await?;
     let map = found.value.venue.map;
-    // The map's id is its content hash, so the ETag is known without rendering it.
+    // The map's id is its content hash, so the ETag is known without rendering the map.
     let tag = format!("\"{map}-{}\"", if svg { "svg" } else { "json" });
     let keep = match query.get("map") {
         None => CachePolicy::Minutes,
@@ -133,7 +133,11 @@ pub(crate) async fn get(
     let slot = found.value.id.slot();
     let layout = app.layouts.get(&app.inventory, slot, map).await?;
     let draw = move || {
-        if svg { Ok(render_svg(&layout).into_bytes()) } else { serde_json::to_vec(&view(&layout)) }
+        if svg {
+            Ok(render_svg(&layout).into_bytes())
+        } else {
+            serde_json::to_vec(&map_view(&layout))
+        }
     };
     let drawn = app.seat_map_cache.get(&tag, draw).await?;
     let kind = if svg { "image/svg+xml" } else { "application/json" };
@@ -141,7 +145,7 @@ pub(crate) async fn get(
     Ok(cache::apply(&headers, response, &tag, keep))
 }
 
-pub(crate) fn view(layout: &Layout) -> MapView<'_> {
+pub(crate) fn map_view(layout: &Layout) -> MapView<'_> {
     let map = &layout.map;
     let category = |index: u8| {
         map.categories.get(usize::from(index)).map_or("", |category| category.name.as_str())

@@ -39,7 +39,7 @@ pub(crate) struct ParsedPlan {
 }
 
 impl Source {
-    /// Parses the plan on a blocking thread, because 200,000 seats take a while.
+    /// Parses the plan on a blocking thread, because a plan of 200,000 seats would stall the async runtime.
     pub(crate) async fn read(self) -> Result<ParsedPlan, Problem> {
         let read = tokio::task::spawn_blocking(move || self.parse());
         read.await.map_err(|_| Problem::internal())?
@@ -136,7 +136,7 @@ pub(crate) fn preview(read: ParsedPlan) -> Result<Vec<u8>, serde_json::Error> {
     let best_rows = best.collect();
     let layout = Layout::new(read.map);
     serde_json::to_vec(&PreviewView {
-        seat_map: seat_maps::view(&layout),
+        seat_map: seat_maps::map_view(&layout),
         notes: &read.notes,
         columns: &read.columns,
         best_rows,

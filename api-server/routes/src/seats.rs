@@ -81,7 +81,7 @@ pub(crate) async fn list(
     } else {
         to_json(&app, &found.seats.value, section, status).await?
     };
-    // Never cached: a seat that somebody has taken since must not be shown as free.
+    // The response must not be cached, or a seat that has since been taken would be shown as free.
     Ok(cache::apply(&headers, reply::raw_json_at(found.seats.at, list), "", CachePolicy::Never))
 }
 
@@ -94,7 +94,7 @@ async fn to_json(
 ) -> Result<Bytes, Problem> {
     let event = &found.event;
     let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
-    let prices = prices(event, &layout);
+    let prices = category_prices(event, &layout);
     let seats = layout.seats().zip(&found.states).filter_map(|((index, place), &state)| {
         if section.is_some_and(|section| section != place.section.name)
             || status.is_some_and(|filter| filter != state)
@@ -123,7 +123,7 @@ async fn to_json(
     app.seat_cache.reserve_memory(json).await
 }
 
-/// Returns the seats of an event, if `caller` may see it.
+/// Returns the seat states of an event, if `caller` may see the event.
 pub async fn find(
     reads: &Reads<'_>,
     caller: Option<&Caller>,
@@ -152,7 +152,7 @@ async fn require_visible(
     Ok(found)
 }
 
-fn prices(event: &Event, layout: &Layout) -> Vec<Amount> {
+fn category_prices(event: &Event, layout: &Layout) -> Vec<Amount> {
     let of = |index: usize| event.spec.prices.get(index).copied().unwrap_or(0);
     let categories = 0..layout.map.categories.len();
     categories.map(|index| Amount::new(of(index), &event.spec.currency)).collect()

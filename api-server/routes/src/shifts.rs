@@ -117,8 +117,8 @@ struct ShiftsView {
     clerks: Vec<ClerkView>,
 }
 
-/// Returns the revenue of a shift. An open shift is counted up to `now`.
-fn revenue(shift: &Shift, now: &Tills) -> Till {
+/// Returns the revenue of a shift. For an open shift, it is counted up to the tills' current totals (`now`).
+fn shift_revenue(shift: &Shift, now: &Tills) -> Till {
     let until = match shift.end {
         Some(end) => end.after,
         None => now.get(&(shift.clerk, shift.currency.clone())).copied().unwrap_or_default(),
@@ -132,7 +132,7 @@ fn expected_cash(shift: &Shift, revenue: &Till) -> i128 {
 
 impl ShiftView {
     fn of(shift: &Shift, now: &Tills, clerk: PersonView, caller: UserId) -> Self {
-        let (revenue, currency) = (revenue(shift, now), &shift.currency);
+        let (revenue, currency) = (shift_revenue(shift, now), &shift.currency);
         let expected = expected_cash(shift, &revenue);
         let amount = |minor| Amount::new(minor, currency);
         let difference = |counted: u64| Amount::signed(i128::from(counted) - expected, currency);
@@ -155,7 +155,7 @@ impl ShiftView {
         }
     }
 
-    fn cells(&self, csv: Csv) -> Vec<String> {
+    fn csv_cells(&self, csv: Csv) -> Vec<String> {
         let text = |text: &Option<String>| csv.text(text.as_deref().unwrap_or(""));
         let mut cells = vec![csv.text(&self.clerk.user_id), text(&self.clerk.name)];
         let closed = self.closed_at.clone().unwrap_or_default();
@@ -188,7 +188,7 @@ const COLUMNS: [&str; 15] = [
     "difference",
 ];
 
-/// Returns the seller that a request names, if the caller has the right to `act` for it.
+/// Returns the organisation that a request names as the seller, if the caller has the permission `act` in it.
 async fn authorised_seller(
     app: &App,
     caller: &Caller,
@@ -337,13 +337,13 @@ pub(crate) async fn list(
         shifts.push(ShiftView::of(shift, &now, person, caller.user));
         if let Some(end) = shift.end {
             let sum = sums.entry((shift.clerk, &shift.currency)).or_default();
-            let expected = expected_cash(shift, &revenue(shift, &now));
+            let expected = expected_cash(shift, &shift_revenue(shift, &now));
             *sum = (sum.0 + 1, sum.1 + expected, sum.2 + i128::from(end.counted));
         }
     }
     if let Some(csv) = csv {
         let mut out = csv.header(&COLUMNS);
-        shifts.iter().for_each(|shift| out.push_str(&csv.line(&shift.cells(csv))));
+        shifts.iter().for_each(|shift| out.push_str(&csv.line(&shift.csv_cells(csv))));
         return Ok(table::download(out, "shifts.csv"));
     }
     let clerks = sums.into_iter().map(|((clerk, currency), (shifts, expected, counted))| {

@@ -39,8 +39,8 @@ pub(crate) fn parse_sum(
         (None, Some(amount), None) => Ok(Sum::PerBooking(minor("perBooking", amount)?)),
         (None, None, Some(part)) => {
             let part = part.percent().map_err(|error| Problem::field(&named("percent"), error))?;
-            // Some currencies can only be charged in steps above one minor unit, so a percentage is
-            // rounded to such a step.
+            // Some currencies can only be charged in multiples of several minor units. In those, an
+            // amount given as a percentage is rounded to such a multiple.
             let exact = steps(currency.as_bytes()).charged == 1;
             Ok(if exact { Sum::Share(part) } else { Sum::RoundedShare(part) })
         }

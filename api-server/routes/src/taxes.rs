@@ -102,7 +102,7 @@ pub(crate) struct TaxLineView {
 }
 
 impl TaxLineView {
-    pub(crate) fn all(lines: &[TaxLine], currency: &str) -> Vec<Self> {
+    pub(crate) fn from_lines(lines: &[TaxLine], currency: &str) -> Vec<Self> {
         let line = |it: &TaxLine| Self {
             name: it.name.clone(),
             percent: Amount::rate(it.rate),
@@ -113,7 +113,7 @@ impl TaxLineView {
         lines.iter().map(line).collect()
     }
 
-    /// Returns a line of a sales report.
+    /// Builds a sales report's line for one tax rate.
     pub(crate) fn of((name, rate, included): &Rate, sums: &Taxed, currency: &str) -> Self {
         Self {
             name: name.clone(),

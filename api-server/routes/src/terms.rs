@@ -151,7 +151,7 @@ pub(crate) async fn set_fees(
     // Taxes refer to fees by name, so renaming a fee would silently make it untaxed.
     let terms = app.inventory.terms(managed.event.id, 0, 0).await?.value;
     let has = |fees: &[Fee], name: &str| fees.iter().any(|fee| fee.name == name);
-    // A tax may still name a fee that was removed earlier.
+    // Refuse only fees that this request removes: a tax may still name a fee that was removed earlier.
     let is_removed = |name: &&String| has(&terms.fees, name) && !has(&fees, name);
     if let Some(name) = terms.taxes.iter().flat_map(|tax| &tax.fees).find(is_removed) {
         let detail = format!("must keep {name}, which a tax names: change the taxes first");
@@ -272,8 +272,8 @@ pub(crate) async fn get(
         limits: LimitsView::of(terms.limits),
         fees: terms.fees.iter().map(|fee| FeeView::of(fee, &managed)).collect(),
         taxes: terms.taxes.iter().map(|tax| TaxView::of(tax, &managed)).collect(),
-        ticket_types: TicketTypeView::all(&terms, &managed),
-        capacities: CapacityView::all(&terms, &managed.event.spec.time_zone),
+        ticket_types: TicketTypeView::list_of_terms(&terms, &managed),
+        capacities: CapacityView::list_of_terms(&terms, &managed.event.spec.time_zone),
         refund_policy: terms.refund_policy.map(|policy| RefundPolicyView::of(policy, currency)),
         promotions: promotions
             .map(|(promotion, uses)| PromotionView::of(promotion, Some(*uses), &managed))

@@ -53,7 +53,7 @@ pub(crate) async fn ticket(
     let format = query.get("format").unwrap_or("html");
     let paper = parse_paper_size(&query)?;
     if format == "html" {
-        return page(&app, &caller, &id, false).await;
+        return ticket_page(&app, &caller, &id, false).await;
     }
     let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
     let booking = find::booking_of_ticket(&app, ticket).await?.value;
@@ -165,7 +165,7 @@ pub(crate) async fn booking(
 }
 
 /// Returns the ticket's page, for its holder. `in_shop` adds a link back to the shop, which a saved file can't have.
-pub async fn page(
+pub async fn ticket_page(
     app: &App,
     caller: &Caller,
     id: &str,
@@ -260,7 +260,7 @@ pub async fn booking_file(
     {
         return Ok(calendar_response(&found, &reference, vec![t!("Booking {0}", reference)]));
     }
-    let held: Vec<_> = held_by(&booking, caller.user).collect();
+    let held: Vec<_> = places_held_by(&booking, caller.user).collect();
     if held.is_empty() && booking.user != caller.user {
         return Err(Problem::booking_not_found());
     }
@@ -292,8 +292,9 @@ pub async fn booking_file(
     })
 }
 
-/// Returns true if the event was cancelled and `user` held a ticket of the booking, or for `place`
-/// if given. The ticket is void, but the user's calendar entry still needs the update.
+/// Returns true if the event was cancelled and `user` held a ticket of the booking (the ticket for
+/// `place`, if that is given). The ticket is void, but the user's calendar entry still needs to
+/// show the cancellation.
 fn held_ticket_of_cancelled_event(
     booking: &Booking,
     event: &Event,
@@ -312,7 +313,7 @@ fn held_ticket_of_cancelled_event(
 }
 
 /// Returns the places whose valid tickets this user holds.
-fn held_by(booking: &Booking, user: UserId) -> impl Iterator<Item = BookedPlace<'_>> {
+fn places_held_by(booking: &Booking, user: UserId) -> impl Iterator<Item = BookedPlace<'_>> {
     let valid = booking.state == BookingState::Confirmed && !are_tickets_withheld(booking);
     places(booking).filter(move |place| {
         valid && place.holder(booking) == user && !is_void(booking, place.number)

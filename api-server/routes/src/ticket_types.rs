@@ -122,7 +122,7 @@ pub(crate) struct TicketTypeView {
 }
 
 impl TicketTypeView {
-    pub(crate) fn all(terms: &EventTerms, managed: &ManagedEvent) -> Vec<Self> {
+    pub(crate) fn list_of_terms(terms: &EventTerms, managed: &ManagedEvent) -> Vec<Self> {
         let zone = &managed.event.spec.time_zone;
         let view = |(it, prices): &(TicketType, Vec<u64>)| {
             let days = terms.days_of(&it.name).into_iter();
@@ -144,7 +144,7 @@ impl TicketTypeView {
             name: it.name.clone(),
             condition: Some(it.condition.clone()).filter(|it| !it.is_empty()),
             percent,
-            prices: by_category(prices, &managed.layout, &managed.event.spec.currency),
+            prices: prices_by_category(prices, &managed.layout, &managed.event.spec.currency),
             max_per_booking: optional_limit(it.per_booking_max),
             companion: it.companion,
             available: None,
@@ -153,8 +153,8 @@ impl TicketTypeView {
     }
 }
 
-/// Returns prices by the names of their categories, without those that have no places.
-fn by_category(prices: &[u64], layout: &Layout, currency: &str) -> BTreeMap<String, Amount> {
+/// Returns the prices keyed by category name, leaving out categories that have no places.
+fn prices_by_category(prices: &[u64], layout: &Layout, currency: &str) -> BTreeMap<String, Amount> {
     let used: BTreeSet<u8> = layout.categories_with_places();
     let all = (0_u8..).zip(layout.map.categories.iter().zip(prices));
     let used = all.filter(|(number, _)| used.contains(number));
@@ -196,10 +196,10 @@ pub(crate) async fn set(
     let changed =
         app.inventory.set_ticket_types(event, types, caller.user, key::request_key()).await;
     managed.position_of(changed)?;
-    // The cluster calculates the prices of each type.
+    // Read the terms back, because the cluster calculates the prices of each type.
     let found = app.inventory.terms(event, 0, 0).await;
     let found = found.map_err(|error| Problem::from(error).after_side_effect())?;
-    let ticket_types = TicketTypeView::all(&found.value, &managed);
+    let ticket_types = TicketTypeView::list_of_terms(&found.value, &managed);
     Ok(reply::json_at(StatusCode::OK, found.at, &TicketTypesView { ticket_types }))
 }
 
@@ -242,8 +242,8 @@ pub(crate) async fn prices(
     let view = PricesView {
         event_id: managed.event.id.to_string(),
         currency: spec.currency.clone(),
-        prices: by_category(&spec.prices, &managed.layout, &spec.currency),
-        ticket_types: TicketTypeView::all(&terms, &managed),
+        prices: prices_by_category(&spec.prices, &managed.layout, &spec.currency),
+        ticket_types: TicketTypeView::list_of_terms(&terms, &managed),
         fees: terms.fees.iter().map(|fee| FeeView::of(fee, &managed)).collect(),
         taxes: terms.taxes.iter().map(|tax| TaxView::of(tax, &managed)).collect(),
     };

@@ -88,7 +88,7 @@ pub(crate) fn ticket_view(
     viewer: UserId,
 ) -> TicketView {
     let ticket = booking.id.ticket(ticket_item(place.number));
-    // The code grants admission, so a user who transferred the ticket must not see the new one.
+    // The code grants admission, so a user who transferred the ticket must not see its new code.
     let holds = place.holder(booking) == viewer;
     let void = is_void(booking, place.number);
     let is_usable = holds && !void && !are_tickets_withheld(booking);
@@ -252,8 +252,8 @@ pub(crate) async fn transfer(
     if holds {
         require_unused(&booking, place)?;
     }
-    // Only the ticket's holder learns whether an account exists, since a successful probe costs
-    // them the ticket.
+    // Only the ticket's holder learns whether the recipient has an account. A holder can't probe
+    // freely, because naming an existing account transfers the ticket.
     let to = match find_recipient(&app, &body.value).await {
         Err(problem) if !holds && problem.code() == ErrorCode::UserNotFound => {
             return Err(Problem::ticket_not_found());
@@ -307,8 +307,8 @@ async fn find_recipient(app: &App, to: &TicketTransfer) -> Result<UserId, Proble
     })
 }
 
-/// Returns the user if they exist, because a ticket sent to a mistyped id would be lost. Users of
-/// an external identity provider have no account, so their bookings are the evidence.
+/// Returns `user` if that user exists; a ticket sent to a mistyped id would be lost. Users of an
+/// external identity provider have no account, so they count as existing if they have a booking.
 async fn existing_user(app: &App, user: UserId) -> Result<Option<UserId>, Problem> {
     match app.inventory.user(user).await {
         Ok(_) => Ok(Some(user)),
@@ -320,8 +320,8 @@ async fn existing_user(app: &App, user: UserId) -> Result<Option<UserId>, Proble
     }
 }
 
-/// Returns the user with this address. If the server sends email, the address must be verified:
-/// otherwise whoever registered it first would get its owner's tickets.
+/// Returns the user with this email address. If the server sends email, the address must be
+/// verified: otherwise anybody could register somebody else's address and receive their tickets.
 async fn user_by_verified_email(app: &App, email: &str) -> Result<Option<UserId>, Problem> {
     let user = match app.inventory.user_by_email(email).await {
         Ok(found) => found.value.id,

@@ -109,7 +109,7 @@ impl BookingSummaryView {
 }
 
 /// Returns the cursor that continues after this entry.
-fn cursor(age: ListingAge) -> String {
+fn format_cursor(age: ListingAge) -> String {
     format!("{}.{}", age.created_ms, age.booking)
 }
 
@@ -174,7 +174,7 @@ pub(crate) async fn list(
         total: list.total,
         page: after.is_none().then_some(page),
         pages: list.total.div_ceil(limit.into()),
-        next_cursor: last.map(|last| cursor(last.age())),
+        next_cursor: last.map(|last| format_cursor(last.age())),
     };
     let bookings = if details {
         let ids: Vec<BookingId> = list.items.iter().map(|listing| listing.booking).collect();
@@ -191,8 +191,8 @@ pub(crate) async fn list(
     ))
 }
 
-/// Reads the current booking. The list may lag, so the booking decides what the caller may see: the
-/// result is `None` if they no longer own it or hold any of its tickets.
+/// Reads the current state of a listed booking. The list may lag, so access is checked against the
+/// booking: the result is `None` if the caller no longer owns it or holds any of its tickets.
 async fn read_details(
     app: &App,
     caller: &Caller,
@@ -230,8 +230,8 @@ mod tests {
     #[test]
     fn cursor_round_trips_and_malformed_ones_are_refused() {
         let age = ListingAge { created_ms: 1_800_000_000_000, booking: BookingId(77 << 90) };
-        assert_eq!(parse_cursor(&cursor(age)).unwrap(), age);
-        for bad in ["", "1", "1.", ".x", "x.booking", &format!("{}x", cursor(age))] {
+        assert_eq!(parse_cursor(&format_cursor(age)).unwrap(), age);
+        for bad in ["", "1", "1.", ".x", "x.booking", &format!("{}x", format_cursor(age))] {
             assert_eq!(parse_cursor(bad).unwrap_err().code, rowlock_proto::ErrorCode::Invalid);
         }
     }

@@ -23,7 +23,7 @@ use utoipa::ToSchema;
 use crate::fields::{check_text, parse_time};
 use crate::values;
 
-/// Limits of the settings; the core has the same.
+/// Limits of a waiting room's settings; the core has the same limits.
 const ADMISSION_USERS_MAX: u32 = 1_000_000;
 const SECONDS_MIN: u64 = 10;
 const SECONDS_MAX: u64 = 24 * 60 * 60;
@@ -122,7 +122,7 @@ fn parse_hex32(field: &str, text: &str) -> Result<[u8; 32], Problem> {
 }
 
 impl NewQueue {
-    /// Returns the rules, and `secret` if the draw uses it.
+    /// Validates the settings and returns the waiting room's rules, with `secret` if the draw uses it.
     fn validate(
         self,
         event: &Event,

@@ -201,13 +201,13 @@ pub(crate) async fn leave(
 }
 
 /// Returns the stream of updates for a waiting user, starting with the current position.
-async fn messages(
+async fn position_updates(
     app: &App,
     event: EventId,
     user: UserId,
 ) -> Result<BoxStream<'static, Message>, Problem> {
     if !app.broadcasters.has_waiting_room(event) {
-        // Fails if the user has not joined, so that no broadcaster is started in vain.
+        // This read fails if the user has not joined, which avoids starting a broadcaster for nobody.
         app.replicas.queue_place(event, user, false).await?;
     }
     let mut waiter = subscribe_to_waiting_room(app, event, user)?;
@@ -247,7 +247,7 @@ pub(crate) async fn stream(
     let event = find::event_id(&id)?;
     let user = resolve_user(&app, event, caller, &query)?;
     let max = query.number::<usize>("max")?.unwrap_or(usize::MAX);
-    Ok(sse_response(messages(&app, event, user).await?, max))
+    Ok(sse_response(position_updates(&app, event, user).await?, max))
 }
 
 /// Follow my place over a WebSocket.
@@ -270,5 +270,5 @@ pub(crate) async fn socket(
     let event = find::event_id(&id)?;
     let user = resolve_user(&app, event, caller, &query)?;
     let upgrade = upgrade.map_err(|_| not_a_websocket())?;
-    Ok(websocket_response(upgrade, messages(&app, event, user).await?))
+    Ok(websocket_response(upgrade, position_updates(&app, event, user).await?))
 }

@@ -33,7 +33,8 @@ pub const QUANTITY_MAX: u32 = 32;
 /// Shortest and longest duration of an offer; the core has the same limits.
 const OFFER_SECONDS_MIN: u64 = 10;
 const OFFER_SECONDS_MAX: u64 = 7 * 24 * 60 * 60;
-/// Gives no estimate, since nobody knows if or when places will be freed.
+/// The `estimatedNotification` of a waiting entry. It gives no estimate, since nobody knows if or
+/// when places will be freed.
 pub(crate) const NOTIFICATION: &str =
     "You hear from us as soon as places come back and are held for you.";
 const LIMIT: u32 = 20;
@@ -202,7 +203,8 @@ pub async fn enter(
     access::require_verified_buyer(app, caller).await?;
     match app.inventory.join_waitlist(event.id, wish, caller.user, key).await {
         Ok(joined) => Ok(joined),
-        // The cluster uses this code for the seat limit too. The limit's value tells the two apart.
+        // The cluster also uses this code for the limit of seats per user. The value of `limit`
+        // tells which limit was exceeded.
         Err(Error::Refused(Refusal { code: ErrorCode::LimitExceeded, limit, .. }))
             if limit != u64::from(event.spec.max_seats_per_user) =>
         {
@@ -306,7 +308,7 @@ pub(crate) async fn leave(
     Ok(reply::no_content(at))
 }
 
-/// Accepts the caller's offer, which restarts the hold's timer. This works only once.
+/// Accepts the caller's offer, which restarts the hold's timer. The timer can be restarted only once.
 pub async fn accept_offer(
     app: &App,
     caller: &Caller,

@@ -25,7 +25,7 @@ pub(crate) async fn sign_in_form(visitor: Visitor, query: Query) -> Response {
 fn sign_in_content(visitor: &Visitor, next: &str, email: &str) -> Markup {
     let content = html! {
         form.stack method="post" action="/sign-in" {
-            (template::form_token(visitor))
+            (template::form_token_field(visitor))
             input type="hidden" name="next" value=(next);
             label { (t!("Email")) input type="email" name="email" required autocomplete="username" value=(email); }
             label { (t!("Password")) input type="password" name="password" required autocomplete="current-password"; }
@@ -60,7 +60,7 @@ pub(crate) async fn register_form(visitor: Visitor, query: Query) -> Response {
 fn register_content(visitor: &Visitor, next: &str, [first, last, email]: [&str; 3]) -> Markup {
     let content = html! {
         form.stack method="post" action="/register" {
-            (template::form_token(visitor))
+            (template::form_token_field(visitor))
             input type="hidden" name="next" value=(next);
             label { (t!("Email")) input type="email" name="email" required autocomplete="username" value=(email); }
             label { (t!("Password, at least eight characters"))

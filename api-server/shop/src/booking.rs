@@ -32,7 +32,7 @@ pub(crate) async fn return_tickets(
     let BookingForm { booking, caller, form_data } = &order;
     let named = form_data.all("place");
     let places = named.iter().map(|place| place.parse().ok()).collect::<Option<Vec<u32>>>();
-    // An empty list would mean all places.
+    // Refuse an empty list, which the cluster would take to mean all places.
     let returned = match places.filter(|places| !places.is_empty()) {
         None => Err(Problem::invalid("choose the tickets that you want to return")),
         Some(places) => {
@@ -59,7 +59,8 @@ pub(crate) async fn set_promotion(
     order: BookingForm,
 ) -> Result<Response, Problem> {
     let (id, code) = (order.booking.id.to_string(), order.form_data.get("code"));
-    let set = promotions::set(&app, &order.caller, &id, code, key::request_key()).await;
+    let set =
+        promotions::set_hold_promotion(&app, &order.caller, &id, code, key::request_key()).await;
     order.respond(&app, set).await
 }
 
@@ -78,8 +79,9 @@ pub(crate) async fn show_ticket(
     IdentifiedVisitor { visitor, caller }: IdentifiedVisitor,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    Ok(visitor
-        .with_csrf_cookie(ticket_downloads::page(&app, &caller, &id, true).await?.into_response()))
+    Ok(visitor.with_csrf_cookie(
+        ticket_downloads::ticket_page(&app, &caller, &id, true).await?.into_response(),
+    ))
 }
 
 pub(crate) async fn tickets_pdf(
@@ -104,7 +106,7 @@ pub(crate) async fn receipt(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Response, Problem> {
-    receipts::pdf(&app, &identified.caller, &id, &query).await
+    receipts::pdf_download(&app, &identified.caller, &id, &query).await
 }
 
 pub(crate) async fn calendar_entry(
@@ -122,7 +124,7 @@ pub(crate) async fn extend(
     let (booking, user) = (&order.booking, order.caller.user);
     let extended = match app.inventory.extend_hold(booking.id, user, key::request_key()).await {
         Ok(_) => Ok(()),
-        // The button was pressed twice.
+        // The hold is extended already, as when the button is pressed twice, so this is no error.
         Err(error) if error.code() == Some(ErrorCode::HoldAlreadyExtended) => Ok(()),
         Err(error) => Err(Problem::of_booking(error, booking)),
     };

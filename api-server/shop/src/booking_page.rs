@@ -55,18 +55,19 @@ pub(crate) async fn render(
                     @if let Some(seller) = &seller { (seller.terms()) }
                 }
             };
-            (t!("Checkout"), checkout(app, visitor, (booking, &event), (&order, &payment)))
+            (t!("Checkout"), render_checkout(app, visitor, (booking, &event), (&order, &payment)))
         }
         BookingState::Confirmed => {
             let is_desk =
                 caller.order.is_some() && booking.extras.money.as_ref().is_some_and(|it| it.direct);
-            let returns = (!is_desk).then(|| returns::form(visitor, booking, &event, &layout));
+            let returns =
+                (!is_desk).then(|| returns::return_form(visitor, booking, &event, &layout));
             let content = html! {
-                (tickets(app, booking, &layout, &head))
+                (render_tickets(app, booking, &layout, &head))
                 section.card.narrow.stack {
                     h2 { (t!("Your booking")) }
                     (bill)
-                    (returns::refunds(booking))
+                    (returns::refund_lines(booking))
                     div.line { (receipts()) }
                 }
                 @if let Some(returns) = returns { (returns) }
@@ -104,7 +105,7 @@ pub(crate) async fn render(
     })
 }
 
-fn checkout(
+fn render_checkout(
     app: &App,
     visitor: &Visitor,
     (booking, event): (&Booking, &Event),
@@ -132,7 +133,7 @@ fn checkout(
                 }
                 (payment)
                 form method="post" action={ (path) "/release" } {
-                    (template::form_token(visitor))
+                    (template::form_token_field(visitor))
                     button.text type="submit" { (t!("Cancel, and give up the seats")) }
                 }
             }
@@ -144,7 +145,7 @@ fn promotion_form(visitor: &Visitor, booking: &Booking) -> Markup {
     let code = &booking.extras.promotion;
     html! {
         form method="post" action={ "/bookings/" (booking.id) "/promotion" } {
-            (template::form_token(visitor))
+            (template::form_token_field(visitor))
             @if code.is_empty() {
                 details {
                     summary { (t!("Do you have a promotion code?")) }
@@ -176,7 +177,7 @@ fn receipt_links(app: &App, booking: &Booking, event: &Event) -> Markup {
     }
 }
 
-fn tickets(app: &App, booking: &Booking, layout: &Layout, head: &Markup) -> Markup {
+fn render_tickets(app: &App, booking: &Booking, layout: &Layout, head: &Markup) -> Markup {
     let path = format!("/bookings/{}", booking.id);
     let views = ticket_views(app, booking, layout);
     html! {

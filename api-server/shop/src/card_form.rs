@@ -20,7 +20,7 @@ use crate::visitor::{SubmittedForm, Visitor};
 use crate::{template, web};
 
 /// Loads the provider's script and then ours, which depends on it. Both are deferred.
-fn scripts(cards: &CardForm) -> Markup {
+fn script_tags(cards: &CardForm) -> Markup {
     html! {
         script src=(cards.script_url) defer {}
         script type="module" src=(web::Links::current().to("shop/cards.js")) {}
@@ -36,8 +36,8 @@ pub(crate) fn pay_form(visitor: &Visitor, booking: &Booking, cards: &CardForm) -
         form.pay.stack method="post" action={ "/bookings/" (booking.id) "/pay" }
             data-card-key=(cards.key) data-amount=(cards.amount)
             data-currency=(booking.currency.to_ascii_lowercase()) data-capture=(cards.capture) {
-            (template::form_token(visitor))
-            (template::nonce())
+            (template::form_token_field(visitor))
+            (template::nonce_field())
             input type="hidden" name="method" value="";
             div #card {}
             p.error role="alert" {}
@@ -45,7 +45,7 @@ pub(crate) fn pay_form(visitor: &Visitor, booking: &Booking, cards: &CardForm) -
                 (t!("Pay {0}", money::display(booking.total, &booking.currency)))
             }
         }
-        (scripts(cards))
+        (script_tags(cards))
     }
 }
 
@@ -61,14 +61,14 @@ pub(crate) fn challenge_page(
         p { (t!("Your bank asks you to confirm the payment. Your seats are kept meanwhile.")) }
         form method="post" action={ "/bookings/" (booking.id) "/pay" }
             data-card-key=(cards.key) data-secret=(action.client_secret.reveal()) {
-            (template::form_token(&form_data.visitor))
-            // Sends the same payment again, to learn how it ended.
+            (template::form_token_field(&form_data.visitor))
+            // Submitting this form repeats the same payment request, which returns the payment's outcome.
             input type="hidden" name="nonce" value=(form_data.get("nonce"));
             input type="hidden" name="method" value=(form_data.get("method"));
             p.error role="alert" {}
             button type="submit" { (t!("I have answered")) }
         }
-        (scripts(cards))
+        (script_tags(cards))
     };
     let page =
         template::page(&form_data.visitor, StatusCode::OK, title, &template::card(title, &content));

@@ -27,7 +27,7 @@ pub(crate) fn payment_forms(
             (free_form(visitor, booking))
         } @else {
             @if let Some(cards) = cards { (card_form::pay_form(visitor, booking, cards)) }
-            (other_methods(app, visitor, booking, cards.is_some()))
+            (other_method_forms(app, visitor, booking, cards.is_some()))
         }
     }
 }
@@ -35,15 +35,20 @@ pub(crate) fn payment_forms(
 fn free_form(visitor: &Visitor, booking: &Booking) -> Markup {
     html! {
         form.pay.stack method="post" action={ "/bookings/" (booking.id) "/pay" } {
-            (template::form_token(visitor))
-            (template::nonce())
+            (template::form_token_field(visitor))
+            (template::nonce_field())
             button.main type="submit" { (t!("Get the free tickets")) }
         }
     }
 }
 
 /// Renders the payment methods other than the card form.
-fn other_methods(app: &App, visitor: &Visitor, booking: &Booking, takes_cards: bool) -> Markup {
+fn other_method_forms(
+    app: &App,
+    visitor: &Visitor,
+    booking: &Booking,
+    takes_cards: bool,
+) -> Markup {
     let can_charge =
         |method: &str| app.provider.can_charge(method, booking.total, &booking.currency);
     let (offered, refused): (Vec<_>, Vec<_>) =
@@ -73,8 +78,8 @@ fn other_methods(app: &App, visitor: &Visitor, booking: &Booking, takes_cards: b
     html! {
         (explanations)
         form.pay.stack method="post" action={ "/bookings/" (booking.id) "/pay" } {
-            (template::form_token(visitor))
-            (template::nonce())
+            (template::form_token_field(visitor))
+            (template::nonce_field())
             @if let Some((method, _)) = only {
                 input type="hidden" name="method" value=(method);
             } @else {
@@ -113,7 +118,7 @@ pub(crate) async fn buyer_form(app: &App, visitor: &Visitor, booking: &Booking) 
     let here = encode(&format!("/bookings/{}", booking.id));
     html! {
         form.stack method="post" action={ "/bookings/" (booking.id) "/buyer" } {
-            (template::form_token(visitor))
+            (template::form_token_field(visitor))
             h2 { (t!("Where do your tickets go?")) }
             label { (t!("Email")) input type="email" name="email" required autocomplete="email" value=(email); }
             label { (t!("Name")) (template::optional_marker())
@@ -127,15 +132,15 @@ pub(crate) async fn buyer_form(app: &App, visitor: &Visitor, booking: &Booking) 
     }
 }
 
-/// Renders the button that extends the hold. The script reveals and announces it when little time
-/// is left.
+/// Renders the button that extends the hold. When little time is left, the page's script shows the
+/// button and announces it to screen readers.
 pub(crate) fn extend_form(visitor: &Visitor, booking: &Booking) -> Markup {
     let can_extend = booking.state == BookingState::Held && !booking.extras.extended;
     html! {
         div #late role="status" {
             @if can_extend {
                 form method="post" action={ "/bookings/" (booking.id) "/extend" } {
-                    (template::form_token(visitor))
+                    (template::form_token_field(visitor))
                     button type="submit" { (t!("I need more time")) }
                 }
             }

@@ -39,15 +39,16 @@ pub(crate) fn form_with_error(
     template::page(visitor, notice.status, title, &content)
 }
 
-/// Asks for the account's password, unless the visitor is signed in to it.
-fn verify_content(visitor: &Visitor, token: &str, is_signed_in: bool) -> Markup {
+/// Renders the form that verifies an address. It asks for the account's password, unless the
+/// visitor is signed in to that account.
+fn verify_form_content(visitor: &Visitor, token: &str, is_signed_in: bool) -> Markup {
     let content = html! {
         p {
             (t!("Confirm your email address only if you opened the account yourself. Tickets that friends send to \
                  this address then go to that account."))
         }
         form.stack method="post" action="/verify-email" {
-            (template::form_token(visitor))
+            (template::form_token_field(visitor))
             input type="hidden" name="token" value=(token);
             @if !is_signed_in {
                 label { (t!("Password of the account"))
@@ -71,7 +72,7 @@ fn is_signed_in(visitor: &Visitor, token: &str) -> bool {
 
 pub(crate) async fn verify_form(visitor: Visitor, query: Query) -> Response {
     let token = query.get("token").unwrap_or("");
-    let content = verify_content(&visitor, token, is_signed_in(&visitor, token));
+    let content = verify_form_content(&visitor, token, is_signed_in(&visitor, token));
     template::page(&visitor, StatusCode::OK, t!("Your address"), &content)
 }
 
@@ -85,17 +86,20 @@ pub(crate) async fn verify(State(app): State<App>, form_data: SubmittedForm) -> 
         Err(problem) => {
             // The session may have ended since the page was shown.
             let needs_password = problem.code() == ErrorCode::NotAllowed;
-            let content =
-                verify_content(visitor, token, !needs_password && is_signed_in(visitor, token));
+            let content = verify_form_content(
+                visitor,
+                token,
+                !needs_password && is_signed_in(visitor, token),
+            );
             form_with_error(visitor, &problem, title, &content)
         }
     }
 }
 
-fn forgotten_content(visitor: &Visitor, next: &str) -> Markup {
+fn forgotten_form_content(visitor: &Visitor, next: &str) -> Markup {
     let content = html! {
         form.stack method="post" action="/forgotten-password" {
-            (template::form_token(visitor))
+            (template::form_token_field(visitor))
             input type="hidden" name="next" value=(next);
             label { (t!("Email")) input type="email" name="email" required autocomplete="username"; }
             button.main type="submit" { (t!("Send me a link")) }
@@ -105,7 +109,7 @@ fn forgotten_content(visitor: &Visitor, next: &str) -> Markup {
 }
 
 pub(crate) async fn forgotten_form(visitor: Visitor) -> Response {
-    let content = forgotten_content(&visitor, &visitor.here);
+    let content = forgotten_form_content(&visitor, &visitor.here);
     template::page(&visitor, StatusCode::OK, t!("Forgotten password"), &content)
 }
 
@@ -120,15 +124,15 @@ pub(crate) async fn request_reset(State(app): State<App>, form_data: SubmittedFo
             &form_data.visitor,
             &problem,
             title,
-            &forgotten_content(&form_data.visitor, next),
+            &forgotten_form_content(&form_data.visitor, next),
         ),
     }
 }
 
-fn reset_content(visitor: &Visitor, token: &str, next: &str) -> Markup {
+fn reset_form_content(visitor: &Visitor, token: &str, next: &str) -> Markup {
     let content = html! {
         form.stack method="post" action="/reset-password" {
-            (template::form_token(visitor))
+            (template::form_token_field(visitor))
             input type="hidden" name="token" value=(token);
             input type="hidden" name="next" value=(next);
             label { (t!("Password, at least eight characters"))
@@ -141,7 +145,7 @@ fn reset_content(visitor: &Visitor, token: &str, next: &str) -> Markup {
 
 pub(crate) async fn reset_form(visitor: Visitor, query: Query) -> Response {
     let next = safe_next_path(query.get("next").unwrap_or("/"));
-    let content = reset_content(&visitor, query.get("token").unwrap_or(""), next);
+    let content = reset_form_content(&visitor, query.get("token").unwrap_or(""), next);
     template::page(&visitor, StatusCode::OK, t!("A new password"), &content)
 }
 
@@ -158,7 +162,7 @@ pub(crate) async fn reset(State(app): State<App>, form_data: SubmittedForm) -> R
             &form_data.visitor,
             &problem,
             title,
-            &reset_content(&form_data.visitor, token, next),
+            &reset_form_content(&form_data.visitor, token, next),
         ),
     }
 }

@@ -82,7 +82,7 @@ async fn render(
                 unavailable.join("; ")
             )))
         }
-        (head(event, state, seller.as_ref()))
+        (render_heading(event, state, seller.as_ref()))
         @if let Some(room) = &room { (room.banner(event.id)) }
         @if may_hold {
             (seat_form(visitor, (seats, &layout), selection, visitor.caller.is_some() || takes_guests))
@@ -97,9 +97,9 @@ async fn render(
                     }
                 }
             }
-            (seat_picker::view(event, &layout, &seats.states, section, None))
+            (seat_picker::render(event, &layout, &seats.states, section, None))
         }
-        (about(event, &fees, may_hold))
+        (render_details(event, &fees, may_hold))
     };
     Ok(reads.with_age_header(template::page(
         visitor,
@@ -110,7 +110,7 @@ async fn render(
 }
 
 /// Renders the name, date, venue, seller and sale status.
-fn head(event: &Event, state: &str, seller: Option<&Seller>) -> Markup {
+fn render_heading(event: &Event, state: &str, seller: Option<&Seller>) -> Markup {
     let spec = &event.spec;
     let places = place_counts::count_places(event);
     let image = Some(&spec.image_url).filter(|url| url.starts_with("https://"));
@@ -125,7 +125,7 @@ fn head(event: &Event, state: &str, seller: Option<&Seller>) -> Markup {
                 }
                 @match state {
                     "ON_SALE" => {
-                        // The number of free places is only shown once it is low.
+                        // The number of free places is shown only when fewer than a quarter are left.
                         @if places.on_public_sale().saturating_mul(4) < places.total {
                             p { span.badge.warn { (t!("{0} of {1} tickets left", number(places.on_public_sale()), number(places.total))) } }
                         }
@@ -154,14 +154,15 @@ fn head(event: &Event, state: &str, seller: Option<&Seller>) -> Markup {
     }
 }
 
-/// Renders the remaining details. They go below the seats, so that the seats come first on a phone.
-fn about(event: &Event, fees: &str, may_hold: bool) -> Markup {
+/// Renders the event's details that the heading omits. They go below the seats, so that the seats
+/// come first on a phone.
+fn render_details(event: &Event, fees: &str, may_hold: bool) -> Markup {
     let (spec, lifecycle) = (&event.spec, &event.life);
     let clock = |ms| time::display_time(ms, &spec.time_zone);
     let place = format!("{}, {}, {}", spec.venue_name, spec.city, spec.country);
     let map = match spec.position_e6 {
         Some((latitude, longitude)) => {
-            let (latitude, longitude) = (degrees(latitude), degrees(longitude));
+            let (latitude, longitude) = (format_degrees(latitude), format_degrees(longitude));
             format!("?mlat={latitude}&mlon={longitude}#map=17/{latitude}/{longitude}")
         }
         None => format!("search?query={}", encode(&place)),
@@ -192,7 +193,7 @@ fn about(event: &Event, fees: &str, may_hold: bool) -> Markup {
 }
 
 /// Formats microdegrees as decimal degrees.
-fn degrees(millionths: i64) -> String {
+fn format_degrees(millionths: i64) -> String {
     let sign = if millionths < 0 { "-" } else { "" };
     let millionths = millionths.unsigned_abs();
     format!("{sign}{}.{:06}", millionths / 1_000_000, millionths % 1_000_000)
@@ -215,12 +216,12 @@ fn seat_form(
     let shows_areas = section.is_none() && !layout.map.areas.is_empty();
     html! {
         form.seats method="post" action={ "/events/" (event.id) "/hold" } {
-            (template::form_token(visitor))
-            (template::nonce())
+            (template::form_token_field(visitor))
+            (template::nonce_field())
             @if let Some(section) = section { input type="hidden" name="section" value=(section); }
             div.choosing {
                 @if layout.map.seat_count() > 0 {
-                    (seat_picker::view(event, layout, &seats.states, section, Some(selection)))
+                    (seat_picker::render(event, layout, &seats.states, section, Some(selection)))
                 }
                 @if shows_areas {
                     (standing_fields(event, layout, &selection.areas))
@@ -313,7 +314,7 @@ pub(crate) async fn hold(
         {
             return Ok(redirect_to_sign_in(&selection.path_to_hold(&app, visitor, event, nonce)));
         }
-        // Holds the seats first. The checkout then asks who the buyer is.
+        // For a guest, hold the seats first. The checkout then asks who the buyer is.
         (Ok(()), None) => selection.hold(&app, &visitor.guest(&app, nonce), event, nonce).await,
         (Ok(()), Some(caller)) => selection.hold(&app, caller, event, nonce).await,
     };

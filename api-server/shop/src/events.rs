@@ -40,7 +40,7 @@ pub(crate) async fn list(
         h1 { (t!("Events")) }
         (search_form(&app, &query))
         (result_list(&cards, query.get("date_from").is_some()))
-        (pagination(&query, &search_query, found.total))
+        (pagination_links(&query, &search_query, found.total))
     };
     let page = template::page(&visitor, StatusCode::OK, t!("Events"), &content);
     Ok(with_age(page, app.index.age()))
@@ -77,7 +77,7 @@ fn search_form(app: &App, query: &Query) -> Markup {
     }
 }
 
-/// Search results, each with its event as it is now.
+/// Search results, each with the event's current data if that could be read.
 type Cards<'a> = [(&'a Hit, Option<Arc<Event>>)];
 
 fn result_list(found: &Cards<'_>, has_date_filter: bool) -> Markup {
@@ -164,7 +164,7 @@ fn result_card(hit: &Hit, event: Option<&Event>) -> Markup {
     }
 }
 
-fn pagination(query: &Query, search_query: &SearchQuery, total: usize) -> Markup {
+fn pagination_links(query: &Query, search_query: &SearchQuery, total: usize) -> Markup {
     let pages = total.div_ceil(search_query.limit);
     let link = |page: usize| format!("/?{}", query.with("page", &page.to_string()));
     html! {

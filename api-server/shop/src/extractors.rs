@@ -63,7 +63,7 @@ impl BookingForm {
         format!("/bookings/{}", self.booking.id)
     }
 
-    /// Redirects to the booking after a success, or shows the booking with the refusal.
+    /// Redirects to the booking's page if `done` is a success, or else renders that page with the error.
     pub(crate) async fn respond<T>(
         &self,
         app: &App,

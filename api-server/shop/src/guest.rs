@@ -49,7 +49,7 @@ pub(crate) async fn open(
     let Some(booking) = visit.and_then(|visit| visit.caller.order) else {
         let content = html! {
             (template::notice(t!("This link does not work any more.")))
-            (find_content(&visitor))
+            (find_booking_form_content(&visitor))
         };
         return Ok(template::page(&visitor, StatusCode::NOT_FOUND, t!("Your booking"), &content));
     };
@@ -58,11 +58,11 @@ pub(crate) async fn open(
     Ok(response)
 }
 
-fn find_content(visitor: &Visitor) -> Markup {
+fn find_booking_form_content(visitor: &Visitor) -> Markup {
     let content = html! {
         p { (t!("If you bought without an account, we send you the links to your tickets again.")) }
         form.stack method="post" action="/find-booking" {
-            (template::form_token(visitor))
+            (template::form_token_field(visitor))
             label { (t!("Email")) input type="email" name="email" required autocomplete="email"; }
             button.main type="submit" { (t!("Send me the links")) }
         }
@@ -71,7 +71,12 @@ fn find_content(visitor: &Visitor) -> Markup {
 }
 
 pub(crate) async fn find_form(visitor: Visitor) -> Response {
-    template::page(&visitor, StatusCode::OK, t!("Find your booking"), &find_content(&visitor))
+    template::page(
+        &visitor,
+        StatusCode::OK,
+        t!("Find your booking"),
+        &find_booking_form_content(&visitor),
+    )
 }
 
 pub(crate) async fn find(State(app): State<App>, form_data: SubmittedForm) -> Response {
@@ -85,7 +90,7 @@ pub(crate) async fn find(State(app): State<App>, form_data: SubmittedForm) -> Re
         }
         Err(problem) => {
             let notice = Notice::from(&problem);
-            let form = find_content(&form_data.visitor);
+            let form = find_booking_form_content(&form_data.visitor);
             (notice.status, html! { (template::notice(&notice.text)) (form) })
         }
     };

@@ -26,10 +26,10 @@ const MM: i32 = 10;
 
 #[derive(Serialize)]
 struct HallView<'a> {
-    /// Name and colour.
+    /// The name and colour of each category.
     categories: Vec<(&'a str, String)>,
     focus: Option<(i32, i32)>,
-    /// Name, category, capacity, left, top, width, height.
+    /// Each standing area as name, category, capacity, left, top, width and height.
     areas: Vec<(&'a str, u8, u32, i32, i32, u32, u32)>,
     sections: Vec<SectionView<'a>>,
 }
@@ -40,14 +40,14 @@ struct SectionView<'a> {
     rows: Vec<RowView<'a>>,
 }
 
-/// Label, x deltas, y deltas, seat numbers, categories, and flags if there are any.
+/// A row of seats as its label, x deltas, y deltas, seat numbers, categories, and flags if there are any.
 #[derive(Serialize)]
 struct RowView<'a>(&'a str, Vec<i32>, Vec<i32>, Numbers<'a>, Vec<u8>, Option<Vec<u8>>);
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 enum Numbers<'a> {
-    /// The first number, and the step to the next.
+    /// Evenly spaced seat numbers: the first number, and the step from each to the next.
     Counted(u32, i64),
     Named(Vec<&'a str>),
 }
@@ -72,7 +72,7 @@ impl<'a> Numbers<'a> {
 }
 
 /// Converts positions to centimetres and delta-encodes them.
-fn deltas(positions: impl Iterator<Item = i32> + Clone) -> Vec<i32> {
+fn delta_encode(positions: impl Iterator<Item = i32> + Clone) -> Vec<i32> {
     let positions = positions.map(|mm| mm / MM);
     let before = once(0).chain(positions.clone());
     positions.zip(before).map(|(now, before)| now - before).collect()
@@ -88,8 +88,8 @@ impl<'a> RowView<'a> {
         let has_flags = seats.iter().any(|seat| seat.flags != 0);
         Self(
             &row.label,
-            deltas(seats.iter().map(|seat| seat.x_mm)),
-            deltas(seats.iter().map(|seat| seat.y_mm)),
+            delta_encode(seats.iter().map(|seat| seat.x_mm)),
+            delta_encode(seats.iter().map(|seat| seat.y_mm)),
             Numbers::of(seats.iter().map(|seat| seat.label.as_str()).collect()),
             categories,
             has_flags.then(|| seats.iter().map(|seat| seat.flags).collect()),
@@ -123,13 +123,13 @@ impl<'a> HallView<'a> {
     }
 }
 
-/// Returns the URL of an event's map. It contains the map's hash, so browsers can cache it for
-/// ever.
+/// Returns the URL of an event's seat map. The URL contains the map's hash, so browsers can cache
+/// the response indefinitely.
 pub(crate) fn path(event: &Event) -> String {
     format!("/events/{}/hall/{}", event.id, event.spec.map)
 }
 
-/// Returns one character per seat: `A` if it is available.
+/// Returns one character per seat: `A` if the seat is available, `-` otherwise.
 pub(crate) fn encode_states(states: &[SeatState]) -> String {
     let character = |state: &SeatState| if *state == SeatState::Available { 'A' } else { '-' };
     states.iter().map(character).collect()
@@ -174,8 +174,8 @@ mod tests {
 
     use super::*;
 
-    /// An arena of 20,000 seats in arcs, as regular as real ones.
-    fn arena() -> SeatMap {
+    /// Builds an arena of 20,000 seats in arcs, spaced as regularly as in a real arena.
+    fn sample_arena() -> SeatMap {
         let seat = |row: u32, place: u32| {
             let (row, place) = (f64::from(row), f64::from(place));
             let (angle, radius) = (place / 125.0 * std::f64::consts::TAU, 20_000.0 + row * 850.0);
@@ -212,7 +212,7 @@ mod tests {
 
     #[test]
     fn a_map_of_20000_seats_is_small() {
-        let layout = Layout::new(arena());
+        let layout = Layout::new(sample_arena());
         assert_eq!(layout.map.seat_count(), 20_000);
         let packed = gzip::compress(&to_json(&layout).unwrap(), Compression::best()).len();
         assert!(packed < 120_000, "{packed}");
@@ -230,6 +230,6 @@ mod tests {
 
     #[test]
     fn positions_are_delta_encoded() {
-        assert_eq!(deltas([1_000, 1_500, 1_495, -20].into_iter()), [100, 50, -1, -151]);
+        assert_eq!(delta_encode([1_000, 1_500, 1_495, -20].into_iter()), [100, 50, -1, -151]);
     }
 }

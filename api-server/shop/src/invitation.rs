@@ -15,10 +15,10 @@ use crate::extractors::IdentifiedVisitor;
 use crate::visitor::{SubmittedForm, Visitor};
 use crate::{redirects, template};
 
-fn content(visitor: &Visitor, token: &str) -> Markup {
+fn invitation_card(visitor: &Visitor, token: &str) -> Markup {
     let content = html! {
         form.stack method="post" action="/join" {
-            (template::form_token(visitor))
+            (template::form_token_field(visitor))
             input type="hidden" name="token" value=(token);
             button.main type="submit" { (t!("Accept the invitation")) }
         }
@@ -30,7 +30,7 @@ pub(crate) async fn form(
     IdentifiedVisitor { visitor, .. }: IdentifiedVisitor,
     query: Query,
 ) -> Response {
-    let content = content(&visitor, query.get("token").unwrap_or(""));
+    let content = invitation_card(&visitor, query.get("token").unwrap_or(""));
     template::page(&visitor, StatusCode::OK, t!("An invitation"), &content)
 }
 
@@ -48,8 +48,11 @@ pub(crate) async fn accept(State(app): State<App>, form_data: SubmittedForm) -> 
             let title = t!("Welcome");
             template::page(visitor, StatusCode::OK, title, &template::card(title, &content))
         }
-        Err(problem) => {
-            form_with_error(visitor, &problem, t!("An invitation"), &content(visitor, token))
-        }
+        Err(problem) => form_with_error(
+            visitor,
+            &problem,
+            t!("An invitation"),
+            &invitation_card(visitor, token),
+        ),
     }
 }

@@ -57,7 +57,8 @@ pub use self::redirects::RETURN_PATH;
 
 const PROBLEM_BYTES_MAX: usize = 256 << 10;
 
-/// Requests for pages count towards the same limits of users and addresses as those to the API.
+/// Returns the router of the shop's pages. Page requests count towards the same per-user and
+/// per-address rate limits as API requests.
 pub fn router(app: &App) -> Router<App> {
     Router::new()
         .route("/", get(events::list))

@@ -38,7 +38,7 @@ pub(crate) async fn list(
     for listing in &found.items {
         all.push((listing, app.events.get(&app.inventory, listing.event).await?));
     }
-    // Guest bookings with the same address.
+    // The first page also lists bookings that were made as a guest with the account's email address.
     let mut guest = Vec::new();
     if page == 1 {
         for (listing, token) in
@@ -53,7 +53,9 @@ pub(crate) async fn list(
         @if all.is_empty() && guest.is_empty() {
             p.empty { (t!("You have no tickets yet. New ones may take a moment to show up here.")) }
         }
-        ul.plain.events { @for (listing, event) in &all { li { (booking_card(listing, event, link(listing))) } } }
+        ul.plain.events {
+            @for (listing, event) in &all { li { (booking_card(listing, event, listing_path(listing))) } }
+        }
         @if page > 1 || found.more {
             nav.pages aria-label=(t!("Pages")) {
                 @if page > 1 { a.button href={ "/bookings?page=" (page - 1) } { (t!("← Newer")) } }
@@ -72,7 +74,7 @@ pub(crate) async fn list(
     Ok(template::page(&visitor, StatusCode::OK, t!("My tickets"), &content))
 }
 
-fn link(listing: &Listing) -> String {
+fn listing_path(listing: &Listing) -> String {
     // Only the buyer can open a booking's page, so a transferred ticket links to its own page.
     match listing.tickets.first() {
         Some(&place) if !listing.buyer => {

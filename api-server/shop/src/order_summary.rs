@@ -55,7 +55,7 @@ pub(crate) fn bill(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Markup {
     }
 }
 
-/// Keeps the name of a seat on one line.
+/// Renders a place's label, so that a seat's name stays on one line.
 fn place_markup(layout: &Layout, kind: PlaceKind) -> Markup {
     match kind {
         PlaceKind::Seat(seat) => {

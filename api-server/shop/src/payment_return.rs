@@ -39,13 +39,13 @@ pub(crate) async fn resume(
     if !visitor.is_identified() {
         return sign_in();
     }
-    let booking = if name == BOOKING { id.to_owned() } else { booking_of(&app, id).await? };
+    let booking = if name == BOOKING { id.to_owned() } else { booking_of_intent(&app, id).await? };
     let Some(caller) = visitor.caller_for(&booking) else { return sign_in() };
     let id = access::own_booking(&app, &booking, caller).await?.value.id;
     if !app.running_payments.contains(id) {
         settle(&app, id, |_| ResumeReason::Poll).await;
     }
-    // From here on money may have moved.
+    // The payment may have been taken by now, so an error must not claim that nothing was done.
     let now = access::own_booking(&app, &booking, caller)
         .await
         .map_err(Problem::after_side_effect)?
@@ -73,7 +73,7 @@ pub(crate) async fn resume(
 }
 
 /// Returns the booking of a payment intent. Stripe passes the id without our test-mode prefix.
-async fn booking_of(app: &App, intent: &str) -> Result<String, Problem> {
+async fn booking_of_intent(app: &App, intent: &str) -> Result<String, Problem> {
     let own = intent.to_owned();
     let intent = if app.provider.owns(intent) { own } else { add_test_prefix(own) };
     match app.provider.retrieve(&intent).await {

@@ -32,7 +32,7 @@ struct Page<'a> {
     test_cards: &'a [(&'static str, &'static str)],
 }
 
-fn members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+fn object_members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flat_map(Map::iter)
 }
 
@@ -41,7 +41,7 @@ fn str_field<'a>(value: &'a Value, name: &str) -> &'a str {
 }
 
 /// Renders text, with spans between backticks as code.
-fn prose(text: &str) -> Markup {
+fn render_prose(text: &str) -> Markup {
     html! {
         @for (index, part) in text.split('`').enumerate() {
             @if index % 2 == 1 { code { (part) } } @else { (part) }
@@ -54,7 +54,7 @@ fn code(text: &str) -> Markup {
 }
 
 /// Renders a body's example as pretty-printed JSON.
-fn example(title: &str, body: &Value) -> Markup {
+fn render_example(title: &str, body: &Value) -> Markup {
     let text = body.get("example").map(|it| serde_json::to_string_pretty(it).unwrap_or_default());
     html! { @if let Some(text) = text { p { (title) } (code(&text)) } }
 }
@@ -66,11 +66,11 @@ fn text_between<'a>(guide: &'a str, from: &str, to: &str) -> &'a str {
 }
 
 impl<'a> Page<'a> {
-    /// Operations by tag, each in the order of the document.
-    fn by_tag(&self) -> BTreeMap<&'a str, Vec<(&'a str, &'a str, &'a Value)>> {
+    /// Groups the operations by tag, as method, path and operation. Each group keeps the order of the document.
+    fn operations_by_tag(&self) -> BTreeMap<&'a str, Vec<(&'a str, &'a str, &'a Value)>> {
         let mut tags: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for (path, item) in members(&self.document["paths"]) {
-            for (method, operation) in members(item) {
+        for (path, item) in object_members(&self.document["paths"]) {
+            for (method, operation) in object_members(item) {
                 let tag = operation.pointer("/tags/0").and_then(Value::as_str).unwrap_or("other");
                 tags.entry(tag).or_default().push((method.as_str(), path.as_str(), operation));
             }
@@ -79,7 +79,7 @@ impl<'a> Page<'a> {
     }
 
     fn render(&self) -> Markup {
-        let tags = self.by_tag();
+        let tags = self.operations_by_tag();
         html! {
             section.card {
                 h1 { "API reference" }
@@ -97,21 +97,21 @@ impl<'a> Page<'a> {
                     a href="#errors" { "errors" }
                 }
             }
-            (self.guides())
+            (self.render_guides())
             @for (tag, operations) in &tags {
                 section.card.reference id=(tag) {
                     h2 { (tag) }
-                    @for (method, path, operation) in operations { (self.operation(method, path, operation)) }
+                    @for (method, path, operation) in operations { (self.render_operation(method, path, operation)) }
                 }
             }
-            (self.errors())
+            (self.render_error_codes())
             section.card.reference id="schemas" {
                 h2 { "Schemas" }
-                @for (name, schema) in members(&self.document["components"]["schemas"]) {
+                @for (name, schema) in object_members(&self.document["components"]["schemas"]) {
                     details id={ "schema-" (name) } {
                         summary { code { (name) } }
-                        p { (prose(str_field(schema, "description"))) }
-                        (self.fields(schema))
+                        p { (render_prose(str_field(schema, "description"))) }
+                        (self.render_fields(schema))
                     }
                 }
             }
@@ -119,7 +119,7 @@ impl<'a> Page<'a> {
     }
 
     /// Renders the introductions to tokens, test payments and webhooks.
-    fn guides(&self) -> Markup {
+    fn render_guides(&self) -> Markup {
         let types = &self.document["components"]["schemas"]["WebhookType"];
         html! {
             section.card.reference id="about-tokens" {
@@ -157,7 +157,7 @@ impl<'a> Page<'a> {
                 h2 { "Receive webhooks" }
                 p {
                     "Create one with " code { "POST /organisations/{organisationId}/webhooks" }
-                    ". It can receive these types of messages: " (enum_values(types)) "."
+                    ". It can receive these types of messages: " (render_enum_values(types)) "."
                 }
                 p {
                     "Messages are signed as "
@@ -173,7 +173,7 @@ impl<'a> Page<'a> {
         }
     }
 
-    fn errors(&self) -> Markup {
+    fn render_error_codes(&self) -> Markup {
         let codes =
             &self.document["components"]["schemas"]["ProblemDocument"]["properties"]["code"];
         html! {
@@ -185,7 +185,7 @@ impl<'a> Page<'a> {
                 }
                 table {
                     thead { tr { th { "code" } th { "status" } th { "meaning" } } }
-                    tbody { @for (code, about) in members(&codes["x-codes"]) { tr {
+                    tbody { @for (code, about) in object_members(&codes["x-codes"]) { tr {
                         td { code { (code) } }
                         td { (about["status"]) }
                         td { (str_field(about, "title")) }
@@ -195,10 +195,10 @@ impl<'a> Page<'a> {
         }
     }
 
-    fn operation(&self, method: &str, path: &str, operation: &Value) -> Markup {
+    fn render_operation(&self, method: &str, path: &str, operation: &Value) -> Markup {
         let needs_token = operation.get("security").is_some();
         let request = &operation["requestBody"]["content"];
-        let responses: BTreeMap<_, _> = members(&operation["responses"]).collect();
+        let responses: BTreeMap<_, _> = object_members(&operation["responses"]).collect();
         let successes = responses.clone().into_iter().filter(|(status, _)| status.starts_with('2'));
         html! {
             details {
@@ -207,7 +207,7 @@ impl<'a> Page<'a> {
                     @if needs_token { " " span.token { "token" } }
                     " " (str_field(operation, "summary"))
                 }
-                @for paragraph in str_field(operation, "description").split("\n\n") { p { (prose(paragraph)) } }
+                @for paragraph in str_field(operation, "description").split("\n\n") { p { (render_prose(paragraph)) } }
                 @if let Some(parameters) = operation["parameters"].as_array() {
                     table {
                         thead { tr { th { "parameter" } th { "in" } th { "type" } th { "description" } } }
@@ -215,30 +215,30 @@ impl<'a> Page<'a> {
                             td { code { (str_field(parameter, "name")) }
                                 @if parameter["required"] != true { " (optional)" } }
                             td { (str_field(parameter, "in")) }
-                            td { (self.type_of(&parameter["schema"])) }
-                            td { (prose(str_field(parameter, "description"))) }
+                            td { (self.render_type(&parameter["schema"])) }
+                            td { (render_prose(str_field(parameter, "description"))) }
                         } } }
                     }
                 }
-                @for (kind, body) in members(request) {
-                    p { "Send " code { (kind) } ": " (self.type_of(&body["schema"])) }
-                    (example("Example request:", body))
+                @for (kind, body) in object_members(request) {
+                    p { "Send " code { (kind) } ": " (self.render_type(&body["schema"])) }
+                    (render_example("Example request:", body))
                 }
                 table {
                     thead { tr { th { "status" } th { "when" } th { "body" } } }
                     tbody { @for (status, response) in responses { tr {
                         td style=(ONE_LINE) { (status) }
-                        td { (prose(str_field(response, "description"))) }
-                        td style=(ONE_LINE) { @for (kind, body) in members(&response["content"]) {
-                            // The body of errors is the same everywhere, and described once.
+                        td { (render_prose(str_field(response, "description"))) }
+                        td style=(ONE_LINE) { @for (kind, body) in object_members(&response["content"]) {
+                            // All errors have the same body, which the page describes once, so it is not repeated here.
                             @if kind == "application/problem+json" {}
                             @else if body["schema"].is_null() { code { (kind) } }
-                            @else { (self.type_of(&body["schema"])) " " }
+                            @else { (self.render_type(&body["schema"])) " " }
                         } }
                     } } }
                 }
                 @for (status, response) in successes {
-                    (example(&format!("Example answer ({status}):"), &response["content"]["application/json"]))
+                    (render_example(&format!("Example answer ({status}):"), &response["content"]["application/json"]))
                 }
             }
         }
@@ -246,19 +246,19 @@ impl<'a> Page<'a> {
 
     /// Renders a value's type: a link to its schema, its enum values, or a primitive type with its
     /// bounds.
-    fn type_of(&self, schema: &Value) -> Markup {
+    fn render_type(&self, schema: &Value) -> Markup {
         let named = schema["$ref"].as_str().and_then(|path| path.rsplit('/').next());
         let choices = schema["oneOf"].as_array().or_else(|| schema["anyOf"].as_array());
         let schemas = &self.document["components"]["schemas"];
         html! {
             @if let Some(name) = named {
-                @if schemas[name]["enum"].is_array() { (enum_values(&schemas[name])) }
+                @if schemas[name]["enum"].is_array() { (render_enum_values(&schemas[name])) }
                 @else { a href={ "#schema-" (name) } { code { (name) } } }
             } @else if schema["type"] == "array" {
-                "list of " (self.type_of(&schema["items"]))
+                "list of " (self.render_type(&schema["items"]))
             } @else if let Some(choices) = choices {
                 @for (index, selection) in choices.iter().enumerate() {
-                    @if index > 0 { " or " } (self.type_of(selection))
+                    @if index > 0 { " or " } (self.render_type(selection))
                 }
             } @else {
                 @match schema["type"].as_array() {
@@ -266,27 +266,27 @@ impl<'a> Page<'a> {
                     None => (str_field(schema, "type")),
                 }
                 @if schema["format"] == "date-time" { " such as 2026-12-31T19:30:00Z" }
-                (bounds(schema))
+                (render_bounds(schema))
             }
         }
     }
 
-    fn fields(&self, schema: &Value) -> Markup {
+    fn render_fields(&self, schema: &Value) -> Markup {
         let required: Vec<&str> =
             schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
         html! {
-            @if schema["enum"].is_array() { p { "One of " (enum_values(schema)) "." } }
+            @if schema["enum"].is_array() { p { "One of " (render_enum_values(schema)) "." } }
             @for part in schema["allOf"].as_array().into_iter().flatten() {
-                @if part.get("$ref").is_some() { p { "All fields of " (self.type_of(part)) } }
-                @else { (self.fields(part)) }
+                @if part.get("$ref").is_some() { p { "All fields of " (self.render_type(part)) } }
+                @else { (self.render_fields(part)) }
             }
             @if schema.get("properties").is_some() {
                 table {
                     thead { tr { th { "name" } th { "type" } th { "description" } } }
-                    tbody { @for (name, field) in members(&schema["properties"]) { tr {
+                    tbody { @for (name, field) in object_members(&schema["properties"]) { tr {
                         td { code { (name) } @if !required.contains(&name.as_str()) { " (optional)" } }
-                        td { (self.type_of(field)) }
-                        td { (prose(str_field(field, "description"))) }
+                        td { (self.render_type(field)) }
+                        td { (render_prose(str_field(field, "description"))) }
                     } } }
                 }
             }
@@ -295,13 +295,13 @@ impl<'a> Page<'a> {
 }
 
 /// Renders the values of an enumeration.
-fn enum_values(schema: &Value) -> Markup {
+fn render_enum_values(schema: &Value) -> Markup {
     let values = schema["enum"].as_array().into_iter().flatten().filter_map(Value::as_str);
     html! { @for (index, word) in values.enumerate() { @if index > 0 { ", " } code { (word) } } }
 }
 
 /// Renders bounds such as `, 1 to 100`. Bounds that merely reflect the integer type are omitted.
-fn bounds(schema: &Value) -> Markup {
+fn render_bounds(schema: &Value) -> Markup {
     let number = |name: &str| schema.get(name).filter(|it| it.as_u64() < Some(u64::from(u32::MAX)));
     html! {
         @match (number("minimum"), number("maximum")) {
@@ -323,11 +323,11 @@ mod tests {
     fn every_route_and_every_schema_is_on_the_page() {
         let document = api_routes::openapi();
         let text = Page { document, test_cards: CARDS }.render().into_string();
-        for (path, item) in members(&document["paths"]) {
+        for (path, item) in object_members(&document["paths"]) {
             assert!(text.contains(&format!("<code>{path}</code>")), "{path}");
-            assert!(members(item).next().is_some());
+            assert!(object_members(item).next().is_some());
         }
-        for (name, _) in members(&document["components"]["schemas"]) {
+        for (name, _) in object_members(&document["components"]["schemas"]) {
             assert!(text.contains(&format!("id=\"schema-{name}\"")), "{name}");
         }
         assert!(text.contains("<td><code>seat-taken</code></td><td>409</td>"));

@@ -13,7 +13,7 @@ use crate::order_summary::place_label;
 use crate::template;
 use crate::visitor::Visitor;
 
-fn deadline_ms(policy: &RefundPolicy, event: &Event) -> u64 {
+fn return_deadline_ms(policy: &RefundPolicy, event: &Event) -> u64 {
     event.spec.date_ms.saturating_sub(policy.notice_ms)
 }
 
@@ -23,7 +23,7 @@ pub(crate) fn policy_text(booking: &Booking, event: &Event) -> String {
         return t!("These tickets can't be refunded.").to_owned();
     };
     let minor = |fee: u64| money::display(fee, &booking.currency);
-    let until = time::display(deadline_ms(policy, event), &event.spec.time_zone);
+    let until = time::display(return_deadline_ms(policy, event), &event.spec.time_zone);
     match policy.fee {
         Sum::PerPlace(0) | Sum::PerBooking(0) | Sum::Share(0) | Sum::RoundedShare(0) => {
             t!("Refunds until {0}, with all of your money back.", until)
@@ -38,7 +38,7 @@ pub(crate) fn policy_text(booking: &Booking, event: &Event) -> String {
 }
 
 /// Returns a line for each refund of the booking.
-pub(crate) fn refunds(booking: &Booking) -> Markup {
+pub(crate) fn refund_lines(booking: &Booking) -> Markup {
     html! {
         @for refund in booking.extras.refunds.iter().filter(|refund| refund.amount != 0) {
             @let amount = money::display(refund.amount, &booking.currency);
@@ -54,17 +54,22 @@ pub(crate) fn refunds(booking: &Booking) -> Markup {
 }
 
 /// Renders the policy, and the return form until the deadline.
-pub(crate) fn form(visitor: &Visitor, booking: &Booking, event: &Event, layout: &Layout) -> Markup {
+pub(crate) fn return_form(
+    visitor: &Visitor,
+    booking: &Booking,
+    event: &Event,
+    layout: &Layout,
+) -> Markup {
     let policy = booking.extras.refund_policy.as_ref();
-    let open = policy.is_some_and(|policy| time::now_ms() < deadline_ms(policy, event));
+    let open = policy.is_some_and(|policy| time::now_ms() < return_deadline_ms(policy, event));
     html! {
         section.card.narrow.stack {
             h2 { @if open { (t!("Can't come?")) } @else { (t!("Refunds")) } }
             p { (policy_text(booking, event)) }
             @if open {
                 form.stack method="post" action={ "/bookings/" (booking.id) "/return" } {
-                    (template::form_token(visitor))
-                    (template::nonce())
+                    (template::form_token_field(visitor))
+                    (template::nonce_field())
                     fieldset {
                         legend { (t!("Tickets to give back")) }
                         div.stack.tight {

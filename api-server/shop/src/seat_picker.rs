@@ -18,7 +18,7 @@ use rowlock_proto::seat_map::{Row, Seat};
 use crate::selection::Selection;
 use crate::web;
 
-/// Venues with more seats show their sections first.
+/// A venue with more seats than this shows a list of its sections before any seats.
 const PAGE_SEATS_MAX: usize = 1_200;
 /// Modules that the map's script imports.
 const MAP_SCRIPTS: [&str; 8] = [
@@ -38,14 +38,14 @@ const WIDTH_PX_MAX: f64 = 6_000.0;
 /// Fallback distance between seats, if the plan gives none.
 const PITCH_MM: f64 = 500.0;
 
-/// Returns true if single seats are shown, false if sections are.
+/// Returns true if the page shows individual seats, and false if it shows the list of sections.
 pub(crate) fn shows_seats(layout: &Layout, section: Option<&str>) -> bool {
     section.is_some() || layout.map.seat_count() <= PAGE_SEATS_MAX
 }
 
 /// Renders the map and, below it, the seats or the list of sections. `selection` is `None` if
 /// nothing can be selected now.
-pub(crate) fn view(
+pub(crate) fn render(
     event: &Event,
     layout: &Layout,
     states: &[SeatState],
@@ -53,13 +53,13 @@ pub(crate) fn view(
     selection: Option<&Selection>,
 ) -> Markup {
     html! {
-        (map(event, states, section, selection))
+        (map_container(event, states, section, selection))
         div #seat-list {
             @if shows_seats(layout, section) {
                 @if let Some(section) = section {
                     p.crumbs { (all_sections_link(event, selection)) strong { (section) } }
                 }
-                (legend(event, layout, section))
+                (category_legend(event, layout, section))
                 (seat_checkboxes(event, layout, states, section, selection))
             } @else {
                 (section_list(event, layout, states, selection))
@@ -70,7 +70,7 @@ pub(crate) fn view(
 }
 
 /// Renders the element in which the script draws the map.
-fn map(
+fn map_container(
     event: &Event,
     states: &[SeatState],
     section: Option<&str>,
@@ -187,7 +187,7 @@ fn seat_spacing(layout: &Layout, section: Option<&str>) -> f64 {
     steps.get(steps.len() / 10).copied().unwrap_or(PITCH_MM)
 }
 
-fn legend(event: &Event, layout: &Layout, section: Option<&str>) -> Markup {
+fn category_legend(event: &Event, layout: &Layout, section: Option<&str>) -> Markup {
     let mut used = vec![false; layout.map.categories.len()];
     for (_, place) in layout.seats() {
         if section.is_none_or(|section| place.section.name == section)
@@ -239,7 +239,7 @@ fn seat_checkboxes(
     }
 }
 
-/// Draws the row's label, one seat before the first seat.
+/// Draws the row's label, one seat spacing before the row's first seat.
 fn row_label(row: &Row, bounds: Bounds, step: f64) -> Markup {
     let at = |seat: &Seat| (f64::from(seat.x_mm), f64::from(seat.y_mm));
     let Some((x, y)) = row.seats.first().map(at) else { return html! {} };
@@ -317,7 +317,7 @@ fn section_list(
     }
     html! {
         h2 { (t!("Choose a section")) }
-        (legend(event, layout, None))
+        (category_legend(event, layout, None))
         ul.plain.sections {
             @for section in &layout.map.sections {
                 @let here = summaries.get(section.name.as_str()).copied().unwrap_or_default();

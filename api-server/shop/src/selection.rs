@@ -22,7 +22,7 @@ use sha2::{Digest, Sha256};
 
 use crate::visitor::{SubmittedForm, Visitor};
 
-/// Separator that no name of a ticket type contains.
+/// Separates ticket type names in the URL. No such name can contain it.
 const TYPE_SEPARATOR: &str = "\n";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub(crate) struct Selection {
     /// The section being shown, in a large venue.
     pub(crate) section: Option<String>,
     pub(crate) seats: Vec<u32>,
-    /// Area and number of places.
+    /// The selected standing places, as area index and number of places.
     pub(crate) areas: Vec<(u32, u32)>,
     /// Names of the ticket types, one for each place. Empty if the visitor was not asked.
     pub(crate) types: Vec<String>,
@@ -126,7 +126,7 @@ impl Selection {
         format!("/events/{event}{query}")
     }
 
-    /// Like `path`, for a visitor who has to sign in before the places are held.
+    /// Like `path`, but the URL also asks to hold the places once the visitor has signed in.
     pub(crate) fn path_to_hold(
         &self,
         app: &App,

@@ -11,10 +11,10 @@ use maud::{DOCTYPE, Markup, html};
 use crate::visitor::{FORM_TOKEN, Visitor};
 use crate::web;
 
-/// Times closer than this are shown without their day.
+/// A countdown shorter than this many seconds shows its end time without the date.
 const SOON_S: u64 = 12 * 60 * 60;
 
-/// Countdowns shorter than this show minutes only.
+/// A countdown shorter than this many seconds shows its end time only if scripts are off.
 const SHORT_S: u64 = 60 * 60;
 
 /// The path that a self-refreshing page loads next, and when.
@@ -45,7 +45,7 @@ impl Notice {
 }
 
 /// Renders the HTML document. `here` is the path to return to after a change of language.
-fn document(
+fn render_document(
     title: &str,
     next: Option<Refresh<'_>>,
     header: &Markup,
@@ -64,7 +64,8 @@ fn document(
                 link rel="stylesheet" href=(links.to("shop/shop.css"));
                 link rel="icon" type="image/svg+xml" href=(links.to("shared/icon.svg"));
                 script type="module" src=(links.to("shop/page.js")) {}
-                // Only without scripts: the script checks for changes before it reloads.
+                // The browser refreshes by itself only if scripts are off. Otherwise the script
+                // checks for changes before it reloads.
                 @if let Some(Refresh { path, after_s }) = next {
                     noscript { meta http-equiv="refresh" content={ (after_s) ";url=" (path) }; }
                 }
@@ -122,7 +123,7 @@ pub(crate) fn refreshing_page(
             Some(_) => {
                 a href="/bookings" { (t!("My tickets")) }
                 form method="post" action="/sign-out" {
-                    (form_token(visitor))
+                    (form_token_field(visitor))
                     button.text type="submit" { (t!("Sign out")) }
                 }
             }
@@ -133,7 +134,7 @@ pub(crate) fn refreshing_page(
             }
         }
     };
-    let document = document(title, next, &account, Some(&visitor.here), content);
+    let document = render_document(title, next, &account, Some(&visitor.here), content);
     visitor.with_csrf_cookie((status, document).into_response())
 }
 
@@ -147,23 +148,24 @@ pub(crate) fn card(title: &str, content: &Markup) -> Markup {
     }
 }
 
-pub(crate) fn form_token(visitor: &Visitor) -> Markup {
+pub(crate) fn form_token_field(visitor: &Visitor) -> Markup {
     html! { input type="hidden" name=(FORM_TOKEN) value=(visitor.form_token); }
 }
 
-/// Identifies one submission of a form, so that a form that is sent twice is carried out once.
-pub(crate) fn nonce() -> Markup {
-    html! { input type="hidden" name="nonce" value=(nonce_of(rand::random())); }
+/// Renders a hidden field that identifies one submission of a form, so that a form that is sent
+/// twice is carried out once.
+pub(crate) fn nonce_field() -> Markup {
+    html! { input type="hidden" name="nonce" value=(format_nonce(rand::random())); }
 }
 
-/// Starts with a letter, because one in 18,000 random values is all digits and would be rejected as
-/// a card number.
-fn nonce_of(random: [u8; 8]) -> String {
+/// Formats a nonce. It starts with a letter, because one in 18,000 random values is all digits in
+/// hex and would be rejected as a card number.
+fn format_nonce(random: [u8; 8]) -> String {
     format!("n{}", hex::encode(random))
 }
 
-/// Renders a countdown and its end time in `zone`. At zero the browser loads `then`: reloading the
-/// response to a form would submit the form again.
+/// Renders a countdown and its end time in `zone`. At zero the browser loads the path `then`
+/// instead of reloading, because reloading the response to a form would submit the form again.
 pub(crate) fn countdown(until_ms: u64, zone: &str, left_s: u64, then: &str) -> Markup {
     let format_time = if left_s < SOON_S { time::display_time } else { time::display };
     let until = t!(" (until {0})", format_time(until_ms, zone));
@@ -182,17 +184,18 @@ pub(crate) fn optional_marker() -> Markup {
     html! { span.soft { (t!(" (optional)")) } }
 }
 
-/// Renders an error page. It doesn't know who is signed in, so its header link must suit everybody.
+/// Renders an error page. The visitor is unknown here, so the link in the header must suit both
+/// signed-in and anonymous visitors.
 pub(crate) fn error_page(title: &str, detail: &str) -> Markup {
     let content = html! {
         p { (to_sentence(detail)) }
         p { a.button.main href="/" { (t!("All events")) } }
     };
     let header = html! { a href="/bookings" { (t!("My tickets")) } };
-    document(title, None, &header, None, &card(title, &content))
+    render_document(title, None, &header, None, &card(title, &content))
 }
 
-/// Returns a message for the top of a page.
+/// Renders a warning for the top of a page.
 pub(crate) fn notice(text: &str) -> Markup {
     html! { p.notice.warn.above role="alert" { (to_sentence(text)) } }
 }
@@ -220,6 +223,6 @@ mod tests {
     fn nonce_is_never_mistaken_for_a_card_number() {
         let random = [0x42; 8];
         assert!(card_in_text(&hex::encode(random)));
-        assert!(!card_in_text(&nonce_of(random)));
+        assert!(!card_in_text(&format_nonce(random)));
     }
 }

@@ -23,8 +23,7 @@ pub(crate) async fn show(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Response, Problem> {
-    // In live mode this would let anybody query the provider and learn which booking a payment
-    // belongs to.
+    // In live mode this page would let anybody query the provider and learn which booking a payment belongs to.
     if !app.provider.is_test() {
         return Err(not_found());
     }
@@ -40,7 +39,7 @@ pub(crate) async fn show(
     let answer = |answer: &str, text: &str, is_main: bool| {
         html! {
             form method="post" action={ "/sandbox/challenges/" (intent.id) } {
-                (template::form_token(&visitor))
+                (template::form_token_field(&visitor))
                 input type="hidden" name="secret" value=(secret);
                 input type="hidden" name="answer" value=(answer);
                 button.main[is_main] type="submit" { (text) }

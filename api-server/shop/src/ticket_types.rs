@@ -44,9 +44,9 @@ pub(crate) async fn prompt(
             h2 { a.quiet href=(selection.path(event.id)) { (event.spec.name) } }
             p.strong { (time::display_at_venue(event.spec.date_ms, &event.spec.time_zone)) }
         }
-        (conditions(&terms))
+        (render_conditions(&terms))
         form.stack method="post" action={ "/events/" (event.id) "/hold" } {
-            (template::form_token(visitor))
+            (template::form_token_field(visitor))
             input type="hidden" name="nonce" value=(nonce);
             (hidden_fields(&event, selection))
             @for (index, kind) in selection.places().enumerate() {
@@ -70,7 +70,7 @@ pub(crate) async fn prompt(
 /// Returns the path to redirect to after a waitlist offer is accepted. The offer's places have the
 /// default ticket type, so the visitor may still have to choose.
 pub(crate) async fn path_after_offer(app: &App, event: EventId, booking: &Booking) -> String {
-    // If the ticket types can't be read, the checkout goes on with that type.
+    // If the ticket types can't be read, the checkout goes on with the default type.
     let terms = app.inventory.terms(event, 0, 0).await;
     let has_choice = terms.is_ok_and(|terms| terms.value.ticket_types.len() > 1);
     let end = if has_choice { "/ticket-types" } else { "" };
@@ -104,9 +104,9 @@ async fn page_for_hold(
     let notice = refused.map(Notice::from);
     let card = html! {
         (order_summary::head(&event, None))
-        (conditions(&terms))
+        (render_conditions(&terms))
         form.stack method="post" action={ (path) "/ticket-types" } {
-            (template::form_token(visitor))
+            (template::form_token_field(visitor))
             @for place in places(&booking) {
                 label {
                     (place_label(&layout, place.kind))
@@ -150,10 +150,10 @@ pub(crate) async fn set(State(app): State<App>, order: BookingForm) -> Result<Re
     }
 }
 
-fn conditions(terms: &EventTerms) -> Markup {
+fn render_conditions(terms: &EventTerms) -> Markup {
     let types = terms.ticket_types.iter().map(|(it, _)| it);
     let described: Vec<_> =
-        types.map(|it| (it, condition(it))).filter(|(_, it)| !it.is_empty()).collect();
+        types.map(|it| (it, condition_text(it))).filter(|(_, it)| !it.is_empty()).collect();
     html! {
         @if !described.is_empty() {
             ul { @for (it, condition) in described { li { strong { (it.name) } ": " (condition) } } }
@@ -161,7 +161,7 @@ fn conditions(terms: &EventTerms) -> Markup {
     }
 }
 
-fn condition(it: &TicketType) -> String {
+fn condition_text(it: &TicketType) -> String {
     let max = match it.per_booking_max {
         0 => String::new(),
         max => t!("{0} at most", max),

@@ -45,7 +45,7 @@ const FIELDS_MAX: usize = 2_000;
 /// Names and attributes of cookies.
 #[derive(Clone, Copy, Debug)]
 struct Cookies {
-    /// The shop is served over TLS.
+    /// True if the shop is served over TLS.
     is_secure: bool,
 }
 
@@ -74,7 +74,7 @@ impl Cookies {
     }
 }
 
-/// The user who is signed in.
+/// Returns the signed-in user, if the session cookie holds a valid token.
 fn signed_in_user(app: &App, headers: &HeaderMap) -> Option<Caller> {
     let session = Cookies::of(app).get(headers, SESSION_COOKIE)?;
     app.tokens.verify(&session).ok().map(Caller::from_claims)
@@ -115,11 +115,11 @@ fn return_path(parts: &Parts) -> String {
 pub(crate) struct Visitor {
     /// The caller on this page: the guest who owns the booking, or else the signed-in user.
     pub(crate) caller: Option<Caller>,
-    /// Returns the signed-in user.
+    /// The signed-in user, if any.
     pub(crate) account: Option<Caller>,
     /// Tokens of the guest bookings that this browser has opened.
     tokens: Vec<String>,
-    /// Guest callers for those tokens that apply to this page.
+    /// A guest caller for each of `tokens` that applies to this page.
     orders: Vec<Caller>,
     /// True if the visitor is signed in or has a booking. Such visitors get fresh reads, so that
     /// they see their own changes.
@@ -228,7 +228,7 @@ impl Visitor {
         self.cookies.set(response, HOLD_COOKIE, "", Some(0));
     }
 
-    /// Returns false for anonymous visitors.
+    /// Returns true if the visitor is signed in, or has a guest booking that applies to this page.
     pub(crate) const fn is_identified(&self) -> bool {
         self.account.is_some() || !self.orders.is_empty()
     }
@@ -245,7 +245,7 @@ impl Visitor {
         Caller::guest(subject::user_id(&format!("guest {}", self.sign(app, nonce))))
     }
 
-    /// Stores a guest booking's token in the browser, along with the most recent others.
+    /// Stores a guest booking's token in the browser's cookie, which also keeps the most recent other tokens.
     pub(crate) fn remember_order(&self, response: &mut Response, token: &str) {
         let booking = orders::booking_of_token(token);
         let others = self.tokens.iter().filter(|it| orders::booking_of_token(it) != booking);

@@ -27,7 +27,7 @@ pub(crate) struct PageContent {
     pub(crate) after_s: Option<u64>,
 }
 
-/// Returns the page of `event` at `path`, with the refusal if it answers a form.
+/// Renders the waiting room or waitlist page of `event` at `path`, with the error of a refused form if there is one.
 pub(crate) fn page(
     visitor: &Visitor,
     event: &Event,
@@ -94,7 +94,7 @@ impl FromRequest<App> for WaitingForm {
     }
 }
 
-/// Treats a refusal as "not found" and returns `None` for it.
+/// Converts the result of a lookup: a refusal by the cluster means "not found" and becomes `None`.
 pub(crate) fn if_found<T>(
     found: Result<Answered<T>, Error>,
 ) -> Result<Option<Answered<T>>, Problem> {
@@ -118,7 +118,7 @@ pub(crate) fn leave_form(
         details {
             summary { (name) }
             form.stack.tight method="post" action=(action) {
-                (template::form_token(visitor))
+                (template::form_token_field(visitor))
                 p { (warning) }
                 div { button type="submit" { (button) } }
             }

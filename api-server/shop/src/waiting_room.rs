@@ -33,7 +33,7 @@ const WAITING_S_MIN: u64 = 10;
 const WAITING_S_MAX: u64 = 60;
 /// Longest reload interval, since an opening can be postponed or the waiting room closed.
 const RELOAD_S_MAX: u64 = 600;
-/// A pass expires slightly later than its displayed time, so reload after this margin.
+/// An admission expires slightly later than its displayed time, so the page reloads this many seconds after it.
 const GRACE_S: u64 = 5;
 
 /// The state of a waiting room for one visitor.
@@ -151,7 +151,7 @@ impl WaitingRoom {
                 // Reloads after a quarter of the wait, when a better estimate may be known.
                 let quarter_s = place.wait_ms.map_or(WAITING_S_MAX, |wait_ms| wait_ms / 4 / 1_000);
                 let after_s = quarter_s.clamp(WAITING_S_MIN, WAITING_S_MAX);
-                let body = self.position(app, visitor, place);
+                let body = self.render_position(app, visitor, place);
                 PageContent {
                     title: t!("You are in the waiting room"),
                     body,
@@ -163,7 +163,7 @@ impl WaitingRoom {
                 let after_s = Some((left_s + GRACE_S).min(RELOAD_S_MAX));
                 PageContent {
                     title: t!("It is your turn"),
-                    body: self.admission(visitor, place),
+                    body: self.render_admission(visitor, place),
                     after_s,
                 }
             }
@@ -193,7 +193,7 @@ impl WaitingRoom {
                 p { (t!("If you have entered before, you still have your place: sign in to see it.")) }
             } @else if self.is_open() {
                 form method="post" action={ (path) "/enter" } {
-                    (template::form_token(visitor))
+                    (template::form_token_field(visitor))
                     button.main type="submit" { (t!("Enter the waiting room")) }
                 }
             }
@@ -219,10 +219,10 @@ impl WaitingRoom {
         order.to_owned()
     }
 
-    fn position(&self, app: &App, visitor: &Visitor, place: &QueuePlace) -> Markup {
+    fn render_position(&self, app: &App, visitor: &Visitor, place: &QueuePlace) -> Markup {
         let (event, rules) = (place.event, &self.queue.rules);
         // If concurrent shoppers are limited, the next visitor is admitted when another finishes,
-        // which can take a whole pass.
+        // which can take as long as an admission lasts.
         let slack_s = match rules.admission.shopping_max {
             0 => 0,
             _ => rules.admission.pass_ms / 1_000,
@@ -282,7 +282,7 @@ impl WaitingRoom {
         format!("{who} {made}")
     }
 
-    fn admission(&self, visitor: &Visitor, place: &QueuePlace) -> Markup {
+    fn render_admission(&self, visitor: &Visitor, place: &QueuePlace) -> Markup {
         let path = path_of(place.event);
         let leave = format!("{path}/leave");
         let warning = t!("To choose seats after that, you have to wait again.");
@@ -326,7 +326,7 @@ fn proof_of_work_page(app: &App, submitted: &WaitingForm, problem: &Problem) -> 
     let delay_proof = proof_of_work::wait_token(&app.tokens, subject, time::now_ms());
     let body = html! {
         form method="post" action=(enter) data-proof=(problem.extra("challenge")) {
-            (template::form_token(visitor))
+            (template::form_token_field(visitor))
             input type="hidden" name="proof";
             p {
                 (t!("Many people are entering now. Your browser does a small calculation first, which takes a few seconds. There is nothing for you to do."))
@@ -336,7 +336,7 @@ fn proof_of_work_page(app: &App, submitted: &WaitingForm, problem: &Problem) -> 
         }
         noscript {
             form method="post" action=(enter) {
-                (template::form_token(visitor))
+                (template::form_token_field(visitor))
                 input type="hidden" name="proof" value=(delay_proof);
                 p { (t!("Your browser runs no scripts. Wait {0} seconds instead, then enter.", proof_of_work::WAIT_S)) }
                 button type="submit" { (t!("Enter the waiting room")) }
@@ -364,7 +364,7 @@ async fn load_content(
 }
 
 /// Renders the current page, with the error of a refused form if there is one.
-async fn page(
+async fn render_page(
     app: &App,
     visitor: &Visitor,
     id: &str,
@@ -378,14 +378,15 @@ async fn page(
 }
 
 /// Redirects to the page after a successful form, or renders it with the error.
-async fn respond(
+async fn redirect_or_show_error(
     app: &App,
     submitted: &WaitingForm,
     refusal: Option<Problem>,
 ) -> Result<Response, Problem> {
     let event = submitted.event.id;
     let Some(problem) = refusal else { return Ok(redirect(&path_of(event))) };
-    let page = page(app, &submitted.form_data.visitor, &event.to_string(), Some(&problem)).await;
+    let page =
+        render_page(app, &submitted.form_data.visitor, &event.to_string(), Some(&problem)).await;
     // If the page can't be rendered, return the form's own error.
     page.or(Err(problem))
 }
@@ -395,7 +396,7 @@ pub(crate) async fn show(
     visitor: Visitor,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    page(&app, &visitor, &id, None).await
+    render_page(&app, &visitor, &id, None).await
 }
 
 pub(crate) async fn enter(
@@ -417,7 +418,7 @@ pub(crate) async fn enter(
                 None,
             ))
         }
-        refusal => respond(&app, &submitted, refusal).await,
+        refusal => redirect_or_show_error(&app, &submitted, refusal).await,
     }
 }
 
@@ -428,5 +429,5 @@ pub(crate) async fn leave(
     let event = submitted.event.id;
     let left = app.inventory.leave_queue(event, submitted.caller.user, key::request_key()).await;
     let refusal = left.err().map(|error| Problem::of_event(error, event));
-    respond(&app, &submitted, refusal).await
+    redirect_or_show_error(&app, &submitted, refusal).await
 }

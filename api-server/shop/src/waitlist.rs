@@ -24,7 +24,7 @@ use crate::visitor::Visitor;
 use crate::waiting_page::{self, PageContent, WaitingForm, if_found, leave_form};
 use crate::{template, ticket_types};
 
-/// The reload interval is long, because reloads disturb the reader and offers are emailed anyway.
+/// Seconds between reloads. The interval is long, because reloads disturb the reader and offers are emailed anyway.
 const RELOAD_S: u64 = 300;
 
 fn path_of(event: EventId) -> String {
@@ -32,7 +32,7 @@ fn path_of(event: EventId) -> String {
 }
 
 /// Renders the current page, with the error of a refused form if there is one.
-async fn page(
+async fn render_page(
     app: &App,
     visitor: &Visitor,
     id: &str,
@@ -44,14 +44,15 @@ async fn page(
 }
 
 /// Redirects to the page after a successful form, or renders it with the error.
-async fn respond(
+async fn redirect_or_show_error(
     app: &App,
     submitted: &WaitingForm,
     refusal: Option<Problem>,
 ) -> Result<Response, Problem> {
     let event = submitted.event.id;
     let Some(problem) = refusal else { return Ok(redirect(&path_of(event))) };
-    let page = page(app, &submitted.form_data.visitor, &event.to_string(), Some(&problem)).await;
+    let page =
+        render_page(app, &submitted.form_data.visitor, &event.to_string(), Some(&problem)).await;
     // If the page can't be rendered, return the form's own error.
     page.or(Err(problem))
 }
@@ -61,7 +62,7 @@ pub(crate) async fn show(
     visitor: Visitor,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    page(&app, &visitor, &id, None).await
+    render_page(&app, &visitor, &id, None).await
 }
 
 /// Returns the page's content for the visitor.
@@ -169,7 +170,7 @@ fn offer_content(
             (t!(". Then they go to the next person."))
         }
         form method="post" action={ (path) "/accept" } {
-            (template::form_token(visitor))
+            (template::form_token_field(visitor))
             button.main type="submit" { (t!("Take them, and pay")) }
         }
         (leave_form(
@@ -195,7 +196,7 @@ fn join_form(visitor: &Visitor, event: &Event, layout: &Layout) -> Markup {
             p { a.button.main href={ "/sign-in?next=" (encode(&path)) } { (t!("Sign in to join")) } }
         } @else {
             form.stack method="post" action={ (path) "/join" } {
-                (template::form_token(visitor))
+                (template::form_token_field(visitor))
                 label {
                     (t!("Number of tickets"))
                     input type="number" name="quantity" min="1" max=(QUANTITY_MAX) value="2" required;
@@ -233,7 +234,7 @@ pub(crate) async fn join(
         Ok(wish) => waitlist::enter(&app, caller, event, wish, key::request_key()).await.err(),
         Err(problem) => Some(problem),
     };
-    respond(&app, &submitted, refusal).await
+    redirect_or_show_error(&app, &submitted, refusal).await
 }
 
 /// Leaves the waitlist, or declines the offer.
@@ -242,7 +243,7 @@ pub(crate) async fn leave(
     submitted: WaitingForm,
 ) -> Result<Response, Problem> {
     let left = waitlist::withdraw(&app, &submitted.caller, submitted.event.id).await;
-    respond(&app, &submitted, left.err()).await
+    redirect_or_show_error(&app, &submitted, left.err()).await
 }
 
 /// Accepts the offer and redirects to the checkout.
@@ -255,6 +256,6 @@ pub(crate) async fn accept(
         Ok(booking) => {
             Ok(redirect(&ticket_types::path_after_offer(&app, event.id, &booking.value).await))
         }
-        Err(problem) => respond(&app, &submitted, Some(problem)).await,
+        Err(problem) => redirect_or_show_error(&app, &submitted, Some(problem)).await,
     }
 }

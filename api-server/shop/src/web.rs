@@ -3,7 +3,7 @@
 //!
 //! Owns: how these files are served. `web/NAME/index.html` is the page `/NAME/`. It refers to its scripts and styles
 //! as `/web/…` and is sent with `/web/VERSION/…` instead. The version depends on the content of all files, so browsers
-//! cache them for good. Must not: put anything into a page that depends on the caller.
+//! cache them indefinitely. Must not: put anything into a page that depends on the caller.
 //!
 //! A release has the files built in. A development build checks the folder on each request; only the list of pages is
 //! fixed when the server starts.
@@ -42,8 +42,8 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; c
                       img-src 'self' https: data: blob:; media-src 'self' blob:; manifest-src 'self'; \
                       worker-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// Exceptions from [`POLICY`] by page.
-fn policy(file: &str) -> HeaderValue {
+/// Returns the content security policy for a file: [`POLICY`], with exceptions for some pages.
+fn content_security_policy(file: &str) -> HeaderValue {
     match file.split('/').next() {
         // The door page decodes QR codes with WebAssembly.
         Some("door") => {
@@ -82,7 +82,8 @@ struct Site {
 }
 
 impl Site {
-    /// `files` are sorted by name, so that all servers with the same files have the same version.
+    /// Builds the site from `files`, which must be sorted by name, so that all servers with the
+    /// same files compute the same version.
     fn new(files: Vec<(String, Bytes)>) -> Self {
         let mut hash = Sha256::new();
         for (name, bytes) in &files {
@@ -162,7 +163,8 @@ fn content_type(name: &str) -> &'static str {
 pub(crate) struct Links(Option<Arc<Site>>);
 
 impl Links {
-    /// Lists the folder in a development build, so call it once for several links.
+    /// Returns the links for the current files. In a development build each call lists the folder,
+    /// so reuse the result for several links.
     pub(crate) fn current() -> Self {
         Self(site().ok())
     }
@@ -179,14 +181,15 @@ pub fn router() -> Router<App> {
     let site = site();
     let names = site.iter().flat_map(|site| site.files.keys());
     let pages = names.filter_map(|name| name.strip_suffix(PAGE));
-    pages.fold(Router::new().route("/web/{*path}", get(asset)), |routes, page| {
+    pages.fold(Router::new().route("/web/{*path}", get(serve_asset)), |routes, page| {
         let (path, index, prefix) =
             (format!("/{page}/"), format!("{page}{PAGE}"), format!("{page}/"));
         let home = move || async move { Redirect::to(&path) };
-        let show = move |headers: HeaderMap| async move { send_current(&headers, &index) };
-        // For files that have to be below the page's own path, such as a service worker.
+        let show =
+            move |headers: HeaderMap| async move { unversioned_file_response(&headers, &index) };
+        // Serves files that have to be below the page's own path, such as a service worker.
         let beside = move |Path(path): Path<String>, headers: HeaderMap| async move {
-            send_current(&headers, &format!("{prefix}{path}"))
+            unversioned_file_response(&headers, &format!("{prefix}{path}"))
         };
         routes
             .route(&format!("/{page}"), get(home))
@@ -195,25 +198,25 @@ pub fn router() -> Router<App> {
     })
 }
 
-async fn asset(Path(path): Path<String>, headers: HeaderMap) -> Result<Response, Problem> {
+async fn serve_asset(Path(path): Path<String>, headers: HeaderMap) -> Result<Response, Problem> {
     let site = site()?;
     let (version, rest) = path.split_once('/').unwrap_or(("", &path));
     if version == site.version {
-        return Ok(send(&site, &headers, rest, CachePolicy::Forever));
+        return Ok(file_response(&site, &headers, rest, CachePolicy::Forever));
     }
-    // A page from a server with another version gets the files of this one, and must not cache them under that
-    // version.
+    // The page may come from a server with another version. It gets this server's files, which the
+    // browser must not cache under that other version.
     let is_version =
         version.len() == VERSION_CHARS && version.bytes().all(|byte| byte.is_ascii_hexdigit());
-    Ok(send(&site, &headers, if is_version { rest } else { &path }, CachePolicy::Private))
+    Ok(file_response(&site, &headers, if is_version { rest } else { &path }, CachePolicy::Private))
 }
 
 /// Sends a file whose URL has no version.
-fn send_current(request: &HeaderMap, name: &str) -> Result<Response, Problem> {
-    Ok(send(&*site()?, request, name, CachePolicy::Private))
+fn unversioned_file_response(request: &HeaderMap, name: &str) -> Result<Response, Problem> {
+    Ok(file_response(&*site()?, request, name, CachePolicy::Private))
 }
 
-fn send(site: &Site, request: &HeaderMap, name: &str, keep: CachePolicy) -> Response {
+fn file_response(site: &Site, request: &HeaderMap, name: &str, keep: CachePolicy) -> Response {
     let Some(file) = site.files.get(name) else { return Problem::page_not_found().into_response() };
     let is_gzipped = gzip::is_accepted(request) && !matches!(file.kind, "image/png" | "font/woff2");
     let body = if is_gzipped { file.gzipped() } else { file.bytes.clone() };
@@ -222,7 +225,7 @@ fn send(site: &Site, request: &HeaderMap, name: &str, keep: CachePolicy) -> Resp
     let mut response = cache::apply(request, response, &tag, keep);
     let headers = response.headers_mut();
     headers.insert(header::VARY, HeaderValue::from_static("accept-encoding"));
-    headers.insert(header::CONTENT_SECURITY_POLICY, policy(name));
+    headers.insert(header::CONTENT_SECURITY_POLICY, content_security_policy(name));
     if is_gzipped {
         headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
     }

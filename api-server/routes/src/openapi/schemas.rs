@@ -15,14 +15,14 @@ pub(super) fn complete(document: &mut Value) {
             .map(|(name, schema)| (strip_view_suffix(&name).to_owned(), schema))
             .collect();
     }
-    walk(document);
+    apply_schema_rules(document);
 }
 
 fn strip_view_suffix(name: &str) -> &str {
     name.strip_suffix(SUFFIX).unwrap_or(name)
 }
 
-fn walk(value: &mut Value) {
+fn apply_schema_rules(value: &mut Value) {
     match value {
         Value::Object(members) => {
             if let Some(Value::String(path)) = members.get_mut("$ref") {
@@ -34,14 +34,14 @@ fn walk(value: &mut Value) {
             for (name, schema) in properties.into_iter().flatten() {
                 set_time_format(name, schema);
             }
-            // A parameter has its name beside its schema.
+            // A parameter's name is a sibling of its schema, whereas a property's name is the schema's key.
             let parameter = members.get("name").and_then(Value::as_str).map(str::to_owned);
             if let (Some(name), Some(schema)) = (parameter, members.get_mut("schema")) {
                 set_time_format(&name, schema);
             }
-            members.values_mut().for_each(walk);
+            members.values_mut().for_each(apply_schema_rules);
         }
-        Value::Array(items) => items.iter_mut().for_each(walk),
+        Value::Array(items) => items.iter_mut().for_each(apply_schema_rules),
         _ => {}
     }
 }
@@ -75,7 +75,7 @@ fn set_unsigned_format(schema: &mut Map<String, Value>) {
     }
 }
 
-/// Sets the minimum of maps keyed by category: 0 for prices, 1 for quotas.
+/// Sets the minimum of the values in maps keyed by category: 0 for prices, 1 for quotas.
 fn set_map_minimum(schema: &mut Map<String, Value>) {
     let Some(value) = schema.get_mut("additionalProperties") else { return };
     let min = match value.get("type").and_then(Value::as_str) {
@@ -86,7 +86,7 @@ fn set_map_minimum(schema: &mut Map<String, Value>) {
     value["minimum"] = json!(min);
 }
 
-/// Completes the schema of a query parameter.
+/// Allows a query parameter to be empty, and lets `date_from` and `date_to` be a date or a timestamp.
 pub(super) fn complete_parameter(parameter: &mut Value) {
     // An empty value counts as absent.
     parameter["allowEmptyValue"] = json!(true);

@@ -19,7 +19,7 @@ pub struct Error {
     source: io::Error,
 }
 
-/// Tells whether a file has changed, without reading it.
+/// The metadata that shows whether a file has changed, without reading the file.
 #[derive(Debug, PartialEq, Eq)]
 struct Fingerprint {
     name: String,
@@ -39,7 +39,8 @@ impl Fingerprint {
 #[derive(Debug)]
 pub(super) struct Folder {
     path: PathBuf,
-    /// Saves hashing and compressing the files for each request.
+    /// The site as last read, with its files' fingerprints. It avoids hashing and compressing the
+    /// files for each request.
     cached: Mutex<Option<(Vec<Fingerprint>, Arc<Site>)>>,
 }
 
@@ -54,7 +55,7 @@ impl Folder {
     }
 
     fn read(&self) -> io::Result<Arc<Site>> {
-        // Taken before the contents, so that the next request notices a write in between.
+        // Take the fingerprints before reading the contents, so that the next request notices a write between the two.
         let now: Vec<_> = listing::files(&self.path)?.into_iter().map(Fingerprint::new).collect();
         let mut cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((before, site)) = &*cached

@@ -8,23 +8,27 @@ use std::path::Path;
 /// and symbolic links, which could lead out of `root`.
 pub(crate) fn files(root: &Path) -> io::Result<Vec<(String, Metadata)>> {
     let mut files = Vec::new();
-    add(root, "", &mut files)?;
+    collect_files(root, "", &mut files)?;
     files.sort_by(|(one, _), (other, _)| one.cmp(other));
     Ok(files)
 }
 
-fn add(folder: &Path, prefix: &str, files: &mut Vec<(String, Metadata)>) -> io::Result<()> {
+fn collect_files(
+    folder: &Path,
+    prefix: &str,
+    files: &mut Vec<(String, Metadata)>,
+) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         let name = entry.file_name();
         let Some(name) = name.to_str().filter(|name| !name.starts_with('.')) else { continue };
         let metadata = match entry.metadata() {
-            // Editors save through temporary files.
+            // The file may be gone since the listing, because editors save through temporary files.
             Err(error) if error.kind() == ErrorKind::NotFound => continue,
             metadata => metadata?,
         };
         if metadata.is_dir() {
-            add(&entry.path(), &format!("{prefix}{name}/"), files)?;
+            collect_files(&entry.path(), &format!("{prefix}{name}/"), files)?;
         } else if metadata.is_file() {
             files.push((format!("{prefix}{name}"), metadata));
         }
