@@ -16,8 +16,11 @@ use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::fields::{check_text, parse_time};
 use crate::values;
+
+endpoints![list, create, revoke, list_of_user, revoke_of_user];
 
 /// Maximum bytes of a key's name; the core has the same limit.
 const NAME_BYTES_MAX: usize = 64;

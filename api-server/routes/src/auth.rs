@@ -13,8 +13,19 @@ use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::user_view::UserView;
 use crate::values;
+
+endpoints![
+    register,
+    login,
+    refresh,
+    logout,
+    verify_email,
+    request_password_reset,
+    confirm_password_reset
+];
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

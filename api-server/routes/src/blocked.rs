@@ -17,9 +17,12 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::areas;
+use crate::endpoint::endpoints;
 use crate::fields::{REASON_BYTES_MAX, check_text};
 use crate::managed_event::ManagedEvent;
 use crate::seat_ids::{self, SeatSelection};
+
+endpoints![list, block, unblock, block_places];
 
 fn no_content_or_error(
     event: EventId,

@@ -28,7 +28,10 @@ use crate::booking_view::{BookingView, build_view, hold_response};
 use crate::buyers::{self, NewBuyer};
 use crate::cart::parse_cart;
 use crate::codes;
+use crate::endpoint::endpoints;
 use crate::fields::{CODE_BYTES_MAX, check_text};
+
+endpoints![create, get, release];
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

@@ -18,7 +18,10 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::booking_view::{BookingView, booking_response, build_view};
+use crate::endpoint::endpoints;
 use crate::user_bookings::BookingSummaryView;
+
+endpoints![send_links, list_guest_bookings, set, resend, remove];
 
 const ADDRESS_CHARS_MAX: usize = 500;
 const ADDRESS_LINES_MAX: usize = 8;

@@ -14,8 +14,11 @@ use rowlock_client::terms::{Capacity, Day, EventTerms};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::fields::{NAME_BYTES_MAX, check_text, parse_list};
 use crate::managed_event::ManagedEvent;
+
+endpoints![set];
 
 /// Maximum capacities per event; the core has the same limit.
 const CAPACITIES_MAX: usize = 32;

@@ -17,10 +17,13 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::codes::{self, ExistingCodes};
+use crate::endpoint::endpoints;
 use crate::fields::{CODE_BYTES_MAX, NAME_BYTES_MAX, check_text, parse_time};
 use crate::managed_event::ManagedEvent;
 use crate::seat_ids::SeatSelection;
 use crate::sums::{optional_limit, parse_limit};
+
+endpoints![put, release, allocate_seats, add_codes, deallocate_seats, revoke_codes];
 
 /// Maximum access codes added or revoked per request; the core has the same limit.
 const CODES_MAX: usize = 1_000;

@@ -14,7 +14,10 @@ use serde::Deserialize;
 use utoipa::ToSchema;
 
 use crate::booking_view::{BookingView, booking_response};
+use crate::endpoint::endpoints;
 use crate::fields::{NAME_BYTES_MAX, check_text};
+
+endpoints![record, reverse];
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]

@@ -23,7 +23,10 @@ use crate::bookings::with_metrics;
 use crate::buyers::{self, NewBuyer};
 use crate::cart::parse_cart;
 use crate::codes;
+use crate::endpoint::endpoints;
 use crate::fields::{CODE_BYTES_MAX, NAME_BYTES_MAX, check_text};
+
+endpoints![hold, revenue, confirm];
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]

@@ -20,10 +20,13 @@ use rowlock_client::types::{Booking, UserId};
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::event_bookings::read_page;
 use crate::tickets::status;
 use crate::user_view::PersonView;
 use crate::values;
+
+endpoints![list];
 
 /// Default and largest number of bookings on a page.
 const LIMIT: usize = 200;

@@ -20,9 +20,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::fields::check_text;
 use crate::tickets::{code_payload, is_test_ticket_in_live_mode, place_of, status};
 use crate::values;
+
+endpoints![redeem, leave, unredeem];
 
 pub(crate) const DOOR_BYTES_MAX: usize = 64;
 pub(crate) const CODE_BYTES_MAX: usize = 512;

@@ -26,8 +26,11 @@ use utoipa::ToSchema;
 
 use crate::areas::{self, BookedAreaView};
 use crate::booking_view::{BookedSeatView, status};
+use crate::endpoint::endpoints;
 use crate::user_view::PersonView;
 use crate::values;
+
+endpoints![list];
 
 /// Default and largest number of bookings on a page.
 const LIMIT: usize = 100;

@@ -32,9 +32,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::fields::{self, parse_time};
 use crate::seat_maps::seat_map_url;
 use crate::values;
+
+endpoints![create, get, update, publish, cancel];
 
 const DESCRIPTION_BYTES_MAX: usize = 16_384;
 const URL_BYTES_MAX: usize = 1_024;

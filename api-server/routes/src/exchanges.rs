@@ -21,7 +21,10 @@ use crate::best_available::BestAvailable;
 use crate::booking_view::{BookingView, booking_response};
 use crate::cart::parse_cart;
 use crate::desk::NewSale;
+use crate::endpoint::endpoints;
 use crate::seat_ids::parse_seat_ids;
+
+endpoints![exchange];
 
 /// Returns true if the exchange gives back more places of a paid booking than it takes, which amounts to a refund.
 fn reduces_places(booking: &Booking, order: &ExchangeOrder) -> bool {

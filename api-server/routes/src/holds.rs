@@ -10,7 +10,10 @@ use serde::Deserialize;
 use utoipa::ToSchema;
 
 use crate::booking_view::{self, BookingView};
+use crate::endpoint::endpoints;
 use crate::seat_ids::SEATS_MAX;
+
+endpoints![extend, release];
 
 /// Fingerprint of a request without a body.
 pub(crate) const NO_BODY: [u8; 32] = [0; 32];

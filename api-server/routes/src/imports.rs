@@ -16,8 +16,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::events::{NewEvent, create_draft};
 use crate::import_csv::{self, Row};
+
+endpoints![import];
 
 const EVENTS_MAX: usize = 500;
 /// Maximum events created concurrently.

@@ -12,10 +12,13 @@ use rowlock_client::{Answered, Error, key};
 use serde::Deserialize;
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::events::{EventView, event_response};
 use crate::fields::{REASON_BYTES_MAX, check_text, parse_time};
 use crate::holds::NO_BODY;
 use crate::late_sales;
+
+endpoints![pause, resume, end, set_end, set_times];
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]

@@ -25,7 +25,10 @@ use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt};
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::seats;
+
+endpoints![state, stream, socket];
 
 /// Interval of keep-alive messages, which tell proxies and browsers that the stream is still open.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(15);

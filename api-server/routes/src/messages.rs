@@ -31,7 +31,10 @@ use serde_json::json;
 use sha2::{Digest, Sha256};
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::event_bookings::read_page;
+
+endpoints![send];
 
 /// Bookings handled per request. The number is small, so that the response is quick.
 const SEND_BATCH: usize = 50;

@@ -15,7 +15,10 @@ use serde::Deserialize;
 use utoipa::ToSchema;
 
 use crate::api_keys::{ApiKeyView, ApiKeysView, NewApiKey};
+use crate::endpoint::endpoints;
 use crate::values;
+
+endpoints![list, create, revoke];
 
 /// An API key of an organisation to create.
 #[derive(Deserialize, ToSchema)]

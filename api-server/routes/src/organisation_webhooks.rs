@@ -18,7 +18,10 @@ use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::values;
+
+endpoints![list, create, get, update, remove, rotate, test];
 
 /// Time after a rotation during which messages are also signed with the previous secret.
 const SECRET_OVERLAP_MS: u64 = 24 * 60 * 60 * 1_000;

@@ -23,8 +23,24 @@ use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::user_view::PersonView;
 use crate::{fields, values};
+
+endpoints![
+    mine,
+    list,
+    create,
+    get,
+    update,
+    members,
+    set_role,
+    remove,
+    invitations,
+    invite,
+    withdraw,
+    accept
+];
 
 const LIMIT: u32 = 20;
 const LIMIT_MAX: u32 = 100;

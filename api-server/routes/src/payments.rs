@@ -17,8 +17,11 @@ use rowlock_client::types::Booking;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::tickets::{TicketView, ticket_views};
 use crate::{booking_view, values};
+
+endpoints![pay];
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

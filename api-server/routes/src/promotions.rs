@@ -18,9 +18,12 @@ use utoipa::ToSchema;
 
 use crate::booking_view::{self, BookingView};
 use crate::codes::{self, ExistingCodes};
+use crate::endpoint::endpoints;
 use crate::fields::{CODE_BYTES_MAX, check_text, parse_time};
 use crate::managed_event::ManagedEvent;
 use crate::sums::{SumView, optional_limit, parse_limit, parse_sum};
+
+endpoints![add, close, apply, remove];
 
 /// A promotion code with a discount: exactly one of `perPlace`, `perBooking` and `percent`. It
 /// can't be changed later.

@@ -14,6 +14,10 @@ use rowlock_proto::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
+
+endpoints![stripe, paypal];
+
 const WEBHOOK_BYTES_MAX: usize = 256 << 10;
 
 #[derive(Serialize, ToSchema)]

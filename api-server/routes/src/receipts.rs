@@ -16,8 +16,11 @@ use rowlock_proto::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::ticket_downloads::attachment;
 use crate::values;
+
+endpoints![download, list];
 
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

@@ -13,8 +13,11 @@ use rowlock_client::terms::Sum;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::managed_event::ManagedEvent;
 use crate::sums::{SumView, parse_sum};
+
+endpoints![set, remove];
 
 const HOUR_MS: u64 = 60 * 60 * 1_000;
 

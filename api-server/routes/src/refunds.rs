@@ -20,10 +20,13 @@ use serde_json::json;
 use utoipa::ToSchema;
 
 use crate::booking_view::{BookingView, booking_response};
+use crate::endpoint::endpoints;
 use crate::fields::{REASON_BYTES_MAX, check_text};
 use crate::holds::validate_places;
 use crate::seat_ids::parse_seat_ids;
 use crate::values;
+
+endpoints![list, settle, refund];
 
 /// Default and largest number of refunds on a page.
 const LIMIT: u32 = 100;

@@ -21,7 +21,10 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::booking_view::{BookingView, booking_response};
+use crate::endpoint::endpoints;
 use crate::risk_view::{RiskView, status};
+
+endpoints![get, set, orders, review];
 
 /// Risk records per read.
 const PAGE_RECORDS: u32 = 500;

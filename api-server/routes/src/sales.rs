@@ -14,8 +14,11 @@ use axum::response::Response;
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::taxes::TaxLineView;
 use crate::values;
+
+endpoints![report];
 
 /// Maximum events per report.
 const EVENTS_MAX: usize = 100;

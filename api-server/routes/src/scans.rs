@@ -22,9 +22,12 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::doors::{CODE_BYTES_MAX, DOOR_BYTES_MAX, REDEEM_ROUTE};
+use crate::endpoint::endpoints;
 use crate::fields::{REASON_BYTES_MAX, check_text};
 use crate::tickets::{is_test_ticket_in_live_mode, place_of};
 use crate::values;
+
+endpoints![admissions, merge, void];
 
 /// Maximum scans per batch; the core has the same limit.
 const SCANS_MAX: usize = 1_000;

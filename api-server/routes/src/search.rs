@@ -19,7 +19,10 @@ use serde_json::value::RawValue;
 use tokio::sync::Semaphore;
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::values;
+
+endpoints![search];
 
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

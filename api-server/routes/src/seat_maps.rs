@@ -18,7 +18,10 @@ use rowlock_proto::seat_map::{Shape, flag};
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::values;
+
+endpoints![get];
 
 const SEAT_RADIUS_MM: u32 = 90;
 

@@ -24,7 +24,10 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::areas::{self, AreaView};
+use crate::endpoint::endpoints;
 use crate::values::{self, seat_status};
+
+endpoints![list];
 
 #[derive(Serialize, ToSchema)]
 struct SeatsView<'a> {

@@ -20,8 +20,11 @@ use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::fields::parse_time;
 use crate::user_view::PersonView;
+
+endpoints![list, open, close];
 
 /// Placeholder for the seller of events that belong to no organisation.
 const NO_ORGANISATION: OrganisationId = OrganisationId(0);

@@ -15,8 +15,11 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::search::{HitExtras, HitSchema, Pagination, run, with_card};
 use crate::values;
+
+endpoints![mine, of_organisation];
 
 #[derive(Serialize, ToSchema)]
 struct OwnEventsView {

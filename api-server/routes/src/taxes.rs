@@ -14,8 +14,11 @@ use rowlock_client::types::TaxLine;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::fields::{NAME_BYTES_MAX, check_text, parse_list};
 use crate::managed_event::ManagedEvent;
+
+endpoints![set];
 
 /// Maximum tax rates per event; the core has the same limit.
 const TAXES_MAX: usize = 16;

@@ -17,6 +17,7 @@ use utoipa::ToSchema;
 
 use crate::capacities::CapacityView;
 use crate::channels::ChannelView;
+use crate::endpoint::endpoints;
 use crate::events;
 use crate::fields::{NAME_BYTES_MAX, check_text, parse_list};
 use crate::managed_event::ManagedEvent;
@@ -25,6 +26,8 @@ use crate::refund_policy::RefundPolicyView;
 use crate::sums::{FeeView, optional_limit, parse_limit, parse_sum};
 use crate::taxes::TaxView;
 use crate::ticket_types::TicketTypeView;
+
+endpoints![get, set_limits, set_fees, reprice];
 
 /// Maximum fees per event; the core has the same limit.
 const FEES_MAX: usize = 32;

@@ -13,7 +13,10 @@ use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::values;
+
+endpoints![authenticate];
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

@@ -27,8 +27,11 @@ use rowlock_client::types::{Booking, BookingState, Event, EventState, TicketId, 
 use rowlock_proto::ErrorCode;
 use serde_json::json;
 
+use crate::endpoint::endpoints;
 use crate::tickets::{TicketView, code_payload, is_void, require_valid_ticket, ticket_view};
 use crate::values;
+
+endpoints![ticket, booking];
 
 /// Download a ticket.
 #[utoipa::path(get, path = "/tickets/{ticketId}/download", tag = "tickets",

@@ -19,11 +19,14 @@ use rowlock_client::terms::{EventTerms, TicketType, TypePrice};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::events;
 use crate::fields::{NAME_BYTES_MAX, check_name, check_text, parse_list};
 use crate::managed_event::ManagedEvent;
 use crate::sums::{FeeView, optional_limit, parse_limit};
 use crate::taxes::TaxView;
+
+endpoints![prices, set];
 
 /// Maximum ticket types per event, and bytes of a name; the core has the same limits.
 const TYPES_MAX: usize = 32;

@@ -20,7 +20,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::values;
+
+endpoints![get, transfer];
 
 /// Maximum bytes of a recipient's user id.
 const USER_BYTES_MAX: usize = 255;

@@ -22,8 +22,11 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::booking_view::{BookingView, shows_manager_details, status};
+use crate::endpoint::endpoints;
 use crate::tickets::{TicketView, transferred_tickets};
 use crate::values;
+
+endpoints![list];
 
 const LIMIT: u32 = 20;
 const LIMIT_MAX: u32 = 100;

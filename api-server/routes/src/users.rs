@@ -16,7 +16,10 @@ use serde::Deserialize;
 use utoipa::ToSchema;
 
 use crate::auth::TokenView;
+use crate::endpoint::endpoints;
 use crate::user_view::UserView;
+
+endpoints![me, update, delete, change_password, request_verification, send_phone_code];
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]

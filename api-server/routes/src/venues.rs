@@ -19,9 +19,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::seat_maps::seat_map_url;
 use crate::seating_plans::{self, PreviewView, Source};
 use crate::{events, fields};
+
+endpoints![list, create, get, update];
 
 /// Maximum bytes of an address.
 const ADDRESS_BYTES_MAX: usize = 1_024;

@@ -20,8 +20,11 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::fields::{check_text, parse_time};
 use crate::values;
+
+endpoints![open, get, close, set_admission, fix_public_value, reveal];
 
 /// Limits of a waiting room's settings; the core has the same limits.
 const ADMISSION_USERS_MAX: u32 = 1_000_000;

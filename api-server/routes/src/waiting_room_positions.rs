@@ -25,9 +25,12 @@ use serde::Serialize;
 use serde_json::json;
 use utoipa::ToSchema;
 
+use crate::endpoint::endpoints;
 use crate::holds::NO_BODY;
 use crate::live::{not_a_websocket, sse_response, until_stopped, websocket_response};
 use crate::values;
+
+endpoints![join, mine, leave, stream, socket];
 
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

@@ -25,8 +25,11 @@ use utoipa::ToSchema;
 
 use crate::best_available::indexes_of_names;
 use crate::booking_view::{self, BookingView};
+use crate::endpoint::endpoints;
 use crate::holds::NO_BODY;
 use crate::values;
+
+endpoints![join, mine, leave, set, accept, entries];
 
 /// Maximum places per entry; the core has the same limit.
 pub const QUANTITY_MAX: u32 = 32;

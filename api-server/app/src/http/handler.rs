@@ -6,7 +6,7 @@
 use axum::extract::Request;
 use axum::handler::Handler;
 use axum::response::Response;
-use axum::routing::{MethodFilter, MethodRouter, on};
+use axum::routing::{MethodFilter, MethodRouter};
 use futures_util::future::BoxFuture;
 
 /// Axum boxes the future of every handler function, so erasing the handler's type allocates nothing more.
@@ -24,6 +24,17 @@ impl<S: Clone + Send + Sync + 'static> Handler<(), S> for Erased<S> {
     }
 }
 
+pub fn on<H, T, S>(filter: MethodFilter, handler: H) -> MethodRouter<S>
+where
+    H: Handler<T, S, Future = Answer> + Copy,
+    T: 'static,
+    S: Clone + Send + Sync + 'static,
+{
+    const { assert!(size_of::<H>() == 0, "a handler that captures values would leak them") };
+    let call = Box::leak(Box::new(move |request, state| handler.call(request, state)));
+    axum::routing::on(filter, Erased(call))
+}
+
 macro_rules! methods {
     ($($name:ident: $method:ident),*) => {$(
         pub fn $name<H, T, S>(handler: H) -> MethodRouter<S>
@@ -32,11 +43,9 @@ macro_rules! methods {
             T: 'static,
             S: Clone + Send + Sync + 'static,
         {
-            const { assert!(size_of::<H>() == 0, "a handler that captures values would leak them") };
-            let call = Box::leak(Box::new(move |request, state| handler.call(request, state)));
-            on(MethodFilter::$method, Erased(call))
+            on(MethodFilter::$method, handler)
         }
     )*};
 }
 
-methods!(get: GET, post: POST, put: PUT, patch: PATCH, delete: DELETE);
+methods!(get: GET, post: POST);
