@@ -13,7 +13,7 @@ pub const STATUSES: [&str; 7] =
 
 /// Returns the status of an event with `available` places left.
 pub const fn status(event: &Event, available: u32, now_ms: u64) -> &'static str {
-    // An event that is still on sale is not over.
+    // An event counts as ended once it has begun and its sale has closed.
     let (begins_ms, sale_ends_ms) = (event.spec.date_ms, event.life.sale_ends_ms);
     let ends_ms = if sale_ends_ms > begins_ms { sale_ends_ms } else { begins_ms };
     status_of(event.state, (event.spec.sale_start_ms, ends_ms), available, now_ms)

@@ -1,5 +1,5 @@
-//! Money: integers in the currency's minor unit inside, decimal numbers outside. Nothing is computed with floats; JSON
-//! numbers are read and written digit by digit.
+//! Money: integers in the currency's minor unit internally, decimal numbers in the API. Nothing is computed with
+//! floats; JSON numbers are read and written digit by digit.
 
 use rowlock_proto::currency::steps;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -7,7 +7,7 @@ use serde_json::value::RawValue;
 
 use crate::i18n::{self, Language};
 
-/// Currencies without a minor unit, and those with a thousandth; these lists are sorted.
+/// Currencies without a minor unit. This list and the next two are sorted, for binary search.
 const WHOLE: &[&str] = &[
     "BIF", "CLP", "DJF", "GNF", "ISK", "JPY", "KMF", "KRW", "PYG", "RWF", "UGX", "VND", "VUV",
     "XAF", "XOF", "XPF",
@@ -27,7 +27,7 @@ const HUNDREDTHS: &[&str] = &[
     "YER", "ZAR", "ZMW", "ZWG",
 ];
 
-/// Decimal places of the currency, if there is such a currency.
+/// Returns the number of decimal places of a currency; `None` if the currency is unknown.
 pub fn decimal_places(currency: &str) -> Option<u32> {
     let among = |list: &[&str]| list.binary_search(&currency).is_ok();
     if among(HUNDREDTHS) {
@@ -41,7 +41,7 @@ pub fn decimal_places(currency: &str) -> Option<u32> {
     }
 }
 
-/// `1234` in a currency of two places is `12.34`.
+/// Formats minor units as a decimal number: 1234 as `12.34` if the currency has two decimal places.
 pub fn decimal(minor: u64, currency: &str) -> String {
     let places = decimal_places(currency).unwrap_or(2);
     let unit = 10_u64.pow(places);
@@ -79,7 +79,8 @@ const SYMBOLS: &[(&str, &str)] = &[
     ("VND", "₫"),
 ];
 
-/// `€1,234.50` for English readers, `1.234,50 €` for German ones. Scripts write it in the same way.
+/// Formats an amount for people: `€1,234.50` in English, `1.234,50 €` in German. The shop's scripts use the same
+/// format.
 pub fn display(minor: impl Into<i128>, currency: &str) -> String {
     const SPACE: char = '\u{a0}';
     let minor = minor.into();
@@ -90,7 +91,7 @@ pub fn display(minor: impl Into<i128>, currency: &str) -> String {
     let less = if minor < 0 { "-" } else { "" };
     let after = |point: &str| match fraction {
         "" => String::new(),
-        // The currency has no such coins.
+        // The currency's minor unit is not in use, so `.00` is left out.
         "00" if steps(currency.as_bytes()).counted > 1 => String::new(),
         fraction => format!("{point}{fraction}"),
     };
@@ -114,19 +115,19 @@ pub fn display_short(minor: u64, currency: &str) -> String {
     }
 }
 
-/// Thousandths of a percent: `13` or `9.975`.
+/// Formats thousandths of a percent: 13000 as `13`, 9975 as `9.975`.
 pub fn rate(thousandths: u32) -> String {
     let digits = format!("{}.{:03}", thousandths / 1_000, thousandths % 1_000);
     digits.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
-/// Hundredths of a percent: `5` or `7.25`.
+/// Formats hundredths of a percent: 500 as `5`, 725 as `7.25`.
 pub fn percentage(hundredths: u32) -> String {
     let digits = format!("{}.{:02}", hundredths / 100, hundredths % 100);
     digits.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
-/// An amount as a JSON number, digit by digit.
+/// An amount that is written to JSON as an exact decimal number, without passing through a float.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Amount(Box<RawValue>);
 
@@ -141,12 +142,12 @@ impl Amount {
         Self::of_digits(signed(minor, currency))
     }
 
-    /// Hundredths of a percent as a percentage.
+    /// Converts hundredths of a percent to a percentage: 725 becomes `7.25`.
     pub fn percent(hundredths: u32) -> Self {
         Self::of_digits(format!("{}.{:02}", hundredths / 100, hundredths % 100))
     }
 
-    /// Thousandths of a percent as a percentage.
+    /// Converts thousandths of a percent to a percentage: 9975 becomes `9.975`.
     pub fn rate(thousandths: u32) -> Self {
         Self::of_digits(format!("{}.{:03}", thousandths / 1_000, thousandths % 1_000))
     }
@@ -191,13 +192,13 @@ impl Decimal {
         self.scaled(decimal_places(currency).unwrap_or(2))
     }
 
-    /// A percentage in hundredths of a percent, 100 at most.
+    /// Reads the number as a percentage of at most 100, and returns it in hundredths of a percent.
     pub fn percent(&self) -> Result<u32, Error> {
         let hundredths = u32::try_from(self.scaled(2)?).map_err(|_| Error::TooLarge)?;
         if hundredths > 10_000 { Err(Error::TooLarge) } else { Ok(hundredths) }
     }
 
-    /// A percentage in thousandths of a percent, 100 at most.
+    /// Reads the number as a percentage of at most 100, and returns it in thousandths of a percent.
     pub fn rate(&self) -> Result<u32, Error> {
         let thousandths = u32::try_from(self.scaled(3)?).map_err(|_| Error::TooLarge)?;
         if thousandths > 100_000 { Err(Error::TooLarge) } else { Ok(thousandths) }

@@ -1,5 +1,5 @@
-//! HTTP calls to other services, with or without TLS, as the address says. Limited in time and size. Once something
-//! was sent, an error does not say whether the other side has acted on it.
+//! HTTP and HTTPS calls to other services, limited in time and in response size. Once a request was sent, an error does
+//! not say whether the other side has acted on it.
 //!
 //! TLS is rustls with ring (no C++ to build) and the machine's own root certificates. Where users choose the address,
 //! only public ones are called ([`Outbound::public_only`]). Redirects are not followed.
@@ -43,12 +43,12 @@ pub struct Outbound {
 }
 
 impl Outbound {
-    /// Fails if TLS is wanted and this machine has no root certificates.
+    /// Creates a client. Fails if `tls` is set and this machine has no root certificates.
     pub fn new(tls: bool) -> std::io::Result<Self> {
         Self::build(tls, false)
     }
 
-    /// Returns a client that calls no address of a private network, whatever names resolve to one.
+    /// Returns a client that never connects to a private network address, even if a host name resolves to one.
     pub fn public_only(tls: bool) -> std::io::Result<Self> {
         Self::build(tls, true)
     }
@@ -80,7 +80,7 @@ impl Outbound {
         Ok(Self { client, public_only })
     }
 
-    /// Returns true if it would call this host, as far as can be said without looking its name up.
+    /// Returns true if this client may call `host`, as far as is known without a DNS lookup.
     pub fn may_call(&self, host: &str) -> bool {
         !self.public_only || may_be_public(host)
     }
@@ -95,7 +95,7 @@ impl Outbound {
         Ok((answer.status(), answer.into_body()))
     }
 
-    /// Returns the whole answer, with its headers.
+    /// Sends a request, and returns the whole response, including its headers.
     pub async fn exchange(
         &self,
         request: Request<Full<Bytes>>,
@@ -104,7 +104,7 @@ impl Outbound {
         if !self.may_call(request.uri().host().unwrap_or("")) {
             return Err(Error::Unreachable("the address is not public".to_owned()));
         }
-        // Without path and query, since they may contain secrets.
+        // The span's name omits path and query, since they may contain secrets.
         let span_name = format!("{} {}", request.method(), request.uri().host().unwrap_or(""));
         let call = async {
             let answer = self.client.request(request).await;

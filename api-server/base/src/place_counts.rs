@@ -19,9 +19,8 @@ impl PlaceCounts {
         self.free.saturating_sub(self.allocated.unwrap_or(0))
     }
 
-    /// Returns the number of places left, as it is shown for an event whose sale opens at `sale_start_ms`. Before the
-    /// opening, nobody can buy without an access code, and allocated places may be released by then: so they are only
-    /// left out from the opening on.
+    /// Returns the number of places to show as left, for an event whose sale opens at `sale_start_ms`. Places allocated
+    /// to channels count until then, since they may still be released before the public can buy.
     pub fn left(&self, sale_start_ms: u64, now_ms: u64) -> u32 {
         if now_ms < sale_start_ms { self.free } else { self.on_public_sale() }
     }

@@ -1,8 +1,8 @@
-//! The places of a booking by number, and areas as the API names them.
+//! The numbered places of a booking, and the API's ids of areas and waitlist entries.
 //!
-//! The cluster numbers the places: the held seats in order, then the places in areas in the order of the map. A place
-//! that was returned keeps its number. After an exchange the cluster names each number, since seats may have come after
-//! places in areas. A ticket is named by its place.
+//! The cluster numbers a booking's places: the held seats in order, then the places in areas in the order of the map.
+//! The number of a returned place is not reused. After an exchange the booking lists its numbers explicitly, since a
+//! seat may then have a higher number than a place in an area. A ticket's id contains the number of its place.
 
 use std::fmt;
 use std::str::FromStr;
@@ -10,7 +10,7 @@ use std::str::FromStr;
 use rowlock_client::types::{Booking, EventId, Ticket, UserId};
 use rowlock_proto::SeatId;
 
-/// Prefix of the ids of areas, which otherwise look like ids of seats: the event, and a number.
+/// Prefix of area ids. The rest looks like a seat id: the event and a number.
 const AREA_PREFIX: &str = "area-";
 /// Seat number of a place in an area, which has no seat.
 pub(crate) const NO_SEAT: u32 = u32::MAX;
@@ -18,7 +18,7 @@ pub(crate) const NO_SEAT: u32 = u32::MAX;
 /// Prefix of the ids of entries of an event's waitlist.
 const WAITER_PREFIX: &str = "wl-";
 
-/// Returns the id of a seat, with another prefix.
+/// Formats a seat id with `prefix` in place of its own prefix.
 fn with_prefix(prefix: &str, seat: SeatId) -> String {
     let seat = seat.to_string();
     let (_, number) = seat.split_once('-').unwrap_or(("", &seat));
@@ -39,7 +39,7 @@ impl AreaId {
         Self(SeatId::new(event, index))
     }
 
-    /// The area's index in the event's map, if it is one of `event`.
+    /// Returns the area's index in the seat map; `None` if the area belongs to another event.
     pub const fn index_in(self, event: EventId) -> Option<u32> {
         self.0.index_in(event)
     }
@@ -83,9 +83,9 @@ pub struct BookedPlace<'a> {
     pub number: u32,
     pub kind: PlaceKind,
     pub price: u64,
-    /// Its ticket type, such as `Child`. Empty: the event had none.
+    /// Name of the ticket type, such as `Child`. Empty if the event had no ticket types.
     pub ticket_type: &'a str,
-    /// Changes of its ticket; `None`: nothing has happened to it yet.
+    /// State of the place's ticket; `None` if the ticket has not changed since it was issued.
     pub ticket: Option<&'a Ticket>,
 }
 
@@ -101,17 +101,17 @@ impl BookedPlace<'_> {
     }
 }
 
-/// A ticket type as the API shows it; none if the event had none.
+/// Returns a ticket type's name as the API shows it; `None` if the event had no ticket types.
 pub fn ticket_type_name(name: &str) -> Option<String> {
     Some(name.to_owned()).filter(|name| !name.is_empty())
 }
 
-/// The number of a place in a ticket's id. A booking has at most 100 places.
+/// Converts a place's number to the byte that a ticket id contains. A booking has at most 100 places.
 pub fn ticket_item(place: u32) -> u8 {
     u8::try_from(place).unwrap_or(u8::MAX)
 }
 
-/// True if the tickets have to wait for the organiser's review of the order, or never become valid.
+/// Returns true if the risk review bars the tickets: the organiser has yet to review the order, or has rejected it.
 pub fn are_tickets_withheld(booking: &Booking) -> bool {
     booking.extras.risk.as_ref().is_some_and(|note| note.bars_tickets())
 }

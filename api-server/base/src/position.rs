@@ -1,4 +1,4 @@
-//! Headers that say at which position in its shard's history the cluster made a reply, or refused.
+//! Response headers with the position in the shard's log at which the cluster replied or refused.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::time;
 const AGE: &str = "rowlock-age-ms";
 
 pub fn with_position(mut response: Response, position: Position) -> Response {
-    put(response.headers_mut(), position);
+    insert_position_headers(response.headers_mut(), position);
     response
 }
 
@@ -39,7 +39,7 @@ pub fn position(headers: &HeaderMap) -> Option<Position> {
     })
 }
 
-fn put(headers: &mut HeaderMap, at: Position) {
+fn insert_position_headers(headers: &mut HeaderMap, at: Position) {
     let mut set = |name, value: u64| {
         headers.insert(HeaderName::from_static(name), HeaderValue::from(value));
     };

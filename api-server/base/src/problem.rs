@@ -48,7 +48,7 @@ impl Problem {
         Self::new(ErrorCode::Invalid, detail)
     }
 
-    /// Returns the problem for the field `name` of a request, whose value is not allowed.
+    /// Returns the problem for an invalid value in the request field `name`.
     pub fn field(name: &str, what: impl std::fmt::Display) -> Self {
         Self::invalid(format!("{name} {what}")).with("field", json!(name))
     }
@@ -231,7 +231,7 @@ impl Problem {
     }
 }
 
-/// True if the text of a refusal is just a name, such as that of a channel or a code.
+/// Returns true if the `detail` of a refusal with this code is just a name, such as that of a channel or a promotion.
 const fn detail_is_name(code: ErrorCode) -> bool {
     matches!(
         code,

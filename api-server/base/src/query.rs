@@ -1,4 +1,4 @@
-//! The query string, by name. A parameter that is empty counts as left out.
+//! Access to query string parameters by name. An empty parameter counts as missing.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -42,7 +42,7 @@ impl Query {
             .transpose()
     }
 
-    /// Returns the size of a page: `usual` unless the request says otherwise, `most` at most.
+    /// Returns the page size from the `limit` parameter, or `usual` if it is missing. It must be 1 to `most`.
     pub fn limit<T>(&self, usual: T, most: T) -> Result<T, Problem>
     where
         T: FromStr + PartialOrd + Display + From<u8>,

@@ -29,7 +29,7 @@ pub fn load(path: &Path) -> Result<SigningKey, Error> {
     Ok(SigningKey::from_bytes(&seed))
 }
 
-/// True if others than the file's owner may read it.
+/// Returns true if users other than the file's owner have access to it.
 #[cfg(unix)]
 fn is_readable_by_others(path: &Path) -> bool {
     use std::os::unix::fs::PermissionsExt as _;
@@ -53,7 +53,7 @@ pub fn id_hex(key: &SigningKey) -> String {
     hex::encode(id(key))
 }
 
-/// The public half of a key as RFC 7517 and RFC 8037 write it.
+/// Returns a public key as a JSON Web Key (RFC 7517 and RFC 8037).
 pub fn jwk(name: &str, public: &[u8; 32]) -> Value {
     json!({
         "kty": "OKP", "crv": "Ed25519", "use": "sig", "alg": "EdDSA",

@@ -1,5 +1,5 @@
-//! Parsing and formatting of times: milliseconds since 1970 inside, RFC 3339 in UTC outside, and for people the local
-//! time of the place that they go to, in their language.
+//! Parsing and formatting of times: Unix milliseconds internally, RFC 3339 in UTC in the API, and for people the
+//! venue's local time in their language.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -39,12 +39,12 @@ pub fn rfc3339(ms: u64) -> String {
     timestamp(ms).to_string()
 }
 
-/// The time zone's name as the IANA database writes it; `None`: there is no such zone.
+/// Returns the IANA spelling of a time zone's name; `None` if there is no such zone.
 pub fn canonical_zone(name: &str) -> Option<String> {
     TimeZone::get(name).ok()?.iana_name().map(str::to_owned)
 }
 
-/// Converts `ms` to a time zone; to UTC if its name is empty, or not known to this machine yet.
+/// Converts `ms` to the time zone `zone`, or to UTC if that name is empty or unknown to this machine.
 fn in_zone(ms: u64, zone: &str) -> ZonedDateTime {
     timestamp(ms).to_zoned_datetime(TimeZone::get(zone).unwrap_or(TimeZone::UTC))
 }
@@ -65,18 +65,18 @@ fn format_localised(ms: u64, zone: &str, english: &str, german: &str) -> String 
     let (month, short) = GERMAN_MONTHS[at(local.month() - 1)];
     let named = german.replace("%A", day).replace("%a", &day[..2]);
     let named = named.replace("%B", month).replace("%b", short);
-    // Readers of German expect the clock of Berlin and Vienna.
+    // German readers assume Central European Time, so its abbreviation is left out.
     let is_usual = ["CET", "CEST"].contains(&local.strftime("%Z").to_string().as_str());
     let named = if is_usual { named.replace(" %Z", "") } else { named };
     local.strftime(&named).to_string()
 }
 
-/// `Tue 24 Nov 2026, 19:30 CET`.
+/// Formats a date and time for people: `Tue 24 Nov 2026, 19:30 CET`.
 pub fn display(ms: u64, zone: &str) -> String {
     format_localised(ms, zone, "%a %-d %b %Y, %H:%M %Z", "%a, %-d. %b %Y, %H:%M Uhr %Z")
 }
 
-/// `Tue 24 Nov 2026, 19:30`, for what happens at the venue itself: visitors go by its local time.
+/// Formats a time at the venue without its zone, since visitors go by local time: `Tue 24 Nov 2026, 19:30`.
 pub fn display_at_venue(ms: u64, zone: &str) -> String {
     if zone.is_empty() {
         return display(ms, zone);
@@ -84,27 +84,27 @@ pub fn display_at_venue(ms: u64, zone: &str) -> String {
     format_localised(ms, zone, "%a %-d %b %Y, %H:%M", "%a, %-d. %b %Y, %H:%M Uhr")
 }
 
-/// `19:30 CET`, for a time today or tonight.
+/// Formats only the time of day, for times today or tonight: `19:30 CET`.
 pub fn display_time(ms: u64, zone: &str) -> String {
     format_localised(ms, zone, "%H:%M %Z", "%H:%M Uhr %Z")
 }
 
-/// `Tuesday, 24 November 2026, 19:30 CET`.
+/// Formats a date and time with full names: `Tuesday, 24 November 2026, 19:30 CET`.
 pub fn display_long(ms: u64, zone: &str) -> String {
     format_localised(ms, zone, "%A, %-d %B %Y, %H:%M %Z", "%A, %-d. %B %Y, %H:%M Uhr %Z")
 }
 
-/// `24 November 2026`.
+/// Formats only the date: `24 November 2026`.
 pub fn display_date(ms: u64, zone: &str) -> String {
     format_localised(ms, zone, "%-d %B %Y", "%-d. %B %Y")
 }
 
-/// RFC 3339 by the clock of a time zone: `2026-11-24T19:30:00+01:00`.
+/// Formats a time as RFC 3339 with the offset of `zone`: `2026-11-24T19:30:00+01:00`.
 pub fn local_rfc3339(ms: u64, zone: &str) -> String {
     in_zone(ms, zone).strftime("%Y-%m-%dT%H:%M:%S%:z").to_string()
 }
 
-/// `24 Nov`.
+/// Formats only the day and month: `24 Nov`.
 pub fn short_day(ms: u64, zone: &str) -> String {
     format_localised(ms, zone, "%-d %b", "%-d. %b")
 }
@@ -119,8 +119,8 @@ pub fn day(ms: u64, zone: &str) -> String {
     in_zone(ms, zone).date().to_string()
 }
 
-/// Returns when the ticket for a day starts and stops being valid: from six in the morning to six the next, since
-/// nights are long. `None`: `day` is not a date.
+/// Returns when a day ticket starts and stops being valid: from 06:00 on `day` to 06:00 the next morning, since events
+/// run past midnight. `None` if `day` is not a date.
 pub fn admission_window(day: &str, zone: &str) -> Option<(u64, u64)> {
     let day: Date = day.parse().ok().filter(|_| is_day(day))?;
     let zone = TimeZone::get(zone).unwrap_or(TimeZone::UTC);
@@ -131,7 +131,7 @@ pub fn admission_window(day: &str, zone: &str) -> Option<(u64, u64)> {
     Some((opens(day)?, opens(day.tomorrow().ok()?)?))
 }
 
-/// Returns the UTC offset of a time zone then, in minutes.
+/// Returns the UTC offset of `zone` at the time `ms`, in minutes.
 pub fn utc_offset_min(ms: u64, zone: &str) -> i32 {
     if zone.is_empty() { 0 } else { in_zone(ms, zone).offset().seconds() / 60 }
 }
@@ -141,7 +141,7 @@ fn timestamp(ms: u64) -> Timestamp {
     Timestamp::from_millisecond(ms).unwrap_or(Timestamp::MAX)
 }
 
-/// An RFC 3339 time with an offset, not before 1970.
+/// Parses an RFC 3339 time into Unix milliseconds. It must have an offset, and not be before 1970.
 pub fn parse(text: &str) -> Option<u64> {
     let at: Timestamp = text.parse().ok()?;
     u64::try_from(at.as_millisecond()).ok()
@@ -158,7 +158,8 @@ pub const fn is_day(text: &str) -> bool {
     text.len() <= 10
 }
 
-/// A day or a time. As the end of a range a day lasts until its last millisecond.
+/// Parses a range's bound, which is a date or a time. A date means its first millisecond in UTC, or its last if `end`
+/// is set.
 pub fn parse_bound(text: &str, end: bool) -> Option<u64> {
     if !is_day(text) {
         return parse(text);

@@ -103,7 +103,7 @@ impl Follower for Trace {
     }
 }
 
-/// The trace that this task works for.
+/// Returns the trace of the current task, if it has one.
 pub fn current() -> Option<Arc<Trace>> {
     TRACE.try_with(Arc::clone).ok()
 }
@@ -114,7 +114,7 @@ pub async fn within<T>(trace: Option<Arc<Trace>>, work: impl Future<Output = T>)
     let span = tracing::info_span!("request", trace = %trace.id(), id = &*trace.request);
     let (parent, request) = (trace.traceparent(), String::from(&*trace.request));
     let followed = Followed::new(parent, request, Arc::clone(&trace) as _);
-    // Boxed, so that it takes no room in the futures of requests without a trace.
+    // The future is boxed so that it does not enlarge the futures of untraced requests.
     let work = Box::pin(followed.scope(work));
     TRACE.scope(trace, work).instrument(span).await
 }

@@ -1,4 +1,4 @@
-//! Payment providers, and the saga that takes money exactly once, for seats that are there (P6).
+//! Payment providers, and the saga that charges exactly once, and only for seats that the booking gets (P6).
 //!
 //! Owns: the interface of providers ([`provider`]), the [`sandbox`], [`stripe`] and [`paypal`], several of them at once
 //! ([`routed`]), the id prefix of [`test_mode`], a [`circuit_breaker`], the order of a payment's steps ([`saga`],
@@ -7,7 +7,7 @@
 //!
 //! Invariants:
 //! - An intent is confirmed at the provider only after it is attached to its attempt in the log.
-//! - What is authorised is captured only after the log has committed its seats.
+//! - Authorised money is captured only after the log has committed the booking's seats.
 //! - An attempt with an attached intent is failed only after the provider has finally said that it will never be
 //!   charged. If the provider no longer knows the intent, that counts only where [`saga::resume_expired`] says so.
 //! - A provider's timeout never ends an attempt: the booking stays in payment and keeps its seats.

@@ -6,13 +6,13 @@ use api_base::secret::Secret;
 use api_base::trace;
 use futures_util::future::BoxFuture;
 
-/// Timeout of a provider, after which the outcome of a call is unknown.
+/// Timeout of a call to a provider. After it, the outcome of the call is unknown.
 const PROVIDER_TIME_MAX: Duration = Duration::from_secs(8);
 
-/// Settings of the provider's own card form: customers enter their card there, so that no number comes here.
+/// Settings of the provider's own card form. Customers enter their card there, so this server sees no card numbers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CardForm {
-    /// The provider's own script, which may only be loaded from there.
+    /// URL of the provider's script, which must not be served from anywhere else.
     pub script_url: &'static str,
     /// The key by which the provider knows this shop. It is public.
     pub key: String,
@@ -20,7 +20,7 @@ pub struct CardForm {
     pub amount: u64,
     /// The provider's name of the capture method.
     pub capture: &'static str,
-    /// Content security policy that the page needs for it.
+    /// Content security policy that a page with this form needs.
     pub policy: &'static str,
 }
 
@@ -30,7 +30,7 @@ pub struct Intent {
     pub id: String,
     pub state: IntentState,
     pub booking: String,
-    /// Minor units.
+    /// Amount in minor units.
     pub amount: u64,
     pub currency: String,
     pub method: String,
@@ -49,13 +49,13 @@ pub enum IntentState {
     Approved,
     /// The bank has not answered yet.
     Processing,
-    /// Not charged, for this reason. Not final: until the intent is cancelled, it could be confirmed again.
+    /// Not charged, for the given reason. Not final: until the intent is cancelled, it could be confirmed again.
     Refused(String),
     /// The money is authorised: it can be captured, or released by a cancellation.
     Authorized,
     /// Charged. Final, except for refunds.
     Succeeded,
-    /// Not charged and never will be, for this reason. Final.
+    /// Not charged and never will be, for the given reason. Final.
     Declined(String),
     /// Not charged and never will be. Final.
     Canceled,
@@ -64,7 +64,8 @@ pub enum IntentState {
 /// Action that the customer has to take.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Action {
-    /// Address to do it at; empty: by the provider's own scripts, with the secret.
+    /// URL at which the customer takes the action. If it is empty, the provider's scripts handle it with
+    /// `client_secret`.
     pub redirect_url: String,
     /// The secret with which the customer's browser talks to the provider about this intent. Nobody else may have it.
     pub client_secret: Secret,
@@ -75,7 +76,7 @@ pub struct NewIntent {
     /// Idempotency key: the same key creates the same intent.
     pub key: String,
     pub booking: String,
-    /// Like `user`, only shown in the provider's dashboard.
+    /// The event's id. Like `user`, it is only for display in the provider's dashboard.
     pub event: String,
     pub user: String,
     pub amount: u64,
@@ -83,14 +84,14 @@ pub struct NewIntent {
     pub method: String,
     pub request: String,
     pub fingerprint: String,
-    /// The intent of the booking's attempt before this one; empty: none.
+    /// The intent of the booking's previous attempt; empty if there is none.
     pub previous: String,
 }
 
 /// The intents of a request as far as one provider knows them.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct IntentChain {
-    /// Oldest first.
+    /// The intents of the request's attempts at this provider, oldest first.
     pub intents: Vec<Intent>,
     /// Intent at another provider at which the chain continues; empty: none.
     pub continues_at: String,
@@ -101,7 +102,7 @@ pub struct IntentChain {
 pub struct Dispute {
     pub id: String,
     pub intent: String,
-    /// Minor units.
+    /// Disputed amount in minor units.
     pub amount: u64,
     pub reason: String,
     pub state: DisputeState,
@@ -120,7 +121,7 @@ pub enum DisputeState {
 /// The refunds of a charged intent, as the provider records them.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct RefundSummary {
-    /// Minor units.
+    /// Refunded amount in minor units.
     pub amount: u64,
     /// True if `amount` contains chargebacks too.
     pub lists_chargebacks: bool,
@@ -143,7 +144,7 @@ pub struct NewRefund {
     /// Idempotency key: the same key pays the same refund.
     pub key: String,
     pub intent: String,
-    /// Minor units; none: all that is left of the charge.
+    /// Amount in minor units; `None` refunds all that is left of the charge.
     pub amount: Option<u64>,
     pub before: PriorRefunds,
 }
@@ -151,9 +152,9 @@ pub struct NewRefund {
 /// Refunds and chargebacks of a charge that precede a refund, in minor units.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct PriorRefunds {
-    /// In refunds, paid or not.
+    /// Sum of the earlier refunds, whether they are paid yet or not.
     pub refunded: u64,
-    /// In chargebacks that were not reversed.
+    /// Sum of the chargebacks that were not reversed.
     pub charged_back: u64,
 }
 
@@ -189,8 +190,8 @@ pub enum Error {
     /// The circuit breaker is open, or the provider limits our rate.
     #[error("the payment provider is not asked for another {0:?}")]
     Down(Duration),
-    /// The provider has accepted a refund under this name, but not paid it yet: perhaps the organiser's account is
-    /// short of money.
+    /// The provider has accepted the refund with this id, but not paid it yet: perhaps the organiser's account is short
+    /// of money.
     #[error("the payment provider has accepted refund {0}, and not paid it yet")]
     Pending(String),
     /// The provider will never do what it was asked.
@@ -215,7 +216,8 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     /// True if the provider is in test mode. Its tickets are then marked as test tickets.
     fn is_test(&self) -> bool;
     fn knows_method(&self, method: &str) -> bool;
-    /// Returns true if it can charge exactly this amount, in minor units. Some take no fractions of some currencies.
+    /// Returns true if the provider can charge exactly `amount` minor units. Some providers accept certain currencies
+    /// only in whole units.
     fn can_charge(&self, _method: &str, _amount: u64, _currency: &str) -> bool {
         true
     }
@@ -223,19 +225,20 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     fn minimum_charge(&self, _method: &str, _currency: &str) -> u64 {
         0
     }
-    /// True if this provider created the intent or dispute with this id. A server's only provider gets all ids anyway.
+    /// Returns true if this provider created the intent or dispute with this id. If a server has only one provider,
+    /// that one is called for all ids regardless.
     fn owns(&self, _id: &str) -> bool {
         true
     }
-    /// Returns the methods that a page may offer, with their names. Cards that are entered elsewhere are not among
-    /// them.
+    /// Returns the payment methods that a page may offer, as (method, display name). Cards that the customer enters in
+    /// the provider's own form are not listed.
     fn offered_methods(&self) -> &[(&'static str, &'static str)];
-    /// The provider's own form for cards, where there is one.
+    /// Returns the settings of the provider's own card form, if it has one.
     fn card_form(&self, _amount: u64, _currency: &str) -> Option<CardForm> {
         None
     }
-    /// True if the provider deletes such an intent unless a customer approves it. An unknown intent was then never
-    /// authorised.
+    /// Returns true if the provider deletes this intent when no customer approves it. If such a provider no longer
+    /// knows an intent, that intent was never authorised.
     fn expires_unapproved(&self, _intent: &str) -> bool {
         false
     }
@@ -268,7 +271,7 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     fn down_for(&self, _method: &str) -> Option<Duration> {
         None
     }
-    /// Returns the name of each provider behind this one, and whether it can be called now.
+    /// Returns the name of this provider, or of each one that it routes to, and whether it can be called now.
     fn health(&self) -> Vec<(&'static str, bool)> {
         vec![(self.name(), self.down_for("").is_none())]
     }

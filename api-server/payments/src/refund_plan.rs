@@ -1,16 +1,17 @@
 //! Decides what to ask a provider for to pay a refund. Pure.
 //!
-//! A part of the charge may have been refunded manually, in the provider's dashboard. Refunds that are made here are
-//! reduced by that, and only the rest is paid.
+//! A part of the charge may have been refunded manually, in the provider's dashboard. That amount is deducted from our
+//! own refunds, and only the rest is paid.
 //!
-//! Some currencies are paid in whole units only. A refund then pays the sum of all refunds so far, in whole units,
-//! less the same sum without this one: a fraction that is left over is paid with a later refund.
+//! Some currencies are paid in whole units only. A refund then pays the rounded-down total of all refunds including
+//! itself, minus the rounded-down total before it. So a fraction that is left over is paid with a later refund.
 //!
 //! The code handles these failures:
 //! - A refund was paid, but the response was lost: the provider lists it under its key.
 //! - A refund was refused, and a later one is paid first: each refund considers only those decided before it, so that
 //!   no manual refund is deducted twice.
-//! - One was accepted, and waits for money in the organiser's account: it is owed until it is paid, since it may fail.
+//! - A refund was accepted, but waits for funds in the organiser's account: it stays owed until paid, since it may
+//!   fail.
 //! - A larger amount was refused, and the provider replays that refusal: the remainder is requested under a new key.
 //!
 //! Invariants:
@@ -29,20 +30,20 @@ const ELSEWHERE: &str = "refunded elsewhere";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
     pub(crate) id: String,
-    /// The key of a refund that we asked for. Other refunds can have any text here.
+    /// Our idempotency key, if we requested the refund. Other refunds can have any text here.
     pub(crate) name: String,
-    /// Minor units.
+    /// Refunded amount in minor units.
     pub(crate) amount: u64,
-    /// Paid, or on its way; otherwise it has failed.
+    /// True if the refund is paid or pending; false if it has failed.
     pub(crate) is_effective: bool,
-    /// On its way, and may still fail.
+    /// True if the refund is accepted but not paid yet, and may still fail.
     pub(crate) is_pending: bool,
 }
 
 /// A charge in a provider's ledger, with all its refunds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Charge {
-    /// Minor units.
+    /// Charged amount in minor units.
     pub(crate) amount: u64,
     pub(crate) currency: String,
     /// The smallest amount that the provider pays in this currency; all others are multiples of it.
@@ -54,26 +55,26 @@ pub(crate) struct Charge {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Next {
-    /// Nothing is left to pay: the refund is settled under this name.
+    /// Nothing is left to pay: the refund is settled with this reference.
     Settle(String),
-    /// The refund was accepted under this name, but is not paid yet.
+    /// The provider has accepted the refund with this id, but not paid it yet.
     Wait(String),
     Request(RefundRequest),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RefundRequest {
-    /// Minor units; none: all that is left of the charge.
+    /// Amount in minor units; `None` refunds all that is left of the charge.
     pub(crate) amount: Option<u64>,
     /// Idempotency key: the same key pays once.
     pub(crate) key: String,
-    /// The other part was refunded elsewhere.
+    /// True if `amount` is only the rest of the refund, because a part was refunded manually.
     pub(crate) is_remainder: bool,
 }
 
 impl Charge {
-    /// Returns the next step to pay `new`. `refused`: it was asked for just now, and refused.
-    pub(crate) fn next(&self, new: &NewRefund, refused: bool) -> Next {
+    /// Returns the next step to pay `new`. `refused` is true if the provider has just refused a request for it.
+    pub(crate) fn next_step(&self, new: &NewRefund, refused: bool) -> Next {
         let named = |refund: &&Entry| refund.name == new.key;
         if let Some(paid) = self.refunds.iter().filter(named).find(|refund| refund.is_effective) {
             return match paid.is_pending {
@@ -83,7 +84,7 @@ impl Charge {
         }
         let mut key = retry_key(&new.key, self.refunds.iter().filter(named).count());
         let Some((before, after)) = self.decided_totals(new) else {
-            let refunded = sum(self.refunds.iter());
+            let refunded = effective_total(self.refunds.iter());
             return if refunded > 0 && refunded >= self.amount {
                 Next::Settle(ELSEWHERE.to_owned())
             } else {
@@ -93,7 +94,9 @@ impl Charge {
         if before == after {
             return Next::Settle(NOTHING_TO_PAY.to_owned());
         }
-        let refunded = sum(self.refunds.iter().filter(|refund| !is_later(&refund.name, &new.key)));
+        let refunded = effective_total(
+            self.refunds.iter().filter(|refund| !is_later_refund(&refund.name, &new.key)),
+        );
         let due = after.saturating_sub(refunded.max(before));
         if due == 0 {
             return Next::Settle(ELSEWHERE.to_owned());
@@ -105,7 +108,8 @@ impl Charge {
         Next::Request(RefundRequest { amount: Some(due), key, is_remainder })
     }
 
-    /// The name under which `new` is settled once the provider has answered with `made`.
+    /// Returns the reference that settles `new`, given the provider's refund `made`. Fails if `made` failed or is
+    /// pending.
     pub(crate) fn settlement_reference(
         &self,
         new: &NewRefund,
@@ -130,7 +134,8 @@ impl Charge {
         Some((payable(before), payable(before.saturating_add(amount))))
     }
 
-    /// Returns the same reference on every server, since a refund can be settled under only one.
+    /// Returns the reference of a paid refund. Every server must compute the same one, since a refund can be settled
+    /// with only one reference.
     fn reference(&self, new: &NewRefund, paid: &Entry) -> String {
         match self.decided_totals(new) {
             Some((before, after)) if paid.amount < after - before => {
@@ -141,12 +146,12 @@ impl Charge {
     }
 }
 
-fn sum<'a>(refunds: impl Iterator<Item = &'a Entry>) -> u64 {
+fn effective_total<'a>(refunds: impl Iterator<Item = &'a Entry>) -> u64 {
     refunds.filter(|refund| refund.is_effective).map(|refund| refund.amount).sum()
 }
 
-/// Returns true if `name` is of a refund of the same booking that was decided after that of `key`.
-fn is_later(name: &str, key: &str) -> bool {
+/// Returns true if the refund key `name` belongs to the same booking as `key`, and was decided after it.
+fn is_later_refund(name: &str, key: &str) -> bool {
     let both = split_key(name).zip(split_key(key));
     both.is_some_and(|((of, number), (ours, this))| of == ours && number > this)
 }

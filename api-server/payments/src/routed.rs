@@ -24,7 +24,7 @@ pub struct Routed {
 }
 
 impl Routed {
-    /// If two providers know a method, the first of them takes it. `former` take no new payments.
+    /// Combines providers. If two know a payment method, the first gets it. Those in `former` take no new payments.
     pub fn new(current: Vec<Arc<dyn Provider>>, former: Vec<Arc<dyn Provider>>) -> Self {
         let offered = current.iter().flat_map(|it| it.offered_methods().iter().copied()).collect();
         let count = current.len();
@@ -35,7 +35,7 @@ impl Routed {
         self.all.iter().take(self.current)
     }
 
-    fn of_method(&self, method: &str) -> Option<&Arc<dyn Provider>> {
+    fn provider_for_method(&self, method: &str) -> Option<&Arc<dyn Provider>> {
         self.current().find(|it| it.knows_method(method))
     }
 
@@ -43,8 +43,8 @@ impl Routed {
         self.all.iter().find(|it| it.owns(id))
     }
 
-    /// Asks the provider that made `id`. An id without one is unknown: what depends on it waits until that provider is
-    /// configured.
+    /// Calls the provider that created `id`. If none is configured, the call fails with `NoIntent`, and work that
+    /// depends on it waits until that provider is configured.
     fn call_owner<'a, T: Send + 'a>(
         &'a self,
         id: &str,
@@ -59,7 +59,7 @@ impl Routed {
         }
     }
 
-    async fn walk_back(&self, request: &str, last: &str) -> Result<Vec<Intent>, Error> {
+    async fn find_across_providers(&self, request: &str, last: &str) -> Result<Vec<Intent>, Error> {
         let mut found = Vec::new();
         if last.is_empty() {
             // Some providers find their intents by the request alone.
@@ -90,13 +90,13 @@ impl Provider for Routed {
         self.all.iter().any(|it| it.is_test())
     }
     fn knows_method(&self, method: &str) -> bool {
-        self.of_method(method).is_some()
+        self.provider_for_method(method).is_some()
     }
     fn can_charge(&self, method: &str, amount: u64, currency: &str) -> bool {
-        self.of_method(method).is_some_and(|it| it.can_charge(method, amount, currency))
+        self.provider_for_method(method).is_some_and(|it| it.can_charge(method, amount, currency))
     }
     fn minimum_charge(&self, method: &str, currency: &str) -> u64 {
-        self.of_method(method).map_or(0, |it| it.minimum_charge(method, currency))
+        self.provider_for_method(method).map_or(0, |it| it.minimum_charge(method, currency))
     }
     fn owns(&self, id: &str) -> bool {
         self.owner(id).is_some()
@@ -107,12 +107,12 @@ impl Provider for Routed {
     fn card_form(&self, amount: u64, currency: &str) -> Option<CardForm> {
         self.current().find_map(|it| it.card_form(amount, currency))
     }
-    /// An id without a provider has not expired; it just can't be looked up.
+    /// Returns false if no configured provider owns the intent: it has not expired, it just can't be looked up.
     fn expires_unapproved(&self, intent: &str) -> bool {
         self.owner(intent).is_some_and(|it| it.expires_unapproved(intent))
     }
     fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
-        match self.of_method(&new.method) {
+        match self.provider_for_method(&new.method) {
             Some(provider) => provider.create(new),
             None => Box::pin(async { Err(Error::Refused(METHOD_UNKNOWN.to_owned())) }),
         }
@@ -130,14 +130,14 @@ impl Provider for Routed {
         self.call_owner(intent, |it| it.retrieve(intent))
     }
     fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
-        Box::pin(self.walk_back(request, last))
+        Box::pin(self.find_across_providers(request, last))
     }
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
         let intent = new.intent.clone();
         self.call_owner(&intent, |it| it.refund(new))
     }
     fn down_for(&self, method: &str) -> Option<Duration> {
-        self.of_method(method)?.down_for(method)
+        self.provider_for_method(method)?.down_for(method)
     }
     fn health(&self) -> Vec<(&'static str, bool)> {
         self.all.iter().flat_map(|it| it.health()).collect()

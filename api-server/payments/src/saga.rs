@@ -37,7 +37,7 @@ pub enum Step {
     Charge {
         intent: String,
     },
-    /// Tell the cluster that the money is authorised: from here on the seats stay.
+    /// Tell the cluster that the money is authorised, so that the booking keeps its seats while it is captured.
     Commit {
         intent: String,
     },
@@ -72,9 +72,9 @@ pub enum StepResult {
     Intent(Intent),
     /// The intent is in the log.
     Attached,
-    /// The seats belong to the booking for good.
+    /// The log has recorded the authorisation, so the money may be captured.
     Committed,
-    /// The attempt was overtaken.
+    /// The cluster refused the command, for example because another attempt has replaced this one.
     Fenced,
     /// The seats are sold to the booking.
     Sold,
@@ -83,7 +83,7 @@ pub enum StepResult {
     /// The attempt is over in the log; the booking is held, or has expired.
     Failed,
     Refunded,
-    /// The provider will not do it, for this reason.
+    /// The provider refused the request, for the given reason.
     Refused(String),
     /// The provider did not respond. The request may have been carried out.
     NoProvider,
@@ -106,7 +106,7 @@ pub enum Outcome {
     Overtaken,
     /// Charged too late, and refunded.
     Refunded,
-    /// Not known yet. The reconciler will know.
+    /// The outcome is not known yet. The reconciler finds it out later.
     Open,
 }
 
@@ -115,9 +115,9 @@ pub enum Outcome {
 pub enum ResumeReason {
     /// The intent may have changed. An undecided payment is left alone.
     Poll,
-    /// Nobody works on it any more.
+    /// No server is working on the attempt any more.
     Stale,
-    /// The customer's time is over as well.
+    /// The attempt is stale, and the customer's time to authenticate is over too.
     Overdue,
 }
 
@@ -163,11 +163,11 @@ pub fn next(step: Step, result: StepResult) -> Step {
         (Step::Attach { .. }, StepResult::Fenced) => Step::End(Outcome::Overtaken),
 
         (Step::Close, StepResult::Attached) => fail(ABANDONED),
-        // The server was only slow: the next check asks about the intent that it has attached.
+        // The attempt's server was only slow, and has attached an intent. The next check asks about that intent.
         (Step::Close, StepResult::Fenced) => open,
 
         (Step::Charge { .. }, StepResult::Intent(now)) => match now.state {
-            // The confirmation was not carried out: the next check cancels it.
+            // The confirmation was not carried out: a later check cancels the intent.
             IntentState::RequiresConfirmation | IntentState::Approved => open,
             IntentState::RequiresAction(_)
             | IntentState::Processing
@@ -251,7 +251,7 @@ fn fail(reason: &str) -> Step {
     Step::Fail { reason: reason.to_owned() }
 }
 
-/// The intent that a booking names, if it names one.
+/// Returns the id in a booking's `intent` field, unless it is empty or the placeholder [`NO_INTENT`].
 pub fn attached(intent: &str) -> Option<&str> {
     (!intent.is_empty() && intent != NO_INTENT).then_some(intent)
 }
@@ -263,7 +263,7 @@ pub fn resume(attached: Option<Intent>, why: ResumeReason) -> Step {
     let Some(Intent { id: intent, state, .. }) = attached else {
         return match why {
             ResumeReason::Poll => open,
-            // Not in the log, so not charged; but the server that began it may continue at any moment.
+            // No intent is in the log, so nothing was charged. But the attempt's server may still attach one.
             ResumeReason::Stale | ResumeReason::Overdue => Step::Close,
         };
     };
@@ -281,7 +281,7 @@ pub fn resume(attached: Option<Intent>, why: ResumeReason) -> Step {
         }
         // The intent is in the log, and the customer has agreed to it.
         (IntentState::Approved, _) => Step::Charge { intent },
-        // Nothing can be done but wait.
+        // The bank has not answered, so the payment stays open.
         (IntentState::Processing, _) => open,
         // A late server could still confirm the intent, but not once it is cancelled.
         (IntentState::Refused(reason), _) => Step::Cancel { intent, reason },

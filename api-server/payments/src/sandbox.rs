@@ -17,7 +17,7 @@ use crate::provider::{
     Action, Answer, Error, FraudSignals, Intent, IntentState, NewIntent, NewRefund, Provider,
 };
 
-/// Prefix of the ids of its intents, and of nobody else's.
+/// Prefix of the sandbox's intent ids. No other provider uses it.
 pub(crate) const INTENT: &str = "pi_sandbox_";
 
 #[derive(Clone, Debug)]
@@ -36,7 +36,7 @@ struct Ledger {
     refund_by_key: HashMap<String, String>,
 }
 
-/// One line.
+/// One line of the ledger file.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(tag = "op", rename_all = "lowercase")]
 enum Line {
@@ -98,7 +98,7 @@ impl Sandbox {
         }))))
     }
 
-    fn with<T: Send + 'static>(
+    fn with_ledger<T: Send + 'static>(
         &self,
         job: impl FnOnce(&mut Ledger) -> Result<T, Error> + Send + 'static,
     ) -> Answer<'_, T> {
@@ -106,7 +106,7 @@ impl Sandbox {
         Box::pin(async move {
             let work = tokio::task::spawn_blocking(move || {
                 let mut ledger = ledger.lock().unwrap_or_else(PoisonError::into_inner);
-                ledger.locked(job)
+                ledger.with_file_lock(job)
             });
             work.await.map_err(|error| Error::NoResponse(error.to_string()))?
         })
@@ -114,7 +114,10 @@ impl Sandbox {
 }
 
 impl Ledger {
-    fn locked<T>(&mut self, job: impl FnOnce(&mut Self) -> Result<T, Error>) -> Result<T, Error> {
+    fn with_file_lock<T>(
+        &mut self,
+        job: impl FnOnce(&mut Self) -> Result<T, Error>,
+    ) -> Result<T, Error> {
         let no_response =
             |error: std::io::Error| Error::NoResponse(format!("sandbox ledger: {error}"));
         self.file.lock().map_err(no_response)?;
@@ -123,7 +126,7 @@ impl Ledger {
         done
     }
 
-    /// Reads what any server has written since.
+    /// Reads and applies the lines that other servers have appended since the last read.
     fn catch_up(&mut self) -> std::io::Result<()> {
         self.file.seek(SeekFrom::Start(self.read))?;
         let mut text = Vec::new();
@@ -185,13 +188,13 @@ impl Ledger {
             Line::Challenge { intent, secret, at: _ } => {
                 let redirect_url = format!("/sandbox/challenges/{intent}?secret={secret}");
                 let action = Action { redirect_url, client_secret: Secret::new(secret) };
-                self.set(&intent, IntentState::RequiresAction(action));
+                self.set_state(&intent, IntentState::RequiresAction(action));
             }
-            Line::Succeed { intent, .. } => self.set(&intent, IntentState::Succeeded),
+            Line::Succeed { intent, .. } => self.set_state(&intent, IntentState::Succeeded),
             Line::Decline { intent, reason, .. } => {
-                self.set(&intent, IntentState::Declined(reason));
+                self.set_state(&intent, IntentState::Declined(reason));
             }
-            Line::Cancel { intent, .. } => self.set(&intent, IntentState::Canceled),
+            Line::Cancel { intent, .. } => self.set_state(&intent, IntentState::Canceled),
             Line::Refund { refund, key, intent, amount, at: _ } => {
                 *self.refunded.entry(intent).or_default() += amount;
                 self.refund_by_key.insert(key, refund);
@@ -199,7 +202,7 @@ impl Ledger {
         }
     }
 
-    fn set(&mut self, intent: &str, state: IntentState) {
+    fn set_state(&mut self, intent: &str, state: IntentState) {
         if let Some(known) = self.intents.get_mut(intent) {
             known.state = state;
         }
@@ -224,7 +227,7 @@ impl Ledger {
             method,
             request,
             fingerprint,
-            at: now(),
+            at: now_rfc3339(),
         })?;
         self.get(&intent)
     }
@@ -236,7 +239,7 @@ impl Ledger {
         }
         if requires_authentication(&known.method) {
             let secret = hex::encode(rand::random::<[u8; 16]>());
-            self.write(Line::Challenge { intent: known.id, secret, at: now() })?;
+            self.write(Line::Challenge { intent: known.id, secret, at: now_rfc3339() })?;
         } else {
             self.charge(&known)?;
         }
@@ -246,8 +249,8 @@ impl Ledger {
     fn charge(&mut self, known: &Intent) -> Result<(), Error> {
         let intent = known.id.clone();
         self.write(match decline_reason(&known.method) {
-            Some(reason) => Line::Decline { intent, reason: reason.to_owned(), at: now() },
-            None => Line::Succeed { intent, amount: known.amount, at: now() },
+            Some(reason) => Line::Decline { intent, reason: reason.to_owned(), at: now_rfc3339() },
+            None => Line::Succeed { intent, amount: known.amount, at: now_rfc3339() },
         })
     }
 
@@ -257,7 +260,7 @@ impl Ledger {
         match &known.state {
             IntentState::RequiresAction(action) if action.client_secret.reveal() == secret => {}
             IntentState::RequiresAction(_) => return Err(Error::NoIntent(id.to_owned())),
-            // A repeat, or too late: returns the present state.
+            // The answer is a repeat or comes too late, so the intent is returned unchanged.
             IntentState::RequiresConfirmation
             | IntentState::Approved
             | IntentState::Processing
@@ -271,7 +274,7 @@ impl Ledger {
             self.charge(&known)?;
         } else {
             let (intent, reason) = (known.id, "authentication_failed".to_owned());
-            self.write(Line::Decline { intent, reason, at: now() })?;
+            self.write(Line::Decline { intent, reason, at: now_rfc3339() })?;
         }
         self.get(id)
     }
@@ -285,7 +288,7 @@ impl Ledger {
             | IntentState::Processing
             | IntentState::Refused(_)
             | IntentState::Authorized => {
-                self.write(Line::Cancel { intent: known.id, at: now() })?;
+                self.write(Line::Cancel { intent: known.id, at: now_rfc3339() })?;
             }
             IntentState::Succeeded | IntentState::Declined(_) | IntentState::Canceled => {}
         }
@@ -307,12 +310,18 @@ impl Ledger {
         }
         let refund = format!("re_{}", hex::encode(rand::random::<[u8; 12]>()));
         let (key, intent) = (new.key, charge.id);
-        self.write(Line::Refund { refund: refund.clone(), key, intent, amount, at: now() })?;
+        self.write(Line::Refund {
+            refund: refund.clone(),
+            key,
+            intent,
+            amount,
+            at: now_rfc3339(),
+        })?;
         Ok(refund)
     }
 }
 
-fn now() -> String {
+fn now_rfc3339() -> String {
     api_base::time::rfc3339(api_base::time::now_ms())
 }
 
@@ -340,33 +349,33 @@ impl Provider for Sandbox {
         ]
     }
     fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
-        self.with(move |ledger| ledger.create(new))
+        self.with_ledger(move |ledger| ledger.create(new))
     }
     fn confirm<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         let intent = intent.to_owned();
-        self.with(move |ledger| ledger.confirm(&intent))
+        self.with_ledger(move |ledger| ledger.confirm(&intent))
     }
     fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         let intent = intent.to_owned();
-        self.with(move |ledger| ledger.cancel(&intent))
+        self.with_ledger(move |ledger| ledger.cancel(&intent))
     }
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         let intent = intent.to_owned();
-        self.with(move |ledger| ledger.get(&intent))
+        self.with_ledger(move |ledger| ledger.get(&intent))
     }
     fn find<'a>(&'a self, request: &'a str, _last: &'a str) -> Answer<'a, Vec<Intent>> {
         let request = request.to_owned();
-        self.with(move |ledger| {
+        self.with_ledger(move |ledger| {
             let ids = ledger.by_request.get(&request).cloned().unwrap_or_default();
             ids.iter().map(|id| ledger.get(id)).collect()
         })
     }
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
-        self.with(move |ledger| ledger.refund(new))
+        self.with_ledger(move |ledger| ledger.refund(new))
     }
     fn fraud_signals<'a>(&'a self, intent: &'a str) -> Answer<'a, FraudSignals> {
         let intent = intent.to_owned();
-        self.with(move |ledger| {
+        self.with_ledger(move |ledger| {
             let is_elevated = ledger.get(&intent)?.method == "pm_card_riskLevelElevated";
             Ok(FraudSignals { risk: is_elevated.then_some(70), card: None })
         })
@@ -378,11 +387,11 @@ impl Provider for Sandbox {
         done: bool,
     ) -> Answer<'a, Intent> {
         let (intent, secret) = (intent.to_owned(), client_secret.to_owned());
-        self.with(move |ledger| ledger.authenticate(&intent, &secret, done))
+        self.with_ledger(move |ledger| ledger.authenticate(&intent, &secret, done))
     }
 }
 
-/// Cards of the published list that are charged without authentication.
+/// Cards on Stripe's published test list that are charged without authentication.
 const ACCEPTED: &[&str] = &[
     "visa",
     "visa_debit",
@@ -441,7 +450,7 @@ fn is_known_method(method: &str) -> bool {
     match method.strip_prefix("pm_card_") {
         Some(card) => {
             ACCEPTED.contains(&card)
-                || reason_of(card).is_some()
+                || card_decline_reason(card).is_some()
                 || CHALLENGED.contains(&without_brand(card))
         }
         None => method.strip_prefix("pm_").is_some_and(|rest| {
@@ -453,7 +462,7 @@ fn is_known_method(method: &str) -> bool {
 }
 
 fn decline_reason(method: &str) -> Option<&'static str> {
-    reason_of(method.strip_prefix("pm_card_")?)
+    card_decline_reason(method.strip_prefix("pm_card_")?)
 }
 
 /// Cards that require 3-D Secure.
@@ -475,7 +484,7 @@ fn without_brand(card: &str) -> &str {
     card.strip_prefix("visa_").unwrap_or(card)
 }
 
-fn reason_of(card: &str) -> Option<&'static str> {
+fn card_decline_reason(card: &str) -> Option<&'static str> {
     Some(match without_brand(card) {
         "chargeDeclined" | "chargeCustomerFail" | "threeDSecureRequiredChargeDeclined" => {
             "generic_decline"

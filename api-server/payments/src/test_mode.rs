@@ -1,7 +1,7 @@
 //! Test mode: wraps a test provider, and prefixes its ids. Test payments stay recognisable after the shop goes live, so
 //! their tickets are never admitted.
 //!
-//! Providers tell test payments from real ones by the key of the request, and not by their ids.
+//! The prefix is needed because providers tell test payments from real ones by the API key, not by their ids.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ pub fn is_test_payment(intent: &str) -> bool {
     intent.starts_with(TEST_PREFIX) || intent.starts_with(sandbox::INTENT)
 }
 
-/// An id as the provider's dashboard show it.
+/// Returns an id without the test prefix, as the provider knows it and its dashboard shows it.
 pub fn strip_test_prefix(id: &str) -> &str {
     id.strip_prefix(TEST_PREFIX).unwrap_or(id)
 }
@@ -33,7 +33,7 @@ fn prefix_intent(intent: Intent) -> Intent {
     Intent { id: add_test_prefix(intent.id), ..intent }
 }
 
-/// Wraps a provider in test mode, so that the ids of its payments say so.
+/// Wraps the provider if it is in test mode, so that its payment ids get the test prefix.
 pub fn wrap_if_test(provider: Arc<dyn Provider>) -> Arc<dyn Provider> {
     if provider.is_test() { Arc::new(TestMode { inner: provider }) } else { provider }
 }
@@ -44,7 +44,7 @@ struct TestMode {
 }
 
 impl TestMode {
-    fn intent<'a>(&'a self, answer: Answer<'a, Intent>) -> Answer<'a, Intent> {
+    fn with_prefixed_id<'a>(&'a self, answer: Answer<'a, Intent>) -> Answer<'a, Intent> {
         Box::pin(async move { answer.await.map(prefix_intent) })
     }
 }
@@ -79,19 +79,19 @@ impl Provider for TestMode {
     }
     fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
         let previous = strip_test_prefix(&new.previous).to_owned();
-        self.intent(self.inner.create(NewIntent { previous, ..new }))
+        self.with_prefixed_id(self.inner.create(NewIntent { previous, ..new }))
     }
     fn confirm<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        self.intent(self.inner.confirm(strip_test_prefix(intent)))
+        self.with_prefixed_id(self.inner.confirm(strip_test_prefix(intent)))
     }
     fn capture<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        self.intent(self.inner.capture(strip_test_prefix(intent)))
+        self.with_prefixed_id(self.inner.capture(strip_test_prefix(intent)))
     }
     fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        self.intent(self.inner.cancel(strip_test_prefix(intent)))
+        self.with_prefixed_id(self.inner.cancel(strip_test_prefix(intent)))
     }
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        self.intent(self.inner.retrieve(strip_test_prefix(intent)))
+        self.with_prefixed_id(self.inner.retrieve(strip_test_prefix(intent)))
     }
     fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
         let found = self.inner.find(request, strip_test_prefix(last));
@@ -121,7 +121,11 @@ impl Provider for TestMode {
         client_secret: &'a str,
         done: bool,
     ) -> Answer<'a, Intent> {
-        self.intent(self.inner.authenticate(strip_test_prefix(intent), client_secret, done))
+        self.with_prefixed_id(self.inner.authenticate(
+            strip_test_prefix(intent),
+            client_secret,
+            done,
+        ))
     }
     fn fetch_webhook_key<'a>(&'a self, of: &'a str, signature: &'a str) -> Answer<'a, ()> {
         self.inner.fetch_webhook_key(of, signature)

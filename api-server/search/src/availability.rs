@@ -1,7 +1,7 @@
-//! Data that changes thousands of times a second, beside the index: the number of places left of each event.
+//! The number of places left of each event. It changes thousands of times a second, so it is kept outside the index.
 //!
-//! Documents have the data of events; the counts are added when a search is answered, so that a hold changes a number
-//! and not a document.
+//! Documents hold the rest of an event's data. The counts are added when a search is answered, so that a hold updates a
+//! number in memory instead of rewriting a document.
 
 use std::collections::HashMap;
 
@@ -10,12 +10,12 @@ use rowlock_client::types::EventId;
 
 use crate::words::name_keys;
 
-/// Events that count as hot: those whose seats changed last.
+/// Number of events that count as hot: those whose seats changed most recently.
 const HOT_MAX: usize = 100;
 /// 100%, in hundredths of a percent.
 const WHOLE: u64 = 10_000;
 
-/// Availability of an event, in steps.
+/// Coarse level of an event's availability.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Availability {
     High,
@@ -49,16 +49,16 @@ impl Availability {
     }
 }
 
-/// An event whose seats are followed.
+/// The live counts of one event.
 #[derive(Clone, Debug)]
 pub(crate) struct Entry {
     id: EventId,
     pub(crate) counts: PlaceCounts,
     /// Revision of the shard at which the counts were read.
     revision: u64,
-    /// Number of the last change of its seats, counted over all events.
+    /// Sequence number of the last change to this event's seats, counted across all events.
     touched: u64,
-    /// Numbers of its city and category; `None`: not in public searches.
+    /// Numbers of the event's city and category in [`Names`]; `None` if the event is not in public searches.
     listed: Option<(u32, u32)>,
 }
 
@@ -77,7 +77,7 @@ pub(crate) struct LiveCounts {
     touches: u64,
     pub(crate) cities: Names,
     pub(crate) categories: Names,
-    /// By their ids.
+    /// Organisations, with their ids as names.
     pub(crate) organisations: Names,
 }
 
@@ -99,12 +99,12 @@ impl LiveCounts {
         listed: Option<(&str, &str)>,
     ) -> bool {
         let listed = listed
-            .map(|(city, category)| (self.cities.number(city), self.categories.number(category)));
+            .map(|(city, category)| (self.cities.intern(city), self.categories.intern(category)));
         let number = match self.numbers.get(&event) {
             Some(&number) => number,
             None => self.add(event),
         };
-        let Some(entry) = self.entries.get_mut(index(number)) else { return false };
+        let Some(entry) = self.entries.get_mut(to_index(number)) else { return false };
         if entry.revision > revision {
             return false;
         }
@@ -118,7 +118,7 @@ impl LiveCounts {
     /// unknown.
     pub(crate) fn recount(&mut self, event: EventId, revision: u64, counts: PlaceCounts) -> bool {
         let Some(number) = self.number(event) else { return false };
-        let Some(entry) = self.entries.get_mut(index(number)) else { return false };
+        let Some(entry) = self.entries.get_mut(to_index(number)) else { return false };
         if revision >= entry.revision {
             (entry.revision, entry.counts) = (revision, counts);
         }
@@ -134,7 +134,7 @@ impl LiveCounts {
         listed: Option<(u32, u32)>,
     ) -> u32 {
         let number = self.add(event);
-        if let Some(entry) = self.entries.get_mut(index(number)) {
+        if let Some(entry) = self.entries.get_mut(to_index(number)) {
             (entry.revision, entry.counts, entry.listed) = (revision, counts, listed);
         }
         self.update_listing(None, listed);
@@ -151,12 +151,12 @@ impl LiveCounts {
 
     fn update_listing(&mut self, before: Option<(u32, u32)>, after: Option<(u32, u32)>) {
         if let Some((city, category)) = after {
-            self.cities.count(city, 1);
-            self.categories.count(category, 1);
+            self.cities.adjust_event_count(city, 1);
+            self.categories.adjust_event_count(category, 1);
         }
         if let Some((city, category)) = before {
-            self.cities.count(city, -1);
-            self.categories.count(category, -1);
+            self.cities.adjust_event_count(city, -1);
+            self.categories.adjust_event_count(category, -1);
         }
     }
 
@@ -172,7 +172,7 @@ impl LiveCounts {
         self.touches += 1;
         let touched = self.touches;
         let Some(number) = self.number(event) else { return false };
-        let Some(entry) = self.entries.get_mut(index(number)) else { return false };
+        let Some(entry) = self.entries.get_mut(to_index(number)) else { return false };
         entry.touched = touched;
         if revision > entry.revision {
             entry.revision = revision;
@@ -181,13 +181,13 @@ impl LiveCounts {
         entry.counts.allocated.is_none()
     }
 
-    /// Events of which some seats are held.
-    pub(crate) fn held(&self) -> Vec<EventId> {
+    /// Returns the events that have held places.
+    pub(crate) fn events_with_holds(&self) -> Vec<EventId> {
         self.entries.iter().filter(|entry| entry.counts.held > 0).map(|entry| entry.id).collect()
     }
 
     /// Returns the events whose seats changed last, each with the number of places left.
-    pub(crate) fn hot(&self) -> Vec<(EventId, u32)> {
+    pub(crate) fn hot_events(&self) -> Vec<(EventId, u32)> {
         let touched = self.entries.iter().filter(|entry| entry.touched > 0);
         let mut hot: Vec<_> = touched.collect();
         hot.sort_unstable_by_key(|entry| u64::MAX - entry.touched);
@@ -196,12 +196,12 @@ impl LiveCounts {
     }
 }
 
-fn index(number: u32) -> usize {
+fn to_index(number: u32) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
 
-/// Names with their numbers, compared without accents, case and hyphens. Numbers are never reused, so there is one for
-/// each name that organisers ever wrote.
+/// Interns names: gives each a number, ignoring accents, case and hyphens. Numbers are never reused, so the table keeps
+/// every name that organisers have written.
 #[derive(Debug, Default)]
 pub(crate) struct Names {
     by_key: HashMap<String, u32>,
@@ -210,7 +210,7 @@ pub(crate) struct Names {
 }
 
 impl Names {
-    pub(crate) fn number(&mut self, name: &str) -> u32 {
+    pub(crate) fn intern(&mut self, name: &str) -> u32 {
         let mut keys = name_keys(name);
         if keys.is_empty() {
             keys.push(String::new());
@@ -237,20 +237,20 @@ impl Names {
     }
 
     pub(crate) fn name(&self, number: u32) -> &str {
-        self.all.get(index(number)).map_or("", |(name, _)| name)
+        self.all.get(to_index(number)).map_or("", |(name, _)| name)
     }
 
     pub(crate) fn len(&self) -> usize {
         self.all.len()
     }
 
-    fn count(&mut self, number: u32, change: i32) {
-        if let Some((_, events)) = self.all.get_mut(index(number)) {
+    fn adjust_event_count(&mut self, number: u32, change: i32) {
+        if let Some((_, events)) = self.all.get_mut(to_index(number)) {
             *events = events.saturating_add_signed(change);
         }
     }
 
-    /// Names that some event has.
+    /// Returns the names that at least one public event has.
     pub(crate) fn in_use(&self) -> impl Iterator<Item = &str> {
         self.all.iter().filter(|(_, events)| *events > 0).map(|(name, _)| name.as_str())
     }
@@ -267,17 +267,17 @@ mod tests {
         let (mut live, event) = (LiveCounts::default(), EventId(7));
         assert!(live.put(event, 5, HALF, Some(("New York", "music"))));
         assert!(!live.put(event, 4, PlaceCounts::default(), None));
-        // Redelivered: known, and not counted again.
+        // A redelivered change is not counted again.
         assert!(live.adjust(event, 5, |counts| counts.free = 0));
         let entry = live.get(live.number(event).unwrap()).unwrap();
         assert_eq!((entry.counts, entry.popularity()), (HALF, 5_000));
         assert!(live.adjust(event, 6, |counts| counts.free = 0));
-        assert_eq!(live.hot(), [(event, 0)]);
+        assert_eq!(live.hot_events(), [(event, 0)]);
         assert!(!live.adjust(EventId(8), 9, |_| {}));
         // The feed doesn't say if allocated places were taken, so the event has to be read.
         live.put(event, 7, PlaceCounts { allocated: Some(5), ..HALF }, None);
         assert!(!live.adjust(event, 8, |counts| counts.free = 4));
-        assert_eq!(live.hot(), [(event, 0)]);
+        assert_eq!(live.hot_events(), [(event, 0)]);
     }
 
     #[test]
@@ -296,8 +296,8 @@ mod tests {
         for (written, typed) in [("München", "Muenchen"), ("Zuerich", "Zürich"), ("Malmö", "malmo")]
         {
             let mut names = Names::default();
-            let number = names.number(written);
-            assert_eq!((names.find(typed), names.number(typed)), (Some(number), number), "{typed}");
+            let number = names.intern(written);
+            assert_eq!((names.find(typed), names.intern(typed)), (Some(number), number), "{typed}");
             assert_eq!(names.find("???"), None);
         }
     }

@@ -1,5 +1,5 @@
-//! The list cards of a segment's documents, as text in memory. A page needs twenty scattered cards, and decompressing
-//! them took longer than the search.
+//! The list cards of a segment's documents, as uncompressed text in memory. A page needs twenty scattered cards, and
+//! decompressing them would take longer than the search.
 
 use tantivy::SegmentReader;
 

@@ -17,31 +17,31 @@ use crate::schema::{
     decode_utc_offset, join_id, number,
 };
 
-/// The number of an event that the index no longer knows: its document was deleted.
+/// Value in `Columns::live` for a deleted document whose event is not in [`LiveCounts`].
 const GONE: u32 = u32::MAX;
 
 #[derive(Debug)]
 pub(crate) struct Columns {
     pub(crate) dates: Vec<u64>,
     pub(crate) ids: Vec<EventId>,
-    /// Number of the event in [`LiveCounts`].
+    /// Number of each document's event in [`LiveCounts`].
     pub(crate) live: Vec<u32>,
     pub(crate) cities: Vec<u32>,
     pub(crate) categories: Vec<u32>,
     pub(crate) min_prices: Vec<u64>,
     pub(crate) max_prices: Vec<u64>,
-    /// All prices of each event. They stay in the file, since few events need them.
+    /// All prices of each event. They are not copied into an array, since few events need them.
     prices: tantivy::columnar::Column<u64>,
-    /// UTC offset of each venue in minutes; none: all are on UTC.
+    /// UTC offset of each venue in minutes; `None` if all offsets are zero.
     utc_offsets: Option<Vec<i32>>,
     pub(crate) positions: Vec<Option<(i32, i32)>>,
     pub(crate) states: Vec<EventState>,
     /// Number of each event's organisation. Events without one have a number too.
     pub(crate) organisations: Vec<u32>,
     pub(crate) sale_starts: Vec<u64>,
-    /// The few events that are sold after they have begun, with the end of their sale.
+    /// (Document, end of sale) for the few events that are still sold after they have begun.
     sold_late: Vec<(usize, u64)>,
-    /// Events that are found after they have begun, and until when.
+    /// (Document, end time) for events that searches still find after they have begun.
     found_late: Vec<(usize, u64)>,
     pub(crate) cards: Cards,
 }
@@ -53,7 +53,7 @@ impl Columns {
         segment: &SegmentReader,
         live: &RwLock<LiveCounts>,
     ) -> tantivy::Result<Self> {
-        let numbers = |name| numbers(segment, name);
+        let numbers = |name| read_u64_column(segment, name);
         let ids = numbers(number::ID_HIGH)?.into_iter().zip(numbers(number::ID_LOW)?);
         let ids: Vec<EventId> = ids.map(|(high, low)| join_id(high, low)).collect();
         let (cities, categories) = (Column::read(segment, CITY)?, Column::read(segment, CATEGORY)?);
@@ -89,9 +89,9 @@ impl Columns {
             cards: Cards::read(segment)?,
         };
         let mut live = live.write().unwrap_or_else(PoisonError::into_inner);
-        columns.cities = cities.numbered(&mut live.cities);
-        columns.categories = categories.numbered(&mut live.categories);
-        columns.organisations = organisations.numbered(&mut live.organisations);
+        columns.cities = cities.intern_names(&mut live.cities);
+        columns.categories = categories.intern_names(&mut live.categories);
+        columns.organisations = organisations.intern_names(&mut live.organisations);
         let at = |column: &[u64], doc: usize| {
             u32::try_from(column.get(doc).copied().unwrap_or(0)).unwrap_or(u32::MAX)
         };
@@ -123,21 +123,21 @@ impl Columns {
         self.states.get(index).is_some_and(|state| is_public(*state))
     }
 
-    /// Returns the documents whose dates are between the two.
+    /// Returns the documents whose dates are from `from_ms` to `to_ms`, inclusive.
     pub(crate) fn between(&self, from_ms: u64, to_ms: u64) -> Range<usize> {
         let start = self.dates.partition_point(|&date| date < from_ms);
         start..self.dates.partition_point(|&date| date <= to_ms).max(start)
     }
 
-    /// Returns a range of documents before the date that includes all events that are not over then; empty if there
-    /// are none.
+    /// Returns a range of documents dated before `at_ms` that includes all events still running at `at_ms`. The range
+    /// may include events that are over, and is empty if no event is running.
     pub(crate) fn running_at(&self, at_ms: u64) -> Range<usize> {
         let end = self.between(at_ms, u64::MAX).start;
         let first = self.found_late.iter().find(|&&(_, until_ms)| until_ms > at_ms);
         first.map_or(end, |&(index, _)| index.min(end))..end
     }
 
-    /// Returns true if a document's event has begun before the date and is not over then.
+    /// Returns true if searches still find a document's event at `at_ms`, although it may have begun earlier.
     pub(crate) fn is_running_at(&self, index: usize, at_ms: u64) -> bool {
         time_of(&self.found_late, index).is_some_and(|until_ms| until_ms > at_ms)
     }
@@ -152,7 +152,7 @@ impl Columns {
         self.utc_offsets.is_some()
     }
 
-    /// Returns the date of a document, and the local time of its venue then, as if that were UTC.
+    /// Returns a document's date twice: in UTC, and shifted by its venue's UTC offset.
     pub(crate) fn utc_and_local_date(&self, index: usize) -> Option<(u64, u64)> {
         let date_ms = *self.dates.get(index)?;
         let ahead_min = self.utc_offsets.as_ref().and_then(|ahead| ahead.get(index)).copied();
@@ -160,7 +160,7 @@ impl Columns {
         Some((date_ms, date_ms.saturating_add_signed(ahead_ms)))
     }
 
-    /// Returns true if some seat of the document costs between the two.
+    /// Returns true if the document has a price from `min` to `max`, inclusive.
     pub(crate) fn has_price_between(&self, index: usize, min: u64, max: u64) -> bool {
         let doc = DocId::try_from(index).unwrap_or(DocId::MAX);
         doc < self.prices.num_docs()
@@ -168,7 +168,7 @@ impl Columns {
     }
 }
 
-/// Returns the documents that have a time in the column, in order.
+/// Returns (document, time) for each document whose time in the column is not 0, in document order.
 fn nonzero_times(column: Vec<u64>) -> Vec<(usize, u64)> {
     column.into_iter().enumerate().filter(|&(_, until_ms)| until_ms != 0).collect()
 }
@@ -178,7 +178,7 @@ fn time_of(late: &[(usize, u64)], index: usize) -> Option<u64> {
     late.get(at).map(|&(_, until_ms)| until_ms)
 }
 
-fn numbers(segment: &SegmentReader, name: &str) -> tantivy::Result<Vec<u64>> {
+fn read_u64_column(segment: &SegmentReader, name: &str) -> tantivy::Result<Vec<u64>> {
     let column = segment.fast_fields().u64(name)?.first_or_default_col(0);
     Ok((0..segment.max_doc()).map(|doc| column.get_val(doc)).collect())
 }
@@ -207,9 +207,9 @@ impl Column {
     }
 
     /// Returns the number in `names` of each document's name.
-    fn numbered(&self, names: &mut Names) -> Vec<u32> {
-        let numbers: Vec<u32> = self.names.iter().map(|name| names.number(name)).collect();
-        let nameless = names.number("");
+    fn intern_names(&self, names: &mut Names) -> Vec<u32> {
+        let numbers: Vec<u32> = self.names.iter().map(|name| names.intern(name)).collect();
+        let nameless = names.intern("");
         let number = |ord: &usize| numbers.get(*ord).copied().unwrap_or(nameless);
         self.documents.iter().map(number).collect()
     }

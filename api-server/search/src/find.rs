@@ -1,4 +1,4 @@
-//! One search: goes through the segments, filters, counts, and keeps the best.
+//! Runs one search: goes through the segments, filters and counts the documents, and keeps the best.
 
 use std::collections::BinaryHeap;
 use std::ops::Range;
@@ -83,8 +83,8 @@ impl Filter {
             && (!self.needs_distance || self.is_near(columns, index))
     }
 
-    /// Returns true if a document has a seat between the bounds, when its lowest price is below the upper bound and its
-    /// highest above the lower.
+    /// Returns true if the document has a price within the bounds. The caller has already checked that the document's
+    /// price range overlaps them.
     fn matches_price(&self, columns: &Columns, index: usize) -> bool {
         if self.price_min == 0 || self.price_max == u64::MAX {
             return true;
@@ -127,7 +127,7 @@ pub(crate) struct Matches {
     /// True if something comes after the page.
     pub(crate) more: bool,
     pub(crate) total: usize,
-    /// Number of events found, by the number of the city or category.
+    /// Number of events found in each city, indexed by the city's number. `categories` is the same for categories.
     cities: Vec<usize>,
     categories: Vec<usize>,
 }
@@ -135,13 +135,13 @@ pub(crate) struct Matches {
 impl Matches {
     pub(crate) fn facets(&self, live: &LiveCounts) -> Facets {
         Facets {
-            cities: facet(&self.cities, &live.cities),
-            categories: facet(&self.categories, &live.categories),
+            cities: most_frequent_names(&self.cities, &live.cities),
+            categories: most_frequent_names(&self.categories, &live.categories),
         }
     }
 }
 
-fn facet(counts: &[usize], names: &Names) -> Vec<(String, usize)> {
+fn most_frequent_names(counts: &[usize], names: &Names) -> Vec<(String, usize)> {
     let some = (0..).zip(counts).filter(|(_, count)| **count > 0);
     let mut facet: Vec<_> =
         some.map(|(number, &count)| (names.name(number).to_owned(), count)).collect();
@@ -158,7 +158,7 @@ struct Search<'a> {
     is_unfiltered: bool,
     /// True if dates are compared with the local time of each venue.
     by_local_time: bool,
-    /// Only present if the search sorts or filters by it, since holds wait for its lock.
+    /// The live counts. Present only if the search sorts or filters by them, since count updates wait for their lock.
     live: Option<&'a LiveCounts>,
     /// Number of candidates to keep: those before the page, and those on it.
     keep: usize,
@@ -247,7 +247,7 @@ impl Search<'_> {
         sorted && self.is_unfiltered && !self.query.facets
     }
 
-    /// Returns true if the search has nothing but words, and wants the best matches.
+    /// Returns true if the search only has to rank by score: it has no filter, facets or cursor.
     fn is_by_score_alone(&self) -> bool {
         self.query.sort == Sort::Relevance
             && self.is_unfiltered
@@ -255,21 +255,22 @@ impl Search<'_> {
             && self.after.is_none()
     }
 
-    /// Keeps the document if it is among the best. Returns false if neither this one nor any with a lower score or a
-    /// later date is.
+    /// Keeps the document if it is among the best. Returns false if it is not, and so no document with a lower score,
+    /// or the same score and a later date, can be.
     fn offer_ranked(&mut self, number: u32, part: &Part, doc: DocId, score: u16) -> bool {
         let Ok(index) = usize::try_from(doc) else { return false };
         let date_ms = part.columns.dates.get(index).copied().unwrap_or(u64::MAX);
         let worst = self.best.peek().filter(|_| self.best.len() >= self.keep);
-        let first = by_score(score);
+        let first = score_sort_key(score);
         if worst.is_some_and(|worst| (first, date_ms) > (worst.key.first, worst.key.date_ms)) {
             return false;
         }
-        self.offer(number, &part.columns, index, doc, score);
+        self.keep_if_among_best(number, &part.columns, index, doc, score);
         true
     }
 
-    /// Takes a whole range: its length is the count, and it is sorted by date already.
+    /// Collects an unfiltered range. It is sorted by date already, so only its first documents are visited, and the
+    /// total follows from its length.
     fn collect_by_date(
         &mut self,
         number: u32,
@@ -294,14 +295,14 @@ impl Search<'_> {
             visited += 1;
             let Ok(doc) = DocId::try_from(index) else { break };
             if !part.has_hidden() || self.may_show(segment, part, index, doc) {
-                self.offer(number, &part.columns, index, doc, 0);
+                self.keep_if_among_best(number, &part.columns, index, doc, 0);
             }
         }
         let unseen = start + visited..rest.end;
         self.after_cursor += unseen.len() - part.hidden_in(&unseen).len();
     }
 
-    /// Checks every document of the range. Cities or categories come first: their column alone rules out most
+    /// Checks every document of the range. The city or category is checked first, since that one column rules out most
     /// documents.
     fn scan(&mut self, number: u32, segment: &SegmentReader, part: &Part, range: Range<usize>) {
         let columns = &*part.columns;
@@ -322,7 +323,7 @@ impl Search<'_> {
         }
     }
 
-    /// Checks one document. Inlined, since most don't pass.
+    /// Checks one document against the filter, and counts it if it passes. Inlined, since most documents don't pass.
     #[inline]
     fn visit(
         &mut self,
@@ -336,7 +337,7 @@ impl Search<'_> {
             || (self.filter.matches(&part.columns, index)
                 && (!self.by_local_time || self.query.dates.contains(&part.columns, index)));
         if passes && let Ok(doc) = DocId::try_from(index) {
-            self.count(number, segment, part, (doc, index), score);
+            self.count_if_visible(number, segment, part, (doc, index), score);
         }
     }
 
@@ -350,8 +351,8 @@ impl Search<'_> {
             }
     }
 
-    /// Counts a document that passes, if the user may see it.
-    fn count(
+    /// Counts a document that has passed the filter and considers it for the page, if the searcher may see it.
+    fn count_if_visible(
         &mut self,
         number: u32,
         segment: &SegmentReader,
@@ -366,17 +367,24 @@ impl Search<'_> {
         let columns = &*part.columns;
         self.matches.total += 1;
         if self.query.facets {
-            count(&mut self.matches.cities, columns.cities.get(index));
-            count(&mut self.matches.categories, columns.categories.get(index));
+            increment_count(&mut self.matches.cities, columns.cities.get(index));
+            increment_count(&mut self.matches.categories, columns.categories.get(index));
         }
-        self.offer(number, columns, index, doc, score);
+        self.keep_if_among_best(number, columns, index, doc, score);
     }
 
     /// Keeps the document if it is among the best.
-    fn offer(&mut self, part: u32, columns: &Columns, index: usize, doc: DocId, score: u16) {
+    fn keep_if_among_best(
+        &mut self,
+        part: u32,
+        columns: &Columns,
+        index: usize,
+        doc: DocId,
+        score: u16,
+    ) {
         let at = |column: &[u64]| column.get(index).copied().unwrap_or(u64::MAX);
         let first = match self.query.sort {
-            Sort::Relevance => by_score(score),
+            Sort::Relevance => score_sort_key(score),
             Sort::Date => at(&columns.dates),
             Sort::Price => at(&columns.min_prices),
             Sort::Popularity => u64::MAX - self.popularity(columns, index),
@@ -385,7 +393,7 @@ impl Search<'_> {
         let is_full = self.best.len() >= self.keep;
         let worst = self.best.peek().filter(|_| is_full && self.after.is_none());
         let worst = worst.map(|worst| worst.key);
-        // Most documents are worse than all that are kept, and for most of those this value alone is enough to tell.
+        // Most documents are worse than all that are kept, and `first` alone usually shows that.
         if worst.is_some_and(|worst| first > worst.first) {
             self.after_cursor += 1;
             return;
@@ -417,12 +425,12 @@ impl Search<'_> {
     }
 }
 
-/// The best first.
-fn by_score(score: u16) -> u64 {
+/// Converts a score to a sort key, so that the highest score comes first.
+fn score_sort_key(score: u16) -> u64 {
     u64::from(u16::MAX - score)
 }
 
-fn count(counts: &mut [usize], number: Option<&u32>) {
+fn increment_count(counts: &mut [usize], number: Option<&u32>) {
     let place = number.and_then(|&number| counts.get_mut(usize::try_from(number).ok()?));
     if let Some(count) = place {
         *count += 1;

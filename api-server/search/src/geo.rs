@@ -6,7 +6,7 @@ const METRES_PER_DEGREE_MIN: f64 = 111_000.0;
 /// A place that distances are measured from.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Near {
-    /// Degrees.
+    /// Latitude in degrees, as is `longitude`.
     pub(crate) latitude: f64,
     pub(crate) longitude: f64,
     /// Places further away are left out.
@@ -14,12 +14,13 @@ pub(crate) struct Near {
 }
 
 impl Near {
-    /// Returns true if the place is so far away along one of the axes that it need not be measured.
+    /// Returns true if the place's latitude or longitude alone puts it outside the radius, so no exact distance is
+    /// needed.
     pub(crate) fn is_out_of_reach(&self, (latitude_e6, longitude_e6): (i32, i32)) -> bool {
         let Some(radius_m) = self.radius_m.and_then(|metres| u32::try_from(metres).ok()) else {
             return false;
         };
-        // Degrees are taken for a little shorter than they are, so that rounding leaves nothing out.
+        // The radius is padded and a degree's length underestimated, so that rounding excludes no place in reach.
         let radius_m = f64::from(radius_m) + 1.0;
         let north = (self.latitude - f64::from(latitude_e6) / 1e6).abs();
         if north * METRES_PER_DEGREE_MIN > radius_m {
@@ -32,8 +33,8 @@ impl Near {
         east * METRES_PER_DEGREE_MIN * latitude.to_radians().cos() > radius_m
     }
 
-    /// Returns the metres to a place in millionths of a degree, along the surface of a sphere: off by half a percent
-    /// at most, since the Earth is not quite one.
+    /// Returns the great-circle distance in metres to a place whose coordinates are in millionths of a degree. The
+    /// error is at most half a percent, since the Earth is not quite a sphere.
     pub(crate) fn metres_to(&self, (latitude_e6, longitude_e6): (i32, i32)) -> u64 {
         let [latitude, longitude] = [latitude_e6, longitude_e6].map(|e6| f64::from(e6) / 1e6);
         let half_sine = |from: f64, to: f64| ((to - from).to_radians() / 2.0).sin().powi(2);
@@ -74,7 +75,7 @@ mod tests {
         assert!((20_014_000..20_016_000).contains(&half), "{half}");
     }
 
-    /// Near a pole too, and across the date line.
+    /// Covers centres near the poles, and circles that cross the date line.
     #[test]
     fn nothing_within_the_radius_is_out_of_reach() {
         for latitude in [-89.9, -60.0, 0.0, 45.0, 80.0, 90.0] {

@@ -64,7 +64,7 @@ struct Queue {
     /// Times of the changes that wait here.
     changed_ms: Vec<u64>,
     positions: Vec<Option<u64>>,
-    /// Shards that were read.
+    /// Shards that were loaded completely, and become searchable with the next commit.
     read: BTreeSet<u32>,
 }
 
@@ -93,7 +93,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Returns true if the event is in lists: archived ones are in none.
+/// Returns true if the event belongs in the index, that is, if it is not archived.
 const fn is_listed(event: &Event) -> bool {
     event.life.archived_ms == 0
 }
@@ -105,7 +105,7 @@ impl Index {
         Self::of(fields, Storage::in_memory(schema, identity)?)
     }
 
-    /// Returns an index that is stored in `dir`. An existing one is used again if it is of this cluster.
+    /// Returns an index that is stored in `dir`. An existing index is reused if it belongs to this cluster.
     pub fn in_directory(dir: &Path, identity: Identity) -> anyhow::Result<Self> {
         let (schema, fields) = Fields::new();
         Self::of(fields, Storage::in_directory(dir, &schema, identity)?)
@@ -148,7 +148,7 @@ impl Index {
         self.is_persistent
     }
 
-    /// Puts the event as it was at `revision` of its shard, unless a newer version is known.
+    /// Queues the event as it was at `revision` of its shard for the next commit, unless a newer version is known.
     pub fn put(&self, event: Event, revision: u64) {
         let mut queue = lock(&self.queue);
         let listed = (is_listed(&event) && is_public(event.state))
@@ -170,7 +170,7 @@ impl Index {
         }
     }
 
-    /// Records that the event which was put last has a change from `changed_ms`.
+    /// Records, for the lag metrics, that the last queued event was changed at `changed_ms`.
     pub fn record_change_time(&self, changed_ms: u64) {
         self.lag.record_pending(changed_ms);
         lock(&self.queue).changed_ms.push(changed_ms);
@@ -189,8 +189,8 @@ impl Index {
         }
     }
 
-    /// Changes the counts of an event whose seats changed hands at `revision`. Returns false if the event has to be
-    /// read.
+    /// Changes the counts of an event whose seats changed hands at `revision`. Returns false if the caller has to read
+    /// the event from the cluster to get correct counts.
     pub fn adjust(
         &self,
         event: EventId,
@@ -225,7 +225,7 @@ impl Index {
         self.commit_needed.notify_one();
     }
 
-    /// Asks for a commit if all shards were read: the index is complete after it.
+    /// Requests an urgent commit once all shards are loaded, since that commit completes the index.
     fn commit_if_all_loaded(&self) {
         let read = lock(&self.queue).read.len();
         let ready = lock(&self.ready);
@@ -252,7 +252,7 @@ impl Index {
         lock(&self.storage).close();
     }
 
-    /// Events of a venue that begin at `from_ms` or later.
+    /// Returns the events at a venue that begin at `from_ms` or later, including those not yet committed.
     pub fn events_at_venue(&self, venue: VenueId, from_ms: u64) -> tantivy::Result<Vec<EventId>> {
         let waits =
             |(event, _): &&(Event, u64)| event.spec.venue == venue && event.spec.date_ms >= from_ms;
@@ -260,7 +260,7 @@ impl Index {
             lock(&self.queue).events.values().filter(waits).map(|(event, _)| event.id).collect();
         let mut found = queued;
         for (_, segment, part) in self.view().parts() {
-            for doc in self.fields.documents_of(segment, venue)? {
+            for doc in self.fields.documents_at_venue(segment, venue)? {
                 let begins =
                     usize::try_from(doc).ok().and_then(|at| part.columns.utc_and_local_date(at));
                 let id = usize::try_from(doc).ok().and_then(|at| part.columns.ids.get(at));
@@ -273,9 +273,9 @@ impl Index {
         Ok(found.into_iter().collect())
     }
 
-    /// Returns events with seats on hold. After a start, they are those that were on disk.
+    /// Returns the events that have held places. Right after a start, the counts are those that were stored on disk.
     pub fn events_with_holds(&self) -> Vec<EventId> {
-        self.live().held()
+        self.live().events_with_holds()
     }
 
     /// Makes everything that was put visible to searches. It takes a while, so don't call it on a thread that serves
@@ -302,12 +302,13 @@ impl Index {
         }
         self.lag.end_commit(&changed_ms);
         lock(&self.ready).0.extend(read);
-        // A shard that was read during this commit could not yet be counted together with those of the commit.
+        // A shard that finished loading during this commit may have been the last one, so the check is repeated.
         self.commit_if_all_loaded();
         Ok(())
     }
 
-    /// Merges all segments into one: a search then looks into one dictionary. Commits go on meanwhile. Takes seconds.
+    /// Merges all segments into one, so that a search reads only one term dictionary. Takes seconds, during which
+    /// commits continue.
     pub fn merge_segments(&self) -> tantivy::Result<()> {
         let merge = lock(&self.storage).merge()?;
         if let Some(merge) = merge {
@@ -319,7 +320,7 @@ impl Index {
         Ok(())
     }
 
-    /// Bytes of all segments.
+    /// Returns the total size of all segments in bytes.
     pub fn bytes(&self) -> tantivy::Result<u64> {
         lock(&self.storage).bytes()
     }
@@ -333,16 +334,16 @@ impl Index {
 
     /// Returns the events whose seats changed last, each with the number of places left.
     pub fn hot_events(&self) -> Vec<(EventId, u32)> {
-        self.live().hot()
+        self.live().hot_events()
     }
 
-    /// Returns the staleness of search results: they have all changes that are older.
+    /// Returns the staleness of search results: they reflect every change that is older than this.
     pub fn age(&self) -> std::time::Duration {
         self.lag.age()
     }
 
     pub fn lag(&self) -> LagSnapshot {
-        self.lag.snapshot(self.view().documents())
+        self.lag.snapshot(self.view().public_document_count())
     }
 
     /// Returns the names that are in use, for the choices that pages offer: cities, then categories.
@@ -352,7 +353,8 @@ impl Index {
         (set(&live.cities), set(&live.categories))
     }
 
-    /// Searches the index: up to milliseconds of work, without waiting for anything.
+    /// Searches the index, and allows typos if nothing matches exactly. Takes up to milliseconds, and waits for
+    /// nothing.
     pub fn search(&self, query: &SearchQuery) -> tantivy::Result<Found> {
         let typos = query.cursor.is_some_and(|cursor| cursor.typos);
         let found = self.search_with(query, typos)?;

@@ -1,4 +1,4 @@
-//! Lag of searches behind the shards.
+//! Measures how far search results lag behind the shards.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -17,7 +17,7 @@ struct Inner {
     delays: Vec<Duration>,
 }
 
-/// Most samples that are kept for one scrape.
+/// Largest number of delay samples that are kept between two metrics scrapes.
 const SAMPLES_MAX: usize = 10_000;
 
 #[derive(Debug, Default)]

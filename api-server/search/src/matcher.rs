@@ -17,14 +17,15 @@ use tantivy::{DocId, InvertedIndexReader, SegmentReader, TERMINATED, Term};
 use crate::schema::{Fields, TEXTS};
 use crate::words::QueryWord;
 
-/// Score of a whole word in the name, in the place or category, and elsewhere; the beginning of a word scores one less,
-/// and a word with a typo [`TYPO_SCORE`] in any of them.
+/// Score of a whole-word match in each text field: the name, the place or category, and the description. A prefix match
+/// scores one less, and a match with a typo scores [`TYPO_SCORE`] in any field.
 const EXACT_SCORES: [u8; TEXTS] = [8, 5, 2];
 const TYPO_SCORE: u8 = 1;
 
-/// Shortest word that also matches longer ones that begin with it: an `s` would match half of all events.
+/// Shortest word that also matches as a prefix. A single `s` would match half of all events.
 const PREFIX_CHARS_MIN: usize = 2;
-/// Shortest words that may have one typo, and two typos or a missing end. The first letter must always be right.
+/// Shortest word that may have one typo. From the next constant's length on, a word may have two typos, and also
+/// matches as a prefix. The first letter must always be right.
 const TYPO_CHARS_MIN: usize = 4;
 const TYPOS_CHARS_MIN: usize = 8;
 /// Longest word that may have typos: the automaton that finds them takes 27 KiB a letter, and the two hundred
@@ -32,9 +33,9 @@ const TYPOS_CHARS_MIN: usize = 8;
 const TYPO_CHARS_MAX: usize = 64;
 /// Limit of terms that one word can match in a field of a segment.
 const TERMS_MAX: usize = 5_000;
-/// Documents whose scores are checked together.
+/// Number of documents whose scores are tested for zero at once.
 const BLOCK: usize = 64;
-/// Cost of seeking one document, in documents that are read in sequence.
+/// Cost of seeking to one document, relative to reading one document sequentially.
 const SEEK_COST: u64 = 8;
 
 /// Inverted indexes of a segment, one for each text field.
@@ -113,7 +114,7 @@ impl Word {
                 }
             }
             if let Some(typos) = &self.typos {
-                // The first letter is right: that leaves a twentieth of the dictionary to walk through.
+                // The first letter must match, which leaves about a twentieth of the dictionary to walk through.
                 let first = self.text.bytes().next().unwrap_or(0);
                 let near = dictionary.search(typos).ge([first]).lt([first.saturating_add(1)]);
                 let mut near = near.into_stream()?;
@@ -168,7 +169,7 @@ pub(crate) fn matches(
     let mut postings = Postings::new(texts, range);
     let mut rest = all.iter();
     let Some((_, rarest)) = rest.next() else { return Ok(Vec::new()) };
-    let mut found = postings.documents(rarest)?;
+    let mut found = postings.scored_documents(rarest)?;
     for (is_required, terms) in rest {
         if found.is_empty() {
             break;
@@ -182,7 +183,7 @@ pub(crate) fn matches(
 pub(crate) struct Postings {
     texts: Texts,
     range: Range<DocId>,
-    /// Reused for its buffers.
+    /// The last postings reader, kept so that its buffers are reused.
     block: Option<BlockSegmentPostings>,
 }
 
@@ -205,7 +206,11 @@ impl Postings {
     }
 
     /// Calls `visit` with every document of the term that lies in the range.
-    pub(crate) fn each(&mut self, term: &Found, mut visit: impl FnMut(DocId)) -> io::Result<()> {
+    pub(crate) fn for_each_document(
+        &mut self,
+        term: &Found,
+        mut visit: impl FnMut(DocId),
+    ) -> io::Result<()> {
         let (start, end) = (self.range.start, self.range.end);
         let mut block = self.open(term)?;
         let first = block.seek(start);
@@ -233,7 +238,7 @@ impl Postings {
         let mut term_scores = vec![0_u8; self.range.len()];
         for term in &terms.all {
             let term_score = term.1;
-            self.each(term, |doc| {
+            self.for_each_document(term, |doc| {
                 if let Some(best) = term_scores.get_mut(offset(doc, start)) {
                     *best = term_score.max(*best);
                 }
@@ -242,14 +247,14 @@ impl Postings {
         Ok(term_scores)
     }
 
-    fn documents(&mut self, terms: &Terms) -> io::Result<Vec<(DocId, u16)>> {
+    fn scored_documents(&mut self, terms: &Terms) -> io::Result<Vec<(DocId, u16)>> {
         let mut found = Vec::new();
         if let [only] = terms.all.as_slice() {
             let term_score = u16::from(only.1);
-            self.each(only, |doc| found.push((doc, term_score)))?;
+            self.for_each_document(only, |doc| found.push((doc, term_score)))?;
         } else if terms.documents * SEEK_COST < self.range.len() as u64 {
             for term in &terms.all {
-                self.each(term, |doc| found.push((doc, u16::from(term.1))))?;
+                self.for_each_document(term, |doc| found.push((doc, u16::from(term.1))))?;
             }
             // Keeps only the best match of each document.
             found.sort_unstable_by_key(|&(doc, term_score)| (doc, u16::MAX - term_score));

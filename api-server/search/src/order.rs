@@ -9,7 +9,7 @@ pub enum Sort {
     /// Best match for the words; without words the same as by date.
     Relevance,
     Date,
-    /// The cheapest place, whatever its currency.
+    /// Lowest price first, whatever its currency.
     Price,
     /// Largest share of places taken.
     Popularity,
@@ -49,7 +49,7 @@ pub struct Key {
     pub event: EventId,
 }
 
-/// Start of a page: after an event that may be gone by then.
+/// Start of a page: right after the sort key of the previous page's last event, which need not exist any more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cursor {
     pub sort: Sort,

@@ -19,7 +19,7 @@ const TEXT_CHARS_MAX: usize = 200;
 /// Number of results that can be reached by page number.
 const DEPTH_MAX: usize = 10_000;
 const RADIUS_KM_MAX: f64 = 20_000.0;
-/// Largest difference of any clock from UTC.
+/// Upper bound of any time zone's offset from UTC.
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
 #[derive(Clone, Debug)]
@@ -28,13 +28,13 @@ pub struct SearchQuery {
     pub city: String,
     pub category: String,
     pub dates: Dates,
-    /// In thousandths of the event's currency.
+    /// Lower price bound, in thousandths of the event's currency, as is `price_max`.
     pub(crate) price_min: u64,
     pub price_max: u64,
     pub(crate) near: Option<Near>,
     pub sort: Sort,
     pub facets: bool,
-    /// From 1.
+    /// Page number, starting at 1.
     pub page: usize,
     pub limit: usize,
     pub cursor: Option<Cursor>,
@@ -42,7 +42,7 @@ pub struct SearchQuery {
     pub(crate) staff: Option<StaffSearch>,
 }
 
-/// Dates to search. A date refers to each venue's local time, so it begins earlier in the east.
+/// The date range of a search. A bound without a time of day refers to each venue's local time.
 #[derive(Clone, Copy, Debug)]
 pub struct Dates {
     from_ms: u64,
@@ -54,8 +54,8 @@ pub struct Dates {
 }
 
 impl Dates {
-    /// Returns ranges of a segment's documents that may match, each with true if its documents have to be checked one
-    /// by one.
+    /// Returns the ranges of a segment's documents that may match the dates. Each range comes with a flag that is true
+    /// if its documents still have to be checked one by one.
     pub(crate) fn ranges(&self, columns: &Columns) -> [(Range<usize>, bool); 2] {
         let begun = if self.includes_running { columns.running_at(self.from_ms) } else { 0..0 };
         [self.range(columns), (begun, true)]
@@ -88,8 +88,8 @@ impl SearchQuery {
         if text.chars().count() > TEXT_CHARS_MAX {
             return Err(Problem::field("q", format!("may have {TEXT_CHARS_MAX} characters")));
         }
-        let near = near(query)?;
-        let dates = dates(query, from_ms)?;
+        let near = parse_near(query)?;
+        let dates = parse_dates(query, from_ms)?;
         let sort = match query.get("sort") {
             None => Sort::Relevance,
             Some(word) => Sort::parse(word).ok_or_else(|| {
@@ -102,7 +102,7 @@ impl SearchQuery {
         }
         let limit = query.limit(LIMIT, LIMIT_MAX)?;
         let page: Option<usize> = query.number("page")?;
-        let cursor = cursor(query, sort)?;
+        let cursor = parse_cursor(query, sort)?;
         if cursor.is_some() && page.is_some() {
             return Err(Problem::field("page", "can't be combined with cursor"));
         }
@@ -115,12 +115,12 @@ impl SearchQuery {
             return Err(Problem::field("page", what));
         }
         Ok(Self {
-            words: distinct(query_words(text)),
+            words: distinct_words(query_words(text)),
             city: query.get("city").unwrap_or("").to_owned(),
             category: query.get("category").unwrap_or("").to_owned(),
             dates,
-            price_min: price(query, "price_min")?.unwrap_or(0),
-            price_max: price(query, "price_max")?.unwrap_or(u64::MAX),
+            price_min: parse_price(query, "price_min")?.unwrap_or(0),
+            price_max: parse_price(query, "price_max")?.unwrap_or(u64::MAX),
             near,
             sort,
             facets: query.flag("facets")?,
@@ -146,7 +146,7 @@ impl SearchQuery {
     }
 }
 
-fn dates(query: &Query, usual_from_ms: u64) -> Result<Dates, Problem> {
+fn parse_dates(query: &Query, usual_from_ms: u64) -> Result<Dates, Problem> {
     let bound = |name: &str, end: bool| {
         query
             .get(name)
@@ -168,13 +168,13 @@ fn dates(query: &Query, usual_from_ms: u64) -> Result<Dates, Problem> {
     Ok(Dates { from_ms, to_ms, from_is_day, to_is_day, includes_running })
 }
 
-fn price(query: &Query, name: &str) -> Result<Option<u64>, Problem> {
-    // Three decimal places are the most that a currency has, so no bound is rounded.
+fn parse_price(query: &Query, name: &str) -> Result<Option<u64>, Problem> {
+    // The bound is parsed in thousandths, as KWD has them. No currency has more decimal places, so no bound is rounded.
     let minor = |text: &str| Decimal::from_text(text).minor("KWD");
     query.get(name).map(|text| minor(text).map_err(|error| Problem::field(name, error))).transpose()
 }
 
-fn cursor(query: &Query, sort: Sort) -> Result<Option<Cursor>, Problem> {
+fn parse_cursor(query: &Query, sort: Sort) -> Result<Option<Cursor>, Problem> {
     let Some(text) = query.get("cursor") else { return Ok(None) };
     let cursor = Cursor::decode(text)
         .ok_or_else(|| Problem::field("cursor", "must be the nextCursor of an earlier answer"))?;
@@ -184,7 +184,7 @@ fn cursor(query: &Query, sort: Sort) -> Result<Option<Cursor>, Problem> {
     Ok(Some(cursor))
 }
 
-fn near(query: &Query) -> Result<Option<Near>, Problem> {
+fn parse_near(query: &Query) -> Result<Option<Near>, Problem> {
     let number = |text: &str| text.trim().parse::<f64>().ok().filter(|number| number.is_finite());
     let radius = match query.get("radius_km") {
         None => None,
@@ -222,8 +222,8 @@ fn near(query: &Query) -> Result<Option<Near>, Problem> {
     Ok(Some(Near { latitude, longitude, radius_m }))
 }
 
-/// Keeps each word once, and ten at most, required ones first: each is looked up by itself.
-fn distinct(mut words: Vec<QueryWord>) -> Vec<QueryWord> {
+/// Removes duplicate words, and keeps at most ten, required ones first, since each word costs a lookup.
+fn distinct_words(mut words: Vec<QueryWord>) -> Vec<QueryWord> {
     const WORDS_MAX: usize = 10;
     words.sort_by_key(|word| !word.is_required);
     let mut unique = Vec::new();

@@ -1,7 +1,7 @@
-//! Documents of a segment that have one word: all are counted, but only the best are looked at.
+//! Fast path for a search with one word: counts all matching documents of a segment, but visits only the best.
 //!
-//! A word can only have a few different scores in a document, and documents are sorted by date. So the best are the
-//! first documents with the highest score, and for all others one bit each is enough.
+//! A word can have only a few different scores, and documents are sorted by date. So the best are the first documents
+//! with the highest score, and all others only need one bit each, to be counted.
 
 use std::cmp::Reverse;
 use std::ops::Range;
@@ -37,7 +37,8 @@ impl Bitmap {
         usize::try_from(ones).unwrap_or(usize::MAX)
     }
 
-    /// Adds the documents of `more`, and calls `visit` with the new ones until it returns false.
+    /// Adds the documents of `more`, and calls `visit` with each new one. Stops visiting, and returns false, once
+    /// `visit` returns false.
     fn add(&mut self, more: &Self, mut visit: impl FnMut(DocId) -> bool) -> bool {
         let mut goes_on = true;
         for (first, (all, more)) in
@@ -67,7 +68,7 @@ pub(crate) fn best_first(
     let texts = open_texts(segment, fields)?;
     let mut terms = word.terms(&texts)?.all;
     terms.sort_by_key(|&(_, score, _)| Reverse(score));
-    // Hidden documents count as seen before.
+    // Hidden documents are marked as seen up front, so that they are never visited.
     let mut seen = Bitmap::new(&range);
     hidden.iter().for_each(|doc| seen.set(*doc));
     let mut postings = Postings::new(texts, range.clone());
@@ -77,12 +78,12 @@ pub(crate) fn best_first(
         if goes_on {
             let mut these = Bitmap::new(&range);
             for term in equal {
-                postings.each(term, |doc| these.set(doc))?;
+                postings.for_each_document(term, |doc| these.set(doc))?;
             }
             goes_on = seen.add(&these, |doc| visit(doc, score.into()));
         } else {
             for term in equal {
-                postings.each(term, |doc| seen.set(doc))?;
+                postings.for_each_document(term, |doc| seen.set(doc))?;
             }
         }
     }

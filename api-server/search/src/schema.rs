@@ -69,11 +69,11 @@ pub(crate) mod number {
         FOUND_UNTIL,
     ];
 }
-/// All prices of an event, in thousandths too.
+/// Column with all prices of an event, in thousandths of its currency.
 pub(crate) const PRICES: &str = "prices";
 pub(crate) const CITY: &str = "city";
 pub(crate) const CATEGORY: &str = "category";
-/// See [`owner`].
+/// Column with the event's organisation; see [`organisation_key`].
 pub(crate) const ORGANISATION: &str = "organisation";
 
 /// Number of text fields, which are in order of their weight.
@@ -101,14 +101,14 @@ pub struct Card {
 pub struct CardText(pub String);
 
 impl CardText {
-    /// Written by [`Fields::document`].
+    /// Parses the JSON that [`Fields::document`] wrote.
     pub fn parse(&self) -> Card {
         serde_json::from_str(&self.0).expect("the index keeps what was written, under checksums")
     }
 }
 
 impl DocumentDeserialize for CardText {
-    /// Nothing else of a document is stored.
+    /// Reads the card, which is the only stored field of a document.
     fn deserialize<'de, D: DocumentDeserializer<'de>>(
         mut document: D,
     ) -> Result<Self, DeserializeError> {
@@ -121,7 +121,7 @@ impl DocumentDeserialize for CardText {
 pub(crate) struct Fields {
     id: Field,
     venue: Field,
-    /// Name; place and category; all else.
+    /// The text fields: the name, the place and category, and the description.
     pub(crate) texts: [Field; TEXTS],
     numbers: [Field; number::ALL.len()],
     prices: Field,
@@ -134,7 +134,7 @@ pub(crate) struct Fields {
 impl Fields {
     pub(crate) fn new() -> (Schema, Self) {
         let mut schema = Schema::builder();
-        // Neither frequencies nor lengths: the score of a hit does not depend on other documents.
+        // Term frequencies and field lengths are not indexed, since a hit's score does not use them.
         let indexing = TextFieldIndexing::default()
             .set_tokenizer("whitespace")
             .set_index_option(IndexRecordOption::Basic)
@@ -162,7 +162,7 @@ impl Fields {
     }
 
     /// Returns the documents of a segment whose events are at a venue, including deleted ones.
-    pub(crate) fn documents_of(
+    pub(crate) fn documents_at_venue(
         &self,
         segment: &SegmentReader,
         venue: VenueId,
@@ -235,15 +235,15 @@ impl Fields {
         }
         document.add_text(self.city, &spec.city);
         document.add_text(self.category, &spec.category);
-        document.add_text(self.organisation, owner(spec.organisation));
+        document.add_text(self.organisation, organisation_key(spec.organisation));
         let card = serde_json::to_string(&card).expect("texts and numbers are JSON");
         document.add_text(self.card, card);
         document
     }
 }
 
-/// Returns the owner of an event as indexed: the organisation's id, or nothing.
-pub(crate) fn owner(organisation: Option<OrganisationId>) -> String {
+/// Returns the indexed form of an event's organisation: its id, or an empty string if there is none.
+pub(crate) fn organisation_key(organisation: Option<OrganisationId>) -> String {
     organisation.map_or_else(String::new, |id| id.to_string())
 }
 
@@ -256,7 +256,8 @@ const fn sold_until(event: &Event) -> u64 {
     }
 }
 
-/// Returns the end of an event that is still sold after it has begun, or whose end is known; 0 for all others.
+/// Returns until when searches find an event that has begun: the later of its end and the end of its sale. 0 if its
+/// duration is unknown and it is not sold after it has begun.
 fn found_until(event: &Event) -> u64 {
     let lasts_ms = event.life.lasts_ms;
     let ends_ms = match event.state {
@@ -334,7 +335,7 @@ const LATITUDE_MAX_E6: i64 = 90_000_000;
 const LONGITUDE_MAX_E6: i64 = 180_000_000;
 const NOWHERE: u64 = u64::MAX;
 
-/// Latitude and longitude in one number; [`NOWHERE`] if there are none.
+/// Packs latitude and longitude into one number; [`NOWHERE`] if the position is missing or out of range.
 fn encode_position(position_e6: Option<(i64, i64)>) -> u64 {
     let from_zero = |e6: i64, max: i64| u32::try_from(e6.saturating_add(max)).ok();
     let both = position_e6.and_then(|(latitude, longitude)| {

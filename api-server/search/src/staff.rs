@@ -6,7 +6,7 @@ use rowlock_client::types::{EventState, OrganisationId};
 
 use crate::availability::LiveCounts;
 use crate::columns::Columns;
-use crate::schema::owner;
+use crate::schema::organisation_key;
 use crate::words::name_key;
 
 /// A set of events that a staff member may see.
@@ -14,7 +14,7 @@ use crate::words::name_key;
 pub struct EventScope {
     /// Organisation of the events; none: events of no organisation.
     pub organisation: Option<OrganisationId>,
-    /// Includes drafts, which only managers see.
+    /// True if the scope includes drafts, which only managers see.
     pub drafts: bool,
 }
 
@@ -23,7 +23,7 @@ pub struct EventScope {
 pub struct StaffSearch {
     /// Events that the user works with; none: all events.
     pub scopes: Option<Vec<EventScope>>,
-    /// The only status to find, in the words of the API.
+    /// If set, only events with this API status, such as `ON_SALE`, are found.
     pub status: Option<&'static str>,
     pub now_ms: u64,
 }
@@ -39,20 +39,20 @@ pub struct StaffDetails {
     pub available: u32,
 }
 
-/// The same as [`StaffSearch`], with the numbers that the columns have for names.
+/// A [`StaffSearch`] whose organisations are converted to the numbers that the columns use.
 #[derive(Debug)]
 pub(crate) struct StaffFilter {
-    /// Numbers of organisations, and true if drafts are included.
+    /// Each organisation's number, and whether its drafts are included; `None` allows all events.
     scopes: Option<Vec<(u32, bool)>>,
     status: Option<&'static str>,
     now_ms: u64,
 }
 
 impl StaffFilter {
-    /// Leaves out organisations that the index doesn't know, since they have no events.
+    /// Builds the filter. Organisations that the index doesn't know are left out, since they have no events.
     pub(crate) fn of(search: &StaffSearch, live: &LiveCounts) -> Self {
         let number = |scope: &EventScope| {
-            let name = name_key(&owner(scope.organisation));
+            let name = name_key(&organisation_key(scope.organisation));
             live.organisations.find_normalised(&name).map(|number| (number, scope.drafts))
         };
         let scopes = search.scopes.as_ref();

@@ -138,7 +138,7 @@ impl Storage {
         let positions = (0..identity.shards).map(|_| None).collect();
         let mut storage = Self { index, writer: None, reader, identity, positions, is_persistent };
         if is_persistent {
-            // Also takes the lock of the directory.
+            // Creating the writer also locks the directory.
             storage.writer()?;
         }
         Ok(storage)
@@ -193,18 +193,19 @@ impl Storage {
         self.writer = None;
     }
 
-    /// Bytes on disk, or in memory if they are there.
+    /// Returns the size of the index in bytes, on disk or in memory.
     pub(crate) fn bytes(&self) -> tantivy::Result<u64> {
         Ok(self.reader.searcher().space_usage()?.total().get_bytes())
     }
 
-    /// Begins to merge all segments into one, if there are more. Merges that are under way may make it fail.
+    /// Starts to merge all segments into one; `None` if there is nothing to merge. The merge may fail if another is
+    /// running.
     pub(crate) fn merge(&mut self) -> tantivy::Result<Option<FutureResult<Option<SegmentMeta>>>> {
         let ids = self.index.searchable_segment_ids()?;
         if ids.len() < 2 {
             return Ok(None);
         }
-        // Without a writer, nothing was written, or the directory was released.
+        // There is no writer if nothing was written yet, or if the directory was released.
         Ok(self.writer.as_mut().map(|writer| writer.merge(&ids)))
     }
 }

@@ -59,7 +59,7 @@ impl View {
         Ok(Self { searcher, segments })
     }
 
-    /// Every segment with its number.
+    /// Returns every segment with its number in this view.
     pub(crate) fn parts(&self) -> impl Iterator<Item = (u32, &SegmentReader, &Part)> {
         let readers = self.searcher.segment_readers().iter();
         (0..)
@@ -72,7 +72,7 @@ impl View {
     }
 
     /// Returns the number of documents in public searches.
-    pub(crate) fn documents(&self) -> u64 {
+    pub(crate) fn public_document_count(&self) -> u64 {
         let count = |part: &Part| part.columns.ids.len().saturating_sub(part.hidden.len());
         u64::try_from(self.segments.iter().map(count).sum::<usize>()).unwrap_or(u64::MAX)
     }

@@ -2,7 +2,7 @@
 
 use deunicode::deunicode;
 
-/// Words of one text that are indexed.
+/// Largest number of words that are indexed for one text.
 const WORDS_MAX: usize = 2_000;
 
 /// Optional words of a search, without accents: articles and prepositions in European languages, and words such as
@@ -24,7 +24,7 @@ pub(crate) fn words(text: &str) -> Vec<String> {
     words.filter(|word| !word.is_empty()).take(WORDS_MAX).map(str::to_owned).collect()
 }
 
-/// A place or category as one word: `New York`, `new-york` and `NEW YORK` are the same.
+/// Normalises a place or category to one word, so that `New York`, `new-york` and `NEW YORK` are the same.
 pub(crate) fn name_key(text: &str) -> String {
     words(text).concat()
 }
@@ -37,7 +37,7 @@ pub(crate) fn name_keys(text: &str) -> Vec<String> {
     all
 }
 
-/// Writes umlauts and their like as two letters, as people do without such keys. `None` if there are none.
+/// Spells umlauts, `ø` and `å` as two letters, as people do who lack those keys. `None` if the text has none.
 fn expand_umlauts(text: &str) -> Option<String> {
     let pair = |character| match character {
         'ä' | 'Ä' => Some("ae"),
@@ -58,7 +58,7 @@ fn expand_umlauts(text: &str) -> Option<String> {
     })
 }
 
-/// A word of a text, with other spellings of it or of the name that it is a part of.
+/// A word of a text, with its other spellings. For `AC/DC`, both `ac` and `dc` have the other spelling `acdc`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Token {
     word: String,
@@ -116,15 +116,15 @@ pub(crate) fn description_terms(text: &str) -> Vec<String> {
     words(text).into_iter().chain(cjk_ngrams(text)).collect()
 }
 
-/// Letters of Chinese and Japanese, which are written without spaces.
+/// Returns true for Chinese and Japanese characters, which are written without spaces.
 const fn is_cjk(character: char) -> bool {
     matches!(character,
         '々' | '\u{3041}'..='\u{3096}' | '\u{30a1}'..='\u{30fa}' | 'ー' | '\u{3400}'..='\u{9fff}'
         | '\u{f900}'..='\u{faff}' | '\u{20000}'..='\u{3ffff}')
 }
 
-/// Returns each Chinese or Japanese letter of a text, and each pair of neighbours. They stay as they are written,
-/// since each language reads the same letters differently.
+/// Returns each Chinese or Japanese character of a text, and each pair of adjacent ones. They are not transliterated,
+/// since each language pronounces the same characters differently.
 fn cjk_ngrams(text: &str) -> Vec<String> {
     let runs = text.split(|character: char| !is_cjk(character));
     let words = runs.flat_map(|run| {
@@ -138,7 +138,7 @@ fn cjk_ngrams(text: &str) -> Vec<String> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QueryWord {
     pub word: String,
-    /// Other spellings, each as good.
+    /// Other spellings, which score the same as `word`.
     pub(crate) others: Vec<String>,
     /// False for optional words.
     pub(crate) is_required: bool,
@@ -213,7 +213,7 @@ mod tests {
         for word in ["米津", "玄師", "米", "live"] {
             assert!(named.iter().any(|it| it == word), "{word}: {named:?}");
         }
-        // It is also found by its sounds in Latin letters.
+        // A Chinese name is also indexed under its Latin transliteration.
         assert!(name_terms("北京").contains(&"beijing".to_owned()), "{:?}", name_terms("北京"));
         assert!(!name_terms("Beyoncé 北京 mit").contains(&"米津".to_owned()));
     }

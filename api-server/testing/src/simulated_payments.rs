@@ -1,7 +1,7 @@
 //! The payments of one server without HTTP and without a feed, for simulations.
 //!
-//! Payments and reconciliation run the server's own code; a simulation brings the cluster's client and the provider,
-//! and may end the server at any point of either.
+//! Payments and reconciliation run the server's own code. A simulation supplies the cluster client and the provider,
+//! and may crash the server at any point in a call to either.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ pub struct Payments {
 impl Payments {
     pub fn new(client: Client, provider: Arc<dyn Provider>) -> Self {
         let key = SigningKey::from_bytes(&[7; 32]);
-        // Nobody searches here.
+        // `App` needs a search index, but simulations never search, so it is empty.
         let index = Index::in_memory(Identity { cluster: [0; 16], shards: 0 })
             .expect("an empty index in memory");
         let app = App::new(

@@ -22,7 +22,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use sha2::Sha256;
 
-/// Secret that its webhooks are signed with.
+/// Secret that the double's webhooks are signed with.
 pub const WEBHOOK_SECRET: &str = "whsec_of_the_fake";
 pub const OLD_WEBHOOK_SECRET: &str = "whsec_of_yesterday";
 pub const PUBLISHABLE_KEY: &str = "pk_test_of_the_fake";
@@ -107,11 +107,11 @@ struct Ledger {
     disputes: BTreeMap<String, Value>,
     /// Answers by idempotency key, each with its request.
     keys: BTreeMap<String, (String, u16, Value)>,
-    /// The present answer repeats an earlier one, under the same key.
+    /// True if the current response replays an earlier one with the same idempotency key.
     replayed: bool,
     /// Number of refunds to refuse.
     refuse_refunds: u32,
-    /// The account has no money: refunds wait for it.
+    /// True if the account has no money, so that new refunds stay pending.
     lacks_funds: bool,
     faults: VecDeque<(&'static str, Fault)>,
     random_faults: Option<RandomFaults>,
@@ -130,7 +130,7 @@ pub struct Account {
     pub authorised: u64,
 }
 
-/// A cheap handle.
+/// A handle to the Stripe double. Clones are cheap, and share its ledger.
 #[derive(Clone, Debug)]
 pub struct Psp {
     ledger: Arc<Mutex<Ledger>>,
@@ -152,7 +152,7 @@ impl Psp {
         Ok(psp)
     }
 
-    /// Returns a client for this provider, as a server has one.
+    /// Returns the API server's Stripe client, configured to call this double.
     pub fn client(&self, manual_capture: bool) -> Stripe {
         stripe_at(&self.url, manual_capture)
     }
@@ -161,12 +161,12 @@ impl Psp {
         access(&mut self.ledger.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Makes the next call of this kind fail.
+    /// Injects `fault` into the next call of `operation`.
     pub fn fail_next(&self, operation: &'static str, fault: Fault) {
         self.with_ledger(|ledger| ledger.faults.push_back((operation, fault)));
     }
 
-    /// Refuses the next `refunds` refunds, each under its key.
+    /// Refuses the next `refunds` refunds. A retry with the same idempotency key gets the refusal again.
     pub fn refuse_refunds(&self, refunds: u32) {
         self.with_ledger(|ledger| ledger.refuse_refunds = refunds);
     }
@@ -208,7 +208,7 @@ impl Psp {
         self.accounts().remove(booking).unwrap_or_default()
     }
 
-    /// By booking.
+    /// Returns the totals of every booking, by booking id.
     pub fn accounts(&self) -> BTreeMap<String, Account> {
         self.with_ledger(|ledger| {
             let mut accounts: BTreeMap<String, Account> = BTreeMap::new();
@@ -232,12 +232,12 @@ impl Psp {
         })
     }
 
-    /// Lets the customers of all waiting intents answer their bank.
+    /// Ends 3-D Secure for all intents that wait for it: successfully if `done` is set, otherwise as failed.
     pub fn authenticate_all(&self, done: bool) {
         self.with_ledger(|ledger| {
             for number in 0..ledger.intents.len() {
                 if ledger.intents[number].status == Status::RequiresAction {
-                    ledger.authenticated(number, done);
+                    ledger.finish_authentication(number, done);
                 }
             }
         });
@@ -248,12 +248,12 @@ impl Psp {
         self.with_ledger(|ledger| ledger.charge_manually(booking, amount))
     }
 
-    /// Charges an intent that was given up, after all.
+    /// Marks an intent as charged, even though the server has abandoned it.
     pub fn charge_abandoned(&self, intent: &str) {
         self.with_ledger(|ledger| ledger.charge_abandoned(intent));
     }
 
-    /// Makes a refund as if in the provider's own pages.
+    /// Makes a refund as if by hand in Stripe's dashboard.
     pub fn refund_manually(&self, intent: &str, amount: u64) {
         self.with_ledger(|ledger| {
             let metadata = BTreeMap::new();
@@ -261,7 +261,7 @@ impl Psp {
         });
     }
 
-    /// Lets a customer's bank take money back, or return it.
+    /// Opens or closes a dispute with the given status, and records its webhook event.
     pub fn dispute(&self, id: &str, intent: &str, amount: u64, status: &str) {
         let dispute = json!({"id": id, "object": "dispute", "payment_intent": intent,
             "amount": amount, "reason": "fraudulent", "status": status, "charge": "ch_1"});
@@ -271,7 +271,7 @@ impl Psp {
                 true => "charge.dispute.closed",
             };
             ledger.disputes.insert(id.to_owned(), dispute.clone());
-            ledger.event(kind, dispute);
+            ledger.record_event(kind, dispute);
         });
     }
 
@@ -311,25 +311,25 @@ type Fields = BTreeMap<String, String>;
 
 fn router(psp: Psp) -> Router {
     Router::new()
-        .route("/v1/payment_intents", post(create))
-        .route("/v1/payment_intents/{id}", get(read))
-        .route("/v1/payment_intents/{id}/{operation}", post(act))
-        .route("/v1/refunds", post(refund).get(refunds))
-        .route("/v1/disputes/{id}", get(dispute))
+        .route("/v1/payment_intents", post(create_intent))
+        .route("/v1/payment_intents/{id}", get(get_intent))
+        .route("/v1/payment_intents/{id}/{operation}", post(update_intent))
+        .route("/v1/refunds", post(create_refund).get(list_refunds))
+        .route("/v1/disputes/{id}", get(get_dispute))
         .with_state(psp)
 }
 
-fn fields(text: &str) -> Fields {
+fn parse_form(text: &str) -> Fields {
     form_urlencoded::parse(text.as_bytes()).into_owned().collect()
 }
 
-fn metadata(fields: &Fields) -> Fields {
+fn metadata_fields(fields: &Fields) -> Fields {
     let inner = |name: &str| Some(name.strip_prefix("metadata[")?.strip_suffix(']')?.to_owned());
     fields.iter().filter_map(|(name, value)| Some((inner(name)?, value.clone()))).collect()
 }
 
 impl Psp {
-    /// Answers a call, unless something goes wrong with it.
+    /// Answers a call by running `act` on the ledger, after checking the API key and applying any injected fault.
     async fn answer(
         &self,
         operation: &str,
@@ -339,7 +339,7 @@ impl Psp {
         if headers.get("authorization").and_then(|value| value.to_str().ok())
             != Some(format!("Bearer {API_KEY}").as_str())
         {
-            return respond(error(401, "invalid_request_error", "api_key", None));
+            return respond(error_reply(401, "invalid_request_error", "api_key", None));
         }
         let fault = self.with_ledger(|ledger| {
             ledger.calls += 1;
@@ -364,9 +364,11 @@ impl Psp {
                 }
                 answer
             }
-            Some(Fault::TooMany) => respond(error(429, "rate_limit_error", "rate_limit", None)),
+            Some(Fault::TooMany) => {
+                respond(error_reply(429, "rate_limit_error", "rate_limit", None))
+            }
             Some(Fault::Lost) => truncated_response(),
-            Some(Fault::Broken) => respond(error(500, "api_error", "broken", None)),
+            Some(Fault::Broken) => respond(error_reply(500, "api_error", "broken", None)),
             Some(Fault::DoneUnanswered) => {
                 drop(self.with_ledger(act));
                 truncated_response()
@@ -406,7 +408,7 @@ fn truncated_response() -> Response {
     Body::from_stream(torn).into_response()
 }
 
-fn error(status: u16, kind: &str, code: &str, param: Option<&str>) -> Reply {
+fn error_reply(status: u16, kind: &str, code: &str, param: Option<&str>) -> Reply {
     (status, json!({"error": {"type": kind, "code": code, "param": param, "message": "no"}}))
 }
 
@@ -439,7 +441,7 @@ impl PspIntent {
 }
 
 impl Ledger {
-    fn event(&mut self, kind: &str, object: Value) {
+    fn record_event(&mut self, kind: &str, object: Value) {
         let id = format!("evt_{}", self.events.len());
         self.events
             .push(json!({"id": id, "object": "event", "type": kind, "data": {"object": object}}));
@@ -454,7 +456,8 @@ impl Ledger {
         self.intents.iter().position(|intent| intent.id == id)
     }
 
-    /// Repeats the answer that the key has got before; refuses the key for another request.
+    /// Runs `act` once per idempotency key, and replays its reply afterwards. Refuses a key that another request has
+    /// used.
     fn idempotent(
         &mut self,
         key: Option<&str>,
@@ -464,7 +467,7 @@ impl Ledger {
         let Some(key) = key else { return act(self) };
         if let Some((before, status, body)) = self.keys.get(key) {
             if before != request {
-                return error(400, "idempotency_error", "idempotency", None);
+                return error_reply(400, "idempotency_error", "idempotency", None);
             }
             self.replayed = true;
             return (*status, body.clone());
@@ -478,10 +481,15 @@ impl Ledger {
         let field = |name: &str| fields.get(name).cloned().unwrap_or_default();
         let method = field("payment_method");
         if method.contains("Unknown") {
-            return error(404, "invalid_request_error", "resource_missing", Some("payment_method"));
+            return error_reply(
+                404,
+                "invalid_request_error",
+                "resource_missing",
+                Some("payment_method"),
+            );
         }
         let Ok(amount) = field("amount").parse() else {
-            return error(400, "invalid_request_error", "parameter_missing", Some("amount"));
+            return error_reply(400, "invalid_request_error", "parameter_missing", Some("amount"));
         };
         let intent = PspIntent {
             id: format!("pi_{}", self.intents.len()),
@@ -490,7 +498,7 @@ impl Ledger {
             currency: field("currency"),
             method,
             manual: field("capture_method") == "manual",
-            metadata: metadata(fields),
+            metadata: metadata_fields(fields),
             return_url: None,
             error: None,
         };
@@ -510,7 +518,7 @@ impl Ledger {
             Status::Succeeded => "payment_intent.succeeded",
             Status::Canceled => "payment_intent.canceled",
         };
-        self.event(kind, shown);
+        self.record_event(kind, shown);
     }
 
     fn charge(&mut self, number: usize) {
@@ -529,7 +537,7 @@ impl Ledger {
         self.set_status(number, status);
     }
 
-    fn authenticated(&mut self, number: usize, done: bool) {
+    fn finish_authentication(&mut self, number: usize, done: bool) {
         if done {
             self.charge(number);
         } else {
@@ -561,7 +569,7 @@ impl Ledger {
         }
     }
 
-    fn act(&mut self, number: usize, operation: &str, fields: &Fields) -> Reply {
+    fn apply_operation(&mut self, number: usize, operation: &str, fields: &Fields) -> Reply {
         let status = self.intents[number].status;
         match (operation, status) {
             // A declined intent can be confirmed again: a late server would charge it after all.
@@ -583,12 +591,12 @@ impl Ledger {
             ) => self.set_status(number, Status::Canceled),
             _ => {
                 let code = "payment_intent_unexpected_state";
-                return error(400, "invalid_request_error", code, None);
+                return error_reply(400, "invalid_request_error", code, None);
             }
         }
         let intent = &self.intents[number];
         if intent.status == Status::RequiresPaymentMethod {
-            let (_, mut body) = error(402, "card_error", "card_declined", None);
+            let (_, mut body) = error_reply(402, "card_error", "card_declined", None);
             body["error"]["decline_code"] = json!(intent.error);
             body["error"]["payment_intent"] = intent.to_json();
             return (402, body);
@@ -602,12 +610,12 @@ impl Ledger {
         let shown = json!({"id": id, "object": "refund", "amount": amount, "currency": "usd", "status": status,
             "payment_intent": intent, "metadata": metadata});
         let intent = intent.to_owned();
-        self.event("charge.refunded", json!({"id": "ch_1", "payment_intent": intent}));
+        self.record_event("charge.refunded", json!({"id": "ch_1", "payment_intent": intent}));
         self.refunds.push(PspRefund { id, intent, amount, status, metadata });
         shown
     }
 
-    /// Reports the end as Stripe does: `refund.updated` with the new status, or `refund.failed`.
+    /// Gives all pending refunds this status, and records `refund.updated` or `refund.failed` for each, as Stripe does.
     fn end_refunds(&mut self, status: &'static str) {
         let mut ended = Vec::new();
         for refund in self.refunds.iter_mut().filter(|refund| refund.status == "pending") {
@@ -616,17 +624,17 @@ impl Ledger {
                 "payment_intent": refund.intent, "status": status}));
         }
         let kind = if status == "failed" { "refund.failed" } else { "refund.updated" };
-        ended.into_iter().for_each(|refund| self.event(kind, refund));
+        ended.into_iter().for_each(|refund| self.record_event(kind, refund));
     }
 
     fn refund(&mut self, fields: &Fields) -> Reply {
         let of = fields.get("payment_intent").cloned().unwrap_or_default();
         let Some(number) = self.find(&of) else {
-            return error(404, "invalid_request_error", "resource_missing", None);
+            return error_reply(404, "invalid_request_error", "resource_missing", None);
         };
         if self.refuse_refunds > 0 {
             self.refuse_refunds -= 1;
-            return error(400, "invalid_request_error", "charge_disputed", None);
+            return error_reply(400, "invalid_request_error", "charge_disputed", None);
         }
         let charged = match self.intents[number].status {
             Status::Succeeded => self.intents[number].amount,
@@ -637,33 +645,37 @@ impl Ledger {
         let amount = fields.get("amount").map_or(Ok(left), |amount| amount.parse());
         let amount = amount.unwrap_or(0);
         if amount > left || amount == 0 {
-            return error(400, "invalid_request_error", "charge_already_refunded", None);
+            return error_reply(400, "invalid_request_error", "charge_already_refunded", None);
         }
-        (200, self.record_refund(&of, amount, metadata(fields)))
+        (200, self.record_refund(&of, amount, metadata_fields(fields)))
     }
 }
 
-fn key_of(headers: &HeaderMap) -> Option<String> {
+fn idempotency_key(headers: &HeaderMap) -> Option<String> {
     headers.get("idempotency-key")?.to_str().ok().map(str::to_owned)
 }
 
-async fn create(State(psp): State<Psp>, headers: HeaderMap, body: String) -> Response {
-    let key = key_of(&headers);
+async fn create_intent(State(psp): State<Psp>, headers: HeaderMap, body: String) -> Response {
+    let key = idempotency_key(&headers);
     psp.answer("create", &headers, move |ledger| {
-        ledger.idempotent(key.as_deref(), &body, |ledger| ledger.create(&fields(&body)))
+        ledger.idempotent(key.as_deref(), &body, |ledger| ledger.create(&parse_form(&body)))
     })
     .await
 }
 
-async fn read(State(psp): State<Psp>, headers: HeaderMap, Path(id): Path<String>) -> Response {
+async fn get_intent(
+    State(psp): State<Psp>,
+    headers: HeaderMap,
+    Path(id): Path<String>,
+) -> Response {
     psp.answer("read", &headers, move |ledger| match ledger.find(&id) {
         Some(number) => (200, ledger.intents[number].to_json()),
-        None => error(404, "invalid_request_error", "resource_missing", None),
+        None => error_reply(404, "invalid_request_error", "resource_missing", None),
     })
     .await
 }
 
-async fn act(
+async fn update_intent(
     State(psp): State<Psp>,
     headers: HeaderMap,
     Path((id, operation)): Path<(String, String)>,
@@ -671,22 +683,22 @@ async fn act(
 ) -> Response {
     let asked = operation.clone();
     psp.answer(&asked, &headers, move |ledger| match ledger.find(&id) {
-        Some(number) => ledger.act(number, &operation, &fields(&body)),
-        None => error(404, "invalid_request_error", "resource_missing", None),
+        Some(number) => ledger.apply_operation(number, &operation, &parse_form(&body)),
+        None => error_reply(404, "invalid_request_error", "resource_missing", None),
     })
     .await
 }
 
-async fn refund(State(psp): State<Psp>, headers: HeaderMap, body: String) -> Response {
-    let key = key_of(&headers);
+async fn create_refund(State(psp): State<Psp>, headers: HeaderMap, body: String) -> Response {
+    let key = idempotency_key(&headers);
     psp.answer("refund", &headers, move |ledger| {
-        ledger.idempotent(key.as_deref(), &body, |ledger| ledger.refund(&fields(&body)))
+        ledger.idempotent(key.as_deref(), &body, |ledger| ledger.refund(&parse_form(&body)))
     })
     .await
 }
 
-async fn refunds(State(psp): State<Psp>, headers: HeaderMap, query: RawQuery) -> Response {
-    let of = fields(&query.0.unwrap_or_default()).remove("payment_intent").unwrap_or_default();
+async fn list_refunds(State(psp): State<Psp>, headers: HeaderMap, query: RawQuery) -> Response {
+    let of = parse_form(&query.0.unwrap_or_default()).remove("payment_intent").unwrap_or_default();
     psp.answer("refunds", &headers, move |ledger| {
         let found = ledger.refunds.iter().filter(|refund| refund.intent == of);
         let shown: Vec<_> = found
@@ -700,10 +712,14 @@ async fn refunds(State(psp): State<Psp>, headers: HeaderMap, query: RawQuery) ->
     .await
 }
 
-async fn dispute(State(psp): State<Psp>, headers: HeaderMap, Path(id): Path<String>) -> Response {
+async fn get_dispute(
+    State(psp): State<Psp>,
+    headers: HeaderMap,
+    Path(id): Path<String>,
+) -> Response {
     psp.answer("dispute", &headers, move |ledger| match ledger.disputes.get(&id) {
         Some(dispute) => (200, dispute.clone()),
-        None => error(404, "invalid_request_error", "resource_missing", None),
+        None => error_reply(404, "invalid_request_error", "resource_missing", None),
     })
     .await
 }

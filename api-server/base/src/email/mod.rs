@@ -23,7 +23,7 @@ impl std::fmt::Debug for Email {
     }
 }
 
-/// Returns true if an email is refused permanently.
+/// Returns true if a mailer's error means that the email can never be sent.
 pub fn is_permanent(error: &std::io::Error) -> bool {
     error.kind() == std::io::ErrorKind::InvalidInput
 }
@@ -77,15 +77,15 @@ impl Spool {
             "From: {}\r\nTo: <{}>\r\nSubject: {}\r\nDate: {date}\r\nMessage-ID: <{id}@rowlock>\r\n\
              MIME-Version: 1.0\r\nContent-Type: text/plain; charset=utf-8\r\n\
              Content-Transfer-Encoding: 8bit\r\n\r\n{text}",
-            header_value(&self.from),
-            header_value(&email.to),
-            header_value(&email.subject),
+            sanitise_header(&self.from),
+            sanitise_header(&email.to),
+            sanitise_header(&email.subject),
         )
     }
 }
 
-/// A header must stay one line, whatever is in it.
-fn header_value(text: &str) -> String {
+/// Removes control characters, so that a value can't inject further header lines.
+fn sanitise_header(text: &str) -> String {
     text.chars().filter(|character| !character.is_control()).collect()
 }
 

@@ -24,7 +24,7 @@ use tokio::sync::Semaphore;
 use super::{Email, Mailer};
 use crate::secret::Secret;
 
-/// Timeout of one try, with the whole dialogue.
+/// Timeout of one attempt, which covers the whole SMTP dialogue.
 const TRY_TIME_MAX: Duration = Duration::from_secs(20);
 /// Pauses between tries while the server accepts no email.
 const PAUSES: [Duration; 4] = [
@@ -42,7 +42,7 @@ const DEFERRED_PAUSES: [Duration; 6] = [
     Duration::from_secs(20 * 60),
     Duration::from_secs(25 * 60),
 ];
-/// Limit of emails that are deferred at once.
+/// Largest number of emails that may be deferred at the same time.
 const DEFERRED_MAX: usize = 1_024;
 
 #[derive(Debug, thiserror::Error)]
@@ -121,8 +121,8 @@ impl Failure {
     fn of(error: &smtp::Error, address: &str) -> Self {
         let cause = Cause::of(error);
         let Cause::Status(status) = cause else {
-            // Few servers accept addresses in all scripts (RFC 6531). An email without any answer may have been
-            // accepted, and a duplicate does no harm.
+            // Few servers accept non-ASCII addresses (RFC 6531), so that failure is permanent. Other failures without a
+            // status are retried: the email may have been accepted, but a duplicate does no harm.
             let odd = cause == Cause::Unsupported && !address.is_ascii();
             return if odd { Self::Permanent(cause) } else { Self::Server(cause) };
         };
@@ -142,8 +142,8 @@ impl Failure {
     }
 }
 
-/// The second number of a status such as 4.1.2, which says what it is about (RFC 3463): 1 an address, 2 a
-/// mailbox, 3 the mail system, 7 what is allowed.
+/// Returns the second number of an enhanced status code such as 4.1.2 (RFC 3463), which names the subject of the
+/// failure: 1 an address, 2 a mailbox, 3 the mail system, 7 security or policy.
 fn status_subject(reply_text: &str) -> Option<u8> {
     let (class, rest) = reply_text.split_once('.')?;
     let (subject, _) = rest.split_once('.')?;
@@ -157,8 +157,8 @@ fn is_about_sender(reply_text: &str) -> bool {
 }
 
 impl Smtp {
-    /// `url` is `smtps://host`, or `smtp://host?tls=required` for STARTTLS, or `smtp://host` for a server
-    /// on this machine; with a user in it a password is needed.
+    /// Creates a mailer. `url` is `smtps://host`, or `smtp://host?tls=required` for STARTTLS, or `smtp://host` for a
+    /// server on this machine. If the URL names a user, `password` is needed.
     pub fn new(url: &str, password: Option<&Secret>, from: &str) -> Result<Self, Error> {
         let from = from.parse().map_err(|_| Error::From(from.to_owned()))?;
         let mut builder = AsyncSmtpTransport::<Tokio1Executor>::from_url(url)?;
@@ -180,7 +180,7 @@ impl Smtp {
         Self { pauses: &[Duration::ZERO; 4], deferred_pauses: &[Duration::ZERO; 6], ..self }
     }
 
-    fn message(&self, email: &Email, to: &Address) -> std::io::Result<Message> {
+    fn build_message(&self, email: &Email, to: &Address) -> std::io::Result<Message> {
         let to = Mailbox::new(None, to.clone());
         let message = Message::builder().from(self.from.clone()).to(to).subject(&email.subject);
         let message = match &email.dedup_key {
@@ -191,7 +191,7 @@ impl Smtp {
         message.body(email.text.clone()).map_err(|_| permanent_error("the email can't be encoded"))
     }
 
-    /// Keeps trying an email that the server does not accept now. Returns false if too many emails wait already.
+    /// Retries a deferred email in the background. Returns false if too many emails are deferred already.
     fn defer(&self, message: &Message, address: &str) -> bool {
         let Ok(permit) = Arc::clone(&self.deferred).try_acquire_owned() else { return false };
         let (transport, pauses) = (self.transport.clone(), self.deferred_pauses);
@@ -215,8 +215,8 @@ impl Smtp {
 
 /// Parses an address without a display name, as accounts have them. The domain is written in ASCII, which every mail
 /// server accepts.
-fn address(text: &str) -> Option<Address> {
-    // Accounts could once be made with brackets around the address.
+fn parse_address(text: &str) -> Option<Address> {
+    // Older accounts may have angle brackets around their address.
     let bare = text.strip_prefix('<').and_then(|rest| rest.strip_suffix('>')).unwrap_or(text);
     let address: Address = bare.parse().ok()?;
     let domain = idna::domain_to_ascii(address.domain()).ok()?;
@@ -247,9 +247,9 @@ fn user_of(url: &str) -> String {
 impl Mailer for Smtp {
     fn send(&self, email: Email) -> BoxFuture<'_, std::io::Result<()>> {
         Box::pin(async move {
-            let to =
-                address(&email.to).ok_or_else(|| permanent_error("invalid recipient address"))?;
-            let message = self.message(&email, &to)?;
+            let to = parse_address(&email.to)
+                .ok_or_else(|| permanent_error("invalid recipient address"))?;
+            let message = self.build_message(&email, &to)?;
             let mut pauses = self.pauses.iter();
             loop {
                 let failure = match try_once(&self.transport, &message, to.as_ref()).await {
@@ -296,7 +296,7 @@ mod tests {
 
     #[test]
     fn recipient_is_parsed_as_a_bare_ascii_address() {
-        let read = |text| address(text).map(|address| address.to_string());
+        let read = |text| parse_address(text).map(|address| address.to_string());
         assert_eq!(read("ann@example.org").as_deref(), Some("ann@example.org"));
         assert_eq!(read("<ann@example.org>").as_deref(), Some("ann@example.org"));
         assert_eq!(read("ann@bücher.example").as_deref(), Some("ann@xn--bcher-kva.example"));

@@ -54,7 +54,7 @@ impl Language {
         }
     }
 
-    /// `de-AT` is German.
+    /// Parses a language tag and ignores its region: `de-AT` is German.
     pub fn parse(tag: &str) -> Option<Self> {
         let main = tag.trim().split(['-', ';']).next()?;
         Self::ALL.into_iter().find(|it| it.tag().eq_ignore_ascii_case(main))
@@ -126,14 +126,14 @@ pub fn fill(text: &str, values: &[&dyn Display]) -> String {
     out
 }
 
-/// Returns the reason for a refusal, for the reader of a page. Details are in English, and more exact than any
-/// translation; in other languages each code has one sentence.
+/// Returns the reason for a refusal in the reader's language. English readers get `detail`, which is the most exact.
+/// Others get the translation of `detail` if there is one, or else the general sentence for `code`.
 pub fn refusal(code: ErrorCode, detail: &str) -> String {
     let sentence = || lookup(code.as_str()).map(|sentence| fill(sentence, &[&detail]));
     lookup(detail).map(str::to_owned).or_else(sentence).unwrap_or_else(|| detail.to_owned())
 }
 
-/// `12,851` in English, `12.851` in German.
+/// Formats a number with thousands separators: `12,851` in English, `12.851` in German.
 pub fn number(value: impl Into<u64>) -> String {
     let digits = value.into().to_string();
     let mark = match Language::current() {
@@ -150,7 +150,7 @@ pub fn number(value: impl Into<u64>) -> String {
     out
 }
 
-/// The digits `9.975` as they are, and `9,975` in German.
+/// Localises the decimal point: `9.975` stays as it is in English, and becomes `9,975` in German.
 pub fn decimal(digits: &str) -> String {
     match Language::current() {
         Language::English => digits.to_owned(),

@@ -8,12 +8,12 @@ use super::*;
 
 type Table = BTreeMap<String, String>;
 
-fn table(path: &str) -> Table {
+fn read_table(path: &str) -> Table {
     serde_json::from_str(&fs::read_to_string(path).unwrap()).unwrap()
 }
 
 /// Returns the names and contents of the files below `folder` with this ending.
-fn sources(folder: &str, end: &str) -> Vec<(String, String)> {
+fn read_sources(folder: &str, end: &str) -> Vec<(String, String)> {
     fn walk(folder: &Path, end: &str, found: &mut Vec<(String, String)>) {
         for entry in fs::read_dir(folder).unwrap() {
             let path = entry.unwrap().path();
@@ -31,8 +31,8 @@ fn sources(folder: &str, end: &str) -> Vec<(String, String)> {
     found
 }
 
-/// Returns the value of a literal, and the code after it. `code` begins behind its first quotation mark.
-fn literal(code: &str) -> Option<(String, &str)> {
+/// Returns the value of a string literal, and the code after it. `code` begins after the opening quote.
+fn parse_literal(code: &str) -> Option<(String, &str)> {
     let mut text = String::new();
     let mut characters = code.char_indices();
     while let Some((at, character)) = characters.next() {
@@ -43,7 +43,7 @@ fn literal(code: &str) -> Option<(String, &str)> {
                 // The text continues on the next line, without its indentation.
                 '\n' => {
                     let rest = &code[at + 2..];
-                    let (more, after) = literal(rest.trim_start())?;
+                    let (more, after) = parse_literal(rest.trim_start())?;
                     return Some((text + &more, after));
                 }
                 other => text.push(other),
@@ -55,7 +55,7 @@ fn literal(code: &str) -> Option<(String, &str)> {
 }
 
 /// Returns all string literals that follow one of `openings`.
-fn texts(code: &str, openings: &[&str]) -> BTreeSet<String> {
+fn literals_after(code: &str, openings: &[&str]) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     for opening in openings {
         for (at, _) in code.match_indices(opening) {
@@ -64,14 +64,14 @@ fn texts(code: &str, openings: &[&str]) -> BTreeSet<String> {
             if before.is_some_and(|it| it.is_alphanumeric() || it == '_' || it == '.') {
                 continue;
             }
-            found.extend(rest.strip_prefix('"').and_then(literal).map(|(text, _)| text));
+            found.extend(rest.strip_prefix('"').and_then(parse_literal).map(|(text, _)| text));
         }
     }
     found
 }
 
 /// Returns both forms of plurals: the literals after the first argument of `call`.
-fn plurals(code: &str, call: &str) -> BTreeSet<String> {
+fn plural_literals(code: &str, call: &str) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     for (at, _) in code.match_indices(call) {
         let (mut rest, mut depth) = (&code[at + call.len()..], 0);
@@ -86,11 +86,11 @@ fn plurals(code: &str, call: &str) -> BTreeSet<String> {
                 _ => {}
             }
         }
-        let Some((one, after)) = rest.trim_start().strip_prefix('"').and_then(literal) else {
+        let Some((one, after)) = rest.trim_start().strip_prefix('"').and_then(parse_literal) else {
             continue;
         };
         let others = after.trim_start().strip_prefix(',').map(str::trim_start);
-        let others = others.and_then(|it| it.strip_prefix('"')).and_then(literal);
+        let others = others.and_then(|it| it.strip_prefix('"')).and_then(parse_literal);
         found.insert(others.map_or_else(|| format!("{one}s"), |(others, _)| others));
         found.insert(one);
     }
@@ -104,21 +104,21 @@ fn placeholders(text: &str) -> BTreeSet<&str> {
 
 fn script_texts() -> BTreeSet<String> {
     let mut used = BTreeSet::new();
-    for (_, code) in sources("../shop/web", ".js") {
-        used.extend(texts(&code, &["t("]));
-        // `t(kind ? "one" : "other")`
+    for (_, code) in read_sources("../shop/web", ".js") {
+        used.extend(literals_after(&code, &["t("]));
+        // Finds both texts of calls such as `t(kind ? "one" : "other")`.
         for (at, _) in code.match_indices(" ? \"") {
             let line = code[..at].rsplit(['\n', '(']).next().unwrap_or("");
             let call = code[..at - line.len()].strip_suffix("t(");
-            // After a comma, this is a value for a placeholder.
+            // After a comma, the conditional is a placeholder's value, not the text to translate.
             if line.contains(',') || !call.is_some_and(|it| it.ends_with([' ', '(', '[', '{'])) {
                 continue;
             }
-            let (one, rest) = literal(&code[at + 4..]).unwrap();
-            let other = rest.trim_start().strip_prefix(": \"").and_then(literal);
+            let (one, rest) = parse_literal(&code[at + 4..]).unwrap();
+            let other = rest.trim_start().strip_prefix(": \"").and_then(parse_literal);
             used.extend([one, other.expect("two texts").0]);
         }
-        used.extend(plurals(&code, "count("));
+        used.extend(plural_literals(&code, "count("));
     }
     used.retain(|text| text.chars().any(char::is_alphabetic));
     used
@@ -126,16 +126,19 @@ fn script_texts() -> BTreeSet<String> {
 
 fn server_texts() -> BTreeSet<String> {
     let mut used = BTreeSet::new();
-    for (_, code) in sources("..", ".rs").into_iter().filter(|(name, _)| name.contains("/src/")) {
-        used.extend(texts(&code, &["t!("]));
-        used.extend(plurals(&code, "many!("));
+    for (_, code) in
+        read_sources("..", ".rs").into_iter().filter(|(name, _)| name.contains("/src/"))
+    {
+        used.extend(literals_after(&code, &["t!("]));
+        used.extend(plural_literals(&code, "many!("));
     }
     used
 }
 
 #[test]
 fn every_text_has_a_translation() {
-    let (own, shared) = (table("src/i18n/german.json"), table("../shop/web/shared/german.json"));
+    let (own, shared) =
+        (read_table("src/i18n/german.json"), read_table("../shop/web/shared/german.json"));
     let (scripts, server) = (script_texts(), server_texts());
     let codes: BTreeSet<String> =
         ErrorCode::ALL.iter().map(|code| code.as_str().to_owned()).collect();
@@ -176,7 +179,7 @@ const UNTRANSLATED: &[&str] = &[
 #[test]
 fn pages_contain_no_untranslated_text() {
     let mut own = Vec::new();
-    for (name, code) in sources("../shop/src", ".rs") {
+    for (name, code) in read_sources("../shop/src", ".rs") {
         // The API reference is in English, like the API. The module `web` serves files, and renders no page.
         if name.ends_with("reference.rs") || name.contains("/src/web") {
             continue;
@@ -188,7 +191,7 @@ fn pages_contain_no_untranslated_text() {
         let mut rest = code.as_str();
         while let Some(at) = rest.find('"') {
             let before = rest[..at].trim_end();
-            let Some((text, after)) = literal(&rest[at + 1..]) else { break };
+            let Some((text, after)) = parse_literal(&rest[at + 1..]) else { break };
             let is_translated =
                 before.ends_with("t!(") || is_plural(before) || before.ends_with("reason =");
             let mut words = text.split(|it: char| !it.is_alphabetic() && it != '\'');
@@ -199,7 +202,8 @@ fn pages_contain_no_untranslated_text() {
             });
             let is_sentence =
                 text.trim().contains(' ') && !text.contains(['{', '=', ';', ':', '/']);
-            // Pages translate the code of a problem, and logs are for operators.
+            // Problems and log lines may stay English: pages translate a problem by its code, and logs are for
+            // operators.
             let statement = before.rsplit([';', '{', '}']).next().unwrap_or("");
             let is_known = UNTRANSLATED.iter().any(|it| text.contains(it))
                 || ["Problem::", "tracing::"].iter().any(|it| statement.contains(it));

@@ -15,7 +15,7 @@ fn is_public(address: IpAddr) -> bool {
         IpAddr::V4(it) => {
             let [a, b, c, _] = it.octets();
             let is_local = it.is_private() || it.is_loopback() || it.is_link_local() || a == 0;
-            // Ranges that a provider's customers share, and those for protocols and benchmarks.
+            // Carrier-grade NAT, IETF protocol assignments, and benchmarking.
             let is_special = (a == 100 && b & 0xc0 == 64)
                 || (a, b, c) == (192, 0, 0)
                 || (a == 198 && b & 0xfe == 18);
@@ -23,7 +23,7 @@ fn is_public(address: IpAddr) -> bool {
         }
         IpAddr::V6(it) => {
             let [a, b, ..] = it.segments();
-            // Some of these tunnel to IPv4 addresses, others are for documentation.
+            // 6to4, protocol assignments such as Teredo (both can tunnel to IPv4), and documentation ranges.
             let is_special =
                 a == 0x2002 || a == 0x3fff || (a == 0x2001 && (b < 0x200 || b == 0xdb8));
             a & 0xe000 == 0x2000 && !is_special
@@ -31,13 +31,13 @@ fn is_public(address: IpAddr) -> bool {
     }
 }
 
-/// Returns false if the host is an IP address that may not be called. Names are looked up later.
+/// Returns false if the host is a non-public IP address. Host names pass here; [`Resolver`] checks them.
 pub(super) fn may_be_public(host: &str) -> bool {
     let host = host.trim_matches(['[', ']']);
     host.parse().ok().is_none_or(is_public)
 }
 
-/// Looks names up.
+/// A DNS resolver that drops non-public addresses if `public_only` is set.
 #[derive(Clone, Debug)]
 pub(super) struct Resolver {
     system: GaiResolver,

@@ -10,7 +10,7 @@ pub struct Sms {
     /// Phone number with `+` and the country code, without spaces.
     pub to: String,
     pub text: String,
-    /// End of the message. No other message to this number ends like it, so it shows if the message was sent.
+    /// The link that ends the message. It is unique per phone number, so it identifies a message that was already sent.
     pub link: String,
 }
 
@@ -34,16 +34,16 @@ pub enum Error {
 }
 
 pub trait SmsSender: Send + Sync + std::fmt::Debug {
-    /// Sends the message, unless it was sent before: so it is safe to call this again at any time.
+    /// Sends the message unless it was sent before, so the call is safe to retry at any time.
     fn send(&self, text: Sms) -> BoxFuture<'_, Result<(), Error>>;
 }
 
-/// Returns the number in the format for sending, if it has a country code.
+/// Returns a phone number in E.164 format; `None` if it has no country code or an invalid length.
 pub fn to_e164(phone: &str) -> Option<String> {
     let phone = phone.trim();
     let rest = phone.strip_prefix('+').or_else(|| phone.strip_prefix("00"))?;
     let digits: String = rest.chars().filter(char::is_ascii_digit).collect();
-    // E.164: fifteen digits at most, and no country begins with 0.
+    // E.164 allows at most fifteen digits, and no country code begins with 0.
     let fits = (7..=15).contains(&digits.len()) && !digits.starts_with('0');
     fits.then(|| format!("+{digits}"))
 }

@@ -1,8 +1,8 @@
 //! Sends SMS messages by Twilio, or by a service with the same API.
 //!
-//! Twilio has no idempotency keys. So before a message is sent, even for the first time, the messages that the number
-//! got are read: one that was accepted while its answer was lost, or that was sent by another server that died since,
-//! is recognised by its end. The daily limit of a number applies over all servers.
+//! Twilio has no idempotency keys, so every attempt, even the first, begins by listing the recent messages to the
+//! number. A message that was sent already is recognised by the link at its end. That covers a lost response, and a
+//! server that died after sending. The same list enforces the number's daily limit across all servers.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ pub struct Config {
     /// Twilio's id of the account, which is also the user name.
     pub account: String,
     pub token: Secret,
-    /// A number, a name, or a messaging service.
+    /// The sender: a phone number, a name, or the id of a messaging service.
     pub from: String,
 }
 
@@ -49,7 +49,7 @@ pub struct Twilio {
     messages: String,
     authorization: Secret,
     from: String,
-    /// Prefixes of the numbers that get messages; empty: all do.
+    /// Prefixes of the phone numbers that may get messages; empty means all numbers.
     countries: Vec<String>,
     pauses: &'static [Duration],
 }
@@ -84,7 +84,7 @@ struct ErrorBody {
 }
 
 impl Twilio {
-    /// Fails if TLS is wanted and this machine has no root certificates.
+    /// Creates a sender. Fails if the URL uses HTTPS and this machine has no root certificates.
     pub fn new(config: Config) -> std::io::Result<Self> {
         let Config { url, account, token, from } = config;
         let base = url.trim_end_matches('/');
@@ -99,7 +99,7 @@ impl Twilio {
         })
     }
 
-    /// Sends only to numbers that begin with one of these, such as `+46`: some countries are expensive.
+    /// Restricts sending to numbers with one of these prefixes, such as `+46`, since some countries are expensive.
     #[must_use]
     pub fn with_countries(self, countries: Vec<String>) -> Self {
         Self { countries, ..self }
@@ -129,7 +129,7 @@ impl Twilio {
         if status.is_success() {
             return Ok((status, body));
         }
-        // Only the code of the error: its text may contain the phone number.
+        // Only the error's code is kept, since its text may contain the phone number.
         let error_body: ErrorBody = serde_json::from_slice(&body).unwrap_or_default();
         let summary = format!("{}, code {}", status.as_u16(), error_body.code.unwrap_or(0));
         let is_about_us = [
@@ -138,7 +138,7 @@ impl Twilio {
             StatusCode::REQUEST_TIMEOUT,
             StatusCode::TOO_MANY_REQUESTS,
         ];
-        // Messages are not lost because of a wrong token: they are sent once it is corrected.
+        // Errors about our account or rate are temporary, so messages are still sent once a wrong token is corrected.
         Err(if status.is_client_error() && !is_about_us.contains(&status) {
             Error::Refused(summary)
         } else {
@@ -146,7 +146,7 @@ impl Twilio {
         })
     }
 
-    /// Returns true if the number has got it. Fails if the number has reached its daily limit.
+    /// Returns true if this message was sent already. Otherwise fails if the number has reached its daily limit.
     async fn was_sent(&self, sms: &Sms) -> Result<bool, Error> {
         let query = form_urlencoded::Serializer::new(String::new())
             .append_pair("To", &sms.to)

@@ -15,12 +15,12 @@ use subsetter::GlyphRemapper;
 use super::fonts::{self, FaceNo, is_hidden};
 use super::typeset::{Glyph, Line, Typesetter};
 
-/// Width of the outline that makes letters bold, as a part of the font size.
+/// Width of the outline that makes letters bold, as a fraction of the font size.
 const OUTLINE: f32 = 0.03;
 const IDENTITY: SystemInfo<'static> =
     SystemInfo { registry: Str(b"Adobe"), ordering: Str(b"Identity"), supplement: 0 };
 
-/// Pages of one size. Places are in points of 1/72 inch, from the lower left.
+/// A PDF document whose pages all have one size. Coordinates are in points (1/72 inch), from the lower left.
 #[expect(missing_debug_implementations, reason = "the PDF writer's types have no Debug")]
 pub struct Document {
     width: f32,
@@ -45,11 +45,11 @@ impl Page {
 /// An element of a page, as screen readers see it.
 enum Part {
     Text,
-    /// With a description for readers who can't see the picture.
+    /// A picture, with a description for readers who can't see it.
     Picture(String),
 }
 
-/// Used glyphs of a font, by their new numbers: their widths, and the text that each stands for.
+/// The glyphs of a font that the document uses. Widths and source texts are indexed by a glyph's id in the subset.
 struct UsedGlyphs {
     glyphs: GlyphRemapper,
     widths: Vec<f32>,
@@ -64,7 +64,7 @@ impl Default for UsedGlyphs {
 }
 
 impl UsedGlyphs {
-    /// Returns the new number of a glyph, and true if the glyph stands for exactly this text.
+    /// Adds a glyph to the subset. Returns its id there, and whether that id maps back to exactly `text`.
     fn add_glyph(&mut self, glyph: &Glyph, text: String) -> (u16, bool) {
         let id = self.glyphs.remap(glyph.id);
         let known = self.texts.get(usize::from(id));
@@ -98,10 +98,10 @@ impl Document {
         measure: f32,
         lines_max: usize,
     ) -> Vec<Line> {
-        self.setter.set(text, bold, measure / size, lines_max)
+        self.setter.typeset(text, bold, measure / size, lines_max)
     }
 
-    /// Tags what `write` writes as one paragraph.
+    /// Tags everything that the closure `write` outputs as one paragraph.
     pub fn paragraph(&mut self, write: impl FnOnce(&mut Self)) {
         self.begin_tag(b"P", Part::Text);
         write(self);
@@ -123,14 +123,14 @@ impl Document {
     }
 
     fn begin_tag(&mut self, tag: &'static [u8], part: Part) {
-        let number = number(self.page.parts.len());
+        let number = to_pdf_integer(self.page.parts.len());
         let mut mark = self.page.content.begin_marked_content_with_properties(Name(tag));
         mark.properties().identify(number);
         mark.finish();
         self.page.parts.push(part);
     }
 
-    /// Writes a line from `x` on, at the height `y`. `grey` is 0 for black and 1 for white.
+    /// Writes a line of text that starts at `(x, y)`. `grey` is 0 for black and 1 for white.
     pub fn write(&mut self, line: &Line, size: f32, grey: f32, (x, y): (f32, f32)) {
         let mut is_exact = true;
         let glyphs = line.glyphs.iter().map(|glyph| {
@@ -143,8 +143,8 @@ impl Document {
         });
         let glyphs: Vec<(&Glyph, u16)> = glyphs.collect();
         let content = &mut self.page.content;
-        // PDF readers reorder words of right-to-left scripts themselves, and would reverse text that is in order
-        // already.
+        // Right-to-left lines get no `ActualText`: PDF readers reorder such words themselves, and would reverse text
+        // that is in order already.
         let needs_text = !is_exact && !line.has_rtl;
         if needs_text {
             let mut span = content.begin_marked_content_with_properties(Name(b"Span"));
@@ -164,7 +164,7 @@ impl Document {
                 if outlined { TextRenderingMode::FillStroke } else { TextRenderingMode::Fill };
             content.set_font(Name(font_name(*no).as_bytes()), size).set_text_rendering_mode(mode);
             content.set_text_matrix([1.0, 0.0, 0.0, 1.0, start, y + dy * size]);
-            start += size * show(content, run);
+            start += size * draw_glyphs(content, run);
         }
         content.end_text().restore_state();
         if needs_text {
@@ -185,12 +185,13 @@ impl Document {
         entry.finish();
         pdf.document_info(next.bump()).title(TextStr(title)).producer(TextStr("Rowlock"));
 
-        let fonts = self.used.iter().map(|(no, used)| (*no, embed(&mut pdf, &mut next, *no, used)));
+        let fonts =
+            self.used.iter().map(|(no, used)| (*no, embed_font(&mut pdf, &mut next, *no, used)));
         let fonts: Vec<(FaceNo, Ref)> = fonts.collect();
         let pages: Vec<Ref> = self.done.iter().map(|_| next.bump()).collect();
         let mut all = pdf.pages(tree);
         all.media_box(Rect::new(0.0, 0.0, self.width, self.height));
-        all.kids(pages.iter().copied()).count(number(pages.len()));
+        all.kids(pages.iter().copied()).count(to_pdf_integer(pages.len()));
         let mut resources = all.resources();
         let mut named = resources.fonts();
         for (no, font) in fonts {
@@ -203,7 +204,7 @@ impl Document {
         let (mut parts, mut parents) = (Vec::new(), Vec::new());
         for (place, (page, id)) in self.done.into_iter().zip(pages).enumerate() {
             let content = next.bump();
-            pdf.page(id).parent(tree).contents(content).struct_parents(number(place));
+            pdf.page(id).parent(tree).contents(content).struct_parents(to_pdf_integer(place));
             pdf.stream(content, &page.content.finish());
             let first = parts.len();
             for (place, part) in page.parts.iter().enumerate() {
@@ -218,7 +219,7 @@ impl Document {
                         element.kind(StructRole::Figure).alt(TextStr(words));
                     }
                 }
-                element.children().marked_content_id(number(place));
+                element.children().marked_content_id(to_pdf_integer(place));
                 parts.push(part_id);
             }
             let its = next.bump();
@@ -234,11 +235,11 @@ impl Document {
         children.finish();
         element.finish();
         let mut structure = pdf.indirect(root).start::<StructTreeRoot<'_>>();
-        structure.child(whole).parent_tree_next_key(number(parents.len()));
+        structure.child(whole).parent_tree_next_key(to_pdf_integer(parents.len()));
         let mut parent_tree = structure.parent_tree();
         let mut numbers = parent_tree.nums();
         for (place, parent) in parents.into_iter().enumerate() {
-            numbers.insert(number(place), parent);
+            numbers.insert(to_pdf_integer(place), parent);
         }
         numbers.finish();
         parent_tree.finish();
@@ -247,7 +248,7 @@ impl Document {
     }
 }
 
-fn number(count: usize) -> i32 {
+fn to_pdf_integer(count: usize) -> i32 {
     i32::try_from(count).unwrap_or(i32::MAX)
 }
 
@@ -255,8 +256,8 @@ fn font_name(no: FaceNo) -> String {
     format!("F{no}")
 }
 
-/// Shows glyphs of one font, and returns their total width, in font sizes.
-fn show(content: &mut Content, glyphs: &[(&Glyph, u16)]) -> f32 {
+/// Draws glyphs of one font, and returns their total width as a multiple of the font size.
+fn draw_glyphs(content: &mut Content, glyphs: &[(&Glyph, u16)]) -> f32 {
     let mut shown = content.show_positioned();
     let mut items = shown.items();
     // `at` is the position of the next glyph if only the font's own widths counted.
@@ -281,14 +282,14 @@ fn show(content: &mut Content, glyphs: &[(&Glyph, u16)]) -> f32 {
     due
 }
 
-/// Writes a font with the glyphs that are used of it.
-fn embed(pdf: &mut Pdf, next: &mut Ref, no: FaceNo, used: &UsedGlyphs) -> Ref {
+/// Embeds the subset of a font that the document uses, and returns its object reference.
+fn embed_font(pdf: &mut Pdf, next: &mut Ref, no: FaceNo, used: &UsedGlyphs) -> Ref {
     const OURS: &str = "the fonts are our own, and tests embed each";
     let face = fonts::face(no);
     let [font, glyphs, descriptor, to_unicode, file] = [(); 5].map(|()| next.bump());
     let bytes = subsetter::subset(face.bytes, 0, &used.glyphs).expect(OURS);
     let cut = FontRef::new(&bytes).expect(OURS);
-    // For fonts with cubic outlines, PDF wants only the table with those.
+    // For fonts with cubic outlines, PDF embeds only the `CFF` table.
     let outlines = cut.table_data(Tag::new(b"CFF "));
     let kind = if outlines.is_some() { CidFontType::Type0 } else { CidFontType::Type2 };
     // Six capitals mark the font as a subset.
@@ -330,7 +331,7 @@ fn embed(pdf: &mut Pdf, next: &mut Ref, no: FaceNo, used: &UsedGlyphs) -> Ref {
             pdf.stream(file, outlines.as_bytes()).pair(Name(b"Subtype"), Name(b"CIDFontType0C"));
         }
         None => {
-            pdf.stream(file, &bytes).pair(Name(b"Length1"), number(bytes.len()));
+            pdf.stream(file, &bytes).pair(Name(b"Length1"), to_pdf_integer(bytes.len()));
         }
     }
 

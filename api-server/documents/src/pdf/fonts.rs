@@ -17,7 +17,7 @@ macro_rules! font {
     };
 }
 
-/// A character is drawn in the first font that has it.
+/// The bundled fonts in fallback order: a character is drawn in the first font that has it.
 static FILES: [File; 13] = [
     ("NotoSans", font!("latin-regular.ttf"), Some(font!("latin-bold.ttf"))),
     ("NotoSansArabic", font!("arabic-regular.ttf"), Some(font!("arabic-bold.ttf"))),
@@ -36,7 +36,7 @@ static FILES: [File; 13] = [
 
 const WHOLE: &str = "a test reads every font that comes with the server";
 
-/// One font. Lengths are parts of the font size.
+/// One font. Its lengths are fractions of the font size.
 pub(super) struct Face {
     pub(super) name: String,
     pub(super) bytes: &'static [u8],
@@ -80,7 +80,7 @@ impl Face {
     }
 }
 
-/// Number of a font in this process.
+/// Index of a font in the list of loaded fonts.
 pub(super) type FaceNo = usize;
 
 struct Faces {
@@ -104,8 +104,8 @@ pub(super) fn face(no: FaceNo) -> &'static Face {
     &FACES.all[no]
 }
 
-/// Returns the font for a character, if there is one. A character that only changes its neighbours gets the font of
-/// the one before it.
+/// Returns the font for a character; `None` if no font has it. A hidden character (see [`is_hidden`]) gets `before`,
+/// the font of the previous character.
 pub(super) fn face_of(character: char, bold: bool, before: Option<FaceNo>) -> Option<FaceNo> {
     if before.is_some() && is_hidden(character) {
         return before;
@@ -115,7 +115,7 @@ pub(super) fn face_of(character: char, bold: bool, before: Option<FaceNo>) -> Op
     its.map(|&(regular, its_bold)| if bold { its_bold } else { regular })
 }
 
-/// Characters that only change what is beside them: joiners, variants, directions.
+/// Returns true for characters that only affect their neighbours: joiners, variation selectors, direction marks.
 pub(super) const fn is_hidden(character: char) -> bool {
     matches!(
         character,

@@ -8,9 +8,9 @@
 //! Owns: fonts, lines, pages, and the structure that screen readers follow. Must not know: what a document is about.
 //!
 //! Invariants:
-//! - No character is printed as another one. If no font has it, its number is printed, such as `[U+1F9FF]`.
+//! - No character is printed as another one. If no font has it, its code point is printed, such as `[U+1F9FF]`.
 //! - Text that is copied, or read aloud, is the text that was given.
-//! - No line is wider than it may be, and what is cut ends in `…`.
+//! - No line exceeds its maximum width, and truncated text ends in `…`.
 
 mod document;
 mod fonts;

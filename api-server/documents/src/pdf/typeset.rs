@@ -13,12 +13,13 @@ use unicode_bidi::{Level, ParagraphBidiInfo};
 
 use super::fonts::{self, FaceNo, is_hidden};
 
-/// Lengths are parts of the font size.
+/// A shaped glyph. Its lengths are fractions of the font size.
 #[derive(Clone, Debug)]
 pub(super) struct Glyph {
     pub(super) face: FaceNo,
     pub(super) id: u16,
-    /// Characters of the line that this glyph stands for. If several glyphs share them, empty for all but one.
+    /// Bytes of the line's text that this glyph stands for. Of several glyphs for the same text, all but one have an
+    /// empty range.
     pub(super) text_range: Range<usize>,
     pub(super) advance: f32,
     pub(super) dx: f32,
@@ -28,12 +29,12 @@ pub(super) struct Glyph {
 #[derive(Clone, Debug)]
 pub struct Line {
     pub text: String,
-    /// From left to right.
+    /// The glyphs in visual order, from left to right.
     pub(super) glyphs: Vec<Glyph>,
     pub(super) bold: bool,
-    /// In font sizes.
+    /// Width as a multiple of the font size.
     pub width: f32,
-    /// Some of it is read from right to left.
+    /// True if the text contains right-to-left characters.
     pub(super) has_rtl: bool,
 }
 
@@ -45,7 +46,7 @@ struct Run {
     glyphs: Vec<Glyph>,
 }
 
-/// Shapes text, and caches the plans for that.
+/// Shapes text, and caches a shaping plan for each font, direction and script.
 #[derive(Default)]
 pub(super) struct Typesetter {
     plans: Vec<(FaceNo, bool, Script, ShapePlan)>,
@@ -53,18 +54,18 @@ pub(super) struct Typesetter {
 
 impl Typesetter {
     /// Breaks text into lines of at most `measure` font sizes. Text that needs more than `lines_max` lines is cut.
-    pub(super) fn set(
+    pub(super) fn typeset(
         &mut self,
         text: &str,
         bold: bool,
         measure: f32,
         lines_max: usize,
     ) -> Vec<Line> {
-        let text = drawable(text);
+        let text = to_printable(text);
         let bidi = ParagraphBidiInfo::new(&text, None);
-        let runs = self.runs(&text, &bidi.levels, bold);
+        let runs = self.shape_runs(&text, &bidi.levels, bold);
         let ranges = break_lines(&text, &runs, measure);
-        let line = |range: &Range<usize>| line(&bidi, &runs, range, bold);
+        let line = |range: &Range<usize>| build_line(&bidi, &runs, range, bold);
         if ranges.len() <= lines_max {
             return ranges.iter().map(line).collect();
         }
@@ -79,7 +80,7 @@ impl Typesetter {
     fn ellipsise(&mut self, text: &str, bold: bool, measure: f32) -> Option<Line> {
         let mut kept = text.trim_end();
         loop {
-            let line = self.set(&format!("{kept}…"), bold, f32::INFINITY, 1).pop()?;
+            let line = self.typeset(&format!("{kept}…"), bold, f32::INFINITY, 1).pop()?;
             if line.width <= measure || kept.is_empty() {
                 return Some(line);
             }
@@ -88,7 +89,7 @@ impl Typesetter {
         }
     }
 
-    fn runs(&mut self, text: &str, levels: &[Level], bold: bool) -> Vec<Run> {
+    fn shape_runs(&mut self, text: &str, levels: &[Level], bold: bool) -> Vec<Run> {
         let mut runs: Vec<Run> = Vec::new();
         for ((at, character), level) in text.char_indices().map(|it| (it, levels[it.0])) {
             let end = at + character.len_utf8();
@@ -152,8 +153,9 @@ impl Typesetter {
     }
 }
 
-/// Text as it can be printed: composed, in one line, and without characters that no font has.
-fn drawable(text: &str) -> String {
+/// Prepares text for printing: normalises it to NFC, collapses whitespace, and replaces each character that no font has
+/// with its code point.
+fn to_printable(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for character in ComposingNormalizerBorrowed::new_nfc().normalize(text).chars() {
         let is_blank = character.is_whitespace() && !matches!(character, '\u{a0}' | '\u{202f}');
@@ -172,7 +174,7 @@ fn drawable(text: &str) -> String {
     out
 }
 
-/// Positions at which lines begin and end.
+/// Breaks text into lines no wider than `measure`, and returns the byte range of each line.
 fn break_lines(text: &str, runs: &[Run], measure: f32) -> Vec<Range<usize>> {
     let mut widths: Vec<Option<f32>> = vec![None; text.len()];
     for glyph in runs.iter().flat_map(|run| &run.glyphs) {
@@ -181,7 +183,7 @@ fn break_lines(text: &str, runs: &[Run], measure: f32) -> Vec<Range<usize>> {
     let characters: Vec<(usize, char)> = text.char_indices().collect();
     let mut lines = Vec::new();
     let (mut first, mut width, mut place) = (0, 0.0, 0);
-    // The last position that allows a break, and the last that fits if none does.
+    // `word` is the last break opportunity. `glyph` is the last glyph boundary, used if a word is wider than a line.
     let (mut word, mut glyph) = (None, None);
     while let Some(&(at, character)) = characters.get(place) {
         if place > first {
@@ -208,8 +210,8 @@ fn break_lines(text: &str, runs: &[Run], measure: f32) -> Vec<Range<usize>> {
     lines
 }
 
-/// True between words, and between characters of scripts without spaces, but not before closing or after opening
-/// punctuation.
+/// Returns true if a line may break between the two characters: between words, or within scripts without spaces, but
+/// there not before closing or after opening punctuation.
 fn may_break(before: char, after: char) -> bool {
     const OPENS: &str = "([{（［｛「『【〈《〔“‘";
     const CLOSES: &str = ")]}）］｝」』】〉》〕”’、。，．・：；！？％ーぁぃぅぇぉっゃゅょァィゥェォッャュョ々…,.:;!?%";
@@ -219,7 +221,12 @@ fn may_break(before: char, after: char) -> bool {
         && (before == ' ' || (is_apart && !OPENS.contains(before) && !CLOSES.contains(after)))
 }
 
-fn line(bidi: &ParagraphBidiInfo<'_>, runs: &[Run], range: &Range<usize>, bold: bool) -> Line {
+fn build_line(
+    bidi: &ParagraphBidiInfo<'_>,
+    runs: &[Run],
+    range: &Range<usize>,
+    bold: bool,
+) -> Line {
     let mut glyphs: Vec<Glyph> = Vec::new();
     let parts = if range.is_empty() { Vec::new() } else { bidi.visual_runs(range.clone()).1 };
     for part in parts {
@@ -248,7 +255,7 @@ mod tests {
     use super::*;
 
     fn lines(text: &str, measure: f32, lines_max: usize) -> Vec<String> {
-        let lines = Typesetter::default().set(text, true, measure, lines_max);
+        let lines = Typesetter::default().typeset(text, true, measure, lines_max);
         assert!(lines.iter().all(|line| line.width <= measure), "{text}");
         lines.into_iter().map(|line| line.text).collect()
     }
@@ -268,19 +275,19 @@ mod tests {
     #[test]
     fn unsupported_character_is_printed_as_its_code_point() {
         assert_eq!(lines("Row 𒀀", 40.0, 1), ["Row [U+12000]"]);
-        // Composed and decomposed letters are one.
+        // A letter with a combining accent is composed into one character.
         assert_eq!(lines("e\u{301}", 40.0, 1), ["é"]);
     }
 
     #[test]
     fn right_to_left_text_is_reordered_and_shaped() {
-        let line = &Typesetter::default().set("قاعة 12", false, 40.0, 1)[0];
+        let line = &Typesetter::default().typeset("قاعة 12", false, 40.0, 1)[0];
         assert!(line.has_rtl);
         let starts: Vec<usize> = line.glyphs.iter().map(|glyph| glyph.text_range.start).collect();
         // The number is at the left, and reads from left to right.
         assert_eq!(starts, [9, 10, 8, 6, 4, 2, 0]);
         // A letter within a word has another form than alone.
-        let alone = &Typesetter::default().set("ع", false, 40.0, 1)[0];
+        let alone = &Typesetter::default().typeset("ع", false, 40.0, 1)[0];
         assert_ne!(line.glyphs[4].id, alone.glyphs[0].id);
     }
 }

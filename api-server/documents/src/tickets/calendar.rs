@@ -1,12 +1,12 @@
 //! A calendar entry for a visit: iCalendar, RFC 5545.
 //!
-//! Calendars replace an older entry by a newer one with the same UID and a higher SEQUENCE. METHOD is left out: it
-//! would be needed in the Content-Type too, and would make the file an invitation.
+//! Calendars replace an older entry by a newer one with the same UID and a higher SEQUENCE. METHOD is left out, since
+//! it would make the file an invitation, and would have to be repeated in the Content-Type.
 
-/// Bytes of a line before it is folded, without its end.
+/// Longest line in bytes, without its CRLF. Longer lines are folded.
 const LINE_BYTES_MAX: usize = 75;
 
-/// Assumed length of an event if nobody has said when it ends. Without an end an entry takes no time in a calendar.
+/// Assumed duration of an event without a known end. Calendars would show an entry without an end as zero-length.
 const DEFAULT_DURATION_MS: u64 = 2 * 60 * 60 * 1_000;
 
 /// One visit to one event.
@@ -19,7 +19,7 @@ pub struct Entry<'a> {
     /// Time at which the event was read.
     pub created_ms: u64,
     pub starts_ms: u64,
-    /// 0: not known.
+    /// Duration of the event; 0 if it is unknown.
     pub duration_ms: u64,
     pub event: &'a str,
     pub venue: &'a str,
@@ -31,23 +31,23 @@ pub struct Entry<'a> {
 
 pub fn ics(visit: &Entry<'_>) -> String {
     let mut out = String::new();
-    let mut line = |name: &str, value: &str| fold(&mut out, &format!("{name}:{value}"));
+    let mut line = |name: &str, value: &str| push_folded_line(&mut out, &format!("{name}:{value}"));
     line("BEGIN", "VCALENDAR");
     line("VERSION", "2.0");
     line("PRODID", "-//Rowlock//Tickets//EN");
     line("BEGIN", "VEVENT");
-    line("UID", &escaped(&visit.uid));
-    line("DTSTAMP", &utc(visit.created_ms));
+    line("UID", &escape_value(&visit.uid));
+    line("DTSTAMP", &format_utc(visit.created_ms));
     // RFC 5545 integers have 31 bits and a sign.
     line("SEQUENCE", &(visit.revision & 0x7fff_ffff).to_string());
-    line("DTSTART", &utc(visit.starts_ms));
+    line("DTSTART", &format_utc(visit.starts_ms));
     let duration_ms = if visit.duration_ms == 0 { DEFAULT_DURATION_MS } else { visit.duration_ms };
-    line("DTEND", &utc(visit.starts_ms.saturating_add(duration_ms)));
-    line("SUMMARY", &escaped(visit.event));
+    line("DTEND", &format_utc(visit.starts_ms.saturating_add(duration_ms)));
+    line("SUMMARY", &escape_value(visit.event));
     let place = [visit.venue, visit.city];
     let place: Vec<_> = place.into_iter().filter(|part| !part.is_empty()).collect();
-    line("LOCATION", &escaped(&place.join(", ")));
-    line("DESCRIPTION", &escaped(&visit.notes.join("\n")));
+    line("LOCATION", &escape_value(&place.join(", ")));
+    line("DESCRIPTION", &escape_value(&visit.notes.join("\n")));
     line("STATUS", if visit.cancelled { "CANCELLED" } else { "CONFIRMED" });
     line("TRANSP", "OPAQUE");
     line("END", "VEVENT");
@@ -55,8 +55,8 @@ pub fn ics(visit: &Entry<'_>) -> String {
     out
 }
 
-/// Removes control characters, which values can't have, and escapes characters with a meaning.
-fn escaped(text: &str) -> String {
+/// Escapes a property value, and removes control characters, which iCalendar forbids.
+fn escape_value(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for character in text.chars() {
         match character {
@@ -69,8 +69,8 @@ fn escaped(text: &str) -> String {
     out
 }
 
-/// Folds a line: it continues on the next one after a space. No character is split.
-fn fold(out: &mut String, line: &str) {
+/// Appends a line to `out`. A long line continues after a line break and a space; no character is split.
+fn push_folded_line(out: &mut String, line: &str) {
     let mut width = 0;
     for character in line.chars() {
         if width + character.len_utf8() > LINE_BYTES_MAX {
@@ -83,8 +83,8 @@ fn fold(out: &mut String, line: &str) {
     out.push_str("\r\n");
 }
 
-/// `20261124T193000Z`.
-fn utc(ms: u64) -> String {
+/// Formats a time as iCalendar UTC: `20261124T193000Z`.
+fn format_utc(ms: u64) -> String {
     let text = api_base::time::rfc3339(ms);
     let whole = text.split('.').next().unwrap_or("").trim_end_matches('Z');
     format!("{}Z", whole.replace(['-', ':'], ""))

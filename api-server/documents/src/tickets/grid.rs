@@ -20,8 +20,8 @@ impl Grid {
         Ok(Self { side, dark })
     }
 
-    /// Runs of dark squares: row, first column, length. A run is drawn as one, so that no hairline
-    /// shows between its squares.
+    /// Returns the horizontal runs of dark squares as (row, first column, length). Each run is drawn as one rectangle,
+    /// so that no hairline shows between its squares.
     pub(crate) fn runs(&self) -> Vec<(usize, usize, usize)> {
         let mut runs = Vec::new();
         for (row, squares) in self.dark.chunks(self.side.max(1)).enumerate() {
@@ -49,7 +49,7 @@ mod tests {
             drawn[row * grid.side + column..][..length].fill(true);
         }
         assert_eq!(drawn, grid.dark);
-        // The upper side of the first of the three corners.
+        // The first run is the top edge of the upper left finder pattern.
         assert_eq!(grid.runs()[0], (0, 0, 7));
     }
 }

@@ -78,20 +78,21 @@ static OTHERS: [Layout; 13] = [
     ]),
 ];
 
-/// Keys that caps lock shifts: none while it is off, otherwise those with letters, or all (Windows in France and
-/// Germany).
+/// The caps lock modes. Each says whether it shifts a key: no key (caps lock is off), letter keys only, or all keys
+/// (Windows in France and Germany).
 static CAPS_LOCK: [fn([char; 2]) -> bool; 3] =
     [|_| false, |letters| letters.iter().all(|letter| letter.is_alphabetic()), |_| true];
 
 impl Layout {
-    /// The characters of each key.
+    /// Returns each key's characters, without and with Shift.
     fn keys(&self) -> impl Iterator<Item = [char; 2]> {
         let [plain, shifted] = self.0;
         plain.chars().zip(shifted.chars()).map(|(plain, shifted)| [plain, shifted])
     }
 
-    /// Returns what a scanner with this layout sent if `computer` turned it into `typed`.
-    fn text(
+    /// Returns the text that a scanner with this layout sent, given that a computer with the layout `computer` received
+    /// it as `typed`.
+    fn recover_text(
         &self,
         computer: &Self,
         typed: &str,
@@ -108,12 +109,12 @@ impl Layout {
     }
 }
 
-/// Returns every text that a scanner may have sent if `typed` came out.
+/// Returns every text that a scanner may have sent, given that the computer received `typed`.
 pub(super) fn candidates(typed: &str) -> impl Iterator<Item = String> {
     let others = OTHERS.iter().flat_map(|other| [(&US, other), (other, &US)]);
     let pairs = std::iter::once((&US, &US)).chain(others);
     pairs.flat_map(move |(scanner, computer)| {
-        CAPS_LOCK.iter().filter_map(move |&caps| scanner.text(computer, typed, caps))
+        CAPS_LOCK.iter().filter_map(move |&caps| scanner.recover_text(computer, typed, caps))
     })
 }
 

@@ -40,15 +40,15 @@ pub struct Payload {
     pub ticket: TicketId,
     pub event: EventId,
     pub seat: u32,
-    /// Number of times that the ticket was transferred: codes from before are no longer valid.
+    /// Number of times that the ticket was transferred. Codes with a lower version are no longer valid.
     pub version: u32,
-    /// Paid in test mode: doors of a shop that takes real money refuse it.
+    /// True if the ticket was paid in test mode. A shop that takes real money refuses such tickets at the door.
     pub test: bool,
 }
 
 type Kid = [u8; 8];
 
-/// Signs the codes of tickets, and reads codes that it or its older keys have signed.
+/// Signs ticket codes, and verifies codes that were signed with the current key or an older one.
 pub struct Signer {
     key: SigningKey,
     kid: Kid,
@@ -74,7 +74,7 @@ impl Signer {
         Self { kid: signing_keys::id(&key), key, public }
     }
 
-    /// The text of the ticket's code.
+    /// Returns the signed code for `contents`, as the text of a QR code.
     pub fn code(&self, contents: &Payload) -> String {
         let mut payload = Vec::with_capacity(PAYLOAD_BYTES + VERSION_BYTES);
         payload.extend_from_slice(&contents.ticket.to_bytes());
@@ -107,7 +107,7 @@ impl Signer {
         read(code, key)
     }
 
-    /// The code as a picture: `data:image/png;base64,…`.
+    /// Returns the ticket's QR code as a data URL: `data:image/png;base64,…`.
     pub fn png_data_url(&self, contents: &Payload) -> String {
         match png(&self.code(contents)) {
             Ok(bytes) => format!("data:image/png;base64,{}", STANDARD.encode(bytes)),
@@ -122,7 +122,7 @@ impl Signer {
         self.key.verifying_key()
     }
 
-    /// Returns the public keys with which a door can check codes by itself, as RFC 7517 and RFC 8037 write them.
+    /// Returns the public keys as a JSON Web Key Set (RFC 7517 and RFC 8037), so that doors can check codes offline.
     pub fn jwks(&self) -> Value {
         let key =
             |(kid, key): &(Kid, VerifyingKey)| signing_keys::jwk(&hex::encode(kid), key.as_bytes());
@@ -138,12 +138,12 @@ pub enum RenderError {
     Png(#[from] ::png::EncodingError),
 }
 
-/// A code as a PNG.
+/// Renders a ticket's code as a QR code in PNG format.
 pub fn png(code: &str) -> Result<Vec<u8>, RenderError> {
     Ok(picture::png(&Grid::of(code)?)?)
 }
 
-/// A code as an SVG.
+/// Renders a ticket's code as a QR code in SVG format.
 pub fn svg(code: &str) -> Result<String, RenderError> {
     Ok(picture::svg(&Grid::of(code)?))
 }
@@ -166,7 +166,7 @@ fn key_id_of(code: &str) -> Option<Kid> {
     payload.get(37..PAYLOAD_BYTES)?.try_into().ok()
 }
 
-/// Returns the contents of a code if `key` has signed it, as doors do.
+/// Verifies a code with `key`, as doors do, and returns its contents; `None` if it is invalid.
 pub fn read(code: &str, key: &VerifyingKey) -> Option<Payload> {
     let (signed, signature) = code.rsplit_once('.')?;
     let (head, payload) = signed.split_once('.')?;

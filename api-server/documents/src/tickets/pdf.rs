@@ -1,5 +1,5 @@
-//! Tickets as PDF: one page each, on A4 to print and cut, or as narrow as a phone to show. The code is drawn in lines,
-//! not in pixels.
+//! Tickets as PDF, one page each: A4 for printing, or phone-sized for showing on screen. The QR code is drawn as vector
+//! graphics.
 
 use api_base::i18n::t;
 use pdf_writer::Content;
@@ -25,7 +25,7 @@ impl PageSize {
         }
     }
 
-    /// Width and height in points of 1/72 inch; room around the ticket.
+    /// Returns the page's width, height and margin, in points (1/72 inch).
     const fn size(self) -> (f32, f32, f32) {
         match self {
             Self::A4 => (595.0, 842.0, 48.0),
@@ -48,42 +48,42 @@ pub fn pdf(
         if number > 0 {
             document.new_page();
         }
-        draw(&mut document, ticket, &Grid::of(&ticket.code)?, page_size);
+        draw_ticket(&mut document, ticket, &Grid::of(&ticket.code)?, page_size);
     }
     Ok(document.finish(title))
 }
 
-fn draw(document: &mut Document, ticket: &PrintedTicket, grid: &Grid, page_size: PageSize) {
+fn draw_ticket(document: &mut Document, ticket: &PrintedTicket, grid: &Grid, page_size: PageSize) {
     let (width, height, margin) = page_size.size();
     let inner = margin + 20.0;
     let mut page = Page { document, left: inner, y: height - inner, measure: width - 2.0 * inner };
     if ticket.test {
-        page.test_banner(width, margin);
+        page.draw_test_banner(width, margin);
     }
     page.y -= 4.0;
-    page.text(&ticket.event, (if page_size == PageSize::A4 { 24.0 } else { 17.0 }, true), 4);
+    page.write_text(&ticket.event, (if page_size == PageSize::A4 { 24.0 } else { 17.0 }, true), 4);
     page.y -= 6.0;
-    page.text(&ticket.when, (12.0, false), 1);
-    page.text(&format!("{}, {}", ticket.venue, ticket.city), (12.0, false), 3);
+    page.write_text(&ticket.when, (12.0, false), 1);
+    page.write_text(&format!("{}, {}", ticket.venue, ticket.city), (12.0, false), 3);
     page.y -= 14.0;
     let side = if page_size == PageSize::A4 { 230.0 } else { page.measure.min(206.0) };
-    page.code(grid, side);
+    page.draw_code(grid, side);
     page.y -= 14.0;
-    page.text(&ticket.section, (15.0, true), 2);
+    page.write_text(&ticket.section, (15.0, true), 2);
     if !ticket.row.is_empty() || !ticket.seat.is_empty() {
         // Isolates each name, so that a right-to-left one doesn't reorder the text around it.
         let apart = |name: &str| format!("\u{2068}{name}\u{2069}");
         let place = t!("Row {0} · Seat {1}", apart(&ticket.row), apart(&ticket.seat));
-        page.text(&place, (15.0, true), 3);
+        page.write_text(&place, (15.0, true), 3);
     }
     if !ticket.ticket_type.is_empty() {
-        page.text(&ticket.ticket_type, (12.0, false), 2);
+        page.write_text(&ticket.ticket_type, (12.0, false), 2);
     }
     page.y -= 8.0;
-    page.text(&t!("Booking {0}", ticket.reference), (10.0, false), 1);
-    page.text(&ticket.ticket, (8.0, false), 1);
+    page.write_text(&t!("Booking {0}", ticket.reference), (10.0, false), 1);
+    page.write_text(&ticket.ticket, (8.0, false), 1);
     page.y -= 6.0;
-    page.frame(margin, width, height);
+    page.draw_frame(margin, width, height);
 }
 
 struct Page<'a> {
@@ -96,7 +96,7 @@ struct Page<'a> {
 
 impl Page<'_> {
     /// Writes a text in lines of the page's width. Text beyond `lines_max` lines is cut.
-    fn text(&mut self, text: &str, style: (f32, bool), lines_max: usize) {
+    fn write_text(&mut self, text: &str, style: (f32, bool), lines_max: usize) {
         let size = style.0;
         let lines = self.document.layout_lines(text, style, self.measure, lines_max);
         self.document.paragraph(|document| {
@@ -107,7 +107,7 @@ impl Page<'_> {
         });
     }
 
-    fn code(&mut self, grid: &Grid, side: f32) {
+    fn draw_code(&mut self, grid: &Grid, side: f32) {
         let squares = f32::from(u16::try_from(grid.side + 2 * QUIET).unwrap_or(u16::MAX));
         let square = side / squares;
         let (left, top) = (self.left, self.y);
@@ -123,8 +123,8 @@ impl Page<'_> {
         self.y -= at(grid.side);
     }
 
-    /// Marks a ticket that was paid in test mode, across the top.
-    fn test_banner(&mut self, width: f32, margin: f32) {
+    /// Draws a banner across the top of a ticket that was paid in test mode.
+    fn draw_test_banner(&mut self, width: f32, margin: f32) {
         let size = 12.0;
         self.y -= 4.0;
         let (left, y) = (self.left, self.y);
@@ -147,7 +147,7 @@ impl Page<'_> {
     }
 
     /// Draws a frame around everything that was written.
-    fn frame(&mut self, margin: f32, width: f32, height: f32) {
+    fn draw_frame(&mut self, margin: f32, width: f32, height: f32) {
         let bottom = self.y - 14.0;
         self.document.decoration(|content: &mut Content| {
             content.set_line_width(1.2).set_stroke_gray(INK);

@@ -1,12 +1,12 @@
-//! Texts on a ticket, for all documents that are made of it.
+//! The texts of a ticket, shared by all its formats.
 
 use api_base::i18n::t;
 
-/// One ticket.
+/// The texts that are printed on one ticket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PrintedTicket {
     pub event: String,
-    /// `Tue 24 Nov 2026, 19:30 UTC`.
+    /// Start of the event, such as `Tue 24 Nov 2026, 19:30 UTC`.
     pub when: String,
     pub venue: String,
     pub city: String,
@@ -16,7 +16,7 @@ pub struct PrintedTicket {
     pub seat: String,
     /// Such as `Child`. Empty: the event had no ticket types.
     pub ticket_type: String,
-    /// `BKG-…`
+    /// The booking reference: `BKG-…`.
     pub reference: String,
     pub ticket: String,
     /// Contents of the QR code.
@@ -26,7 +26,7 @@ pub struct PrintedTicket {
 }
 
 impl PrintedTicket {
-    /// `Stalls, row 4, seat 12`.
+    /// Describes the place for people: `Stalls, row 4, seat 12`, or just the section for a place in an area.
     pub fn place(&self) -> String {
         if self.row.is_empty() && self.seat.is_empty() {
             self.section.clone()

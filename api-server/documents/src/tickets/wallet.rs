@@ -1,9 +1,9 @@
 //! Tickets for Google Wallet: a link by which a phone saves the ticket.
 //!
 //! Browsers truncate long links, so a link contains only the ticket's id, signed by the organiser's service account
-//! (RS256). The ticket itself is created at Google beforehand: an event is a class and a ticket an object, with our
-//! own ids after the organiser's issuer number. A ticket that changed hands is another object. If an event was
-//! changed, the next link corrects its class, also on phones that have tickets of it.
+//! (RS256). The ticket itself is created at Google beforehand. There an event is a *class* and a ticket an *object*,
+//! and their ids are the organiser's issuer number followed by our own id. A transferred ticket gets a new object.
+//! After an event has changed, the next link updates its class, and with that the tickets already saved on phones.
 
 use std::collections::HashMap;
 use std::path::Path;
@@ -27,7 +27,7 @@ const API_URL: &str = "https://walletobjects.googleapis.com/walletobjects/v1";
 const SCOPE: &str = "https://www.googleapis.com/auth/wallet_object.issuer";
 const ISSUER_DIGITS_MAX: usize = 32;
 const CALL_TIME_MAX: Duration = Duration::from_secs(7);
-/// Lifetime that is requested for a token, and the time before its end when it is no longer used.
+/// Lifetime to request for an access token, and how long before its expiry the token is replaced.
 const TOKEN_S: u64 = 3_600;
 const TOKEN_SPARE_S: u64 = 60;
 /// Largest number of events whose classes are cached.
@@ -133,20 +133,20 @@ impl Wallet {
         })
     }
 
-    fn signed(&self, claims: &Value) -> Result<String, Error> {
+    fn sign_jwt(&self, claims: &Value) -> Result<String, Error> {
         let header = Header { kid: Some(self.key_id.clone()), ..Header::new(Algorithm::RS256) };
         Ok(jsonwebtoken::encode(&header, claims, &self.key)?)
     }
 
-    /// The link that saves a ticket.
+    /// Creates the ticket at Google, and returns the link that saves it to a wallet.
     pub async fn link(&self, details: &PassDetails<'_>, now_s: u64) -> Result<String, Error> {
-        let class = self.class(details);
-        let object = self.object(details);
+        let class = self.class_json(details);
+        let object = self.object_json(details);
         self.put_class(&class, now_s).await?;
         let made = self.call(Method::POST, "eventTicketObject", "", &object, now_s).await?;
         // With 409 Conflict the object exists already: it was created for an earlier link.
         check_status(&Method::POST, "eventTicketObject", made, &[StatusCode::CONFLICT])?;
-        let token = self.signed(&json!({
+        let token = self.sign_jwt(&json!({
             "iss": self.account,
             "aud": "google",
             "typ": "savetowallet",
@@ -186,7 +186,7 @@ impl Wallet {
         body: &Value,
         now_s: u64,
     ) -> Result<StatusCode, Error> {
-        let token = self.token(now_s).await?;
+        let token = self.access_token(now_s).await?;
         let slash = if id.is_empty() { "" } else { "/" };
         let request = Request::builder()
             .method(method)
@@ -201,15 +201,15 @@ impl Wallet {
         Ok(status)
     }
 
-    /// Returns an access token for Google, by the service account's key (RFC 7523).
-    async fn token(&self, now_s: u64) -> Result<Secret, Error> {
+    /// Returns the cached access token, or fetches a new one with the service account's key (RFC 7523).
+    async fn access_token(&self, now_s: u64) -> Result<Secret, Error> {
         let mut cached = self.token.lock().await;
         if let Some((token, until)) = &*cached
             && Instant::now() < *until
         {
             return Ok(token.clone());
         }
-        let assertion = self.signed(&json!({
+        let assertion = self.sign_jwt(&json!({
             "iss": self.account,
             "scope": SCOPE,
             "aud": self.token_url,
@@ -231,7 +231,7 @@ impl Wallet {
         Ok(token.access_token)
     }
 
-    fn class(&self, details: &PassDetails<'_>) -> Value {
+    fn class_json(&self, details: &PassDetails<'_>) -> Value {
         let printed = details.printed;
         json!({
             "id": format!("{}.{}", self.issuer, details.event),
@@ -243,7 +243,7 @@ impl Wallet {
         })
     }
 
-    fn object(&self, details: &PassDetails<'_>) -> Value {
+    fn object_json(&self, details: &PassDetails<'_>) -> Value {
         let printed = details.printed;
         let mut seat = json!({"section": localized(&printed.section)});
         if !printed.row.is_empty() {

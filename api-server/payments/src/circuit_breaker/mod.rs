@@ -1,5 +1,5 @@
-//! Circuit breaker around a provider: after too many calls without an answer it is not called for a while, and
-//! customers who want to pay are told so at once.
+//! Circuit breaker around a provider. After too many unanswered calls, the provider is not called for a while, and
+//! payments are refused at once instead of timing out.
 
 mod state;
 
@@ -61,8 +61,8 @@ impl CircuitBreaker {
         })
     }
 
-    /// Like `call`, for a search that goes back from the intent `last`. If that intent belongs to another provider,
-    /// this one is not called, so the outcome says nothing about it.
+    /// Like `call`, for a search that goes back from the intent `last`. If that intent belongs to another provider, the
+    /// search makes no request to this one, so it bypasses the breaker.
     fn call_if_owner<'a, T: Send + 'a>(&'a self, last: &str, call: Answer<'a, T>) -> Answer<'a, T> {
         if self.inner.owns(last) { self.call(call) } else { call }
     }

@@ -7,14 +7,14 @@
 
 use std::time::Duration;
 
-/// Calls without an answer, in a row, after which the breaker opens.
+/// Number of consecutive unanswered calls that opens the breaker.
 pub(super) const FAILURES_MAX: u32 = 5;
 pub(super) const OPEN_TIME_MIN: Duration = Duration::from_secs(5);
 pub(super) const OPEN_TIME_MAX: Duration = Duration::from_secs(60);
 /// Time after which a probe without an answer has failed.
 pub(super) const PROBE_TIME_MAX: Duration = Duration::from_secs(15);
 
-/// All times are measured from the same moment, which can be any.
+/// State of the breaker. All times are measured from one arbitrary starting point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Closed {
@@ -25,7 +25,7 @@ enum State {
         /// Duration of the open state.
         time: Duration,
     },
-    /// One call is let through; all others wait for its outcome.
+    /// One call, the probe, is let through; all others are refused until its outcome is known.
     Probing {
         since: Duration,
         time: Duration,
@@ -51,7 +51,7 @@ impl Breaker {
         }
     }
 
-    /// Admits this call, or returns how long to wait. If only one call may be made, this is the one.
+    /// Admits a call, or returns how long to wait. Unless the breaker is closed, an admitted call becomes the probe.
     pub(super) fn admit(&mut self, now: Duration) -> Result<(), Duration> {
         if let Some(wait) = self.retry_after(now) {
             return Err(wait);
@@ -86,7 +86,7 @@ impl Breaker {
                 self.0 = State::Open { until: now + time, time };
                 true
             }
-            // A call from before the breaker opened.
+            // The failed call began before the breaker opened, so it changes nothing.
             State::Open { .. } => false,
         }
     }
@@ -138,7 +138,7 @@ mod tests {
         assert_eq!(breaker.admit(at(105)), Ok(()));
         assert!(breaker.admit(at(105)).is_err(), "a second probe");
         assert!(breaker.record_failure(at(107)));
-        // Twice as long as before.
+        // After a failed probe, the breaker stays open twice as long as before.
         assert_eq!(breaker.retry_after(at(107)), Some(at(10)));
         assert_eq!(breaker.admit(at(117)), Ok(()));
         breaker.record_success();

@@ -35,12 +35,12 @@ struct Related {
     order_id: Option<String>,
 }
 
-/// Returns a webhook without a booking: events of different kinds name it in different places.
-fn intent(id: String) -> ProviderWebhook {
+/// Returns an intent webhook with an empty booking, since each event type names the booking in a different field.
+fn intent_webhook(id: String) -> ProviderWebhook {
     ProviderWebhook::Intent { id, booking: String::new() }
 }
 
-/// `None`: the body is not an event.
+/// Parses a webhook's body; `None` if it is not a PayPal event.
 pub(super) fn parse(body: &[u8]) -> Option<ProviderWebhook> {
     let Event { event_type, resource } = serde_json::from_slice(body).ok()?;
     let related = resource.supplementary_data.and_then(|data| data.related_ids);
@@ -50,14 +50,14 @@ pub(super) fn parse(body: &[u8]) -> Option<ProviderWebhook> {
     };
     let is = |kinds: &[&str]| kinds.iter().any(|kind| event_type.starts_with(kind));
     Some(if is(&["CHECKOUT.ORDER."]) {
-        of(resource.id, intent)
+        of(resource.id, intent_webhook)
     } else if is(&["PAYMENT.CAPTURE.REFUNDED", "PAYMENT.CAPTURE.REVERSED", "PAYMENT.REFUND."]) {
         // A refund names its capture, but not always its order.
         let up = resource.links.iter().find(|link| link.rel == "up");
         let capture = up.and_then(|link| link.href.rsplit('/').next()).map(str::to_owned);
         of(order.or(capture), ProviderWebhook::Refunds)
     } else if is(&["PAYMENT.AUTHORIZATION.", "PAYMENT.CAPTURE."]) {
-        of(order, intent)
+        of(order, intent_webhook)
     } else if is(&["CUSTOMER.DISPUTE."]) {
         of(resource.dispute_id, ProviderWebhook::Dispute)
     } else {
@@ -75,10 +75,10 @@ mod tests {
     fn event_is_parsed_into_the_object_to_fetch() {
         let read = |value: serde_json::Value| parse(value.to_string().as_bytes());
         let approved = json!({"event_type": "CHECKOUT.ORDER.APPROVED", "resource": {"id": "5O1"}});
-        assert_eq!(read(approved), Some(intent("5O1".to_owned())));
+        assert_eq!(read(approved), Some(intent_webhook("5O1".to_owned())));
         let captured = json!({"event_type": "PAYMENT.CAPTURE.COMPLETED", "resource": {"id": "2GG",
             "supplementary_data": {"related_ids": {"order_id": "5O1"}}}});
-        assert_eq!(read(captured), Some(intent("5O1".to_owned())));
+        assert_eq!(read(captured), Some(intent_webhook("5O1".to_owned())));
         let up = json!({"rel": "up", "href": "https://api.paypal.com/v2/payments/captures/0JF"});
         let refunded = json!({"event_type": "PAYMENT.CAPTURE.REFUNDED",
             "resource": {"id": "1Y1", "links": [{"rel": "self", "href": "https://x/1Y1"}, up]}});

@@ -12,7 +12,7 @@
 //! - PayPal forgets an order after some hours if no customer agreed to it. Once the customer's time is over, such an
 //!   order counts as never authorised, unless the log says that it was.
 //! - A refund is searched for by its own name before it is requested, since PayPal forgets request ids.
-//! - Refunds and disputes name their capture, so the order is looked up by that.
+//! - Refunds and disputes name their capture, so their order is looked up by the capture's id.
 
 mod event;
 mod signature;
@@ -44,14 +44,14 @@ use crate::refund_plan::Next;
 
 /// Address of PayPal's API.
 pub const PAYPAL_URL: &str = "https://api-m.paypal.com";
-/// Shorter than the time that the saga gives a provider.
+/// Timeout of a call. It is shorter than the time that the saga gives a provider.
 pub const CALL_TIME_MAX: Duration = Duration::from_secs(7);
 /// Tokens are renewed this long before they expire.
 const TOKEN_SPARE: Duration = Duration::from_secs(60);
 /// Limit of attempts of one booking that `find` reads.
 const ATTEMPTS_MAX: usize = 10;
 const ID_CHARS_MAX: usize = 64;
-/// Certificates that are remembered. PayPal changes its own about once a year.
+/// Largest number of certificate keys that are cached. PayPal changes its certificate about once a year.
 const KEYS_MAX: usize = 8;
 
 #[derive(Clone, Debug)]
@@ -62,7 +62,7 @@ pub struct Config {
     /// Address that PayPal sends the customer back to; the booking is added to it.
     pub return_url: String,
     pub call_time_max: Duration,
-    /// PayPal's id of the webhook that receives webhooks. Empty: their signatures can't be checked, and each is only a
+    /// PayPal's id of our webhook subscription. If it is empty, signatures can't be checked, and each webhook is only a
     /// hint to fetch the order.
     pub webhook_id: String,
 }
@@ -89,7 +89,8 @@ impl PayPal {
         self.keys.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 
-    /// Fetches one of PayPal's certificates, unless it is known. An unreadable one is ignored.
+    /// Fetches one of PayPal's certificates and caches its key, unless it is cached. An unreadable certificate is
+    /// ignored.
     async fn fetch_key(&self, url: &str) -> Result<(), Error> {
         if self.keys().contains_key(url) {
             return Ok(());
@@ -128,12 +129,12 @@ impl PayPal {
         }
     }
 
-    fn request(&self, method: Method, path: &str) -> axum::http::request::Builder {
+    fn request_builder(&self, method: Method, path: &str) -> axum::http::request::Builder {
         let url = format!("{}{path}", self.config.url);
         Request::builder().method(method).uri(url)
     }
 
-    async fn token(&self) -> Result<Secret, Error> {
+    async fn access_token(&self) -> Result<Secret, Error> {
         let mut cached = self.token.lock().await;
         if let Some((token, until)) = &*cached
             && Instant::now() < *until
@@ -143,7 +144,7 @@ impl PayPal {
         let credentials = format!("{}:{}", self.config.client_id, self.config.secret.reveal());
         let credentials = base64::engine::general_purpose::STANDARD.encode(credentials);
         let request = self
-            .request(Method::POST, "/v1/oauth2/token")
+            .request_builder(Method::POST, "/v1/oauth2/token")
             .header(header::AUTHORIZATION, format!("Basic {credentials}"))
             .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
             .body(Full::new(Bytes::from_static(b"grant_type=client_credentials")));
@@ -167,9 +168,9 @@ impl PayPal {
         key: Option<&str>,
         what: &str,
     ) -> Result<T, Error> {
-        let token = self.token().await?;
+        let token = self.access_token().await?;
         let mut request = self
-            .request(method, path)
+            .request_builder(method, path)
             .header(header::AUTHORIZATION, format!("Bearer {}", token.reveal()))
             .header("prefer", "return=representation")
             .header(header::CONTENT_TYPE, "application/json");
@@ -180,30 +181,30 @@ impl PayPal {
         let request = request.body(Full::new(Bytes::from(body)));
         let request = request.map_err(|error| Error::NoResponse(error.to_string()))?;
         let body = self.send(request, what).await?;
-        // An empty body is an answer too.
+        // An empty body is a valid response, and is parsed as JSON `null`.
         let body: &[u8] = if body.is_empty() { b"null" } else { &body };
         serde_json::from_slice(body).map_err(|error| Error::NoResponse(error.to_string()))
     }
 
-    async fn order(&self, id: &str) -> Result<Order, Error> {
+    async fn fetch_order(&self, id: &str) -> Result<Order, Error> {
         let path = format!("/v2/checkout/orders/{}", checked_id(id)?);
         self.call(Method::GET, &path, None, None, id).await
     }
 
     /// Returns an order by its own id, or by that of its capture.
     async fn order_by_any_id(&self, id: &str) -> Result<Order, Error> {
-        match self.order(id).await {
+        match self.fetch_order(id).await {
             Err(Error::NoIntent(_)) => {
                 let path = format!("/v2/payments/captures/{}", checked_id(id)?);
                 let capture: Capture = self.call(Method::GET, &path, None, None, id).await?;
-                self.order(capture.order()).await
+                self.fetch_order(capture.order()).await
             }
             found => found,
         }
     }
 
     async fn authorize(&self, id: &str) -> Result<Intent, Error> {
-        let before = self.order(id).await?.into_intent()?;
+        let before = self.fetch_order(id).await?.into_intent()?;
         if before.state != IntentState::Approved {
             return Ok(before);
         }
@@ -211,9 +212,9 @@ impl PayPal {
         let key = format!("{id}:authorize");
         let done = self.call::<IgnoredAny>(Method::POST, &path, None, Some(&key), id).await;
         match done {
-            Ok(_) => self.order(id).await?.into_intent(),
+            Ok(_) => self.fetch_order(id).await?.into_intent(),
             Err(Error::Refused(reason)) => {
-                let after = self.order(id).await?.into_intent()?;
+                let after = self.fetch_order(id).await?.into_intent()?;
                 let state = match after.state {
                     IntentState::Approved | IntentState::RequiresAction(_) => {
                         IntentState::Refused(reason)
@@ -228,7 +229,7 @@ impl PayPal {
 
     /// Captures or voids an authorisation.
     async fn capture_or_void(&self, id: &str, action: &str) -> Result<Intent, Error> {
-        let order = self.order(id).await?;
+        let order = self.fetch_order(id).await?;
         let authorization = order.authorization().map(|part| part.id.clone());
         let before = order.into_intent()?;
         let authorization = match (&before.state, authorization) {
@@ -240,9 +241,9 @@ impl PayPal {
         let body = json!({});
         let done = self.call::<IgnoredAny>(Method::POST, &path, Some(body), Some(&key), id).await;
         match done {
-            // Returns the order as it is now, whatever was answered.
+            // After a success or a refusal alike, the order is read again for its actual state.
             Ok(_) | Err(Error::Refused(_) | Error::NoIntent(_)) => {
-                self.order(id).await?.into_intent()
+                self.fetch_order(id).await?.into_intent()
             }
             Err(error) => Err(error),
         }
@@ -251,24 +252,24 @@ impl PayPal {
     async fn issue_refund(&self, new: NewRefund) -> Result<String, Error> {
         let mut refused = false;
         loop {
-            let order = self.order(&new.intent).await?;
+            let order = self.fetch_order(&new.intent).await?;
             let capture = order.capture().map(|part| part.id.as_str());
             let capture = capture.ok_or_else(|| Error::Refused("not_captured".to_owned()))?;
             let charge = order.charge();
-            let planned = match charge.next(&new, refused) {
+            let planned = match charge.next_step(&new, refused) {
                 Next::Settle(reference) => return Ok(reference),
                 Next::Wait(refund) => return Err(Error::Pending(refund)),
                 Next::Request(planned) => planned,
             };
             let mut body = json!({"custom_id": new.key});
             if let Some(minor) = planned.amount {
-                body["amount"] = wire::amount(minor, &charge.currency)?;
+                body["amount"] = wire::amount_json(minor, &charge.currency)?;
             }
             let path = format!("/v2/payments/captures/{}/refund", checked_id(capture)?);
             let key = Some(planned.key.as_str());
             let made = self.call::<Part>(Method::POST, &path, Some(body), key, &new.intent).await;
             match made {
-                // The key may belong to an earlier request, for a larger amount.
+                // The refusal may be the replay of an earlier request for a larger amount, so a new key is tried.
                 Err(Error::Refused(_)) if planned.is_remainder && !refused => refused = true,
                 made => return charge.settlement_reference(&new, &made?.entry()),
             }
@@ -276,7 +277,7 @@ impl PayPal {
     }
 }
 
-/// Returns true if it looks like an id of PayPal's, and is safe in a path.
+/// Returns true if `text` looks like a PayPal id, and so is safe in a URL path.
 fn is_id(text: &str) -> bool {
     (1..=ID_CHARS_MAX).contains(&text.len())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
@@ -310,7 +311,7 @@ impl Provider for PayPal {
     }
     fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
         Box::pin(async move {
-            let body = wire::order(&new, &self.config.return_url)?;
+            let body = wire::order_request_body(&new, &self.config.return_url)?;
             let path = "/v2/checkout/orders";
             let made: Order = self.call(Method::POST, path, Some(body), Some(&new.key), "").await?;
             made.into_intent()
@@ -356,7 +357,8 @@ impl Provider for PayPal {
     fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         Box::pin(async move {
             let after = self.capture_or_void(intent, "void").await?;
-            // Nothing is authorised: see the module.
+            // PayPal can't cancel an order that is not authorised, so it just counts as cancelled (see the module's
+            // documentation).
             let state = match after.state {
                 IntentState::Approved
                 | IntentState::RequiresAction(_)
@@ -385,7 +387,7 @@ impl Provider for PayPal {
                 if !self.owns(&next) {
                     break;
                 }
-                let order = match self.order(&next).await {
+                let order = match self.fetch_order(&next).await {
                     Ok(order) => order,
                     Err(Error::NoIntent(_)) => break,
                     Err(error) => return Err(error),

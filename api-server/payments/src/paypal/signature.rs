@@ -4,7 +4,7 @@
 //! PAYPAL-TRANSMISSION-ID | PAYPAL-TRANSMISSION-TIME | id of the webhook | CRC-32 of the body, in decimal digits
 //! ```
 //!
-//! The sender names the certificate, and so chooses the key: it is only ever fetched from PayPal itself.
+//! The sender names the certificate, and so could choose the key. Certificates are therefore fetched only from PayPal.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -20,7 +20,7 @@ use x509_cert::der::Encode as _;
 const HOSTS: [&str; 2] = ["https://api.paypal.com/", "https://api.sandbox.paypal.com/"];
 const PATH: &str = "v1/notifications/certs/";
 
-/// The headers of a webhook, joined by `|` as the route does it.
+/// The signature headers of a webhook. The route passes them as one string, joined by `|`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SignatureHeaders<'a> {
     id: &'a str,
@@ -30,8 +30,8 @@ pub(super) struct SignatureHeaders<'a> {
 }
 
 impl<'a> SignatureHeaders<'a> {
-    /// `None`: the webhook has no signature, or names a certificate that is not PayPal's. `own` is the address at which
-    /// PayPal is called.
+    /// Parses the joined headers; `None` if the webhook has no signature, or names a certificate that is not PayPal's.
+    /// `own` is the configured URL of PayPal's API, which may host certificates too.
     pub(super) fn parse(headers: &'a str, own: &str) -> Option<Self> {
         let mut parts = headers.splitn(4, '|');
         let (id, time, signature) = (parts.next()?, parts.next()?, parts.next()?);
@@ -63,7 +63,7 @@ impl<'a> SignatureHeaders<'a> {
     }
 }
 
-/// Returns the key of a certificate, if it is valid now. The certificates after the first are those of its issuers.
+/// Returns the key of the first certificate in `pem`, if that is valid at `now_s`. The others belong to its issuers.
 pub(super) fn certificate_key(pem: &[u8], now_s: u64) -> Option<PublicKey> {
     let chain = Certificate::load_pem_chain(pem).ok()?;
     let certificate = &chain.first()?.tbs_certificate;

@@ -1,4 +1,4 @@
-//! PayPal's JSON, and what it means here. Pure.
+//! PayPal's JSON types, and their conversion to ours. Pure.
 
 use std::time::Duration;
 
@@ -13,9 +13,9 @@ use crate::provider::{
 use crate::refund_plan::{Charge, Entry};
 use crate::saga::NOT_CHARGEABLE;
 
-/// Currencies with hundredths of which PayPal only takes whole units.
+/// Currencies that have hundredths, but that PayPal accepts only in whole units.
 const WHOLE_ONLY: &[&str] = &["HUF", "TWD"];
-/// Currencies that PayPal takes; some of them from accounts of their country alone.
+/// Currencies that PayPal accepts. Some are available only to accounts in the currency's own country.
 const SUPPORTED: &[&str] = &[
     "AUD", "BRL", "CAD", "CHF", "CNY", "CZK", "DKK", "EUR", "GBP", "HKD", "HUF", "ILS", "INR",
     "JPY", "MXN", "MYR", "NOK", "NZD", "PHP", "PLN", "SEK", "SGD", "THB", "TWD", "USD",
@@ -85,7 +85,7 @@ pub(super) struct Part {
     amount: Amount,
 }
 
-/// A capture that was asked for by its own id.
+/// A capture that was fetched by its own id, to find its order.
 #[derive(Debug, Deserialize)]
 pub(super) struct Capture {
     #[serde(default)]
@@ -139,12 +139,12 @@ struct Decided {
 }
 
 impl WireDispute {
-    /// Returns the disputed capture.
+    /// Returns the id of the disputed capture.
     pub(super) fn capture(&self) -> &str {
         self.disputed_transactions.first().map_or("", |it| it.seller_transaction_id.as_str())
     }
 
-    /// `intent` is the order of the disputed capture.
+    /// Converts PayPal's dispute to ours. `intent` is the id of the disputed capture's order.
     pub(super) fn into_dispute(self, intent: String) -> Dispute {
         // Before a claim, buyer and seller talk to each other, and PayPal withholds nothing.
         let was_claimed = !matches!(self.dispute_life_cycle_stage.as_str(), "" | "INQUIRY");
@@ -188,8 +188,8 @@ struct Detail {
     issue: String,
 }
 
-/// Returns the body of a request for an order. The address that customers come back to names the booking.
-pub(super) fn order(new: &NewIntent, return_url: &str) -> Result<Value, Error> {
+/// Returns the body of a request that creates an order. The booking's id is added to `return_url`.
+pub(super) fn order_request_body(new: &NewIntent, return_url: &str) -> Result<Value, Error> {
     let joint = if return_url.contains('?') { '&' } else { '?' };
     let return_url = format!("{return_url}{joint}booking={}", new.booking);
     Ok(json!({
@@ -197,7 +197,7 @@ pub(super) fn order(new: &NewIntent, return_url: &str) -> Result<Value, Error> {
         "purchase_units": [{
             "reference_id": new.booking,
             "custom_id": format!("{}:{}:{}", new.request, new.fingerprint, new.previous),
-            "amount": amount(new.amount, &new.currency)?,
+            "amount": amount_json(new.amount, &new.currency)?,
         }],
         "payment_source": {"paypal": {"experience_context": {
             "return_url": return_url, "cancel_url": return_url,
@@ -208,7 +208,7 @@ pub(super) fn order(new: &NewIntent, return_url: &str) -> Result<Value, Error> {
     }))
 }
 
-/// The least amount that PayPal moves; all others are multiples of it.
+/// Returns the smallest unit that PayPal accepts, in minor units. Every amount must be a multiple of it.
 pub(super) fn amount_step(currency: &str) -> u64 {
     if WHOLE_ONLY.contains(&currency) { 100 } else { 1 }
 }
@@ -217,8 +217,8 @@ pub(super) fn can_charge(minor: u64, currency: &str) -> bool {
     SUPPORTED.contains(&currency) && minor.is_multiple_of(amount_step(currency))
 }
 
-/// Returns the amount as PayPal writes it. Refused if PayPal can't charge exactly that.
-pub(super) fn amount(minor: u64, currency: &str) -> Result<Value, Error> {
+/// Returns an amount in PayPal's JSON format. Fails with `Refused` if PayPal can't charge exactly that amount.
+pub(super) fn amount_json(minor: u64, currency: &str) -> Result<Value, Error> {
     if !can_charge(minor, currency) {
         return Err(Error::Refused(NOT_CHARGEABLE.to_owned()));
     }
@@ -233,7 +233,7 @@ impl Order {
         self.purchase_units.first()
     }
 
-    /// The authorisation that counts: the last one.
+    /// Returns the order's last authorisation, which is the one that counts.
     pub(super) fn authorization(&self) -> Option<&Part> {
         self.unit()?.payments.authorizations.last()
     }
@@ -307,7 +307,7 @@ impl Order {
         }
     }
 
-    /// `Err` if the status is unknown: then nothing may be concluded.
+    /// Converts the order to an intent. Fails on an unknown status, since nothing may be concluded from it.
     pub(super) fn into_intent(self) -> Result<Intent, Error> {
         let unknown = || Error::NoResponse(format!("unknown status {:?}", self.status));
         let state = self.state().ok_or_else(unknown)?;
@@ -342,10 +342,10 @@ impl Part {
     }
 }
 
-/// The pause after too many calls.
+/// Time to wait after PayPal has limited our rate.
 const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(5);
 
-/// Returns the error that an unsuccessful answer means for a request about `what`.
+/// Converts an unsuccessful response to an error. `what` is the id of the object that the request was about.
 pub(super) fn error_from_response(status: u16, body: &[u8], what: &str) -> Error {
     let problem: Problem = serde_json::from_slice(body).unwrap_or_default();
     // Any other 404 comes from a proxy on the way, which knows nothing of orders.
@@ -432,7 +432,7 @@ mod tests {
 
     #[test]
     fn some_currencies_allow_only_whole_amounts() {
-        let value = |minor, currency| amount(minor, currency).map(|it| it["value"].clone());
+        let value = |minor, currency| amount_json(minor, currency).map(|it| it["value"].clone());
         assert_eq!(value(16_000, "EUR").unwrap(), "160.00");
         assert_eq!(value(16_000, "HUF").unwrap(), "160");
         assert_eq!(value(500, "JPY").unwrap(), "500");

@@ -23,9 +23,9 @@ impl Charge {
         entry
     }
 
-    /// Pays like a provider that does all it is asked for. Returns the name under which the refund is settled.
+    /// Pays like a provider that grants every request. Returns the reference that settles the refund.
     fn pay(&mut self, new: &NewRefund) -> String {
-        match self.next(new, false) {
+        match self.next_step(new, false) {
             Next::Settle(reference) | Next::Wait(reference) => reference,
             Next::Request(ask) => {
                 let left = self.amount - self.refunded();
@@ -36,7 +36,7 @@ impl Charge {
     }
 
     fn refunded(&self) -> u64 {
-        sum(self.refunds.iter())
+        effective_total(self.refunds.iter())
     }
 }
 
@@ -49,7 +49,7 @@ fn manual_refund_is_deducted() {
     assert_eq!(charge.refunded(), 8_000);
     assert_eq!(charge.pay(&refund(1, &amounts)), "re_2");
     assert_eq!(charge.refunded(), 16_000);
-    // Charged too late: everything that is left is refunded, once.
+    // A charge that came too late gets a full refund, which pays nothing here because nothing is left.
     let key = "bkg:pi_1:late".to_owned();
     let late =
         NewRefund { key, amount: None, before: PriorRefunds::default(), ..refund(0, &amounts) };
@@ -79,7 +79,7 @@ fn p6_refunds_mixed_with_manual_refunds_never_exceed_the_decided_amount() {
                 let after = charge.refunded();
                 assert!(after == before || after <= decided, "{order:?} {mix}: {charge:?}");
                 assert!(after.is_multiple_of(amount_step), "{order:?} {mix}: {charge:?}");
-                // Asking again pays nothing, and settles it under the same name.
+                // A repeated request pays nothing, and returns the same reference.
                 assert_eq!((charge.pay(&new), charge.refunded()), (reference, after));
             }
             let payable = decided - decided % amount_step;
@@ -91,7 +91,7 @@ fn p6_refunds_mixed_with_manual_refunds_never_exceed_the_decided_amount() {
 #[test]
 fn remainder_uses_a_new_key_after_the_first_is_refused() {
     let (new, mut charge) = (refund(0, &[8_000]), charge(16_000));
-    let ask = |charge: &Charge, refused| match charge.next(&new, refused) {
+    let ask = |charge: &Charge, refused| match charge.next_step(&new, refused) {
         Next::Request(ask) => (ask.amount, ask.key, ask.is_remainder),
         Next::Settle(name) | Next::Wait(name) => panic!("asked for before, as {name}"),
     };
@@ -145,12 +145,18 @@ fn pending_refund_is_neither_settled_nor_requested_again() {
         refunds,
         lists_chargebacks: false,
     };
-    assert_eq!(charge(vec![entry(true, true)]).next(&new, false), Next::Wait("re_1".to_owned()));
+    assert_eq!(
+        charge(vec![entry(true, true)]).next_step(&new, false),
+        Next::Wait("re_1".to_owned())
+    );
     let made = charge(Vec::new()).settlement_reference(&new, &entry(true, true));
     assert!(matches!(made, Err(Error::Pending(id)) if id == "re_1"));
-    assert_eq!(charge(vec![entry(true, false)]).next(&new, false), Next::Settle("re_1".to_owned()));
+    assert_eq!(
+        charge(vec![entry(true, false)]).next_step(&new, false),
+        Next::Settle("re_1".to_owned())
+    );
     // Stripe gives up after 45 days: then the refund is owed as before.
-    let Next::Request(ask) = charge(vec![entry(false, false)]).next(&new, false) else {
+    let Next::Request(ask) = charge(vec![entry(false, false)]).next_step(&new, false) else {
         panic!("it has to be asked for anew")
     };
     assert_eq!((ask.amount, ask.key.as_str()), (Some(500), "b:refund:0:1"));

@@ -13,7 +13,7 @@ fn intent(state: IntentState) -> Intent {
     }
 }
 
-fn run(seen: Vec<StepResult>) -> (Vec<Step>, Step) {
+fn run_saga(seen: Vec<StepResult>) -> (Vec<Step>, Step) {
     let mut step = Step::Create;
     let mut steps = Vec::new();
     for seen in seen {
@@ -60,7 +60,7 @@ const RESUME_REASONS: [ResumeReason; 3] =
 
 #[test]
 fn successful_charge_ends_paid() {
-    let (_, end) = run(vec![
+    let (_, end) = run_saga(vec![
         StepResult::Intent(intent(IntentState::RequiresConfirmation)),
         StepResult::Attached,
         StepResult::Intent(intent(IntentState::Succeeded)),
@@ -71,7 +71,7 @@ fn successful_charge_ends_paid() {
 
 #[test]
 fn authorised_payment_is_captured_after_its_seats_are_committed() {
-    let (steps, end) = run(vec![
+    let (steps, end) = run_saga(vec![
         StepResult::Intent(intent(IntentState::RequiresConfirmation)),
         StepResult::Attached,
         StepResult::Intent(intent(IntentState::Authorized)),
@@ -140,7 +140,7 @@ fn p6_nothing_is_charged_before_it_is_in_the_log_nor_failed_while_it_may_be_char
 
 #[test]
 fn p6_unanswered_charge_leaves_the_payment_open() {
-    let (_, end) = run(vec![
+    let (_, end) = run_saga(vec![
         StepResult::Intent(intent(IntentState::RequiresConfirmation)),
         StepResult::Attached,
         StepResult::NoProvider,

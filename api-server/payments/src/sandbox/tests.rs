@@ -1,7 +1,7 @@
 use super::*;
 use crate::provider::PriorRefunds;
 
-fn new(key: &str, method: &str) -> NewIntent {
+fn new_intent(key: &str, method: &str) -> NewIntent {
     NewIntent {
         key: key.to_owned(),
         booking: "bkg".to_owned(),
@@ -34,8 +34,8 @@ async fn two_servers_share_one_ledger_and_charge_once() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("ledger.jsonl");
     let (one, two) = (Sandbox::open(&path).unwrap(), Sandbox::open(&path).unwrap());
-    let made = one.create(new("k", "pm_card_visa")).await.unwrap();
-    assert_eq!(two.create(new("k", "pm_card_visa")).await.unwrap(), made);
+    let made = one.create(new_intent("k", "pm_card_visa")).await.unwrap();
+    assert_eq!(two.create(new_intent("k", "pm_card_visa")).await.unwrap(), made);
     let paid = two.confirm(&made.id).await.unwrap();
     assert_eq!(paid.state, IntentState::Succeeded);
     assert_eq!(one.confirm(&made.id).await.unwrap(), paid);
@@ -61,7 +61,7 @@ async fn a_torn_line_is_skipped() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("ledger.jsonl");
     let one = Sandbox::open(&path).unwrap();
-    let made = one.create(new("k", "pm_card_visa_chargeDeclined")).await.unwrap();
+    let made = one.create(new_intent("k", "pm_card_visa_chargeDeclined")).await.unwrap();
     let mut file = OpenOptions::new().append(true).open(&path).unwrap();
     file.write_all(b"{\"op\":\"succeed\",\"inte").unwrap();
     let two = Sandbox::open(&path).unwrap();
@@ -84,10 +84,10 @@ async fn three_d_secure_card_requires_authentication() {
             declined("insufficient_funds"),
         ),
     ] {
-        let made = sandbox.create(new(key, method)).await.unwrap();
+        let made = sandbox.create(new_intent(key, method)).await.unwrap();
         let asked = sandbox.confirm(&made.id).await.unwrap();
         let IntentState::RequiresAction(action) = &asked.state else { panic!("{asked:?}") };
-        // Confirmed again, it asks the same question.
+        // A second confirmation returns the same challenge.
         assert_eq!(sandbox.confirm(&made.id).await.unwrap(), asked);
         let wrong = sandbox.authenticate(&made.id, "guess", true).await;
         assert!(matches!(wrong, Err(Error::NoIntent(_))), "{wrong:?}");
@@ -96,7 +96,7 @@ async fn three_d_secure_card_requires_authentication() {
         assert_eq!(after.state, expected);
         assert_eq!(sandbox.authenticate(&made.id, secret, !done).await.unwrap(), after);
     }
-    let given_up = sandbox.create(new("d", "pm_card_threeDSecure2Required")).await.unwrap();
+    let given_up = sandbox.create(new_intent("d", "pm_card_threeDSecure2Required")).await.unwrap();
     sandbox.confirm(&given_up.id).await.unwrap();
     assert_eq!(sandbox.cancel(&given_up.id).await.unwrap().state, IntentState::Canceled);
 }

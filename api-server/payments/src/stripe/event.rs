@@ -29,7 +29,7 @@ struct Object {
     metadata: BTreeMap<String, String>,
 }
 
-/// `None` if it is not an event of Stripe's.
+/// Parses a webhook's body; `None` if it is not a Stripe event.
 pub(super) fn parse(body: &[u8]) -> Option<ProviderWebhook> {
     let Event { kind, data: Data { mut object } } = serde_json::from_slice(body).ok()?;
     let booking = object.metadata.remove(BOOKING).unwrap_or_default();

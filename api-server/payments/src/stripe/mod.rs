@@ -7,15 +7,15 @@
 //! Differences from what [`Provider`] asks, and what is done about them:
 //! - A declined intent goes back to `requires_payment_method`, and a late call could confirm it again. It therefore
 //!   reads as `Refused`, and the saga cancels it. After that it is `Declined`.
-//! - Keys of requests are kept for only about a day, and not by every double of Stripe: a refund is searched for by
-//!   its own name before it is requested.
+//! - Stripe keeps idempotency keys for only about a day, and some test doubles not at all. So before a refund is
+//!   requested, it is searched for by the key in its metadata.
 //! - Under the same key Stripe repeats an error for a day, without trying again: a refund that was refused is
 //!   requested once an hour under a new key, the same on all servers.
 //! - Stripe allows some 25 calls a second of each kind: calls beyond that are retried with backoff.
 //! - Searching is eventually consistent: each intent names the one before it, and `find` goes back from the last one
 //!   in the log.
 //! - Some currencies are counted in another unit (`units`).
-//! - Cancelling or confirming an intent that has ended is an error: then the intent is read.
+//! - Stripe returns an error when an intent that has ended is cancelled or confirmed. The intent is then read instead.
 
 mod event;
 pub mod signature;
@@ -50,13 +50,13 @@ const SCRIPT_URL: &str = "https://js.stripe.com/basil/stripe.js";
 const SCRIPT_POLICY: &str = "script-src 'self' https://js.stripe.com https://*.js.stripe.com; \
      frame-src https://js.stripe.com https://*.js.stripe.com https://hooks.stripe.com; \
      connect-src 'self' https://api.stripe.com";
-/// Shorter than the time that the saga gives a provider, which is shorter than a route's timeout.
+/// Timeout of a call. It is shorter than the saga's timeout for a provider, which is shorter than a route's.
 pub const CALL_TIME_MAX: Duration = Duration::from_secs(7);
 /// The first pause after Stripe has refused a call with 429. Each further pause is twice as long.
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
 const HOUR_MS: u64 = 60 * 60 * 1000;
-/// No new key is used in this first part of an hour, which is longer than a call takes and than the clocks of servers
-/// differ.
+/// Time at the start of each hour in which no new hourly refund key is used. It exceeds the duration of a call and the
+/// clock skew between servers, so that calls with the previous hour's key have ended.
 const HOUR_BEGIN_MS: u64 = 60 * 1000;
 /// The version of the API whose fields `wire` reads.
 const VERSION: &str = "2025-03-31.basil";
@@ -69,7 +69,7 @@ const METHOD_CHARS_MAX: usize = 255;
 
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// Without a path.
+    /// Base URL of Stripe's API, without a path.
     pub url: String,
     pub key: Secret,
     /// The publishable key. Empty: the shop's own page takes no cards.
@@ -80,7 +80,7 @@ pub struct Config {
     /// bank and back.
     pub return_url: String,
     pub call_time_max: Duration,
-    /// Secrets that its webhooks are signed with: the new one beside the old while they are changed.
+    /// Secrets that Stripe's webhooks are signed with. During a rotation, both the new and the old one are listed.
     pub webhook_secrets: Vec<Secret>,
 }
 
@@ -251,7 +251,7 @@ impl Stripe {
         made.into_intent()
     }
 
-    async fn walk_back(&self, request: &str, last: &str) -> Result<IntentChain, Error> {
+    async fn find_backwards_from(&self, request: &str, last: &str) -> Result<IntentChain, Error> {
         let mut found = Vec::new();
         let mut next = last.to_owned();
         for _ in 0..ATTEMPTS_MAX {
@@ -274,7 +274,7 @@ impl Stripe {
         Ok(IntentChain { intents: found, continues_at: rest })
     }
 
-    async fn refunds_of(&self, intent: &str) -> Result<Vec<Refund>, Error> {
+    async fn fetch_refunds(&self, intent: &str) -> Result<Vec<Refund>, Error> {
         let mut all: Vec<Refund> = Vec::new();
         for _ in 0..PAGES_MAX {
             let mut query =
@@ -293,9 +293,9 @@ impl Stripe {
         Ok(all)
     }
 
-    async fn charge(&self, intent: &str) -> Result<Charge, Error> {
+    async fn fetch_charge(&self, intent: &str) -> Result<Charge, Error> {
         let Intent { amount, currency, .. } = self.get_intent(intent).await?.into_intent()?;
-        let refunds = self.refunds_of(intent).await?.iter().map(Refund::entry).collect();
+        let refunds = self.fetch_refunds(intent).await?.iter().map(Refund::entry).collect();
         let amount_step = units::amount_step(&currency);
         Ok(Charge { amount, currency, amount_step, refunds, lists_chargebacks: false })
     }
@@ -303,8 +303,8 @@ impl Stripe {
     async fn issue_refund(&self, new: NewRefund) -> Result<String, Error> {
         let (mut refused, mut replayed) = (false, false);
         loop {
-            let charge = self.charge(&new.intent).await?;
-            let planned = match charge.next(&new, refused) {
+            let charge = self.fetch_charge(&new.intent).await?;
+            let planned = match charge.next_step(&new, refused) {
                 Next::Settle(reference) => return Ok(reference),
                 Next::Wait(refund) => return Err(Error::Pending(refund)),
                 Next::Request(planned) => planned,
@@ -331,13 +331,13 @@ impl Stripe {
             match made {
                 // The refunds are read again, since this one may have been paid after all.
                 Err(Failed { is_replay: true, .. }) if !replayed => replayed = true,
-                // The key may belong to an earlier request, for a larger amount.
+                // The refusal may be the replay of an earlier request for a larger amount, so a new key is tried.
                 Err(Failed { error: Error::Refused(_), .. })
                     if planned.is_remainder && !refused =>
                 {
                     refused = true;
                 }
-                // A repeated answer must not count as an outage.
+                // A replayed server error must not count as an outage, so it is reported as a refusal.
                 Err(Failed { error: Error::NoResponse(why), is_replay: true }) => {
                     return Err(Error::Refused(why));
                 }
@@ -348,7 +348,7 @@ impl Stripe {
     }
 }
 
-/// Returns an id that is safe in a path.
+/// Returns `text` if it is an id that is safe in a URL path; otherwise fails with `NoIntent`.
 fn checked_id(text: &str) -> Result<&str, Error> {
     let fits = !text.is_empty()
         && text.len() <= METHOD_CHARS_MAX
@@ -419,10 +419,10 @@ impl Provider for Stripe {
         Box::pin(async move { self.get_intent(intent).await?.into_intent() })
     }
     fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
-        Box::pin(async move { Ok(self.walk_back(request, last).await?.intents) })
+        Box::pin(async move { Ok(self.find_backwards_from(request, last).await?.intents) })
     }
     fn find_chain<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, IntentChain> {
-        Box::pin(self.walk_back(request, last))
+        Box::pin(self.find_backwards_from(request, last))
     }
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
         Box::pin(self.issue_refund(new))
@@ -466,7 +466,7 @@ impl Provider for Stripe {
     }
     fn refund_summary<'a>(&'a self, intent: &'a str) -> Answer<'a, RefundSummary> {
         Box::pin(async move {
-            let refunds = self.refunds_of(checked_id(intent)?).await?;
+            let refunds = self.fetch_refunds(checked_id(intent)?).await?;
             let (stand, fail): (Vec<_>, Vec<_>) =
                 refunds.into_iter().partition(Refund::is_effective);
             Ok(RefundSummary {

@@ -28,7 +28,7 @@ pub enum Refused {
     OutsideTolerance,
 }
 
-/// Refuses a webhook unless `header` signs `body` with one of `secrets`, about now.
+/// Refuses a webhook unless `header` signs `body` with one of `secrets`, at a time within [`TOLERANCE_S`] of `now_s`.
 pub fn check(secrets: &[Secret], header: &str, body: &[u8], now_s: u64) -> Result<(), Refused> {
     let mut at = None;
     let mut signatures = Vec::new();
@@ -50,14 +50,14 @@ pub fn check(secrets: &[Secret], header: &str, body: &[u8], now_s: u64) -> Resul
     }
     let signed = secrets.iter().take(SECRETS_MAX).any(|secret| {
         signatures.iter().any(|signature| {
-            // A key may have any length.
+            // HMAC accepts keys of any length, so this does not fail.
             let Ok(mut mac) = Hmac::<Sha256>::new_from_slice(secret.reveal().as_bytes()) else {
                 return false;
             };
             mac.update(at.as_bytes());
             mac.update(b".");
             mac.update(body);
-            // In constant time.
+            // `verify_slice` compares in constant time.
             mac.verify_slice(signature).is_ok()
         })
     });

@@ -1,5 +1,5 @@
-//! Conversion between Stripe's units of money and ours. Mostly it counts in the currency's minor unit, as we do; where
-//! it does not, a charge would be a hundred times too great or too small.
+//! Conversion between Stripe's units of money and ours. Stripe counts most currencies in their minor unit, as we do.
+//! For the others, an unconverted charge would be a hundred times too large or too small.
 
 use crate::provider::Error;
 use crate::saga::NOT_CHARGEABLE;
@@ -11,7 +11,7 @@ const AS_WHOLE: &[&str] = &["MGA"];
 /// Currencies with thousandths, of which the last digit must be zero.
 const TENS_OF_THOUSANDTHS: &[&str] = &["BHD", "JOD", "KWD", "OMR", "TND"];
 
-/// The least amount that Stripe moves, in the minor unit; all others are multiples of it.
+/// Returns the smallest unit that Stripe accepts, in minor units. Every amount must be a multiple of it.
 pub(super) fn amount_step(currency: &str) -> u64 {
     let among = |list: &[&str]| list.contains(&currency);
     if among(AS_WHOLE) {
@@ -23,9 +23,8 @@ pub(super) fn amount_step(currency: &str) -> u64 {
     }
 }
 
-/// Returns the smallest amount that Stripe charges, in the minor unit. Stripe lists these amounts by the currency in
-/// which it pays out, and converts other currencies, where it may refuse slightly more than this. See
-/// https://docs.stripe.com/currencies.
+/// Returns the smallest amount that Stripe charges, in minor units. Stripe's minimums apply to the payout currency; for
+/// a charge that it has to convert, the real minimum may be slightly higher. See https://docs.stripe.com/currencies.
 pub(super) fn minimum(currency: &str) -> u64 {
     match currency {
         "AUD" | "BRL" | "CAD" | "CHF" | "EUR" | "INR" | "JPY" | "NZD" | "SGD" | "USD" => 50,
@@ -42,7 +41,7 @@ pub(super) fn minimum(currency: &str) -> u64 {
     }
 }
 
-/// Returns `from_stripe` in the unit that Stripe counts in. Refused if Stripe can't charge exactly that.
+/// Converts minor units to the unit that Stripe counts in. Fails with `Refused` if Stripe can't charge exactly that.
 pub(super) fn to_stripe(minor: u64, currency: &str) -> Result<u64, Error> {
     let among = |list: &[&str]| list.contains(&currency);
     let refused = || Error::Refused(NOT_CHARGEABLE.to_owned());

@@ -1,4 +1,4 @@
-//! Stripe's JSON, and what it means here. Pure.
+//! Stripe's JSON types, and their conversion to ours. Pure.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -53,7 +53,7 @@ struct Redirect {
     url: String,
 }
 
-/// Why something was not done.
+/// Stripe's error object, of a failed request or a failed payment.
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct Failure {
     #[serde(default)]
@@ -106,7 +106,7 @@ pub(super) struct WireDispute {
 }
 
 impl Failure {
-    /// Returns the reason as a code for programs: never Stripe's sentence.
+    /// Returns the reason as a machine-readable code, never as Stripe's message text.
     fn reason(&self) -> String {
         let code = self.decline_code.as_ref().or(self.code.as_ref());
         match code.map(String::as_str) {
@@ -122,7 +122,7 @@ impl PaymentIntent {
         self.metadata.get(name).map_or("", String::as_str)
     }
 
-    /// `Err` if the status is unknown: then nothing may be concluded.
+    /// Converts Stripe's intent to ours. Fails on an unknown status, since nothing may be concluded from it.
     pub(super) fn into_intent(self) -> Result<Intent, Error> {
         let refused = self.last_payment_error.as_ref().map(Failure::reason);
         let state = match (self.status.as_str(), refused) {
@@ -199,7 +199,7 @@ impl WireDispute {
     }
 }
 
-/// Returns the error that an unsuccessful answer means for a request about `what`.
+/// Converts an unsuccessful response to an error. `what` is the id of the object that the request was about.
 pub(super) fn error_from_response(status: u16, body: &[u8], what: &str) -> Error {
     let failure = serde_json::from_slice::<Problem>(body).map(|it| it.error).unwrap_or_default();
     match status {
@@ -217,7 +217,7 @@ pub(super) fn error_from_response(status: u16, body: &[u8], what: &str) -> Error
         // Another call under the same key is running, the API key is wrong, or Stripe is broken.
         status => {
             let kind = failure.kind.or(failure.code).unwrap_or_default();
-            // Messages about keys must not get into the log.
+            // The messages of 401 and 403 are dropped, since they may quote the API key and would be logged.
             let message = failure.message.filter(|_| ![401, 403].contains(&status));
             let message: String = message.unwrap_or_default().chars().take(200).collect();
             Error::NoResponse(format!("{status} {kind} {message}"))

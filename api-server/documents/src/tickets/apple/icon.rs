@@ -1,6 +1,6 @@
-//! The icon of a pass: a white ticket on green, drawn in whole numbers at any scale.
+//! The icon of a pass: a white ticket on green, drawn with integer arithmetic at any scale.
 
-/// Points on a side, as Apple wants it.
+/// Side length of the icon in points, as Apple requires.
 const SIDE: u32 = 29;
 const GREEN: [u8; 3] = [31, 95, 74];
 const WHITE: [u8; 3] = [255; 3];
@@ -10,7 +10,7 @@ fn is_ticket(x: u32, y: u32, scale: u32) -> bool {
     // A point has two half pixels at scale 1.
     let at = |points: u32| 2 * points * scale;
     let inside = (at(5)..at(24)).contains(&x) && (at(9)..at(20)).contains(&y);
-    // With a notch at both ends, and a dotted line to tear along.
+    // The ticket has a notch at both ends, and a dotted line to tear along.
     let middle = at(29) / 2;
     let bitten = [at(5), at(24)].into_iter().any(|end| {
         let (dx, dy) = (x.abs_diff(end), y.abs_diff(middle));

@@ -1,10 +1,11 @@
-//! Tickets for Apple Wallet: a file that a phone keeps, shows on the day, and checks by Apple's roots.
+//! Tickets for Apple Wallet: a signed file that a phone verifies against Apple's root certificates, stores, and shows
+//! on the day of the event.
 //!
 //! ```text
 //!   pass.json, icons --SHA-1 of each--> manifest.json --signed--> signature      all in one archive
 //! ```
 //!
-//! The certificate identifies the organiser to Apple. A ticket that was transferred is another pass.
+//! The certificate identifies the organiser to Apple. A transferred ticket gets a new pass.
 
 mod icon;
 mod signature;
@@ -61,7 +62,7 @@ pub enum Error {
     Pack(#[from] zip::result::ZipError),
 }
 
-/// Makes passes.
+/// Builds and signs Apple Wallet passes.
 #[derive(Debug)]
 pub struct AppleWallet {
     signatory: Signatory,
@@ -71,7 +72,7 @@ pub struct AppleWallet {
 }
 
 /// Returns the certificates of a PEM file, and ignores everything else in it.
-fn certificates(text: &str) -> Result<Vec<Certificate>, Error> {
+fn parse_certificates(text: &str) -> Result<Vec<Certificate>, Error> {
     let parts = text.split(CERTIFICATE_BEGIN).skip(1);
     let read = |part: &str| {
         let body = part.split(CERTIFICATE_END).next().unwrap_or_default();
@@ -94,13 +95,14 @@ fn subject_attribute(certificate: &Certificate, name: ObjectIdentifier) -> Optio
 }
 
 impl AppleWallet {
-    /// `certificates` is a file in PEM: the certificate of the passes, then Apple's own that signed it.
+    /// Loads the signing identity. `certificates` is a PEM file with the pass certificate, followed by Apple's
+    /// certificate that signed it.
     pub fn open(certificates: &Path, key: &Path, now: Duration) -> Result<Self, Error> {
         Self::new(&std::fs::read_to_string(certificates)?, &std::fs::read_to_string(key)?, now)
     }
 
     fn new(chain: &str, key: &str, now: Duration) -> Result<Self, Error> {
-        let mut chain = certificates(chain)?;
+        let mut chain = parse_certificates(chain)?;
         if chain.len() < 2 {
             return Err(Error::Chain);
         }
@@ -123,7 +125,7 @@ impl AppleWallet {
         Ok(Self { signatory: Signatory::new(key, own, chain), pass_type, team, icons })
     }
 
-    /// The pass of a ticket, as a file.
+    /// Builds the signed `.pkpass` archive of a ticket.
     pub fn pass(&self, details: &PassDetails<'_>, now: Duration) -> Result<Vec<u8>, Error> {
         let mut files =
             vec![("pass.json".to_owned(), self.pass_json(details).to_string().into_bytes())];
@@ -136,7 +138,7 @@ impl AppleWallet {
         files.push(("manifest.json".to_owned(), manifest));
         files.push(("signature".to_owned(), signature));
         let mut archive = ZipWriter::new(Cursor::new(Vec::new()));
-        // Pictures are packed already, and the rest is small.
+        // The archive is not compressed: the PNGs are compressed already, and the other files are small.
         let options = SimpleFileOptions::default().compression_method(CompressionMethod::Stored);
         for (name, bytes) in files {
             archive.start_file(name, options)?;
@@ -159,7 +161,7 @@ impl AppleWallet {
         let mut date = field("date", "DATE", &details.starts);
         date["dateStyle"] = json!("PKDateStyleMedium");
         date["timeStyle"] = json!("PKDateStyleShort");
-        // By the clock of the venue, not of wherever the phone is.
+        // The pass shows the venue's local time, whatever the phone's time zone is.
         date["ignoresTimeZone"] = json!(true);
         let place = format!("{}, {}", printed.venue, printed.city);
         json!({

@@ -50,7 +50,7 @@ impl Signatory {
         Self { key: SigningKey::new(key), own, chain }
     }
 
-    /// The signature of `content`, in DER.
+    /// Returns the DER-encoded detached signature of `content`.
     pub(super) fn sign(&self, content: &[u8], now: Duration) -> Result<Vec<u8>, Error> {
         let digest = OctetString::new(Sha256::digest(content).to_vec())?;
         let signed_attrs = SignedAttributes::try_from(vec![
@@ -58,7 +58,7 @@ impl Signatory {
             attribute(SIGNING_TIME, Any::encode_from(&UtcTime::from_unix_duration(now)?)?)?,
             attribute(MESSAGE_DIGEST, Any::encode_from(&digest)?)?,
         ])?;
-        // With blinding, so that the time that it takes reveals nothing about the key.
+        // The random generator blinds the RSA operation, so that its timing reveals nothing about the key.
         let signature = self.key.sign_with_rng(&mut rand::rng(), &signed_attrs.to_der()?);
         let digest_alg = AlgorithmIdentifierOwned { oid: SHA_256, parameters: None };
         let signer = SignerInfo {

@@ -1,4 +1,4 @@
-//! A pass as a phone checks it: by the hashes, the signature, and the certificates.
+//! Tests that check a pass as a phone does: its hashes, its signature, and its certificates.
 
 use std::collections::BTreeMap;
 use std::io::Read as _;
