@@ -13,16 +13,16 @@ pub const SESSION_MS_MAX: u64 = 400 * 24 * 60 * 60 * 1_000;
 /// Limits of a link's lifetime.
 pub const LINK_MS_MIN: u64 = 60_000;
 pub const LINK_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1_000;
-/// Bytes of a password's hash.
+/// Longest password hash, in bytes.
 const PASSWORD_HASH_BYTES_MAX: usize = 512;
-/// Largest size of the name, the role and each scope of a key, and its largest number of scopes.
+/// Longest name, role or scope of an API key, in bytes.
 const WORD_BYTES_MAX: usize = 64;
 const SCOPES_MAX: usize = 16;
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(message = AccountCommand, shared(user))]
 pub enum AccountCommand {
-    /// Starts a session for a user who signed in with the password of number `passwords`.
+    /// Starts a session. `passwords` is the version of the password that the user signed in with.
     StartSession { user: UserId, session: u128, secret: SecretHash, ttl_ms: u64, passwords: u32 },
     /// Exchanges a session's secret for the next one. `keyed`: the request has a key that only its sender knows.
     RotateSession {
@@ -36,8 +36,8 @@ pub enum AccountCommand {
     /// Ends one session, or all of them.
     #[wire(cases(EndSession, EndSessions), from = crate::wire::end_sessions)]
     EndSessions { user: UserId, session: Option<u128> },
-    /// Sets a password, and ends all sessions of the old one. If the proof is an emailed link, it also removes all that
-    /// others may have left in the account.
+    /// Sets a password, and ends all sessions. If the proof is an emailed link, it also removes what an intruder may
+    /// have added: API keys, the phone number and the SMS setting.
     SetPassword { user: UserId, password_hash: String, proof: Proof },
     /// Issues a link, which replaces the earlier one for the same purpose.
     IssueLink { user: UserId, purpose: Purpose, secret: SecretHash, ttl_ms: u64 },
@@ -46,7 +46,7 @@ pub enum AccountCommand {
         #[wire(flatten)]
         secret: SecretHash,
     },
-    /// Deletes all that is known of a user, but for what they bought.
+    /// Deletes all data of a user except their bookings.
     DeleteUser { user: UserId },
     /// Grants or revokes an API key of the user.
     SetApiKey { user: UserId, key: u128, grant: Option<Box<ApiKey>> },
@@ -102,7 +102,7 @@ pub enum Purpose {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(oneof = set_password::Proof)]
 pub enum Proof {
-    /// The old password was shown: the one with this number.
+    /// The user gave the old password, which has this version number.
     Passwords(u32),
     /// The secret of an emailed link was shown.
     Link(SecretHash),
@@ -159,7 +159,7 @@ impl AccountCommand {
 }
 
 impl ApiKey {
-    /// Returns the tombstone of a key that was taken back. No key that was given is without a role.
+    /// Returns the tombstone of a revoked key. Only tombstones have an empty role.
     #[doc(hidden)]
     pub const fn taken_back(now_ms: u64) -> Self {
         Self {
@@ -177,7 +177,7 @@ impl ApiKey {
     }
 }
 
-/// The name of a secret: its SHA-256.
+/// The SHA-256 of a secret, which is stored in its place.
 pub type SecretHash = [u8; 32];
 
 /// An account as readers see it: without hashes of secrets, except those of API keys, which servers compare.
@@ -188,7 +188,7 @@ pub struct Account {
     pub passwords: u32,
     /// Time since which the address is verified; 0: it is not.
     pub verified_ms: u64,
-    /// The user is gone, and no other gets the id.
+    /// True if the user was deleted. The ID is never reused.
     pub deleted: bool,
     /// Live sessions, by number.
     pub sessions: Vec<Session>,

@@ -8,13 +8,13 @@ use crate::reply::Refusal;
 use crate::terms::{Day, TaxLine};
 use crate::wire::{FromWire, IntoWire};
 
-/// The terms of its event that a booking was made under, by their numbers; 0: none.
+/// The terms that a booking was made under, each by its number in the event's terms; 0 means none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct BookingTerms {
     /// Version of the fees.
     pub fees: u16,
     pub channel: u8,
-    /// The access code that let it into the channel.
+    /// Number of the access code that was used for the channel.
     pub code: u32,
     pub promotion: u16,
     /// Held at the desk for a customer. `user` is the clerk, so the booking counts towards no limit of theirs.
@@ -35,15 +35,15 @@ pub struct AreaLine {
 #[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
 #[wire(message = Refund)]
 pub struct Refund {
-    /// The request that it came from, for its repeats (P4).
+    /// Key of the request that caused the refund, to recognise retries (P4).
     #[wire(skip)]
     pub key: RequestKey,
     pub amount: u64,
     pub decided_ms: u64,
     pub reason: String,
-    /// The provider's ID for it; empty: still owed.
+    /// The provider's ID for the refund; empty while the refund is owed.
     pub reference: String,
-    /// The taxes of what went back. Where a refund is paid in two parts, the first has them all.
+    /// Taxes in the refund. If a refund is paid in two parts, the first part lists all taxes.
     pub taxes: Vec<TaxLine>,
 }
 
@@ -53,29 +53,29 @@ pub struct Refund {
 pub struct Ticket {
     /// Holder of the ticket, if that is not the buyer any more.
     pub holder: Option<UserId>,
-    /// Counts how often it changed hands: codes printed before are dead.
+    /// Number of transfers. Codes printed for an earlier version are invalid.
     pub version: u32,
     #[wire(fields(redeemed_ms, door), into = crate::wire::redemption)]
     pub redeemed: Option<Redeemed>,
 }
 
-/// P7: written once; only an administrator takes it back.
+/// The admission of a ticket. It is written once, and only an administrator can undo it (P7).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Redeemed {
     pub door: String,
     pub at_ms: u64,
-    /// The scan that did it, for its repeats (P4).
+    /// Key of the scan that admitted the ticket, to recognise retries (P4).
     pub key: RequestKey,
 }
 
-/// Each part may be empty.
+/// Contact details of a buyer. Each field may be empty.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Buyer)]
 pub struct Buyer {
     pub name: String,
     pub email: String,
     pub phone: String,
-    /// As it stands on an envelope, in lines.
+    /// Postal address, with line breaks.
     pub address: String,
 }
 
@@ -90,12 +90,12 @@ impl Buyer {
 }
 
 impl Redeemed {
-    /// Returns true if the entry was before `today`.
+    /// Returns true if the ticket was admitted before `today`.
     pub fn is_before(&self, today: Option<Day>) -> bool {
         today.is_some_and(|day| self.at_ms < day.from_ms)
     }
 
-    /// Returns true if the entry was after `today`.
+    /// Returns true if the ticket was admitted after `today`.
     pub fn is_after(&self, today: Option<Day>) -> bool {
         today.is_some_and(|day| self.at_ms >= day.until_ms)
     }

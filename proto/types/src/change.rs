@@ -18,12 +18,12 @@ use crate::wire::{FromWire, IntoWire};
 #[wire(message = Change)]
 pub struct Change {
     pub revision: u64,
-    /// Log index of the entry that made it.
+    /// Index of the log entry that made the change.
     pub index: u64,
-    /// The replicated clock.
+    /// Time of the change, by the replicated clock.
     pub time_ms: u64,
     pub principal: UserId,
-    /// The command, and the key of its request.
+    /// The command that made the change; `key` is the key of its request.
     #[wire(into = crate::wire::command_name)]
     pub command: CommandCode,
     pub key: RequestKey,
@@ -157,7 +157,7 @@ pub enum ChangeKind {
     },
     #[wire(name = OrganisationChanged)]
     Organisation(OrganisationChange),
-    /// Number of an area's places that are now blocked for this reason; 0: none any more.
+    /// `count` places of the area are now blocked for this reason; 0 means that all of them were unblocked.
     PlacesBlocked {
         event: EventId,
         area: u16,
@@ -247,20 +247,20 @@ pub enum DoorChange {
         place: u32,
         reason: String,
     },
-    /// A door without a network admitted a ticket that had been admitted at the first door. Without a first door, the
-    /// ticket was void by then, or had another code.
+    /// An offline door admitted a ticket that `first_door` had already admitted. If `first_door` is empty, the ticket
+    /// was void by then, or its code had been replaced.
     ScanConflict {
         booking: BookingId,
         place: u32,
         door: String,
-        /// By the door's own clock.
+        /// Time of the scan, by the door's own clock.
         seen_ms: u64,
         first_door: String,
         first_ms: u64,
     },
 }
 
-/// Seats that came back.
+/// Seats that a booking no longer owns.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = SeatsReturned)]
 pub struct SeatsReturned {
@@ -274,7 +274,7 @@ pub struct SeatsReturned {
 /// Events that a change is about.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum About<'a> {
-    /// About no event, but the shard, a venue, a user, an organisation or a map.
+    /// The change concerns no event, but the shard, a venue, a user, an organisation or a seat map.
     Nothing,
     Event(EventId),
     /// The event of the booking.

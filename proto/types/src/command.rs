@@ -26,27 +26,27 @@ use crate::waiting_room::QueueCommand;
 use crate::waitlist::WaitlistCommand;
 use crate::wire::{FromWire, IntoWire};
 
-/// Seats of one hold.
+/// Most seats in one hold.
 pub const SEATS_PER_HOLD_MAX: usize = 100;
-/// Seats that one command blocks or unblocks.
+/// Most seats that one command blocks or unblocks.
 pub const SEATS_PER_BLOCKING_MAX: usize = 10_000;
-/// Bytes of a name, city or the like.
+/// Longest name, city or similar short text, in bytes.
 pub const NAME_BYTES_MAX: usize = 255;
-/// Bytes of a description.
+/// Longest description, in bytes.
 pub const DESCRIPTION_BYTES_MAX: usize = 16_384;
-/// Bytes of a URL, an intent, a reason, a password hash.
+/// Longest URL, payment intent, reason or password hash, in bytes.
 pub const TEXT_BYTES_MAX: usize = 1_024;
 /// Highest price of a seat, in minor units: the sum of a hundred such prices still fits everywhere.
 pub const PRICE_MAX: u64 = 100_000_000_000;
 pub const HOLD_TTL_MS_MIN: u64 = 1_000;
 pub const HOLD_TTL_MS_MAX: u64 = 2 * 60 * 60 * 1_000;
-/// Bytes of one part of a seat map.
+/// Largest part of a seat map upload, in bytes.
 pub const MAP_PART_BYTES_MAX: usize = 1 << 20;
-/// Parts of one seat map.
+/// Most parts in one seat map upload.
 pub const MAP_PARTS_MAX: u32 = 64;
-/// Holds that one `ExpireDue` retires: bounds how long it keeps the shard.
+/// Most holds that one `ExpireDue` retires, so that it blocks the shard only briefly.
 pub const EXPIRE_MAX: u32 = 1_000;
-/// Bytes of the cluster's own record: thousands of nodes and shards fit.
+/// Largest cluster record, in bytes: enough for thousands of nodes and shards.
 pub const CLUSTER_RECORD_BYTES_MAX: usize = 1 << 20;
 
 const _: () = assert!(seat_map::BYTES_MAX <= MAP_PART_BYTES_MAX * MAP_PARTS_MAX as usize);
@@ -55,7 +55,7 @@ const _: () = assert!(PRICE_MAX as u128 * (SEATS_PER_HOLD_MAX as u128) < u64::MA
 /// The principal of commands that no user gave.
 pub const SYSTEM: UserId = UserId(0);
 
-/// Content of one log entry: commands that one leader took together at one time.
+/// Content of one log entry: commands that a leader proposed together, with one timestamp.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Batch {
     /// The leader's checked clock, milliseconds since 1970.
@@ -67,9 +67,9 @@ pub struct Batch {
 pub struct Command {
     /// The caller. [`SYSTEM`] is the cluster itself.
     pub principal: UserId,
-    /// User who asked, if the rights are [`SYSTEM`]'s: the feed and the audit name them.
+    /// The user on whose behalf a [`SYSTEM`] command is sent. The feed and the audit name this user.
     pub by: Option<UserId>,
-    /// Names the request, within its principal and event.
+    /// Idempotency key of the request, unique for each principal and event.
     pub key: RequestKey,
     pub kind: CommandKind,
 }
@@ -145,7 +145,7 @@ pub enum CommandKind {
     Checksum {
         nonce: u64,
     },
-    /// Several kinds of places at once, all or nothing.
+    /// Holds several kinds of places at once, all or nothing.
     HoldCart {
         event: EventId,
         #[wire(flatten)]
@@ -184,21 +184,21 @@ pub enum CommandKind {
         #[wire(flatten)]
         refund: Box<RefundOrder>,
     },
-    /// The provider has paid refund number `refund`, counted from 0, of a booking. A payment that came when
-    /// its seats were gone is number 0.
+    /// Records that the provider has paid a booking's refund number `refund`, counted from 0. The refund of a payment
+    /// that arrived after its seats were gone is number 0.
     SettleRefund {
         booking: BookingId,
         refund: u32,
         reference: String,
     },
-    /// Passes a ticket on to another user; codes printed before are dead.
+    /// Passes a ticket on to another user; codes printed earlier become invalid.
     TransferTicket {
         booking: BookingId,
         place: u32,
         version: u32,
         to: UserId,
     },
-    /// Lets a ticket in.
+    /// Admits a ticket at a door.
     RedeemTicket {
         booking: BookingId,
         place: u32,
@@ -217,7 +217,7 @@ pub enum CommandKind {
     },
     /// The waiting room of an event.
     Queue(QueueCommand),
-    /// Pauses, ends and tends events.
+    /// Lifecycle of events: pausing, ending and scheduled work.
     #[wire(cases(PauseSales, ResumeSales, EndSales, SetSaleEnd, SetEventTimes, TendEvents))]
     Life(LifeCommand),
     #[wire(cases(VoidTicket, MergeScans))]
@@ -235,13 +235,13 @@ pub enum CommandKind {
     Account(AccountCommand),
     /// Organisations: people who sell together.
     Organisation(OrganisationCommand),
-    /// Replaces the cluster's own record, if it is still of this epoch.
+    /// Replaces the cluster record, if its epoch is still `epoch`.
     #[wire(skip)]
     SetClusterRecord {
         epoch: u64,
         record: Vec<u8>,
     },
-    /// Orders that may be fraud.
+    /// Fraud review of orders.
     Risk(RiskCommand),
 }
 
@@ -249,7 +249,7 @@ pub enum CommandKind {
 #[derive(Clone, Debug, PartialEq, Eq, Default, FromWire)]
 #[wire(message = HoldCart, except(event), or_default)]
 pub struct Cart {
-    /// These very seats.
+    /// Seats that the buyer chose.
     pub seats: Vec<u32>,
     /// The best available seats.
     #[wire(invalid)]
@@ -257,13 +257,13 @@ pub struct Cart {
     /// Places in areas without seats: area and count.
     #[wire(invalid)]
     pub areas: Vec<(u16, u32)>,
-    /// Names of the ticket types of all these places in this order, one for each. An empty name, or no names at all:
-    /// the event's first.
+    /// One ticket type name per place: `seats`, then `best`, then `areas`. An empty name or list means the event's
+    /// first type.
     pub types: Vec<String>,
 }
 
 impl Cart {
-    /// Places that are asked for.
+    /// Returns the number of places in the cart.
     pub fn count(&self) -> u32 {
         let seats = u32::try_from(self.seats.len()).unwrap_or(u32::MAX);
         let best = self.best.as_ref().map_or(0, |best| best.quantity);
@@ -275,11 +275,12 @@ impl Cart {
 #[derive(Clone, Debug, PartialEq, Eq, Default, FromWire)]
 #[wire(message = RefundPlaces, except(booking))]
 pub struct RefundOrder {
-    /// Numbers of places in the booking, and seats of it; none of either: all that are left.
+    /// Places to refund, by their number in the booking or by seat. If both lists are empty, all remaining places are
+    /// refunded.
     pub places: Vec<u32>,
     pub seats: Vec<u32>,
     pub reason: String,
-    /// The places don't go back on sale.
+    /// If true, the places are blocked instead of going back on sale.
     pub block: bool,
 }
 
@@ -328,7 +329,7 @@ pub fn prices(prices: &[u64]) -> Result<(), Refusal> {
     }
 }
 
-/// Event whose records a command or a reader looks into.
+/// The event that a command or a query needs in memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
     /// Only the part of the event that stays in memory until it is archived.
@@ -370,7 +371,7 @@ impl CommandKind {
             }
             Self::Door(DoorCommand::Merge { event, .. }) => Some(Subject::Event(*event)),
             Self::Money(money) => Some(Subject::Booking(money.booking().locator())),
-            // Events with timed work are whole, or need nothing from disk for it.
+            // An event with scheduled work is already in memory, or needs nothing from disk for that work.
             Self::Life(LifeCommand::Tend { .. }) => None,
             Self::Life(
                 LifeCommand::Pause { event, .. }
@@ -540,7 +541,7 @@ fn too_many(count: usize, most: usize) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Returns the items that a list has more than once: of a short list in the order in which they come up, else sorted.
+/// Returns the duplicates in a list: in order of appearance if the list is short, otherwise sorted.
 pub fn repeated(list: &[u32]) -> Vec<u32> {
     // A hold names a few seats: looking through them is quicker than sorting.
     if list.len() <= SEATS_PER_HOLD_MAX {
@@ -637,13 +638,13 @@ pub enum Together {
 #[wire(message = BestAvailable)]
 pub struct Wanted {
     pub quantity: u32,
-    /// Indexes into the map's categories; none: any.
+    /// Indexes into the map's categories; empty means any category.
     pub categories: Vec<u8>,
-    /// Indexes into the map's sections; none: any.
+    /// Indexes into the map's sections; empty means any section.
     pub sections: Vec<u16>,
     /// Highest price of a seat, in minor units.
     pub price_max: Option<u64>,
     pub together: Together,
-    /// At least one wheelchair place, and companion seats for the others, as far as there are some.
+    /// Asks for at least one wheelchair place, and for companion seats for the rest of the party where available.
     pub accessible: bool,
 }

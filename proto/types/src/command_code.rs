@@ -21,7 +21,7 @@ use crate::{
     QueueCommand, TermsCommand, UserListCommand, WaitlistCommand,
 };
 
-/// Number of a command. 0: the change was kept before commands were named.
+/// Numeric code of a command type. It is 0 in changes that were stored before the feed recorded commands.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct CommandCode(pub u16);
 
@@ -36,10 +36,10 @@ macro_rules! commands {
         legacy { $($l_code:literal $l_name:literal $l_tags:pat => $l_variant:pat,)* }
     ) => {
         impl CommandCode {
-            /// Every command that there is.
+            /// The codes of all commands.
             pub const ALL: &[Self] = &[$(Self($code),)* $($(Self($g_code),)*)* $(Self($l_code),)*];
 
-            /// Empty for a number that is not known here.
+            /// Returns the command's name, or an empty string for an unknown code.
             pub const fn name(self) -> &'static str {
                 match self.0 {
                     $($code => $name,)*
@@ -59,7 +59,7 @@ macro_rules! commands {
                 })
             }
 
-            /// Writes the command as the log has it. `legacy` writes those that the table lists as such.
+            /// Encodes the command in its log format. `legacy` encodes the commands in the table's `legacy` section.
             pub fn encode_with<E: Encoder>(
                 &self,
                 encoder: &mut E,
@@ -79,7 +79,8 @@ macro_rules! commands {
                 Ok(())
             }
 
-            /// Reads a command. `legacy` reads the fields of those that the table lists as such, given their tags.
+            /// Decodes a command. `legacy` gets the tags of a command in the table's `legacy` section, and decodes its
+            /// fields.
             #[expect(unused_parens, reason = "they belong to the optional form")]
             pub fn decode_with<D: Decoder>(
                 decoder: &mut D,

@@ -6,9 +6,9 @@ use crate::command::{invalid, required};
 use crate::reply::Refusal;
 use crate::wire::{FromWire, IntoWire};
 
-/// Bytes of a consumer's name: it is a label of metrics too.
+/// Longest name of a consumer, in bytes. The name is also used as a metric label.
 pub const CONSUMER_NAME_BYTES_MAX: usize = 64;
-/// Bytes of the name that a holder gives itself.
+/// Longest name of a lease holder, in bytes.
 pub const HOLDER_BYTES_MAX: usize = 128;
 pub const LEASE_MS_MIN: u64 = 1_000;
 pub const LEASE_MS_MAX: u64 = 10 * 60 * 1_000;
@@ -25,7 +25,7 @@ pub enum ConsumerCommand {
     /// Acknowledges all changes up to `revision`.
     #[wire(message = AcknowledgeChanges)]
     Acknowledge { name: String, holder: String, lease: u64, revision: u64 },
-    /// Gives the lease back before its time.
+    /// Gives up the lease before it expires.
     #[wire(message = YieldConsumer)]
     Yield { name: String, holder: String, lease: u64 },
     /// Removes a consumer: the feed is no longer kept for it.
@@ -95,7 +95,7 @@ pub struct ConsumerView {
     pub name: String,
     pub position: u64,
     pub moved_ms: u64,
-    /// May have ended.
+    /// The latest lease, which may have expired.
     #[wire(fields(lease, holder, until_ms), into = crate::wire::lease)]
     pub lease: Option<Lease>,
 }

@@ -13,7 +13,7 @@ pub struct Venue {
     pub city: String,
     pub country: String,
     pub address: String,
-    /// Millionths of a degree, latitude and longitude.
+    /// Latitude and longitude, in millionths of a degree.
     #[wire(fields(latitude_e6, longitude_e6))]
     pub position_e6: Option<(i64, i64)>,
     pub map: SeatMapHash,
@@ -31,7 +31,7 @@ pub struct EventSpec {
     pub description: String,
     pub category: String,
     pub venue: VenueId,
-    /// These come from the venue, so that an event can be shown without a second look-up.
+    /// This and the next four fields are copied from the venue, so that an event can be shown without a second look-up.
     pub venue_name: String,
     pub city: String,
     pub country: String,
@@ -40,14 +40,14 @@ pub struct EventSpec {
     pub time_zone: String,
     pub date_ms: u64,
     pub sale_start_ms: u64,
-    /// ISO 4217, three capitals.
+    /// ISO 4217 currency code: three capital letters.
     #[wire(invalid)]
     pub currency: [u8; 3],
-    /// Minor units, one for each category of the seat map.
+    /// One price for each category of the seat map, in minor units.
     pub prices: Vec<u64>,
     pub image_url: String,
     pub hold_ttl_ms: u64,
-    /// 0: no limit.
+    /// Most places that one user may hold or own; 0 means no limit.
     pub max_seats_per_user: u32,
     pub map: SeatMapHash,
     /// Organisation that sells it; never changes.
@@ -63,7 +63,7 @@ pub struct EventPatch {
     pub category: Option<String>,
     pub date_ms: Option<u64>,
     pub sale_start_ms: Option<u64>,
-    /// Empty: unchanged.
+    /// New prices; an empty list leaves them unchanged.
     pub prices: Vec<u64>,
     pub image_url: Option<String>,
     pub hold_ttl_ms: Option<u64>,
@@ -78,7 +78,7 @@ pub struct EventPlace {
     pub venue_name: String,
     pub city: String,
     pub country: String,
-    /// Millionths of a degree, latitude and longitude.
+    /// Latitude and longitude, in millionths of a degree.
     #[wire(fields(latitude_e6, longitude_e6))]
     pub position_e6: Option<(i64, i64)>,
     pub time_zone: String,

@@ -9,16 +9,16 @@ use crate::command::{NAME_BYTES_MAX, invalid, required, text};
 use crate::reply::Refusal;
 use crate::wire::{FromWire, IntoWire};
 
-/// Scans of one batch: bounds how long it keeps the shard.
+/// Most scans in one batch, so that it blocks the shard only briefly.
 pub const SCANS_MAX: usize = 1_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(oneof = command::Kind, partial)]
 pub enum DoorCommand {
-    /// Makes a ticket worthless. Its place stays sold.
+    /// Voids a ticket. Its place stays sold.
     #[wire(name = VoidTicket)]
     Void { booking: BookingId, place: u32, reason: String },
-    /// Scans that a door made without a network.
+    /// Merges the scans that a door made offline.
     #[wire(name = MergeScans)]
     Merge { event: EventId, scans: Vec<Scan> },
 }
@@ -27,13 +27,13 @@ pub enum DoorCommand {
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Scan)]
 pub struct Scan {
-    /// Names the scan, however often it is sent.
+    /// Identifies the scan, and stays the same when it is sent again.
     pub key: RequestKey,
     pub booking: BookingId,
     pub place: u32,
     pub version: u32,
     pub door: String,
-    /// By the door's own clock.
+    /// Time of the scan, by the door's own clock.
     pub seen_ms: u64,
 }
 
@@ -64,7 +64,7 @@ impl DoorCommand {
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
 #[wire(message = VoidedTicket, except(place))]
 pub struct Void {
-    /// The request that it came from, for its repeats (P4).
+    /// Key of the request that voided the ticket, to recognise retries (P4).
     #[wire(skip)]
     pub key: RequestKey,
     pub at_ms: u64,

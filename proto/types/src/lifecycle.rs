@@ -6,13 +6,13 @@ use crate::command::{NAME_BYTES_MAX, invalid, text};
 use crate::reply::Refusal;
 use crate::wire::FromWire;
 
-/// Steps of one `Tend`: bounds how long it keeps the shard. A step is an event that ends, or a booking
-/// of a cancelled one that is looked at.
+/// Most steps of one `Tend`, so that it blocks the shard only briefly. A step ends one event's sale, or checks one
+/// booking of a cancelled event.
 pub const TEND_MAX: u32 = 256;
 
 /// The longest event, and the longest time that doors are open before it.
 const LASTS_MS_MAX: u64 = 90 * 24 * 60 * 60 * 1_000;
-/// Bookings that one `Collect` looks at: limits how long it blocks the shard.
+/// Most bookings that one `Collect` scans, so that it blocks the shard only briefly.
 pub const COLLECT_MAX: u32 = 4_096;
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
@@ -23,14 +23,14 @@ pub enum LifeCommand {
     Pause { event: EventId, reason: String },
     #[wire(name = ResumeSales)]
     Resume { event: EventId },
-    /// Ends the sale for good; payments that were begun may finish.
+    /// Ends the sale permanently; payments that were begun may finish.
     #[wire(name = EndSales)]
     End { event: EventId },
     /// Sets the time at which the sale ends; 0: none.
     #[wire(name = SetSaleEnd)]
     SetEnd { event: EventId, ends_ms: u64 },
-    /// Sets how long before the beginning doors open, and how long the event lasts; 0: not set. Both move with its
-    /// date.
+    /// Sets how long before the start the doors open, and how long the event lasts; 0 means not set. Both are relative
+    /// to the event's date.
     #[wire(name = SetEventTimes)]
     SetTimes { event: EventId, doors_before_ms: u64, lasts_ms: u64 },
     /// Does the work that is due by time or after cancellations, in at most `max` steps.

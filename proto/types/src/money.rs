@@ -18,7 +18,7 @@ pub const PAPER_BYTES_MAX: usize = 64 << 10;
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(message = MoneyCommand, shared(booking))]
 pub enum MoneyCommand {
-    /// Sells what is held without a payment provider.
+    /// Sells a hold without using a payment provider.
     ConfirmDirect {
         booking: BookingId,
         #[wire(flatten)]
@@ -50,7 +50,7 @@ pub enum MoneyCommand {
         #[wire(flatten)]
         reference: String,
     },
-    /// Keeps a receipt or a credit note, as it was issued.
+    /// Stores a receipt or a credit note as it was issued.
     KeepPaper {
         booking: BookingId,
         #[wire(flatten)]
@@ -62,7 +62,7 @@ pub enum MoneyCommand {
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Chargeback, except(at_ms, reversed_ms))]
 pub struct ChargebackOrder {
-    /// The provider's ID for it.
+    /// The provider's ID for the chargeback.
     pub reference: String,
     pub amount: u64,
     pub reason: String,
@@ -79,7 +79,7 @@ pub struct ExchangeOrder {
     pub give: Vec<u32>,
     pub give_seats: Vec<u32>,
     pub take: Cart,
-    /// Payment at the desk for dearer places.
+    /// Payment at the desk of the difference, if the new places cost more.
     pub paid: Option<Box<DirectSale>>,
 }
 
@@ -87,10 +87,11 @@ pub struct ExchangeOrder {
 #[derive(Clone, Debug, PartialEq, Eq, Default, FromWire)]
 #[wire(message = ReturnPlaces)]
 pub struct ReturnOrder {
-    /// Numbers of places in the booking, and seats of it; none of either: all that are left.
+    /// Places to return, by their number in the booking or by seat. If both lists are empty, all remaining places are
+    /// returned.
     pub places: Vec<u32>,
     pub seats: Vec<u32>,
-    /// May be empty.
+    /// The customer's reason; may be empty.
     pub reason: String,
 }
 
@@ -99,11 +100,11 @@ pub struct ReturnOrder {
 #[wire(message = DirectSale)]
 pub struct DirectSale {
     pub tender: Tender,
-    /// Amount taken: the price, or nothing.
+    /// Amount taken: the price, or 0 for a free or complimentary sale.
     pub amount: u64,
     /// Reference in the seller's own ledger.
     pub reference: String,
-    /// Needed for what is given away.
+    /// Reason for the sale; required for complimentary tickets.
     pub reason: String,
 }
 
@@ -190,7 +191,7 @@ impl DirectSale {
 )]
 #[wire(enumeration = Tender)]
 pub enum Tender {
-    /// It costs nothing.
+    /// The booking costs nothing.
     Free,
     /// Given away, whatever the price.
     Complimentary,
@@ -203,7 +204,7 @@ pub enum Tender {
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
 #[wire(message = Receipt)]
 pub struct Receipt {
-    /// The request that it came from, for its repeats (P4).
+    /// Key of the request that recorded the payment, to recognise retries (P4).
     #[wire(skip)]
     pub key: RequestKey,
     pub tender: Tender,
@@ -218,7 +219,7 @@ pub struct Receipt {
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
 #[wire(message = Chargeback)]
 pub struct Chargeback {
-    /// The provider's ID for it; no two of a booking have the same.
+    /// The provider's ID for the chargeback, unique within the booking.
     pub reference: String,
     pub amount: u64,
     pub reason: String,
@@ -242,7 +243,7 @@ pub enum MoneyChange {
         reference: String,
         reason: String,
     },
-    /// Money that was taken at the desk is owed there, under refund number `refund`.
+    /// Refund number `refund` is to be paid at the desk, where the money was taken.
     #[wire(message = RefundPart)]
     DeskRefundOwed { booking: BookingId, refund: u32, amount: u64 },
     /// The payment is authorised, and about to be captured: the seats now belong to the booking.
@@ -273,7 +274,7 @@ pub enum MoneyChange {
 #[derive(Clone, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Paper)]
 pub struct Paper {
-    /// Its place among the receipts of its booking, chosen by the servers.
+    /// Position among the booking's receipts, chosen by the API servers.
     pub place: u32,
     /// At most 64 KiB.
     pub content: Vec<u8>,
@@ -302,13 +303,13 @@ impl Paper {
 pub struct RefundLine {
     pub booking: BookingId,
     pub user: UserId,
-    /// Its number in the booking; `None`: the payment came too late, and all of it goes back.
+    /// Number of the refund in its booking; `None` for the full refund of a payment that came too late.
     pub refund: Option<u32>,
     pub amount: u64,
     pub decided_ms: u64,
     pub reason: String,
-    /// The provider's ID for it; empty: still owed.
+    /// The provider's ID for the refund; empty while the refund is owed.
     pub reference: String,
-    /// The payment that it is taken from; empty: it is paid at the desk.
+    /// The payment that is refunded; empty if the refund is paid at the desk.
     pub intent: String,
 }

@@ -10,7 +10,7 @@ use crate::shifts::{Opening, Till, check_currency};
 use crate::webhooks::{Endpoint, Report, Webhook};
 use crate::wire::{FromWire, IntoWire};
 
-/// Bytes of a language's tag, such as `de` or `pt-BR`.
+/// Longest language tag, such as `de` or `pt-BR`, in bytes.
 const LANGUAGE_BYTES_MAX: usize = 16;
 /// Shortest and longest lifetime of an invitation.
 pub const INVITATION_MS_MIN: u64 = 60_000;
@@ -22,7 +22,7 @@ pub enum OrganisationCommand {
     #[wire(message = CreateOrganisation)]
     Create {
         organisation: OrganisationId,
-        /// Its first member.
+        /// The first member, who becomes its owner.
         owner: UserId,
         name: String,
     },
@@ -31,7 +31,7 @@ pub enum OrganisationCommand {
         #[wire(flatten)]
         name: String,
     },
-    /// Invites somebody, by an email.
+    /// Creates an invitation, which is sent by email.
     Invite {
         organisation: OrganisationId,
         invitation: u128,
@@ -74,7 +74,7 @@ pub enum OrganisationCommand {
         #[wire(flatten)]
         legal: Box<Legal>,
     },
-    /// The language of emails and receipts to customers. Empty: that of the place.
+    /// Sets the language of emails and receipts to customers; empty means the language of the event's location.
     SetLanguage {
         organisation: OrganisationId,
         #[wire(flatten)]
@@ -85,7 +85,7 @@ pub enum OrganisationCommand {
         /// The seller; 0: no organisation.
         organisation: OrganisationId,
         booking: BookingId,
-        /// Its place among the receipts of the booking.
+        /// Position of the receipt among those of the booking.
         #[wire(name = place)]
         paper: u32,
         year: u16,
@@ -112,7 +112,7 @@ pub enum OrganisationCommand {
 #[wire(message = LegalDetails, or_default)]
 pub struct Legal {
     pub name: String,
-    /// As it stands on an envelope, in lines.
+    /// Postal address, with line breaks.
     pub address: String,
     pub tax_id: String,
     pub email: String,
@@ -204,7 +204,7 @@ pub enum MemberRole {
 #[derive(Clone, PartialEq, Eq, Encode, Decode, IntoWire)]
 #[wire(message = Invitation, except(invitation))]
 pub struct Invitation {
-    /// Empty once it was used or withdrawn.
+    /// The recipient's address; cleared when the invitation is used or withdrawn.
     pub email: String,
     pub role: MemberRole,
     #[wire(skip)]
@@ -247,9 +247,9 @@ pub struct OrganisationView {
 // The order of the variants and of their fields is the stored format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum OrganisationChange {
-    /// Its name, its legal details, its language, its invitations, its keys or its webhooks.
+    /// The name, legal details, language, invitations, API keys or webhooks changed.
     Changed { organisation: OrganisationId },
-    /// Without a role: the user is no member any more.
+    /// A member's role was set. `None` means that the user is no longer a member.
     MemberSet { organisation: OrganisationId, user: UserId, role: Option<MemberRole> },
 }
 

@@ -1,4 +1,4 @@
-//! Replies of the inventory: past facts, and refusals named after their reason.
+//! Replies of the inventory: what a command did, or why it was refused.
 
 use bincode::{Decode, Encode};
 use rowlock_proto::BookingState;
@@ -54,7 +54,7 @@ pub enum Reply {
     },
     #[wire(cases(QueuePlace, Done))]
     Queue(QueueReply),
-    /// Result of one `Tend`, and whether more is to be done now.
+    /// Result of one `Tend` or `Collect`: the steps done, and whether more work is due now.
     Tended {
         steps: u32,
         more: bool,
@@ -72,7 +72,7 @@ pub enum Reply {
     },
 }
 
-/// Outcome of a scan that a door made on its own.
+/// Outcome of a scan that a door made offline.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ScanOutcome {
     Taken,
@@ -100,8 +100,8 @@ pub struct DoorCounts {
     pub doors: Vec<(String, u32)>,
 }
 
-/// Reason why a command changed nothing. Due holds that it met are retired even so, and a refused hold is remembered
-/// for retries.
+/// Reason why a command was refused. A refused command still retires the due holds that it met, and a refused hold is
+/// remembered for retries.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
 #[wire(message = Refusal)]
 pub struct Refusal {
@@ -137,7 +137,7 @@ pub struct BookingView {
     pub user: UserId,
     pub state: BookingState,
     pub seats: Vec<u32>,
-    /// Minor units, as they were when the seats were held.
+    /// Price of each seat in minor units, as it was when the seat was held.
     pub prices: Vec<u64>,
     pub total: u64,
     pub currency: [u8; 3],
@@ -156,15 +156,15 @@ pub struct BookingView {
     /// Numbers of the places: first of the seats, then of the places in areas, in the order listed here. If empty,
     /// they are counted from 0, skipping those in `gone`.
     pub numbers: Vec<u32>,
-    /// Names of their ticket types, in the same order; empty if they have none.
+    /// Ticket type of each place, in the order of `numbers`; empty if no place has a type.
     pub types: Vec<String>,
     pub extended: bool,
     pub refunds: Vec<Refund>,
-    /// Tickets that something happened to, by the number of their place.
+    /// Tickets that were transferred or scanned, by the number of their place.
     pub tickets: Vec<(u32, Ticket)>,
     /// Tickets that were voided, by the number of their place.
     pub voids: Vec<(u32, Void)>,
-    /// Of few bookings.
+    /// Desk payments, chargebacks and return fees; `None` for most bookings.
     pub money: Option<Box<MoneyView>>,
     /// Waitlist entry to which this booking was offered.
     pub waiter: Option<u32>,
@@ -173,15 +173,15 @@ pub struct BookingView {
     pub fees: u64,
     /// Tax in `total`, by rate.
     pub taxes: Vec<TaxLine>,
-    /// Code of its promotion; empty: it has none.
+    /// Code of the booking's promotion; empty if it has none.
     pub promotion: String,
-    /// The channel that it was made through; empty: none.
+    /// The channel that the booking was made through; empty if there was none.
     pub channel: String,
     /// Policy for places that the customer gives back; `None`: not allowed.
     pub refund_policy: Option<RefundPolicy>,
-    /// Amount that a payment provider charged for it, whatever became of that since.
+    /// Amount that a payment provider charged, before any refunds and chargebacks.
     pub charged: u64,
-    /// The buyer, if the booking belongs to somebody else.
+    /// Contact details of the buyer, if the booking belongs to another user, as in a desk sale.
     pub buyer: Option<Box<Buyer>>,
     /// Signs of fraud, if there are any.
     pub risk: Option<Box<RiskNote>>,
@@ -191,13 +191,13 @@ pub struct BookingView {
 #[derive(Clone, Debug, PartialEq, Eq, Default, IntoWire)]
 #[wire(message = BookingMoney)]
 pub struct MoneyView {
-    /// Sold without a payment provider: the first receipt says how.
+    /// True if the booking was sold without a payment provider. The first receipt has the payment method.
     pub direct: bool,
     pub receipts: Vec<Receipt>,
     /// Numbers of the refunds that are paid at the desk.
     pub desk_refunds: Vec<u32>,
     pub chargebacks: Vec<Chargeback>,
-    /// Amount kept of the price of places that the customer gave back.
+    /// Fees that the seller kept when the customer returned places.
     pub return_fees: u64,
 }
 
@@ -207,9 +207,9 @@ pub enum EventState {
     Draft,
     Published,
     Cancelled,
-    /// No more holds, for now.
+    /// New holds are refused until the sale is resumed.
     Paused,
-    /// No more holds, for good.
+    /// New holds are refused permanently.
     Ended,
 }
 
@@ -248,9 +248,9 @@ pub struct EventView {
     pub spec: EventSpec,
     pub state: EventState,
     pub counts: SeatCounts,
-    /// In the order of the map's areas.
+    /// Counts of each area, in the order of the map's areas.
     pub areas: Vec<AreaCounts>,
-    /// Free places that are allocated to channels; `None`: none of its places is, free or not.
+    /// Free places that are allocated to channels; `None` if the event has no allocated places at all.
     pub kept: Option<KeptPlaces>,
     pub event_no: u32,
     pub created_ms: u64,
@@ -263,15 +263,15 @@ pub struct EventView {
 #[derive(Clone, Debug, PartialEq, Eq, Default, FromWire, IntoWire)]
 #[wire(message = EventLife, or_default)]
 pub struct EventLife {
-    /// Why it is paused; empty if it is not.
+    /// Why the sale is paused; empty if it is not.
     pub pause_reason: String,
-    /// 0: the sale ends at no set time.
+    /// Time at which the sale ends; 0 if none is set.
     pub sale_ends_ms: u64,
     /// The event is on sale, but only places that are allocated to channels are free.
     pub sold_out: bool,
     /// The event was cancelled, and not all refunds are decided yet.
     pub refunding: bool,
-    /// When the event was archived, out of all lists; 0: it was not.
+    /// When the event was archived, which removes it from all lists; 0 if it is not archived.
     pub archived_ms: u64,
     /// Time from the opening of doors to the beginning, and duration of the event; 0: not set.
     pub doors_before_ms: u64,
@@ -286,7 +286,7 @@ pub struct ShardStats {
     pub bookings: u64,
     pub holds_live: u64,
     pub holds_due: u64,
-    /// 0: nothing falls due.
+    /// Time of the next deadline; 0 if there is none.
     pub next_deadline_ms: u64,
     pub users: u64,
     pub venues: u64,

@@ -7,7 +7,7 @@ use crate::command::{Subject, invalid, required};
 use crate::reply::Refusal;
 use crate::wire::{FromWire, IntoWire};
 
-/// Rules that speak against one order.
+/// Most reasons in the risk note of one order.
 pub const REASONS_MAX: usize = 16;
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
@@ -23,12 +23,12 @@ pub enum RiskCommand {
         /// The order must be reviewed before its tickets are valid.
         look: bool,
     },
-    /// Somebody has looked.
+    /// Records a reviewer's verdict on an order.
     #[wire(message = JudgeOrder)]
     Judge { booking: BookingId, fine: bool },
 }
 
-/// Points from which an order is reviewed, or refused; 0: never.
+/// Risk scores at which an order is reviewed or refused; 0 disables a threshold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = RiskLimits, or_default)]
 pub struct RiskLimits {
@@ -36,7 +36,7 @@ pub struct RiskLimits {
     pub refuse_from: u32,
 }
 
-/// A rule that speaks against an order.
+/// A fraud rule that an order matched, and the points that it adds to the score.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = RiskReason)]
 pub struct Reason {
@@ -51,13 +51,13 @@ pub struct RiskNote {
     pub reasons: Vec<Reason>,
     /// True if the tickets are valid only after a review.
     pub look: bool,
-    /// Verdict of somebody who has looked, and its time.
+    /// The reviewer's verdict (true: the order is fine), and its time.
     #[wire(fields(fine, judged_ms), from = crate::wire::verdict, into = Option::unwrap_or_default)]
     pub judged: Option<(bool, u64)>,
 }
 
 impl RiskNote {
-    /// Returns true if the tickets are not valid, or not before a review.
+    /// Returns true if the order was rejected, or still awaits its review.
     pub const fn bars_tickets(&self) -> bool {
         match self.judged {
             Some((fine, _)) => !fine,
@@ -71,14 +71,14 @@ impl RiskNote {
     }
 }
 
-/// A page of notes, with the limits.
+/// A page of an event's risk notes, with its thresholds.
 #[derive(Clone, Debug, PartialEq, Eq, Default, IntoWire)]
 #[wire(message = RiskReply)]
 pub struct RiskView {
     pub limits: RiskLimits,
     #[wire(name = orders)]
     pub notes: Vec<(BookingId, RiskNote)>,
-    /// 0: there are no more.
+    /// Cursor for the next page; 0 on the last page.
     pub next_seq: u32,
 }
 

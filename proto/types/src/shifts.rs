@@ -12,13 +12,13 @@ use crate::wire::{FromWire, IntoWire};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Till, or_default)]
 pub struct Till {
-    /// Sales and exchanges that were paid at the desk.
+    /// Number of sales and exchanges that were paid at the desk.
     pub sales: u64,
     pub cash: u64,
     pub card: u64,
     pub invoice: u64,
     pub cash_refunds: u64,
-    /// Refunds that were paid at the desk in another way.
+    /// Refunds that were paid at the desk, but not in cash.
     pub other_refunds: u64,
 }
 
@@ -55,7 +55,7 @@ impl Till {
         *sum = sum.saturating_add(amount);
     }
 
-    /// Returns the sums taken after `before`.
+    /// Returns how much each sum has grown since `before`.
     #[must_use]
     pub fn since(self, before: Self) -> Self {
         self.combine(before, u64::saturating_sub)
@@ -105,7 +105,7 @@ pub struct Shift {
     pub float: u64,
     /// Sums of the clerk's tills in all shards at the beginning.
     pub before: Till,
-    /// `None` while it is open.
+    /// `None` while the shift is open.
     pub end: Option<ShiftEnd>,
 }
 
@@ -114,7 +114,7 @@ pub struct Shift {
 )]
 #[wire(message = ShiftEnd)]
 pub struct ShiftEnd {
-    /// The request that closed it.
+    /// Key of the request that closed the shift.
     pub key: RequestKey,
     pub at_ms: u64,
     pub after: Till,

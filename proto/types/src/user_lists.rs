@@ -7,18 +7,18 @@ use crate::command::invalid;
 use crate::reply::Refusal;
 use crate::wire::{FromWire, IntoWire};
 
-/// Listings of one command: limits how long it blocks the shard.
+/// Most listings in one command, so that it blocks the shard only briefly.
 pub const LISTINGS_MAX: usize = 256;
-/// Tickets of one listing: more than a booking can have.
+/// Most tickets in one listing: more than any booking can have.
 pub const LISTED_TICKETS_MAX: usize = 1_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(message = UserListCommand)]
 pub enum UserListCommand {
-    /// Brings bookings of the shard `source` to the lists of users of this shard.
+    /// Adds or updates bookings of the shard `source` in the lists of this shard's users.
     #[wire(message = ApplyListings)]
     Apply { source: u32, listings: Vec<Listing> },
-    /// Deletes the user's list for good.
+    /// Deletes the user's list permanently.
     Forget {
         #[wire(flatten)]
         user: UserId,
@@ -37,9 +37,9 @@ pub struct Listing {
     pub created_ms: u64,
     pub state: BookingState,
     pub buyer: bool,
-    /// Places that it still has.
+    /// Number of places that the booking still has.
     pub places: u32,
-    /// Minor units; 0 for everybody but the buyer.
+    /// Price of the booking in minor units; 0 for everybody but the buyer.
     pub total: u64,
     pub currency: [u8; 3],
     /// Numbers of the places whose tickets the user has; in order.
@@ -78,11 +78,11 @@ impl UserListCommand {
 #[derive(Clone, Debug, PartialEq, Eq, Default, IntoWire)]
 #[wire(message = UserList)]
 pub struct UserListView {
-    /// The newest first.
+    /// The listings of this page, newest first.
     pub listings: Vec<Listing>,
     /// Number of listings on all pages.
     pub total: u64,
     pub more: bool,
-    /// Nothing is listed for the user any more.
+    /// True if the user's list was deleted, so that nothing is added to it any more.
     pub forgotten: bool,
 }

@@ -8,32 +8,32 @@ use rowlock_proto::stored_as_number;
 use crate::reply::Refusal;
 use crate::wire::{FromWire, IntoWire};
 
-/// Entries of one event's queue.
+/// Most entries in one event's waiting room.
 pub const ENTRIES_MAX: u32 = 10_000_000;
 /// Limit of entries of one user. Users who leave and come back more often are refused, or the queue could be grown
 /// without end.
 pub const ENTRIES_PER_USER_MAX: u8 = 16;
-/// Users that one command admits, and passes that one command ends: bounds how long it keeps the shard.
+/// Most users that one command admits, and most passes that it ends, so that it blocks the shard only briefly.
 pub const ADMIT_MAX: u32 = 1_000;
-/// Entries that left before the draw, whose places one command looks up.
+/// Most positions that one command looks up for entries that left before the draw.
 pub const PLACE_MAX: u32 = 2_000;
-/// Time for which unused admissions add up, since a leader may be replaced meanwhile.
+/// Unused admissions accumulate for at most this long, so that a change of leader loses none.
 pub const BURST_MS: u64 = 5_000;
-/// Bytes of a public value, and of the text that says where it comes from.
+/// Longest public value, and longest description of its source, in bytes.
 pub const PUBLIC_VALUE_BYTES_MAX: usize = 256;
 pub const RATE_PER_MINUTE_MAX: u32 = 1_000_000;
 pub const SHOPPING_MAX: u32 = 1_000_000;
 pub const PASS_MS_MIN: u64 = 10_000;
 pub const PASS_MS_MAX: u64 = 24 * 60 * 60 * 1_000;
 
-/// Rules of a queue, fixed when it is opened, since entries count on them. Only `admission` may change.
+/// Rules of a waiting room. Entrants rely on them, so only `admission` may change after it is opened.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = QueueRules)]
 pub struct QueueRules {
     /// Time from which users may enter.
     pub draw_opens_ms: u64,
-    /// Users who enter before then are drawn, later ones are served first in, first out. Equal to `draw_opens_ms`:
-    /// there is no draw.
+    /// Users who enter before this time are in the draw; later ones are served first in, first out. If it equals
+    /// `draw_opens_ms`, there is no draw.
     pub opens_ms: u64,
     /// Deadline for revealing the secret. After it the draw is made without the secret.
     pub reveal_by_ms: u64,
@@ -51,7 +51,7 @@ pub struct QueueRules {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Admission)]
 pub struct Admission {
-    /// 0: as many as there is room for.
+    /// Users admitted per minute; 0 means that only `shopping_max` limits admission.
     pub rate_per_minute: u32,
     /// Limit of users who shop at once; 0: any number.
     pub shopping_max: u32,
@@ -79,9 +79,9 @@ pub enum QueueCommand {
         #[wire(flatten)]
         admission: Admission,
     },
-    /// The caller enters. One place a user; again: the same place.
+    /// Adds the caller to the waiting room. A user has one position, and keeps it when joining again.
     Join { event: EventId },
-    /// The caller gives up the place, or the pass.
+    /// Gives up the caller's position or pass.
     Leave { event: EventId },
     /// Fixes the public value, after entries for the draw have closed.
     FixPublicValue {
@@ -194,7 +194,7 @@ pub enum QueueChange {
         user: UserId,
         entry: u32,
     },
-    /// Gave up while waiting.
+    /// The user left while waiting.
     #[wire(message = QueueEntry)]
     Left {
         user: UserId,
@@ -245,7 +245,7 @@ pub enum PassEnd {
 
 stored_as_number!(PassEnd { Over = 1, Left = 2, Bought = 3 });
 
-/// Phase of a queue.
+/// Phase of a waiting room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, FromWire, IntoWire)]
 #[wire(enumeration = QueuePhase)]
 pub enum Phase {
@@ -267,7 +267,7 @@ pub struct Drawn {
     /// Number of entries in the draw.
     #[wire(name = drawn)]
     pub entries: u32,
-    /// Empty: not fixed yet.
+    /// The public value; empty until it is fixed.
     pub public_value: Vec<u8>,
     pub secret: Option<[u8; 32]>,
     pub seed: Option<[u8; 32]>,
@@ -277,18 +277,18 @@ pub struct Drawn {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire, IntoWire)]
 #[wire(enumeration = QueueStanding)]
 pub enum Standing {
-    /// In the draw, which is not made yet, or behind it.
+    /// The draw is not made yet, so the entry's position is unknown.
     InDraw,
     Waiting,
-    /// May hold.
+    /// The user has a pass, and may hold places.
     Admitted,
-    /// Had a pass: its time is over, something was bought, or it was given back.
+    /// The user's pass has ended: it expired, was used for a purchase, or was given back.
     Over,
-    /// Gave up while waiting.
+    /// The user left while waiting.
     Left,
 }
 
-/// A user's place in a queue.
+/// A user's position in a waiting room.
 #[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
 #[wire(message = QueuePlace)]
 pub struct QueuePlace {
@@ -296,17 +296,17 @@ pub struct QueuePlace {
     pub user: UserId,
     pub entry: u32,
     pub standing: Standing,
-    /// From 1; 0: not known, or not waiting.
+    /// Position in the line, from 1; 0 if it is unknown or the user is not waiting.
     pub position: u32,
     /// Number of entries that wait before this one.
     pub ahead: u32,
-    /// Estimated wait, if all goes on as it does; `None`: can't be said.
+    /// Estimated wait at the current pace; `None` if there is no estimate.
     pub wait_ms: Option<u64>,
     /// End of the pass as told to the user; 0: not admitted.
     pub admitted_until_ms: u64,
 }
 
-/// A queue as a whole.
+/// Summary of a waiting room.
 #[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
 #[wire(message = Queue)]
 pub struct QueueView {
@@ -315,14 +315,14 @@ pub struct QueueView {
     pub phase: Phase,
     #[wire(flatten)]
     pub drawn: Drawn,
-    /// Entries that were ever made, those that left too.
+    /// Number of entries ever made, including those that left.
     pub entries: u32,
     pub waiting: u32,
     pub shopping: u32,
     pub admitted: u64,
 }
 
-/// Replies to commands for a queue.
+/// Replies to waiting room commands.
 #[derive(Clone, Debug, PartialEq, Eq, IntoWire)]
 #[wire(oneof = reply::Kind)]
 pub enum QueueReply {

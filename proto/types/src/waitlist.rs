@@ -7,16 +7,16 @@ use crate::command::invalid;
 use crate::reply::Refusal;
 use crate::wire::{FromWire, IntoWire};
 
-/// Places of one entry: as many as are searched for side by side.
+/// Most places that one entry may ask for: the limit of the search for adjacent seats.
 pub const QUANTITY_MAX: u32 = 32;
 
-/// Entries of one event, including those that are over.
+/// Most entries of one event, including those that have ended.
 pub const ENTRIES_MAX: u32 = 1_000_000;
-/// Entries of one user: a user who leaves and comes back more often is refused, or the list could grow without end.
+/// Most entries of one user. Without this limit, leaving and rejoining could grow the list without end.
 pub const ENTRIES_PER_USER_MAX: usize = 32;
-/// Different wishes on one waitlist: each is checked when places come back.
+/// Most distinct wishes on one waitlist, since each is checked whenever places are freed.
 pub const WISHES_MAX: usize = 512;
-/// Offers that are made at one time: limits how long a command blocks the shard.
+/// Most offers made at one time, so that a command blocks the shard only briefly.
 pub const OFFERS_MAX: u32 = 64;
 pub const OFFER_MS_MIN: u64 = 10_000;
 pub const OFFER_MS_MAX: u64 = 7 * 24 * 60 * 60 * 1_000;
@@ -47,7 +47,7 @@ pub enum WaitlistCommand {
         #[wire(flatten)]
         rules: WaitlistRules,
     },
-    /// Puts the caller on the waitlist for places of which there are not enough.
+    /// Puts the caller on the waitlist, if too few of the wanted places are free.
     Join {
         event: EventId,
         #[wire(flatten)]
@@ -109,7 +109,7 @@ pub enum WaitlistChange {
         #[wire(flatten)]
         wish: Wish,
     },
-    /// Gave up while waiting.
+    /// The user left while waiting.
     Left { event: EventId, user: UserId, entry: u32 },
     /// The booking is held for the user until `until_ms`.
     #[wire(message = WaitlistOffer)]
@@ -172,28 +172,29 @@ pub struct WaiterView {
     pub until_ms: u64,
 }
 
-/// A waitlist as a whole.
+/// Summary of a waitlist.
 #[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
 #[wire(message = Waitlist)]
 pub struct Waitlist {
     pub event: EventId,
     pub rules: WaitlistRules,
-    /// Entries that were ever made.
+    /// Number of entries ever made.
     pub entries: u32,
     pub waiting: u32,
-    /// Offers that are neither paid nor over.
+    /// Number of offers that are still open.
     pub offered: u32,
 }
 
 /// The name of [`Waitlist`] in the core, whose own `Waitlist` is the stored state.
 pub type WaitlistView = Waitlist;
 
-/// A number of places together, of any or of some categories. Entries with equal wishes form one line.
+/// What a waitlist entry asks for: a number of places, optionally in given categories. Entries with equal wishes form
+/// one line.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Wish)]
 pub struct Wish {
     pub quantity: u32,
-    /// Indexes into the map's categories, in order; none: any.
+    /// Sorted indexes into the map's categories; empty means any category.
     pub categories: Vec<u8>,
     /// True: side by side, or in one area. False: as near to each other as possible.
     pub adjacent: bool,
@@ -223,7 +224,7 @@ impl Wish {
         Ok(wish)
     }
 
-    /// Returns true if places of this category will do.
+    /// Returns true if the wish accepts places of this category.
     pub fn may_be_of(&self, category: u8) -> bool {
         self.categories.is_empty() || self.categories.binary_search(&category).is_ok()
     }

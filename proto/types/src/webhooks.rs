@@ -10,26 +10,25 @@ use crate::wire::{FromWire, IntoWire};
 
 /// Limit of deliveries that are remembered of each endpoint, and that one report may have.
 pub const DELIVERIES_MAX: usize = 32;
-/// Secrets of one endpoint that are known at a time.
+/// Most signing secrets that one endpoint can have at a time.
 pub const SECRETS_MAX: usize = 4;
-/// An endpoint that has taken nothing for so long is disabled.
+/// An endpoint is disabled after all deliveries to it have failed for this long.
 pub const FAILING_MS_MAX: u64 = 5 * 24 * 60 * 60 * 1_000;
 const URL_BYTES_MAX: usize = 1_024;
 const KINDS_MAX: usize = 32;
 const KIND_BYTES_MAX: usize = 64;
 
-/// Settings of an endpoint, made by owners.
+/// Settings of an endpoint, which the organisation's owners choose.
 #[derive(Clone, PartialEq, Eq, FromWire, IntoWire)]
 #[wire(message = WebhookEndpoint)]
 pub struct Endpoint {
     /// Incremented by each change.
     pub edition: u32,
     pub url: String,
-    /// Kinds of changes that it is told of; none: all.
+    /// Kinds of changes that are sent to the endpoint; empty means all.
     pub kinds: Vec<String>,
     pub enabled: bool,
-    /// Numbers from which its secrets are derived, the newest last, each with the time until which it signs; 0:
-    /// without end.
+    /// Numbers from which the signing secrets are derived, newest last. Each comes with its expiry time; 0 means never.
     pub secrets: Vec<(u128, u64)>,
 }
 
@@ -44,24 +43,24 @@ impl std::fmt::Debug for Endpoint {
 #[wire(message = Webhook, except(webhook))]
 pub struct Webhook {
     pub endpoint: Endpoint,
-    /// Changes that it has not taken yet, by the shard of their feed.
+    /// Changes that are not delivered yet, by the shard of their feed.
     pub late: BTreeMap<u32, Late>,
     /// Time of the last successful delivery.
     pub taken_ms: u64,
-    /// The newest last.
+    /// Recent deliveries, newest last.
     pub deliveries: Vec<Delivery>,
 }
 
-/// Changes of one feed that an endpoint has not taken: those after `after`, up to `until`.
+/// Undelivered changes of one feed: the revisions from `after` (exclusive) to `until` (inclusive).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = WebhookLate, except(shard))]
 pub struct Late {
     pub after: u64,
     pub until: u64,
-    /// Time since which the endpoint takes nothing.
+    /// Time since which no delivery of these changes has succeeded.
     pub since_ms: u64,
     pub tried_ms: u64,
-    /// Number of attempts since it last took something.
+    /// Number of attempts since the last successful delivery.
     pub tries: u32,
 }
 
@@ -84,7 +83,7 @@ impl Delivery {
     }
 }
 
-/// Report of a server on an endpoint and the feed of one shard.
+/// A server's report on delivering one shard's feed to an endpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = ReportWebhook, except(webhook))]
 pub struct Report {
@@ -96,11 +95,11 @@ pub struct Report {
 // The order of the variants and of their fields is the stored format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum Progress {
-    /// The endpoint took all that there was.
+    /// The endpoint accepted every change that was sent.
     Taken,
-    /// The endpoint has yet to take the changes after `after`, up to `until`.
+    /// The revisions from `after` (exclusive) to `until` (inclusive) are still to be delivered.
     Missed { after: u64, until: u64 },
-    /// Nothing is left of the missed changes up to `to`.
+    /// No missed change up to revision `to` remains to be delivered.
     CaughtUp { to: u64 },
 }
 
@@ -166,7 +165,7 @@ impl Webhook {
         }
     }
 
-    /// Takes in a report. Returns true if that disables the endpoint.
+    /// Applies a delivery report. Returns true if that disables the endpoint.
     pub fn hear(&mut self, now_ms: u64, report: &Report) -> bool {
         self.deliveries.extend_from_slice(&report.deliveries);
         let old = self.deliveries.len().saturating_sub(DELIVERIES_MAX);
@@ -198,7 +197,7 @@ impl Webhook {
 
     fn give_up(&mut self, now_ms: u64) -> bool {
         let is_over = |late: &Late| now_ms.saturating_sub(late.since_ms) >= FAILING_MS_MAX;
-        // The endpoint works, but refuses these changes: they are given up.
+        // If the endpoint has accepted other changes meanwhile, only the overdue ones are abandoned.
         let taken_ms = self.taken_ms;
         self.late.retain(|_, late| !is_over(late) || taken_ms <= late.since_ms);
         let fails = self.late.values().any(is_over);

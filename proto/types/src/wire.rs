@@ -54,7 +54,7 @@ pub(crate) fn checked_position(
     }
 }
 
-/// Only a venue in a command is checked: a client reads whatever is stored.
+/// Converts a venue and validates its position. Only commands use this, since a client must read whatever is stored.
 pub(crate) fn checked_venue(wire: Option<v1::Venue>) -> Result<Box<Venue>, Error> {
     if let Some(venue) = &wire {
         checked_position((venue.latitude_e6, venue.longitude_e6))?;
@@ -67,7 +67,7 @@ pub(crate) fn new_user(wire: Option<v1::User>) -> Result<Box<User>, Error> {
     Ok(Box::new(User { created_ms: 0, ..User::from_wire(wire)? }))
 }
 
-/// The oneof has one case for a single session and one for all.
+/// Converts both cases of the oneof, for a single session and for all sessions, into one command.
 pub(crate) fn end_sessions(
     user: Bytes,
     kind: v1::account_command::Kind,
@@ -80,7 +80,7 @@ pub(crate) fn end_sessions(
     Ok(AccountCommand::EndSessions { user: field("user", user)?, session })
 }
 
-/// The organisation is a field of the command's message, but of the variant's value.
+/// Builds a `Membership`, whose organisation is a field of the outer protobuf message.
 pub(crate) fn membership_note(
     organisation: Bytes,
     v1::MembershipNote { user, revision, member }: v1::MembershipNote,
@@ -89,7 +89,7 @@ pub(crate) fn membership_note(
     Ok(OrganisationCommand::Note(Membership { user, organisation, revision, member }))
 }
 
-/// The message of a cart has the event in it.
+/// Splits the protobuf cart into its event and the cart itself.
 fn event_and_cart(wire: Option<v1::HoldCart>) -> Result<(EventId, Box<Cart>), Error> {
     let mut cart = wire.ok_or(Error::new("missing").in_field("cart"))?;
     Ok((field("event", std::mem::take(&mut cart.event))?, field("cart", cart)?))
@@ -111,7 +111,7 @@ fn field<T: FromWire<W>, W>(name: &'static str, wire: W) -> Result<T, Error> {
     T::from_wire(wire).map_err(|error| error.in_field(name))
 }
 
-/// The message has each area's allocated places with its other counts.
+/// Written by hand, since the message lists each area's allocated places together with its other counts.
 impl IntoWire<v1::Event> for EventView {
     fn into_wire(self) -> v1::Event {
         let Self { event, spec, state, counts, areas, kept, event_no, created_ms, revision, life } =
@@ -207,7 +207,7 @@ impl FromWire<v1::ScanOutcome> for ScanOutcome {
     }
 }
 
-/// One variant is the absence of the oneof.
+/// An absent oneof means `Taken`.
 #[doc(hidden)]
 impl FromWire<Option<v1::report_webhook::Progress>> for Progress {
     fn from_wire(wire: Option<v1::report_webhook::Progress>) -> Result<Self, Error> {

@@ -12,7 +12,7 @@ use rowlock_types::{Answer, Refusal, Reply};
 use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
 
-/// The record, and how often it was replaced. Epoch 0: there is none.
+/// The cluster record. `epoch` counts its replacements, and is 0 while there is no record.
 #[derive(Clone, Debug, Default, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct ClusterRecord {
     pub epoch: u64,

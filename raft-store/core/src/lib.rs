@@ -1,4 +1,4 @@
-//! The seat inventory: one deterministic state machine a shard.
+//! The seat inventory: one deterministic state machine per shard.
 //!
 //! Owns: what a seat is and who has it. `apply(stamp, index, command) -> answer`, and the changes and
 //! records that follow from it. Must not: do I/O, wait, read a clock, be random, use floats or

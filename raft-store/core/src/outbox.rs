@@ -27,7 +27,8 @@ pub(crate) struct Outbox {
     pub dirty: Dirty,
 }
 
-/// Due holds handled so far by the entry being applied. An entry is the same on all replicas, and so is this.
+/// Due holds that the current log entry has retired or scanned. All replicas apply the same entry, so they agree on
+/// these counts.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Spent {
     pub retired: u32,

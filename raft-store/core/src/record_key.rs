@@ -43,16 +43,16 @@
 
 use rowlock_proto::ids::{BookingId, OrganisationId, RequestKey, SeatMapHash, UserId, VenueId};
 
-/// Seats of one state record.
+/// Number of seats in one state record.
 pub(crate) const SEATS_PER_BLOCK: u32 = 512;
-/// Bookings of one state record.
+/// Number of bookings in one state record.
 pub(crate) const BOOKINGS_PER_BLOCK: u32 = 64;
 
 /// Identifies an event by its slot and its number in the slot.
 pub type EventNo = (u16, u32);
 
-/// Variants are in the order of their bytes, so that a digest of the state and one of its rows visit them in the same
-/// order.
+/// Key of a state record. Variants sort like their encoded bytes, so that digests of the state in memory and of its
+/// rows on disk visit the records in the same order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RecordKey {
     Shard,
@@ -79,7 +79,7 @@ pub enum RecordKey {
     Waiters(EventNo, u32),
     Consumers,
     Chain(EventNo),
-    /// Of a user: the list itself, or a row of it.
+    /// A user's list (`None`), or its row for one booking.
     UserList(UserId, Option<BookingId>),
     Retention(EventNo),
     Organisation(OrganisationId),
@@ -91,7 +91,7 @@ pub enum RecordKey {
     ReceiptNumber(OrganisationId, BookingId, u32),
     /// Seller, clerk, currency.
     Till(OrganisationId, UserId, [u8; 3]),
-    /// Seller, and the request that opened it.
+    /// Seller, and the key of the request that opened the shift.
     Shift(OrganisationId, RequestKey),
     Cluster,
     Risk(EventNo, u32),
@@ -102,7 +102,7 @@ pub enum RecordKey {
 pub const EVENT_TAGS: [u8; 22] =
     [4, 5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 23, 25, 28, 29, 40];
 
-/// Tags of the records that an event can leave on disk: all but its own and the one that says whether it is archived.
+/// Tags of the records that stay on disk only while an event is cold: all but its `Event` and `Retention` records.
 pub const BODY_TAGS: &[u8] =
     &[5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 23, 28, 29, 40];
 

@@ -9,7 +9,7 @@ use rowlock_types::{Answer, Refusal, SYSTEM};
 
 use crate::fault_injection::hooks;
 
-/// Items of one page.
+/// Most items on one page.
 pub(crate) const PAGE_MAX: usize = 1_000;
 
 pub(crate) fn refuse(code: ErrorCode) -> Answer {

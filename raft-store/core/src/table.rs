@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use rowlock_proto::ids::{RequestKey, UserId};
 use rowlock_proto::shard::mix64;
 
-/// Buckets of the smallest table that has any.
+/// Number of buckets that the first insertion allocates.
 const BUCKETS_MIN: usize = 8;
 
 pub trait Key: Copy + Ord {
@@ -63,12 +63,12 @@ impl<K: Key, V: Copy> Table<K, V> {
         hash & self.mask()
     }
 
-    /// Steps from one bucket on to another.
+    /// Returns the number of probe steps from bucket `from` to bucket `to`, wrapping around.
     const fn steps(&self, from: usize, to: usize) -> usize {
         to.wrapping_sub(from) & self.mask()
     }
 
-    /// Returns the position of the key, or of the free bucket where it would be.
+    /// Returns the key's bucket and true, or the free bucket where it belongs and false.
     fn seek(&self, key: K) -> (usize, bool) {
         let mut at = self.home(key);
         while let Some(Some((there, _))) = self.buckets.get(at) {
@@ -122,7 +122,7 @@ impl<K: Key, V: Copy> Table<K, V> {
             return;
         }
         self.len -= 1;
-        // Entries behind it move up, unless they would stand before their home.
+        // Later entries move back into the hole, unless that would put them before their home bucket.
         let mut at = hole;
         loop {
             at = at.wrapping_add(1) & self.mask();
@@ -171,7 +171,7 @@ mod tests {
     use super::*;
 
     impl Key for u64 {
-        /// Few different hashes, so that many keys collide.
+        /// Returns one of only 13 hashes, so that many keys collide.
         fn hash(self) -> u64 {
             (self % 13) << 17
         }

@@ -14,19 +14,19 @@ use crate::command::{
 use crate::reply::Refusal;
 use crate::wire::FromWire;
 
-/// Quotas of a channel, categories of a fee or a promotion.
+/// Most items in a list, such as the quotas of a channel or the categories of a fee or a promotion.
 const ITEMS_MAX: usize = 256;
-/// Fees of one version. All versions stand in one record, which must stay small enough to be read back.
+/// Most fees in one version. All versions share one record, which must stay small enough to be read back.
 const FEES_PER_VERSION_MAX: usize = 32;
-/// Ticket types that are on sale at one time, and rates of tax.
+/// Most ticket types on sale at one time.
 const TYPES_ON_SALE_MAX: usize = 32;
 const TAXES_MAX: usize = 16;
 const CAPACITIES_MAX: usize = 32;
-/// Bytes of the name of a ticket type: it stands on tickets.
+/// Longest name of a ticket type, in bytes. The name is printed on tickets.
 pub const TYPE_BYTES_MAX: usize = 64;
-/// Access codes of one command.
+/// Most access codes in one command.
 const CODES_PER_COMMAND_MAX: usize = 1_000;
-/// Bytes of an access or promotion code.
+/// Longest access code or promotion code, in bytes.
 pub const CODE_BYTES_MAX: usize = 64;
 /// 100 %, in hundredths of a percent.
 pub const WHOLE: u32 = 10_000;
@@ -48,43 +48,44 @@ pub enum TermsCommand {
         event: EventId,
         taxes: Vec<Tax>,
     },
-    /// Ticket types on sale from now on, in order; none: there are no types. Places held or sold keep theirs.
+    /// Sets the ticket types on sale, in order; an empty list means no types. Places that are held or sold keep their
+    /// type.
     SetTicketTypes {
         event: EventId,
         types: Vec<TicketType>,
     },
-    /// Limits how many tickets of some types may be held or sold together; none: as many as there are places.
+    /// Limits how many tickets of some types may be held or sold together. An empty list removes all such limits.
     SetCapacities {
         event: EventId,
         capacities: Vec<Capacity<String>>,
     },
-    /// Refund policy for places that are held from now on; `None`: nothing may be given back.
+    /// Sets the refund policy for places that are held from now on; `None` forbids returns.
     SetRefundPolicy {
         event: EventId,
         policy: Option<RefundPolicy>,
     },
-    /// Places that are held or sold keep their price.
+    /// Sets new prices. Places that are held or sold keep their old price.
     Reprice {
         event: EventId,
         prices: Vec<u64>,
     },
-    /// Adds a channel, or moves the times of one.
+    /// Adds a channel, or changes the times of an existing one.
     PutChannel {
         event: EventId,
         channel: Box<Channel>,
     },
-    /// Keeps free seats for a channel.
+    /// Allocates free seats to a channel.
     KeepSeats {
         event: EventId,
         channel: String,
         seats: Vec<u32>,
     },
-    /// Opens kept seats to all buyers.
+    /// Opens allocated seats to all buyers.
     FreeSeats {
         event: EventId,
         seats: Vec<u32>,
     },
-    /// Opens all that is allocated to a channel to all buyers, and closes the channel for good.
+    /// Opens all places allocated to a channel to all buyers, and closes the channel permanently.
     ReleaseChannel {
         event: EventId,
         channel: String,
@@ -92,7 +93,7 @@ pub enum TermsCommand {
     AddCodes {
         event: EventId,
         channel: String,
-        /// Live bookings that each code may have; 0: any number.
+        /// Most live bookings that may use each code; 0 means no limit.
         uses_max: u32,
         codes: Vec<String>,
     },
@@ -110,12 +111,12 @@ pub enum TermsCommand {
         event: EventId,
         code: String,
     },
-    /// Puts a promotion on a hold, in place of the one that it had; empty: takes it off.
+    /// Applies a promotion to a hold, replacing any earlier one. An empty code removes the promotion.
     ApplyPromotion {
         booking: BookingId,
         code: String,
     },
-    /// A hold by somebody who has an access code.
+    /// Holds places with an access code.
     #[wire(from = crate::wire::hold_with_code)]
     Hold {
         event: EventId,

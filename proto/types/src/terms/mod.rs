@@ -43,11 +43,11 @@ impl Channel {
     }
 }
 
-/// 0 means no limit.
+/// Limits on what one user may order and hold; 0 means no limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Limits, or_default)]
 pub struct Limits {
-    /// Places of one hold.
+    /// Most places in one hold.
     pub places_per_order_max: u32,
     /// Places that one user may have on hold at one time, including those in payment.
     pub held_places_max: u32,
@@ -63,7 +63,7 @@ pub struct Limits {
 pub struct Fee {
     pub name: String,
     pub kind: FeeKind,
-    /// Categories of places that it is for; none: all.
+    /// Categories of places that it applies to; empty means all.
     pub categories: Vec<u8>,
 }
 
@@ -80,23 +80,23 @@ pub enum FeeKind {
     PerBooking(u64),
     /// Hundredths of a percent of what the places cost after the discount, rounded half up.
     Share(u32),
-    /// The same, rounded to what can be charged in the currency.
+    /// Like `Share`, but rounded to an amount that can be charged in the currency.
     RoundedShare(u32),
 }
 
-/// A discount code. Never changes: bookings refer to it.
+/// A discount code. Its terms never change, since bookings refer to it.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Promotion)]
 pub struct Promotion {
     pub code: String,
     pub discount: Discount,
-    /// Categories of places that it is for; none: all.
+    /// Categories of places that it applies to; empty means all.
     pub categories: Vec<u8>,
-    /// Live bookings that may have it; 0: any number.
+    /// Most live bookings that may use the code; 0 means no limit.
     pub uses_max: u32,
-    /// Live bookings of one user that may have it; 0: any number.
+    /// Most live bookings of one user that may use the code; 0 means no limit.
     pub uses_per_user_max: u32,
-    /// Places that a booking must have for it.
+    /// Fewest places that a booking needs to qualify.
     pub places_min: u32,
     /// Start and end of the time in which it may be applied; 0: no limit.
     pub from_ms: u64,
@@ -106,7 +106,7 @@ pub struct Promotion {
 }
 
 impl Promotion {
-    /// Returns the fewest places that a booking needs for it.
+    /// Returns the fewest places that a booking needs to qualify: at least 1.
     pub const fn least(&self) -> u32 {
         if self.places_min == 0 { 1 } else { self.places_min }
     }
@@ -118,9 +118,9 @@ impl Promotion {
 pub enum Discount {
     /// Hundredths of a percent of the places that it is for, rounded down.
     Share(u32),
-    /// Minor units off each place, down to nothing.
+    /// Minor units off each place, at most its price.
     PerPlace(u64),
-    /// Minor units off all of them together, down to nothing.
+    /// Minor units off all eligible places together, at most their price.
     PerBooking(u64),
     /// Like `Share`, but rounded so that what is left of their price can be charged in the currency.
     RoundedShare(u32),
@@ -131,15 +131,15 @@ pub enum Discount {
 #[wire(message = Channel, or_default)]
 pub struct Channel {
     pub name: String,
-    /// Start of sale through this channel; 0: that of the event.
+    /// Start of sale through this channel; 0 means the event's start of sale.
     pub opens_ms: u64,
-    /// Places that are allocated to it open to all buyers then.
+    /// End of sale through this channel, when its allocated places open to all buyers; 0 means the event's date.
     pub closes_ms: u64,
     /// Places that may be held or sold through it at one time; 0: any number.
     pub places_max: u32,
     /// Places that are allocated to it: category and count.
     pub quotas: Vec<(u8, u32)>,
-    /// It is closed, and the places allocated to it were opened to all buyers.
+    /// True if the channel was closed and its allocated places were opened to all buyers.
     #[wire(output_only)]
     pub released: bool,
 }
@@ -149,22 +149,22 @@ pub struct Channel {
 #[wire(message = CodeUse, except(channel, uses))]
 pub struct AccessCode {
     pub code: String,
-    /// Counted from 1.
+    /// Number of the channel, counted from 1.
     #[wire(skip)]
     pub channel: u8,
-    /// Live bookings that may have it; 0: any number.
+    /// Most live bookings that may use the code; 0 means no limit.
     pub uses_max: u32,
     pub revoked: bool,
 }
 
-/// A fraction, rounded half up to a multiple of `step`.
+/// Returns `numerator / denominator`, rounded half up to a multiple of `step`.
 pub fn to_step(numerator: u128, denominator: u128, step: u64) -> u64 {
     let whole = denominator * u128::from(step);
     let count = (numerator + whole / 2) / whole;
     u64::try_from(count * u128::from(step)).unwrap_or(u64::MAX)
 }
 
-/// `hundredths` of a percent of an amount, rounded half up to a multiple of `step`.
+/// Returns a share of `amount`, given in hundredths of a percent and rounded half up to a multiple of `step`.
 pub fn part(amount: u64, hundredths: u32, step: u64) -> u64 {
     to_step(u128::from(amount) * u128::from(hundredths), WHOLE.into(), step)
 }
@@ -172,9 +172,9 @@ pub fn part(amount: u64, hundredths: u32, step: u64) -> u64 {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = RefundPolicy)]
 pub struct RefundPolicy {
-    /// Time before the event's date at which refunds end.
+    /// How long before the event's date refunds end.
     pub notice_ms: u64,
-    /// Fee, each time that places are given back; never more than they cost.
+    /// Fee for each return of places, capped at their price.
     pub fee: FeeKind,
 }
 
@@ -243,7 +243,7 @@ impl Tax {
         (&self.name, self.rate, self.included) == (&other.name, other.rate, other.included)
     }
 
-    /// The tax in an amount, or on top of it.
+    /// Returns the tax that is included in `amount`, or that comes on top of it.
     pub fn of(&self, amount: u64, steps: Steps) -> u64 {
         let part = u128::from(amount) * u128::from(self.rate);
         if self.included {
@@ -259,10 +259,10 @@ impl Tax {
 #[wire(message = TicketType)]
 pub struct TicketType {
     pub name: String,
-    /// Condition for buyers to read.
+    /// Who may use this ticket type, as shown to buyers.
     pub condition: String,
     pub price: TypePrice,
-    /// Places of this type in one booking; 0: any number.
+    /// Most places of this type in one booking; 0 means no limit.
     pub per_booking_max: u32,
     /// For companions of wheelchair users: a booking can't have more of these than wheelchair places.
     pub companion: bool,

@@ -8,7 +8,7 @@ use crate::wire::IntoWire;
 pub struct KeptPlaces {
     /// Seats and places in areas together.
     pub total: u32,
-    /// Kept places of each area, whatever is bought elsewhere; empty: none in any area.
+    /// Allocated places of each area, whatever is bought elsewhere; empty if no area has any.
     pub areas: Vec<u32>,
 }
 
@@ -36,7 +36,7 @@ pub struct TermsView {
 #[wire(message = PromotionUse)]
 pub struct PromotionView {
     pub promotion: Promotion,
-    /// Live bookings that have it.
+    /// Number of live bookings that use the promotion.
     pub uses: u32,
 }
 
@@ -44,9 +44,9 @@ pub struct PromotionView {
 #[wire(message = ChannelUse)]
 pub struct ChannelView {
     pub channel: Channel,
-    /// Places that are held or sold through it.
+    /// Number of places held or sold through the channel.
     pub places: u32,
-    /// Seats that are allocated to it by name.
+    /// Individual seats that are allocated to the channel.
     pub kept: Vec<u32>,
 }
 

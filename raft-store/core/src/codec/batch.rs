@@ -32,8 +32,8 @@ impl Decode<()> for Kind<CommandKind> {
 /// nodes can read.
 const NAMED_VERSION: u8 = 2;
 
-/// `version:u8 stamp_ms count`, then the commands. If any command has a `by`, the version is 2, and the users follow
-/// the commands: `count (position, user)*`.
+/// Encodes a batch as `version:u8 stamp_ms count`, followed by the commands. If any command has a `by`, the version is
+/// 2, and the users follow the commands: `count (position, user)*`.
 pub fn encode_batch<'a>(
     stamp_ms: u64,
     commands: impl ExactSizeIterator<Item = &'a Command>,
@@ -54,7 +54,7 @@ pub fn encode_batch<'a>(
     out.into()
 }
 
-/// Decodes a batch. No bytes at all are an empty batch.
+/// Decodes a batch. Empty input decodes to an empty batch.
 pub fn decode_batch(bytes: &[u8]) -> Result<Batch, Error> {
     if bytes.is_empty() {
         return Ok(Batch::default());
@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn command_with_unknown_tag_is_refused() {
-        // The second one is in the group of waiting rooms.
+        // The second case is an unknown command within the waiting room group, tag 26.
         for tags in [&[200][..], &[26, 200]] {
             let bytes = [&[FORMAT_VERSION, 0, 1], &[0; 32][..], tags].concat();
             let Err(Error::Decode(error)) = decode_batch(&bytes) else { panic!("{tags:?}") };

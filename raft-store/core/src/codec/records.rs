@@ -41,9 +41,9 @@ macro_rules! records {
 records! {
     /// Owners of neighbouring seats: booking numbers, 0 for available ones.
     BlockOfSeats: &[u32] => Vec<u32>, 1_544;
-    /// Users of waiting room entries with neighbouring numbers.
+    /// Users of waiting room entries with consecutive numbers.
     BlockOfEntries: &[UserId] => Vec<UserId>, 4_104;
-    /// Waitlist entries with neighbouring numbers.
+    /// Waitlist entries with consecutive numbers.
     BlockOfWaiters: &[Waiter] => Vec<Waiter>, 6_152;
     /// Fraud thresholds of an event.
     RiskLimitsRecord: RiskLimits => RiskLimits, 12;
@@ -92,7 +92,7 @@ impl MapPartRecord {
     }
 }
 
-/// Length of an event's audit chain, and its hash there.
+/// Length and latest hash of an event's audit chain.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Encode, Decode)]
 pub struct ChainRecord {
     pub head: [u8; 32],
@@ -129,7 +129,7 @@ impl UserListRecord {
     }
 }
 
-/// Remembered refusals with neighbouring numbers, after the number of the first.
+/// The number of the block's first refusal, followed by consecutive remembered refusals.
 #[derive(Debug)]
 pub struct BlockOfRefusals;
 
@@ -143,7 +143,7 @@ impl BlockOfRefusals {
     }
 }
 
-/// Buyers of bookings with neighbouring numbers, by these numbers.
+/// Buyers of one block of bookings, by booking number.
 #[derive(Debug)]
 pub struct BlockOfBuyers;
 
@@ -158,7 +158,7 @@ impl BlockOfBuyers {
     }
 }
 
-/// Risk notes of bookings with neighbouring numbers, by these numbers.
+/// Risk notes of one block of bookings, by booking number.
 #[derive(Debug)]
 pub struct BlockOfRisk;
 
@@ -178,7 +178,7 @@ impl BlockOfRisk {
 pub struct RequestsRecord;
 
 impl RequestsRecord {
-    /// `None`: there is nothing to store.
+    /// Encodes the record, or returns `None` if there is nothing to store.
     pub fn encode(requests: &Requests) -> Option<Vec<u8>> {
         (!requests.is_empty()).then(|| encode(requests, requests.len() * 64 + 8))
     }
@@ -193,7 +193,7 @@ impl RequestsRecord {
 pub struct RetentionRecord;
 
 impl RetentionRecord {
-    /// `None`: there is nothing to store.
+    /// Encodes the record, or returns `None` if there is nothing to store.
     pub fn encode(retention: &Retention) -> Option<Vec<u8>> {
         let value = (retention.swept, retention.swept_ms, retention.archived_ms);
         (value != (0, 0, 0)).then(|| encode(value, 24))

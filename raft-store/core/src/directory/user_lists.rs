@@ -36,7 +36,7 @@ use crate::request::{PAGE_MAX, refuse};
 
 /// Limit of listed bookings of one user that ended unpaid.
 pub const ENDED_MAX: usize = 20;
-/// Rows that one search for old listings reads.
+/// Most rows that one search for old listings reads.
 const SCAN_MAX: usize = 10_000;
 
 /// Sort key of a list, which is shown in descending order.
@@ -280,8 +280,9 @@ impl Directory {
         view
     }
 
-    /// Returns rows about bookings of the shard `source` that were last read before `revision`, in the order of user
-    /// and booking, after `after`. Also returns the key to continue from, if there may be more.
+    /// Returns the keys of rows whose booking is in shard `source` and was last read before `revision`. The scan is
+    /// ordered by user and booking, and resumes behind the key `after`. Also returns the key to resume from, if there
+    /// may be more rows.
     pub(crate) fn old_listings(
         &self,
         source: u32,

@@ -21,7 +21,7 @@ impl Directory {
         if self.users.contains_key(&id) {
             return refuse(ErrorCode::EmailTaken);
         }
-        // A delayed request, whose account was deleted meanwhile.
+        // A delayed request must not recreate an account that was deleted meanwhile.
         if self.is_deleted(id) {
             return refuse(ErrorCode::IdempotencyKeyReused);
         }

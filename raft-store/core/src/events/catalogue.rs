@@ -74,7 +74,7 @@ impl Context<'_> {
     pub(crate) fn publish_event(&mut self) -> Answer {
         let clock_ms = self.outbox.clock.now_ms;
         match self.event.state_at(clock_ms) {
-            // The event was published already, whatever came after.
+            // A repeated request succeeds, and does not resume a paused sale.
             EventState::Published | EventState::Paused => Ok(Reply::Done),
             EventState::Cancelled | EventState::Ended => refuse(ErrorCode::EventStateConflict),
             EventState::Draft => {
@@ -86,8 +86,8 @@ impl Context<'_> {
         }
     }
 
-    /// Cancels an event: ends its sale and its holds. Refunds of sold bookings follow step by step, and so do the ends
-    /// of holds beyond the limit of one command.
+    /// Cancels an event, which ends its sale and its holds. Later commands refund the sold bookings, and end any holds
+    /// beyond one command's limit.
     pub(crate) fn cancel_event(&mut self) -> Answer {
         if self.event.state == EventState::Cancelled {
             return Ok(Reply::Done);
@@ -112,7 +112,7 @@ impl Context<'_> {
         Ok(Reply::Done)
     }
 
-    /// Returns the state in which a hold of a cancelled event ends. `None`: it is no hold.
+    /// Returns the state in which a hold of a cancelled event ends. Returns `None` if the booking is not held.
     pub(crate) fn cancelled_hold_state(&self, seq: u32) -> Option<BookingState> {
         let booking = self.event.booking(seq)?;
         let is_held = booking.state() == BookingState::Held;

@@ -21,7 +21,7 @@ pub(crate) struct Context<'a> {
     pub event: &'a mut Event,
     pub outbox: &'a mut Outbox,
     pub indexes: &'a mut Indexes,
-    /// Money at the desk is added to the till of the clerk.
+    /// The clerks' tills, to which money taken at the desk is added.
     pub tills: &'a mut Tills,
 }
 

@@ -136,7 +136,7 @@ pub(crate) struct Iter<'a> {
     all: &'a Deadlines,
     /// Events of which no deadline was returned yet, the earliest first.
     events: btree_set::Iter<'a, (u64, EventId)>,
-    /// Next deadline of each other event, with those that follow it.
+    /// For each event already begun: its next deadline, and an iterator over the later ones.
     begun: BTreeMap<Deadline, btree_set::Iter<'a, (u64, u32)>>,
 }
 

@@ -24,14 +24,14 @@ pub struct Note {
     pub merged: Option<Merged>,
     /// Keys of the scans that were reported as conflicts.
     pub conflicts: Vec<RequestKey>,
-    /// Redemptions that were a mistake.
+    /// Redemptions that were undone as mistakes.
     pub undone: Vec<Undone>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Merged {
     pub key: RequestKey,
-    /// By the door's own clock.
+    /// Time of the scan, by the door's own clock.
     pub seen_ms: u64,
 }
 
@@ -63,7 +63,7 @@ pub(crate) type Noted = ((u32, u32), Note);
 
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct DoorLog {
-    /// By booking number and place.
+    /// Notes, by booking number and place.
     notes: BTreeMap<(u32, u32), Note>,
     total: u32,
     counts: BTreeMap<String, u32>,
@@ -102,7 +102,7 @@ impl DoorLog {
         self.notes.iter()
     }
 
-    /// The notes of one record.
+    /// Returns the notes in one block.
     pub fn notes_in(&self, block: u32) -> impl Iterator<Item = (&(u32, u32), &Note)> {
         let first = block.saturating_mul(BOOKINGS_PER_BLOCK).saturating_add(1);
         let last = first.saturating_add(BOOKINGS_PER_BLOCK - 1);
@@ -139,7 +139,7 @@ impl DoorLog {
         self.counts.iter().map(|(door, &count)| (door.as_str(), count))
     }
 
-    /// Counts again, from the tickets alone.
+    /// Recounts the admissions from the bookings' tickets.
     pub fn rebuild_counts(&mut self, bookings: &Bookings) {
         self.total = 0;
         self.counts.clear();

@@ -46,7 +46,7 @@ pub const REFUSAL_MEMORY_MS: u64 = 10 * 60 * 1_000;
 pub const REFUSALS_PER_USER_MAX: u32 = 32;
 /// Limit of remembered refusals of one event. Beyond it, the oldest are dropped, regardless of their user.
 pub const REFUSALS_PER_EVENT_MAX: usize = 65_536;
-/// Refusals of one state record.
+/// Number of refusals in one state record.
 pub const REFUSALS_PER_BLOCK: u64 = 64;
 
 #[derive(Clone, Debug)]
@@ -67,7 +67,7 @@ pub struct Event {
     pub(crate) loading: Option<Box<StoredSeats>>,
     /// Contact details of buyers who don't own their booking.
     pub buyers: Buyers,
-    /// Orders that may be fraud.
+    /// Fraud thresholds, and risk notes on orders.
     pub risk: Risk,
     /// Remembered refusals, oldest first; `refusals_from` is the number of the first.
     pub refusals: VecDeque<Remembered>,
@@ -91,7 +91,7 @@ pub struct Event {
     /// The places allocated to channels, while the event is cold. Otherwise they are in its terms.
     pub allocated: Option<Box<KeptPlaces>>,
 
-    /// Not replicated.
+    /// Whether the event is in memory on this replica, and its size there. Not replicated.
     pub residency: Residency,
 }
 
@@ -106,7 +106,7 @@ pub enum KeyOwner {
 pub struct UserCounts {
     /// Places that the user's live bookings own.
     pub seats: u32,
-    /// Places among them that are not paid.
+    /// Number of those places that are not paid for yet.
     pub held: u32,
     /// Bookings that ended unpaid.
     pub lapsed: u32,
@@ -125,7 +125,7 @@ pub struct Remembered {
 }
 
 impl Event {
-    /// A draft.
+    /// Returns a new event in the draft state.
     pub fn new(id: EventId, event_no: u32, spec: EventSpec, layout: Arc<Layout>) -> Self {
         Self {
             id,
@@ -215,7 +215,7 @@ impl Event {
         Ok(booking)
     }
 
-    /// Adds a new hold, and returns its places. The caller has seen that they are free.
+    /// Adds a new hold, and returns its places. The caller has checked that they are free.
     pub(crate) fn add_hold(&mut self, booking: Booking) -> Places {
         self.by_key.insert((booking.user, booking.key), KeyOwner::Booking(booking.seq()));
         self.count_booking(booking.terms, booking.user, true);
@@ -258,7 +258,7 @@ impl Event {
         self.move_places(|seats| seats.cancel_exchange(seq, given));
     }
 
-    /// Gives a booking its new places, and returns them. The caller has seen that they are free.
+    /// Gives a booking its new places, and returns them. The caller has checked that they are free.
     pub(crate) fn finish_exchange(
         &mut self,
         seq: u32,
@@ -325,7 +325,8 @@ impl Event {
         })
     }
 
-    /// Counts a booking that ended unpaid, or subtracts one that was paid or collected after that.
+    /// Increments the user's count of bookings that ended unpaid if `more`. Otherwise decrements it, because such a
+    /// booking was paid or collected.
     pub(super) fn count_lapsed(&mut self, user: UserId, terms: BookingTerms, more: bool) {
         self.count_user(user, terms, |counts| {
             counts.lapsed = if more { counts.lapsed + 1 } else { counts.lapsed - 1 };

@@ -41,15 +41,15 @@ use crate::table::Table;
 pub const SALE_AHEAD_MS: u64 = 10 * 60 * 1_000;
 /// Bytes of an index entry besides its content.
 const ENTRY_BYTES: usize = 48;
-/// A waitlist entry, which is in two indexes.
+/// Memory for a waitlist entry, which is in two indexes.
 const WAITER_BYTES: usize = size_of::<Waiter>() + 2 * ENTRY_BYTES;
-/// A buyer, with a name and an address.
+/// Memory for a buyer, with a name and an address.
 const BUYER_BYTES: usize = size_of::<Buyer>() + 2 * ENTRY_BYTES;
-/// A risk note on an order, with the names of some rules.
+/// Memory for a risk note on an order, with the names of some rules.
 const NOTE_BYTES: usize = size_of::<RiskNote>() + 3 * ENTRY_BYTES;
-/// A user in a waiting room, who is in one index.
+/// Memory for a user in a waiting room, who is in one index.
 const WAITING_ROOM_ENTRY_BYTES: usize = size_of::<UserId>() + ENTRY_BYTES;
-/// A payment on record, with the provider's ID for it.
+/// Memory for a payment, with the provider's ID for it.
 const PAYMENT_BYTES: usize = size_of::<Payment>() + 32;
 /// Memory for each ticket that was admitted. A booking's tickets are a map, whose smallest node has room for eleven,
 /// and most bookings are for two.
@@ -58,7 +58,7 @@ const ADMITTED_BYTES: usize = (size_of::<Extras>() + 11 * size_of::<(u32, Ticket
 /// Memory use of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct Residency {
-    /// Log index at which it last changed or was read back.
+    /// Log index at which the event last changed or was read back.
     pub(crate) used: u64,
     /// Last estimate of the size of its seats and bookings.
     pub(crate) bytes: u64,
@@ -107,7 +107,7 @@ impl Event {
         sum as u64
     }
 
-    /// Returns true if it has no holds in areas, waitlist deadlines, refunds to decide, or open waiting room.
+    /// Returns true if the event has no holds in areas, waitlist deadlines, refunds to decide, or open waiting room.
     fn is_idle(&self) -> bool {
         // An open waiting room has timed work, and thousands of users poll their positions.
         let queued = self.waiting_room.as_ref().is_some_and(|queue| queue.phase != Phase::Closed);
@@ -118,7 +118,7 @@ impl Event {
             && self.areas().iter().all(|area| area.held == 0)
     }
 
-    /// Returns true if it may be evicted; `dirty` are events with a record that is not on disk.
+    /// Returns true if the event may be evicted. `dirty` lists the events that have records not yet written to disk.
     pub(crate) fn may_evict(&self, dirty: &BTreeSet<EventNo>) -> bool {
         let (has_held_seats, is_dirty) =
             hooks::eviction_inputs(self.counts().held > 0, dirty.contains(&self.no()));

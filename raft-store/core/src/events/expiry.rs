@@ -19,7 +19,7 @@ use super::deadlines::Deadline;
 use crate::outbox::Outbox;
 use crate::seats::booking::Places;
 
-/// Limit of due holds that one log entry retires: about as many as it has commands, so that each of them finds places.
+/// Most due holds that one log entry retires. An entry has about as many commands, so each of them can find places.
 pub const RETIRED_PER_ENTRY_MAX: u32 = 2 * EXPIRE_MAX;
 /// Limit of due holds that one log entry scans to find those of its users.
 const SCANNED_PER_ENTRY_MAX: u32 = 500 * EXPIRE_MAX;
@@ -54,7 +54,7 @@ impl Context<'_> {
             .is_some_and(|first_ms| first_ms <= self.outbox.clock.now_ms)
     }
 
-    /// Returns the due holds of the event: those of other events cost nothing here.
+    /// Returns the due holds of this event, without scanning those of other events.
     pub(crate) fn due_holds(&self) -> impl Iterator<Item = Deadline> {
         self.indexes.deadlines.due_of(self.event.id, self.outbox.clock.now_ms)
     }

@@ -35,14 +35,14 @@ use crate::request::refuse;
 pub struct Lifecycle {
     /// Reason of the pause, while the event is paused.
     pub pause_reason: String,
-    /// 0: no set time.
+    /// Time at which the sale ends; 0 if none is set.
     pub sale_ends_ms: u64,
     /// Time from the opening of the doors to the beginning, and duration of the event; 0: not set.
     pub doors_before_ms: u64,
     pub lasts_ms: u64,
     /// Number of bookings of the cancelled event that were checked for refunds.
     pub refunds_seen: u32,
-    /// Derived: confirmed bookings among those, which were paid only after that check.
+    /// Derived: bookings that were confirmed only after the refund scan had passed them.
     pub late: BTreeSet<u32>,
     /// Derived: the event's time in `Indexes::lifecycle_due`.
     pub due_ms: Option<u64>,
@@ -64,7 +64,7 @@ impl Event {
         }
     }
 
-    /// Returns true if the event's sale is over for good.
+    /// Returns true if the event is cancelled, its sale has ended, or its date has passed.
     pub(crate) fn is_over(&self, now_ms: u64) -> bool {
         match self.state_at(now_ms) {
             EventState::Cancelled | EventState::Ended => true,

@@ -33,8 +33,8 @@ use super::retention::KEPT_MS;
 use crate::record_key::RecordKey;
 use crate::request::refuse;
 
-/// Requests that one event remembers. A client retries for ten seconds by default: this allows a hundred requests a
-/// second, and one command can block ten thousand seats.
+/// Most requests that one event remembers. A client retries for ten seconds by default, so this allows a hundred
+/// requests a second. That is enough, since one command can block ten thousand seats.
 pub const REQUESTS_MAX: usize = 1_000;
 
 /// A request, and how it was answered.
@@ -47,11 +47,11 @@ pub struct Answered {
     /// Log index of its entry.
     pub index: u64,
     pub at_ms: u64,
-    /// `None` if the request was done. Names at most as many seats as a hold can have, even if more were refused.
+    /// The refusal, or `None` if the request succeeded. Its list of seats is cut to the size of the largest hold.
     pub refusal: Option<Box<Refusal>>,
 }
 
-/// The oldest first.
+/// The remembered requests of an event, oldest first.
 pub type Requests = VecDeque<Answered>;
 
 impl Answered {

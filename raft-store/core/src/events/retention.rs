@@ -38,7 +38,7 @@ use crate::seats::booking::Booking;
 /// Retention time of a booking that ended unpaid, from the end of its hold. Also the interval between two collections
 /// of an event.
 pub const KEPT_MS: u64 = 24 * 60 * 60 * 1_000;
-/// From the date of an event to its archiving.
+/// Time from an event's date to its archiving.
 pub const ARCHIVE_AFTER_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
 
 /// Progress of collecting an event.
@@ -50,13 +50,13 @@ pub struct Retention {
     pub swept_ms: u64,
     /// Time of archiving; 0 if not archived.
     pub archived_ms: u64,
-    /// Derived: bookings to be collected later.
+    /// Derived: number of bookings to be collected later.
     pub lapsed: u32,
-    /// Derived: refusals that are remembered.
+    /// Derived: number of remembered refusals.
     pub refused: u32,
-    /// Derived: earliest closing time of the channels that keep places.
+    /// Derived: earliest closing time of the channels that have allocated places.
     pub closes_ms: Option<u64>,
-    /// Derived: time of the event in `Indexes::collecting`.
+    /// Derived: time under which the event is listed in `Indexes::collecting`.
     pub due_ms: Option<u64>,
 }
 
@@ -83,7 +83,7 @@ impl Booking {
 }
 
 impl Event {
-    /// Returns true if booking `seq` will be collected in time.
+    /// Returns true if booking `seq` will eventually be collected.
     fn is_collectable(&self, seq: u32) -> bool {
         let offered = self.waitlist.as_ref().is_some_and(|list| list.offer(seq).is_some());
         !offered && self.seats().booking_or_collected(seq).is_some_and(Booking::is_collectable)
@@ -97,7 +97,7 @@ impl Event {
         (u32::try_from(lapsed).unwrap_or(u32::MAX), u32::try_from(refused).unwrap_or(u32::MAX))
     }
 
-    /// Returns when the event is over for good and may be archived.
+    /// Returns the time from which the event may be archived.
     fn over_at(&self) -> u64 {
         self.spec.date_ms.max(self.created_ms).saturating_add(ARCHIVE_AFTER_MS)
     }
@@ -130,7 +130,7 @@ impl Event {
         if held || self.refunds_left() || self.retention.lapsed > 0 {
             return false;
         }
-        // This looks at every booking, so it is checked last: for most events only once in their life.
+        // This check comes last, since it scans every booking. Most events reach it only once.
         self.revenue.owed == 0 && !self.bookings().iter().any(Booking::owes_late_refund)
     }
 }

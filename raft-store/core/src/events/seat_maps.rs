@@ -36,7 +36,7 @@ impl StoredMap {
         u32::try_from(self.data.len()).is_ok_and(|count| count == self.parts)
     }
 
-    /// Reads the complete parts as the map that `hash` names.
+    /// Joins the parts, checks that they hash to `hash`, and computes the map's layout.
     pub(crate) fn seal(&mut self, hash: SeatMapHash) -> Result<(), String> {
         let bytes: Vec<u8> = self.data.values().flatten().copied().collect();
         if Sha256::digest(&bytes).as_slice() != hash.0.as_slice() {
@@ -65,7 +65,7 @@ impl Venues {
             return Ok(Reply::Done);
         }
         if map.parts != parts {
-            // The same bytes, split differently: start again.
+            // The map is being uploaded again in a different number of parts, so the old parts are dropped.
             for part in std::mem::take(&mut map.data).into_keys() {
                 outbox.touch(RecordKey::MapPart(hash, part));
             }

@@ -142,7 +142,7 @@ fn channel_of(event: &Event, booking: &Booking) -> String {
     channel.map(|channel| channel.name.clone()).unwrap_or_default()
 }
 
-/// Lists places of a booking in the view, by their kind.
+/// Fills in the view's seats, areas, place numbers and ticket types from `places`.
 fn list_places(
     view: &mut BookingView,
     event: &Event,
@@ -177,7 +177,7 @@ fn list_places(
     }
 }
 
-/// Adds data to the view that only some bookings have.
+/// Adds a booking's extras to its view.
 fn add_extras(view: &mut BookingView, event: &Event, booking: &Booking, extras: &Extras) {
     let here = booking.all_places().filter(|(number, ..)| !booking.is_gone(*number));
     list_places(view, event, booking, here);
@@ -193,7 +193,7 @@ fn first_expiry(booking: &Booking) -> u64 {
     if extended == 0 { booking.expires_ms } else { extended }
 }
 
-/// Returns a booking's money as readers see it; `None`: nothing but its payment.
+/// Returns a booking's money as readers see it; `None` if there is nothing besides its one provider payment.
 fn money_view(booking: &Booking) -> Option<Box<MoneyView>> {
     let money = booking.money.as_deref().filter(|money| !money.has_only_documents())?;
     Some(Box::new(MoneyView {

@@ -44,7 +44,7 @@ pub const CONSUMERS_MAX: usize = 64;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Consumers {
     pub by_name: BTreeMap<String, Consumer>,
-    /// Leases given so far: the number of the latest.
+    /// Number of leases given so far, which is also the number of the latest one.
     pub leases: u64,
 }
 
@@ -159,8 +159,8 @@ impl Consumers {
         self.answer(name)
     }
 
-    /// Returns the consumer if this is its latest lease. The lease may have expired, since no other holder has worked
-    /// since then.
+    /// Returns the consumer if this is its latest lease. An expired lease is accepted too, since no other holder has
+    /// taken over.
     fn leased_by(
         &mut self,
         name: &str,

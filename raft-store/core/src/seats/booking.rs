@@ -16,18 +16,18 @@ use rowlock_types::{AreaLine, BookingTerms, Refund, SYSTEM, Ticket};
 use super::ledger::Money;
 use crate::clock::Clock;
 
-/// A booking as it is kept.
+/// The stored state of a booking.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Booking {
     pub id: BookingId,
     pub user: UserId,
     /// Only `Seats::transition` changes it.
     pub(super) state: BookingState,
-    /// Never changes after the hold: what was granted stays on record.
+    /// The seats that were granted. The list never changes, even when seats are given back.
     pub(super) seats: Box<[u32]>,
     /// Price of each seat, as it was when held.
     pub prices: Box<[u64]>,
-    /// The request that made it, for its repeats (P4).
+    /// Key of the request that made the booking, to recognise retries (P4).
     pub key: RequestKey,
     pub fingerprint: u64,
     /// Log index and clock of the grant.
@@ -74,7 +74,7 @@ pub struct Extras {
     pub charged: u64,
     /// Money that goes back, in the order in which it was decided.
     pub refunds: Vec<Refund>,
-    /// Tickets that something happened to, by the number of their place.
+    /// Tickets that were transferred or scanned, by the number of their place.
     pub tickets: BTreeMap<u32, Ticket>,
     /// Requests that are recorded nowhere else: the one that extended the hold, and those of at most `ATTEMPTS_MAX`
     /// payment attempts.
@@ -83,10 +83,10 @@ pub struct Extras {
     pub prints: Vec<RequestFingerprint>,
 }
 
-/// A request that was done, for its repeats (P4).
+/// A completed request, stored to recognise its retries (P4).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Request {
-    /// The attempt to pay that it began; 0: it extended the hold.
+    /// Number of the payment attempt that the request began; 0 if it extended the hold.
     pub attempt: u32,
     pub key: RequestKey,
 }
@@ -97,7 +97,7 @@ impl Request {
     }
 }
 
-/// Fingerprint of a request: it tells its repeats from another request under its key (P4).
+/// Fingerprint of a request, which distinguishes a retry from another request with the same key (P4).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct RequestFingerprint {
     pub key: RequestKey,
@@ -108,7 +108,7 @@ pub struct RequestFingerprint {
 const ATTEMPTS_MAX: u32 = 8;
 
 impl Extras {
-    /// Remembers the request that began an attempt to pay, since another attempt follows.
+    /// Remembers the request that began a payment attempt. Called when a newer attempt replaces that one.
     pub fn add_attempt(&mut self, request: Request) {
         let is_kept = |it: &Request| {
             it.attempt == 0 || it.attempt.saturating_add(ATTEMPTS_MAX) > request.attempt
@@ -169,7 +169,7 @@ impl Places {
         all
     }
 
-    /// Places that are in areas or have a ticket type.
+    /// Returns the places that have a ticket type, followed by the places in areas that have none.
     pub fn with_types(&self) -> Vec<Typed> {
         let others = self.areas.iter().flat_map(|&(area, count)| {
             let typed = self.typed.iter().filter(|it| it.0 == Place::Area(area)).count();
@@ -190,13 +190,13 @@ impl Places {
 pub struct Payment {
     /// Number of the last attempt, from 1.
     pub attempt: u32,
-    /// The request that began the attempt, and its log index, for its repeats (P4).
+    /// The request that began the attempt, and its log index, to recognise retries (P4).
     pub begun_key: RequestKey,
     pub begun_index: u64,
     pub deadline_ms: u64,
     /// The intent attached at this attempt; empty until then.
     pub intent: String,
-    /// 0: not confirmed.
+    /// Time at which the payment was confirmed; 0 if it is not.
     pub confirmed_ms: u64,
     pub decline_reason: String,
 }
@@ -239,7 +239,7 @@ impl Booking {
         &self.seats
     }
 
-    /// Returns its number in its event, from 1.
+    /// Returns the booking's number within its event, from 1.
     pub(crate) fn seq(&self) -> u32 {
         self.id.locator().seq()
     }
@@ -254,7 +254,7 @@ impl Booking {
         self.seats.is_empty() && self.extras.is_none()
     }
 
-    /// Erases everything but its state. Only its position among the bookings is left.
+    /// Erases all of the booking but its state. It stays in the list, so that its number is not reused.
     pub(super) fn erase(&mut self) {
         (self.id, self.user, self.key) = (BookingId(0), SYSTEM, RequestKey(0));
         (self.seats, self.prices) = (Box::default(), Box::default());
@@ -263,7 +263,7 @@ impl Booking {
         (self.fingerprint, self.index, self.created_ms, self.expires_ms) = (0, 0, 0, 0);
     }
 
-    /// Records that it has the places `added`, of these ticket types, in place of those numbered `given`.
+    /// Replaces the places numbered `given` with the places `added`, which have the ticket types `types`.
     pub(super) fn exchange(&mut self, given: &[u32], added: &[(Place, u64)], types: &[u8]) {
         let next = self.place_count();
         self.extras_mut().lose(given);
@@ -318,14 +318,14 @@ impl Booking {
         }
     }
 
-    /// Every place that it ever had: its number, what it is, its price.
+    /// Returns every place that the booking ever had, as (number, place, price).
     pub fn all_places(&self) -> impl Iterator<Item = (u32, Place, u64)> {
         let added = self.money.iter().flat_map(|money| money.added.iter().copied());
         let all = self.granted_places().chain(added);
         (0..).zip(all).map(|(number, (place, price))| (number, place, price))
     }
 
-    /// Returns true if it has, or had, places that came by exchange: then seats may stand after places in areas.
+    /// Returns true if the booking ever got places by exchange. Its seats may then be numbered after places in areas.
     pub fn is_exchanged(&self) -> bool {
         self.money.as_ref().is_some_and(|money| !money.added.is_empty())
     }
@@ -379,7 +379,7 @@ impl Booking {
         self.extras.as_ref().map_or(&[][..], |extras| &extras.requests)
     }
 
-    /// The attempt to pay that a request began, if others followed.
+    /// Returns the number of the payment attempt that the request `key` began, unless it is the latest attempt.
     pub fn earlier_attempt(&self, key: RequestKey) -> Option<u32> {
         let request = self.requests().iter().find(|it| it.attempt != 0 && it.key == key);
         request.map(|request| request.attempt)
@@ -415,7 +415,7 @@ pub(crate) const fn is_lapsed(state: BookingState) -> bool {
     }
 }
 
-/// A booking has at most `SEATS_PER_HOLD_MAX` seats, so the count fits.
+/// Returns the number of seats as a `u32`. It fits, since a booking has at most `SEATS_PER_HOLD_MAX` seats.
 pub fn seat_count(seats: &[u32]) -> u32 {
     u32::try_from(seats.len()).unwrap_or(u32::MAX)
 }

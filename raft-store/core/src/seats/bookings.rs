@@ -17,7 +17,7 @@ pub struct Bookings {
     blocks: Vec<Vec<Booking>>,
     /// Derived: the number of each user's newest booking.
     newest: Table<UserId, u32>,
-    /// Derived: by place, the number of the booking that the same user made before; 0: none.
+    /// Derived: for each booking, the number of the same user's previous booking; 0 if there is none.
     before: Vec<u32>,
 }
 
@@ -55,7 +55,7 @@ impl Bookings {
         self.newest.insert(booking.user, number);
         match self.blocks.last_mut() {
             Some(last) if last.len() < PER_BLOCK => last.push(booking),
-            // Most events have few bookings, or very many.
+            // The first block starts small, since most events have either few bookings or very many.
             first => {
                 let size = if first.is_none() { 1 } else { PER_BLOCK };
                 let mut block = Vec::with_capacity(size);
@@ -69,7 +69,7 @@ impl Bookings {
         self.blocks.iter().flatten()
     }
 
-    /// Returns the bookings from a place on, without visiting earlier ones.
+    /// Returns the bookings from `index` on, without visiting earlier ones.
     pub fn iter_from(&self, place: usize) -> impl Iterator<Item = &Booking> {
         let blocks = self.blocks.get(place / PER_BLOCK..).unwrap_or_default();
         blocks.iter().flatten().skip(place % PER_BLOCK)

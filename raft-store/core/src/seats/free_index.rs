@@ -13,20 +13,20 @@ use crate::seats::bitmap::Bits;
 use crate::seats::layout::Layout;
 use crate::seats::layout::Stretch;
 
-/// Largest number of neighbours that the trees know of: the bits of a node.
+/// Longest run of adjacent seats that the trees can find: a node has one bit for each length.
 pub(crate) const NEIGHBOURS_MAX: u32 = u32::BITS;
 
 /// Room in a stretch, or in any stretch under a node. Bit `n - 1` stands for `n` neighbours.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 struct Room {
     any: u32,
-    /// Room that leaves no single seat over.
+    /// Like `any`, but only the numbers that fit without leaving a single free seat.
     clean: u32,
-    /// Free seats, of all stretches under the node.
+    /// Number of free seats in all stretches under the node.
     free: u32,
 }
 
-/// Kind of room that is wanted.
+/// Whether a search may leave a single free seat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fit {
     /// No single seat may be left over.
@@ -37,9 +37,9 @@ pub(crate) enum Fit {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Free {
     zones: Vec<Tree>,
-    /// Seats that were free when they were looked at.
+    /// Seats that were free when they were last checked.
     open: Bits,
-    /// Seats that changed since, or were never looked at.
+    /// Seats that changed since their last check, or were never checked.
     stale: Bits,
 }
 
@@ -48,7 +48,7 @@ pub(crate) struct Free {
 struct Tree {
     /// Node 1 is the root, the children of node i are 2i and 2i + 1. Empty until the zone is searched.
     rooms: Vec<Room>,
-    /// Stretches with seats that changed since they were looked at.
+    /// Stretches that have stale seats.
     stale: Vec<u32>,
 }
 
@@ -71,7 +71,7 @@ impl Room {
     }
 
     fn add_run(&mut self, count: u32) {
-        // As many low bits as there are neighbours.
+        // `up_to(n)` is a mask of the lowest `n` bits.
         let up_to = |n: u32| u32::MAX.checked_shr(NEIGHBOURS_MAX - n.min(NEIGHBOURS_MAX));
         self.free += count;
         self.any |= up_to(count).unwrap_or(0);
@@ -82,7 +82,8 @@ impl Room {
     }
 }
 
-/// Returns the runs of neighbours in a stretch that are free by `is_free`. Without a cache, for a single search.
+/// Returns the runs of adjacent seats in a stretch for which `is_free` is true. Uses no cache, so it suits a single
+/// search.
 pub(crate) fn runs<F: Fn(u32) -> bool>(
     stretch: &Stretch,
     is_free: &F,
@@ -152,17 +153,17 @@ impl Free {
         }
     }
 
-    /// The free neighbours of a stretch in a zone that was looked at.
+    /// Returns the runs of adjacent free seats in a stretch. Its zone must have been refreshed.
     pub(crate) fn runs(&self, stretch: &Stretch) -> impl Iterator<Item = Range<u32>> {
         self.open.runs(stretch.seats())
     }
 
-    /// Returns true if the seat was free when it was looked at; `None`: it must be looked at again.
+    /// Returns whether the seat was free at its last check; `None` if the seat is stale.
     pub(crate) fn last_seen(&self, seat: u32) -> Option<bool> {
         (!self.stale.has(seat)).then(|| self.open.has(seat))
     }
 
-    /// The place of the zone's best stretch that has the room.
+    /// Returns the rank of the zone's best stretch that has room for `neighbours` adjacent seats.
     pub(crate) fn first(&self, zone: usize, neighbours: u32, fit: Fit) -> Option<usize> {
         let tree = &self.zones.get(zone)?.rooms;
         tree.get(1).filter(|root| root.has(neighbours, fit))?;
@@ -177,12 +178,12 @@ impl Free {
         Some(node - leaves)
     }
 
-    /// Free seats of a zone.
+    /// Returns the number of free seats in a zone.
     pub(crate) fn count(&self, zone: usize) -> u32 {
         self.root(zone).free
     }
 
-    /// Free seats of the stretch at a place of a zone.
+    /// Returns the number of free seats in the zone's stretch of this rank.
     pub(crate) fn count_at(&self, zone: usize, place: usize) -> u32 {
         let tree = self.zones.get(zone).map(|zone| &zone.rooms);
         tree.and_then(|tree| tree.get(tree.len() / 2 + place)).map_or(0, |room| room.free)

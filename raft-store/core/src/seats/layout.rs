@@ -6,7 +6,7 @@
 //! - A *stretch* is a piece of one row in which every seat has the next one beside it: no aisle, one
 //!   category, one kind of seat. Seats that are searched together lie in one stretch.
 //! - A *zone* is the stretches of one section, category and kind, best first.
-//! - A seat's *distance* is that to the map's focus in millimetres: the nearer, the better.
+//! - A seat's *distance* is measured to the map's focus, in millimetres: the nearer, the better.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -16,7 +16,7 @@ use rowlock_types::AreaCounts;
 
 use super::booking::Place;
 
-/// A gap is an aisle from this many quarters of the row's usual seat distance.
+/// A gap counts as an aisle if it is wider than this many quarters of the row's median seat distance.
 const AISLE_FOURTHS: u64 = 7;
 
 /// Kind of a seat: seats of different kinds are never offered together.
@@ -45,10 +45,10 @@ impl SeatKind {
 pub struct Stretch {
     pub first: u32,
     pub count: u32,
-    /// Rows are counted through the whole map.
+    /// Number of the row, counted across all sections of the map.
     pub row: u32,
     pub zone: u32,
-    /// Its place in the zone's order.
+    /// Rank of the stretch in its zone; 0 is the best.
     pub place: u32,
     /// Mean distance of its seats.
     pub distance_mm: u32,
@@ -83,9 +83,9 @@ pub struct Layout {
     pub wheelchairs: Vec<u32>,
     /// Distance of each seat.
     pub distances_mm: Box<[u32]>,
-    /// In the order of the seats.
+    /// All stretches, in the order of their seats.
     pub stretches: Vec<Stretch>,
-    /// The zone with the best first stretch comes first.
+    /// All zones, ordered by their best stretch.
     pub zones: Vec<Zone>,
 }
 
@@ -133,7 +133,7 @@ impl Layout {
         }
     }
 
-    /// The stretch that a seat lies in. Every seat of the map has one.
+    /// Returns the index of the stretch that a seat lies in. Every seat of the map has one.
     pub fn stretch_of(&self, seat: u32) -> Option<usize> {
         self.stretches.partition_point(|stretch| stretch.first <= seat).checked_sub(1)
     }
@@ -189,7 +189,7 @@ impl Layout {
         self.zones = by_number.into_values().collect();
     }
 
-    /// Categories of the seats that are for all, that of the nearest first.
+    /// Returns the categories that have seats other than accessible ones, nearest to the focus first.
     pub fn categories_by_distance(&self) -> Vec<u8> {
         let mut found = Vec::new();
         for zone in self.zones.iter().filter(|zone| zone.kind != SeatKind::Accessible) {

@@ -13,7 +13,7 @@ use rowlock_types::{Refund, Tender};
 use super::booking::{Booking, Place};
 use crate::record_key::BOOKINGS_PER_BLOCK;
 
-/// An exchange that was done, for the repeats of its request (P4).
+/// A completed exchange, stored to recognise retries of its request (P4).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Exchanged {
     pub key: RequestKey,
@@ -26,28 +26,28 @@ pub struct Exchanged {
 pub struct Money {
     /// Receipts in the order of payment. If the booking was sold directly, the first is the sale.
     pub receipts: Vec<Receipt>,
-    /// It was sold without a payment provider.
+    /// True if the booking was sold without a payment provider.
     pub direct: bool,
     /// Amount that the provider charged; known once an exchange changed the price.
     pub charged: Option<u64>,
     /// Numbers of the refunds that are paid at the desk; in order.
     pub desk_refunds: Vec<u32>,
     pub chargebacks: Vec<Chargeback>,
-    /// Part of the standing chargebacks that was for places that are gone.
+    /// Part of the unreversed chargebacks that was set off against places that the booking gave up.
     pub absorbed: u64,
-    /// Amount that the refund policy kept of the price of places that the customer gave back.
+    /// Fees that the seller kept, under the refund policy, when the customer returned places.
     pub return_fees: u64,
     /// Places that came by an exchange, with their prices; numbered after the granted ones. Both together are at most
     /// `PLACES_EVER_MAX`.
     pub added: Vec<(Place, u64)>,
-    /// At most `EXCHANGES_MAX`.
+    /// Completed exchanges, at most `EXCHANGES_MAX`.
     pub exchanges: Vec<Exchanged>,
-    /// At most `DOCUMENTS_MAX`, each with a place of its own.
+    /// Issued receipts and credit notes, at most `DOCUMENTS_MAX`, each with a distinct position.
     pub documents: Vec<Paper>,
 }
 
 impl Money {
-    /// The record that a booking's money is in.
+    /// Returns the number of the block that stores the money of booking `seq`.
     pub const fn block(seq: u32) -> u32 {
         seq.saturating_sub(1) / BOOKINGS_PER_BLOCK
     }
@@ -57,7 +57,7 @@ impl Money {
         *self == Self { documents: self.documents.clone(), ..Self::default() }
     }
 
-    /// Returns the receipt, if it was sold without a provider.
+    /// Returns the receipt of the sale, if the booking was sold without a provider.
     pub fn sale(&self) -> Option<&Receipt> {
         self.receipts.first().filter(|_| self.direct)
     }
@@ -74,8 +74,8 @@ fn sum(amounts: impl Iterator<Item = u64>) -> u64 {
 }
 
 impl Booking {
-    /// Returns true if its payment came when its seats were gone, and was not refunded yet: a refund, once made, is on
-    /// record as its only one.
+    /// Returns true if the payment arrived after the seats were gone, and is not refunded yet. Once made, that refund
+    /// is recorded as the booking's only one.
     pub(crate) fn owes_late_refund(&self) -> bool {
         let refunded = self.extras.as_ref().is_some_and(|extras| !extras.refunds.is_empty());
         self.state == BookingState::RefundDue && !refunded
@@ -85,7 +85,7 @@ impl Booking {
         self.money.get_or_insert_default()
     }
 
-    /// Returns the receipt, if it was sold without a provider.
+    /// Returns the receipt of the sale, if the booking was sold without a provider.
     pub fn direct_sale(&self) -> Option<&Receipt> {
         self.money.as_ref()?.sale()
     }
@@ -98,7 +98,7 @@ impl Booking {
         self.extras.as_ref().map_or(&[][..], |extras| &extras.refunds)
     }
 
-    /// Returns the amount a provider charged for it, if its remaining places cost `total`.
+    /// Returns the amount that a provider charged for the booking. `total` is the price of its remaining places.
     pub fn by_provider(&self, total: u64) -> u64 {
         let money = self.money.as_deref();
         if !self.was_charged() || money.is_some_and(|money| money.direct) {
@@ -134,7 +134,7 @@ impl Booking {
         all.into_iter().any(|it| it.void && it.reversed_ms.is_none())
     }
 
-    /// Returns true if it was paid for, whatever became of the money since.
+    /// Returns true if the booking was ever paid for, even if it was refunded since.
     pub(crate) const fn was_charged(&self) -> bool {
         match self.state {
             BookingState::Confirmed | BookingState::Refunded | BookingState::RefundDue => true,

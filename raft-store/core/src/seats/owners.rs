@@ -24,26 +24,26 @@ impl Owners {
         self.low.is_empty()
     }
 
-    /// Returns its size in memory.
+    /// Returns the size in memory, in bytes.
     pub(crate) const fn bytes(&self) -> usize {
         self.low.len() * size_of::<u16>() + self.high.len() + self.top.len()
     }
 
-    /// Makes room for so many seats without owners, unless there is room already.
+    /// Allocates `seats` entries without owners, unless the entries are allocated already.
     pub(crate) fn allocate(&mut self, seats: usize) {
         if self.is_empty() {
             (self.low, self.high) = (vec![0; seats], vec![0; seats]);
         }
     }
 
-    /// Returns the owner of a seat; `None` if there is no room for such a seat.
+    /// Returns the owner of a seat; `None` if no entry is allocated for the seat.
     pub(crate) fn get(&self, seat: usize) -> Option<u32> {
         let (low, high) = (*self.low.get(seat)?, *self.high.get(seat)?);
         let top = self.top.get(seat).copied().unwrap_or(0);
         Some(u32::from(low) | u32::from(high) << 16 | u32::from(top) << 24)
     }
 
-    /// Sets the owner of a seat. Returns false if there is no room for such a seat.
+    /// Sets the owner of a seat. Returns false if no entry is allocated for the seat.
     pub(crate) fn set(&mut self, seat: usize, owner: u32) -> bool {
         if owner > SMALL_MAX && self.top.is_empty() {
             self.top = vec![0; self.len()];
@@ -65,7 +65,7 @@ impl Owners {
         (first..).zip(owners).all(|(seat, &owner)| self.set(seat, owner))
     }
 
-    /// Returns the owners of a range of seats, as far as there is room for them.
+    /// Returns the owners of a range of seats, skipping seats that have no entry allocated.
     pub(crate) fn range(&self, seats: Range<usize>) -> impl Iterator<Item = u32> {
         let end = seats.end.min(self.len());
         (seats.start.min(end)..end).filter_map(|seat| self.get(seat))

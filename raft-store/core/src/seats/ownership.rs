@@ -26,7 +26,7 @@ use super::owners::Owners;
 /// Every step that a booking's state may take.
 const TRANSITIONS: &[(BookingState, BookingState)] = &[
     (Held, Paying),
-    // Sold without a provider, or an attempt that was over succeeds after all.
+    // The hold is sold without a provider, or a payment attempt that had ended succeeds after all.
     (Held, Confirmed),
     (Held, Released),
     (Held, Expired),
@@ -46,7 +46,7 @@ const TRANSITIONS: &[(BookingState, BookingState)] = &[
     (Released, Expired),
 ];
 
-/// How a booking owns places.
+/// Whether a booking's places are held, sold, or not owned by it at all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Claim {
     None,
@@ -106,7 +106,7 @@ pub(crate) struct StoredSeats {
 
 /// Changes of ownership.
 impl Seats {
-    /// Adds a new hold under the next number, and gives it all its places. The caller has seen that they are free.
+    /// Adds a new hold under the next number, and gives it all its places. The caller has checked that they are free.
     pub(crate) fn hold(&mut self, booking: Booking) -> Moved {
         let (seq, places) = (booking.seq(), booking.places());
         assert_eq!(booking.state, Held, "a booking begins as a hold");
@@ -176,7 +176,7 @@ impl Seats {
         }
     }
 
-    /// Returns a booking that owns its places, and how.
+    /// Returns a booking that owns its places, and whether they are held or sold.
     fn owning(&mut self, seq: u32) -> (&mut Booking, Claim) {
         let booking = self.booking_mut(seq).expect("the caller has found the booking");
         let claim = Claim::of(booking.state);
@@ -221,7 +221,7 @@ impl Seats {
         self.count_seat(seat, owner == 0);
     }
 
-    /// Moves places from one count to another.
+    /// Updates the counts of available, held and sold places after their claim changed.
     fn count(&mut self, places: &Places, from: Claim, to: Claim) {
         let step = |held: &mut u32, sold: &mut u32, count: u32| {
             let part = |claim: Claim, of: Claim| if claim == of { count } else { 0 };
@@ -349,7 +349,7 @@ impl Seats {
         Some(seats)
     }
 
-    /// Evicts all that is stored on disk, and keeps the counts.
+    /// Takes the owners, blocked places and bookings out of memory, and keeps the counts.
     pub(crate) fn evict(&mut self) -> StoredSeats {
         self.evicted = true;
         self.free.clear();

@@ -14,10 +14,10 @@ use rowlock_proto::ids::OrganisationId;
 
 use crate::codec::{Error, FORMAT_VERSION, decode, decode_front, encode, encode_onto};
 
-/// Writes a value and its lists, the oldest first.
+/// Writes a value, then its appended lists in the order in which the format gained them.
 pub(super) struct Writer {
     out: Vec<u8>,
-    /// Version that has all lists so far.
+    /// The record version that includes every list written so far.
     version: u8,
     /// End of the last list that is not empty.
     end: usize,
@@ -63,7 +63,7 @@ impl<'a> Reader<'a> {
         Ok((value, Self { rest, lists_left: version - FORMAT_VERSION, last_was_empty: false }))
     }
 
-    /// Returns the next list, which is empty if the record is older than it.
+    /// Returns the next list; it is empty if the record's version predates that list.
     pub(super) fn list<T: Decode<()>>(&mut self) -> Result<Vec<T>, Error> {
         let Some(lists_left) = self.lists_left.checked_sub(1) else { return Ok(Vec::new()) };
         let items: Vec<T> = decode_front(&mut self.rest)?;

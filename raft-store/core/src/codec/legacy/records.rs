@@ -25,7 +25,7 @@ use crate::seats::blocked::Blocked;
 use crate::seats::booking::{Booking, Extras};
 use crate::seats::ledger::Money;
 
-/// Returns the items that there are, with their positions.
+/// Returns the items that are `Some`, each with its position.
 fn positioned<T>(items: impl Iterator<Item = Option<T>>) -> Vec<(u16, T)> {
     (0..).zip(items).filter_map(|(position, item)| Some((position, item?))).collect()
 }
@@ -84,7 +84,7 @@ impl EventRecord {
 pub struct LifecycleRecord;
 
 impl LifecycleRecord {
-    /// `None`: there is nothing to store.
+    /// Encodes the record, or returns `None` if there is nothing to store.
     pub fn encode(lifecycle: &Lifecycle) -> Option<Vec<u8>> {
         let value =
             (lifecycle.pause_reason.as_str(), lifecycle.sale_ends_ms, lifecycle.refunds_seen);
@@ -106,7 +106,7 @@ impl LifecycleRecord {
     }
 }
 
-/// Bookings with neighbouring numbers.
+/// Bookings with consecutive numbers.
 #[derive(Debug)]
 pub struct BlockOfBookings;
 

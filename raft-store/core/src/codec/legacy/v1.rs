@@ -82,7 +82,7 @@ layouts! {
     // The fields are stored in another order.
     Shift { clerk, currency, float, before, opened_ms, end };
 
-    // The numbers of secrets have 16 bytes.
+    // The number of each secret is stored as 16 raw bytes.
     Endpoint { edition, url, kinds, enabled, secrets as Numbered };
     Webhook { endpoint as V1, late, taken_ms, deliveries };
 

@@ -17,7 +17,7 @@ pub(crate) const API_KEYS_MAX: usize = 16;
 /// Limit of tombstones. Beyond it, the oldest is dropped.
 const REVOKED_MAX: usize = 64;
 
-/// Indexed by number.
+/// API keys and tombstones, by number.
 pub(crate) type Keys = BTreeMap<u128, ApiKey>;
 
 /// Returns the keys that are not revoked.

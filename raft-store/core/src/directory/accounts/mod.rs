@@ -43,7 +43,7 @@ use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
 use crate::request::{refuse, require};
 
-/// Limit of sessions of one user. One more ends the least recently used.
+/// Limit of sessions of one user. Starting another ends the least recently used one.
 pub const SESSIONS_MAX: usize = 16;
 /// Limit of tombstones of sessions that ended under the current password; beyond it, the oldest is dropped. All
 /// sessions may end at once, and as many again while a request is in flight.
@@ -168,7 +168,7 @@ impl Directory {
         let now_ms = outbox.clock.now_ms;
         let account = self.accounts.entry(user).or_default();
         require(account.passwords == passwords, ErrorCode::CredentialsChanged)?;
-        // A retry, possibly after the secret was rotated.
+        // If the session exists, this is a retry, even if its secret was rotated since.
         if account.sessions.contains_key(&id) {
             return Ok(Reply::Done);
         }
@@ -250,7 +250,7 @@ impl Directory {
         let same = doc.password_hash == password_hash;
         match proof {
             Proof::Passwords(seen) if seen == account.passwords => {}
-            // A retry.
+            // The password has already been changed to this one, so this is a retry.
             Proof::Passwords(seen) if seen.saturating_add(1) == account.passwords && same => {
                 return Ok(Reply::Done);
             }
@@ -321,8 +321,8 @@ impl Directory {
         Ok(Reply::Done)
     }
 
-    /// Bookings stay, under an ID that identifies nobody. The list of them is deleted separately, once nothing is
-    /// added to it any more.
+    /// Deletes a user. Their bookings stay, under an ID that identifies nobody. Their list of bookings is deleted
+    /// separately, once nothing is added to it any more.
     fn delete_user(&mut self, outbox: &mut Outbox, user: UserId) -> Answer {
         if self.accounts.get(&user).is_some_and(|account| account.deleted) {
             return Ok(Reply::Done);

@@ -52,7 +52,7 @@ pub const MEMBERS_MAX: usize = 256;
 pub const INVITATIONS_MAX: usize = 64;
 /// Limit of used or withdrawn invitations, which are kept to answer retries. Beyond it, the first to expire is dropped.
 const CLOSED_MAX: usize = 256;
-/// Limit of organisations in one user's index. A member of more must know their IDs.
+/// Limit of organisations in one user's index. Further memberships work, but are reachable only by ID.
 pub const MEMBERSHIPS_MAX: usize = 256;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -196,7 +196,7 @@ impl Organisation {
         let known = known.filter(|known| known.secret == *secret && known.until_ms > now_ms);
         let known = known.ok_or(Refusal::of(ErrorCode::InvitationUnknown))?;
         if !known.is_open() && is_member {
-            // A repeated request.
+            // A retry of the request that accepted the invitation succeeds, and changes nothing.
             return Ok(None);
         }
         require(known.is_open(), ErrorCode::InvitationUnknown)?;

@@ -25,11 +25,11 @@ use crate::request::refuse;
 /// Identifies a receipt by its booking and its position among the booking's receipts.
 pub type Numbered = (BookingId, u32);
 
-/// The numbers of one seller.
+/// The receipt numbers of one seller.
 #[derive(Clone, Debug, Default)]
 pub struct Series {
     receipts: BTreeMap<Numbered, RunningNumber>,
-    /// By year.
+    /// The last number given in each year.
     last: BTreeMap<u16, u32>,
 }
 

@@ -60,7 +60,7 @@ impl Directory {
         let Opening { clerk, currency, float, before } = *opening;
         let shifts = self.shifts.entry(seller).or_default();
         if let Some(known) = shifts.get(&key) {
-            // A repeated request may have greater sums, so they are not compared.
+            // A retry may carry newer sums of the tills, so `before` is not compared.
             let same = (known.clerk, known.currency, known.float) == (clerk, currency, float);
             return if same { Ok(Reply::Done) } else { refuse(ErrorCode::IdempotencyKeyReused) };
         }

@@ -29,10 +29,10 @@ use crate::request::refuse;
 
 /// Limit of endpoints of one organisation.
 pub const WEBHOOKS_MAX: usize = 8;
-/// Limit of tombstones of removed endpoints. Beyond it, the first is dropped.
+/// Limit of tombstones of removed endpoints. Beyond it, the oldest is dropped.
 const TOMBSTONES_MAX: usize = 32;
 
-/// Indexed by number.
+/// An organisation's webhooks and tombstones, by number.
 pub type Webhooks = BTreeMap<u128, Webhook>;
 
 /// Returns the webhooks that were not removed.
@@ -45,7 +45,7 @@ fn count_active(webhooks: &Webhooks) -> usize {
     webhooks.values().filter(|webhook| !webhook.is_gone()).count()
 }
 
-/// Returns true if there are more than allowed.
+/// Returns true if there are more endpoints or tombstones than allowed.
 pub(super) fn too_many(webhooks: &Webhooks) -> bool {
     let here = count_active(webhooks);
     here > WEBHOOKS_MAX || webhooks.len() - here > TOMBSTONES_MAX

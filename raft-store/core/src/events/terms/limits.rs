@@ -43,7 +43,7 @@ pub(crate) fn check_lapsed(limits: Limits, lapsed: u32) -> Result<(), Refusal> {
 }
 
 impl Event {
-    /// Refuses a waitlist entry if the user's limits would never allow so many places at once.
+    /// Refuses a waitlist entry if the user's limits would never allow `count` places at once.
     pub(crate) fn check_waitlist_limits(&self, user: UserId, count: u32) -> Result<(), Refusal> {
         let Some(terms) = self.terms.as_deref() else { return Ok(()) };
         let counts = self.per_user.get(user).unwrap_or_default();

@@ -47,7 +47,7 @@ pub struct Terms {
     pub codes: Vec<AccessCode>,
     /// Number of the channel that a seat is allocated to.
     pub allocated: BTreeMap<u32, u8>,
-    /// In the order in which they were set; the last one is in force.
+    /// Refund policies in the order in which they were set; the last one is in force.
     pub policies: Vec<PolicySet>,
     /// All ticket types there ever were; bookings name theirs, counted from 1.
     pub types: Vec<TicketType>,
@@ -57,12 +57,12 @@ pub struct Terms {
     /// Each set of taxes, with the first version of the fees that it applies to.
     pub taxes: Vec<(u16, Vec<Tax>)>,
 
-    /// Derived.
+    /// Derived: usage of the terms by live bookings.
     pub used: Used,
     pub numbers: Numbers,
 }
 
-/// Numbers of codes, by the code.
+/// Index from promotion codes and access codes to their numbers.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Numbers {
     promotions: BTreeMap<String, u16>,

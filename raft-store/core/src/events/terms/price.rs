@@ -12,7 +12,7 @@ use super::Terms;
 use crate::events::event::Event;
 use crate::seats::booking::{Booking, Place};
 
-/// Minor units.
+/// Breakdown of a booking's price, in minor units.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Price {
     pub places: u64,
@@ -37,8 +37,8 @@ impl Price {
 pub(super) type Priced = (Option<u8>, u64);
 
 pub(super) fn sum(places: &[Priced]) -> u64 {
-    // PRICE_MAX times SEATS_PER_HOLD_MAX fits, and prices are checked on input. If a log has higher ones all the same,
-    // they must not stop a shard.
+    // Validated prices cannot overflow, since PRICE_MAX times SEATS_PER_HOLD_MAX fits. The sum saturates anyway, so
+    // that a higher price in a log cannot stop a shard.
     places.iter().fold(0, |sum, (_, price)| sum.saturating_add(*price))
 }
 
@@ -157,7 +157,7 @@ impl Event {
         self.priced(booking.terms, places.map(|(_, place, price)| (place, price)))
     }
 
-    /// Returns its price when it was granted: all its places, and no promotion yet.
+    /// Returns the booking's price at its grant: with all its places, and without a promotion.
     pub fn first_price(&self, booking: &Booking) -> Price {
         let under = BookingTerms { promotion: 0, ..booking.terms };
         self.priced(under, booking.granted_places())

@@ -46,14 +46,14 @@ impl Event {
         }
     }
 
-    /// Returns the earliest closing time of the channels that keep places.
+    /// Returns the earliest closing time of the channels that have allocated places.
     pub(crate) fn channel_closes_at(&self) -> Option<u64> {
         self.terms.as_deref()?.closing().map(|(_, channel)| channel.closes_ms).min()
     }
 }
 
 impl Terms {
-    /// Returns the numbers of the channels that keep places and will close.
+    /// Returns the numbers of the channels that have allocated places and will close.
     pub(crate) fn closing(&self) -> impl Iterator<Item = (u8, &Channel)> {
         (1_u8..).zip(&self.channels).filter(|(no, channel)| {
             let keeps = !channel.quotas.is_empty() || self.used.allocated.contains_key(no);
@@ -101,7 +101,7 @@ pub(crate) fn check_window(
     check_times(event, clock_ms, event.terms_for(code)?)
 }
 
-/// Refuses outside the sale period for these terms. The desk may begin before all others.
+/// Refuses outside the sale period for these terms. The desk may sell before the period begins.
 pub(crate) fn check_times(
     event: &Event,
     clock_ms: u64,

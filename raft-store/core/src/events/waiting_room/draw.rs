@@ -39,8 +39,8 @@ pub(crate) struct Draw {
     columns: u32,
     lines: u32,
     rounds: u8,
-    /// Cache of `f`: its results plus one, by round and value; 0: not computed yet. Readers fill it in concurrently,
-    /// and all come to the same.
+    /// Cache of `f` by round and value. It stores each result plus one, so 0 means not computed yet. Concurrent readers
+    /// may fill it in, since they all compute the same values.
     known: Arc<[AtomicU32]>,
 }
 
@@ -113,7 +113,7 @@ impl Draw {
         x
     }
 
-    /// The entry in a position.
+    /// Returns the entry that is drawn to `position`.
     pub(super) fn entry(&self, position: u32) -> u32 {
         let mut x = self.unshuffle(position);
         while x >= self.count {

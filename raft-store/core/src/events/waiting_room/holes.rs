@@ -28,7 +28,7 @@ impl Holes {
         self.words.resize(blocks * WORDS_PER_BLOCK as usize, 0);
     }
 
-    /// Holes of the first `blocks` blocks.
+    /// Returns the number of holes in the first `blocks` blocks.
     fn blocks_before(&self, blocks: usize) -> u32 {
         let (mut i, mut sum) = (blocks.min(self.sums.len()), 0);
         while i > 0 {
@@ -43,7 +43,7 @@ impl Holes {
         word.is_some_and(|word| word >> (position % BITS_PER_WORD) & 1 == 1)
     }
 
-    /// Returns false if the position was a hole already.
+    /// Marks a position as empty. Returns false if it was empty already.
     pub(crate) fn insert(&mut self, position: u32) -> bool {
         if self.contains(position) {
             return false;

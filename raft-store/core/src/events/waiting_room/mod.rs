@@ -13,7 +13,7 @@
 //! orders, which the feed shows.
 //!
 //! The code handles these failures:
-//! - A user enters twice, or a message arrives twice: one position a user, the same answer.
+//! - A user enters twice, or a message arrives twice: the user keeps one position and gets the same answer.
 //! - A user leaves and comes back: before the draw to the same entry, after it to the end of the line.
 //! - The leader crashes, or its clock goes back: admission goes by the replicated clock, and the rate by what was
 //!   admitted, which is in the state.
@@ -37,14 +37,14 @@ use rowlock_types::waiting_room::{BURST_MS, Drawn, Phase, QueueRules};
 use self::draw::Draw;
 use self::holes::Holes;
 
-/// Entries of one record.
+/// Number of entries in one state record.
 pub(crate) const ENTRIES_PER_BLOCK: u32 = 256;
 /// Entries whose `left` bits share one record.
 pub(crate) const LEFT_PER_BLOCK: u32 = 8_192;
 /// Positions whose passes share one record.
 pub(crate) const PASSES_PER_BLOCK: u32 = 256;
 
-/// A user who may shop.
+/// Permission for an admitted user to shop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Pass {
     pub entry: u32,
@@ -80,11 +80,11 @@ pub struct WaitingRoom {
     pub phase: Phase,
     pub drawn: Drawn,
     pub counters: Counters,
-    /// By entry number.
+    /// The user of each entry, by entry number.
     pub entries: Vec<UserId>,
     /// Bits by entry number: set if the user gave up while waiting.
     pub left: Vec<u64>,
-    /// By position.
+    /// Passes that have not ended, by position.
     pub passes: BTreeMap<u32, Pass>,
 
     // Derived; rebuilt after a load.
@@ -98,7 +98,7 @@ pub struct WaitingRoom {
     pub(crate) draw: Option<Draw>,
 }
 
-/// Every entry is numbered by a u32, so the count fits.
+/// Converts a number of entries to `u32`. It fits, since entry numbers are `u32`.
 pub(crate) fn count(len: usize) -> u32 {
     u32::try_from(len).unwrap_or(u32::MAX)
 }
@@ -158,7 +158,7 @@ impl WaitingRoom {
         }
     }
 
-    /// Returns how many wait before `position`: a subtraction, however long the line is.
+    /// Returns the number of entries that wait before `position`, without walking the line.
     pub(crate) fn ahead(&self, position: u32) -> u32 {
         let head = self.counters.head;
         let holes = self.holes.before(position) - self.holes.before(head);
@@ -171,7 +171,7 @@ impl WaitingRoom {
         self.draw = Some(Draw::new(seed, self.drawn.entries));
     }
 
-    /// Closes the entries for the draw; without any there is nothing to draw.
+    /// Closes entry to the draw. If nobody has entered, admission begins at once.
     pub(crate) fn close_entries(&mut self, now_ms: u64) {
         self.drawn.entries = self.total();
         self.phase = Phase::Drawing;
@@ -302,7 +302,7 @@ impl WaitingRoom {
         admitted
     }
 
-    /// Rebuilds derived data after the records were loaded. Returns false if they don't belong together.
+    /// Rebuilds derived data after the records were loaded. Returns false if the records are inconsistent.
     pub fn rebuild(&mut self) -> bool {
         self.by_user.clear();
         for (entry, &user) in (0..).zip(&self.entries) {
@@ -329,5 +329,5 @@ impl WaitingRoom {
     }
 }
 
-/// The unit of a rate.
+/// One minute, the unit of admission rates.
 pub(crate) const MINUTE_MS: u64 = 60_000;

@@ -9,8 +9,8 @@ use super::WaiterStatus;
 use crate::events::event::Event;
 
 impl Event {
-    /// Returns true if only the user's unpaid holds keep so many more places over their limits. Users who are over a
-    /// limit for another reason are not blocked: they are passed over when their turn comes.
+    /// Returns true if `places` more places would exceed the user's limits only because of their unpaid holds. Users
+    /// who are over a limit for another reason are not blocked: they are passed over when their turn comes.
     pub(crate) fn is_user_blocked(&self, user: UserId, places: u32) -> bool {
         let counts = self.per_user.get(user).unwrap_or_default();
         let over = |max: u32, owned: u32| max != 0 && owned.saturating_add(places) > max;

@@ -20,7 +20,7 @@
 //! it, and the sweeper proposes commands until it is finished.
 //!
 //! The code handles these failures:
-//! - A message arrives twice: a join is known by its key and its entry, the rest names the entry.
+//! - A message arrives twice: a join is recognised by its key, and the other commands name their entry.
 //! - A user leaves and comes back: a new entry, at the end. An entry never gains places.
 //! - A hundred thousand wait and a seat comes back every millisecond: entries are kept by wish, so that
 //!   finding the next costs the number of different wishes, which is bounded, and not that of entries.
@@ -45,7 +45,7 @@ use rowlock_types::waitlist::{WaitlistRules, Wish};
 use super::waiting_room::holes::Holes;
 use crate::seats::booking::Booking;
 
-/// Entries of one record.
+/// Number of entries in one state record.
 pub(crate) const WAITERS_PER_BLOCK: u32 = 128;
 
 /// Stored status of an entry.
@@ -53,15 +53,15 @@ pub(crate) const WAITERS_PER_BLOCK: u32 = 128;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub enum WaiterStatus {
     Waiting,
-    /// Places were offered: number of the booking, which has the details.
+    /// Places were offered in the booking with this number.
     Offered(u32),
-    /// Gave up while waiting.
+    /// The user left while waiting.
     Left,
     /// The entry's turn came, but its user could not have the places.
     PassedOver,
 }
 
-/// One user's turn.
+/// One entry of a waitlist.
 #[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Waiter {
     pub user: UserId,
@@ -77,7 +77,7 @@ pub struct Waitlist {
     pub rules: WaitlistRules,
     /// True if free places may fit a waiting user.
     pub pending: bool,
-    /// By entry number. Entries stay when they are over: at most `ENTRIES_MAX`.
+    /// All entries by number, including those that have ended; at most `ENTRIES_MAX`.
     pub entries: Vec<Waiter>,
 
     // Derived; rebuilt after a load.
@@ -95,7 +95,7 @@ pub struct Waitlist {
     offers: BTreeMap<u32, u32>,
     /// Numbers of the bookings that are open offers: neither paid nor over.
     pub(crate) open: BTreeSet<u32>,
-    /// Time of the event in `Indexes::offers_due`.
+    /// Time under which the event is listed in `Indexes::offers_due`.
     pub(crate) due_at: Option<u64>,
 }
 
@@ -106,7 +106,7 @@ pub(crate) struct Line {
     pub(crate) blocked: BTreeSet<u32>,
 }
 
-/// The count fits, since every entry is numbered by a u32.
+/// Converts a number of entries to `u32`. It fits, since entry numbers are `u32`.
 pub(crate) fn count(len: usize) -> u32 {
     u32::try_from(len).unwrap_or(u32::MAX)
 }
@@ -124,7 +124,7 @@ impl Waitlist {
         self.waiting > 0
     }
 
-    /// Returns true if it is scheduled to be served.
+    /// Returns true if the waitlist is scheduled to be served.
     pub const fn is_scheduled(&self) -> bool {
         self.due_at.is_some()
     }
@@ -218,7 +218,7 @@ impl Waitlist {
         self.entries_of(user).next().filter(|(_, waiter)| waiter.status == WaiterStatus::Waiting)
     }
 
-    /// Ends the waiting of an entry.
+    /// Takes an entry out of its line, and gives it its final status.
     pub(crate) fn end(&mut self, entry: u32, status: WaiterStatus) {
         let Some(waiter) = self.entries.get_mut(entry as usize) else { return };
         waiter.status = status;

@@ -8,7 +8,8 @@ use crate::events::terms::window::check_sale;
 use crate::record_key::RecordKey;
 
 impl Event {
-    /// Returns from when the waitlist is to be served, if free places may fit it: from the start of the sale.
+    /// Returns the time from which the waitlist is to be served, which is the start of the sale; `None` if there is
+    /// nothing to serve.
     fn serve_at(&self, now_ms: u64) -> Option<u64> {
         let pending = self.waitlist.as_deref().is_some_and(|list| list.waits() && list.pending);
         let on_sale = self.state_at(now_ms) == EventState::Published && !self.is_over(now_ms);
