@@ -108,7 +108,7 @@ pub enum Proof {
     Link(SecretHash),
 }
 
-fn within(what: &str, ms: u64, min_ms: u64, max_ms: u64) -> Result<(), Refusal> {
+fn check_lifetime(what: &str, ms: u64, min_ms: u64, max_ms: u64) -> Result<(), Refusal> {
     if (min_ms..=max_ms).contains(&ms) {
         return Ok(());
     }
@@ -133,13 +133,13 @@ impl AccountCommand {
     pub fn check(&self) -> Result<(), Refusal> {
         match self {
             Self::StartSession { ttl_ms, .. } => {
-                within("a session", *ttl_ms, SESSION_MS_MIN, SESSION_MS_MAX)
+                check_lifetime("a session", *ttl_ms, SESSION_MS_MIN, SESSION_MS_MAX)
             }
             Self::RotateSession { from, to, ttl_ms, .. } => {
                 if from == to {
                     return Err(invalid("a secret is exchanged for itself"));
                 }
-                within("a session", *ttl_ms, SESSION_MS_MIN, SESSION_MS_MAX)
+                check_lifetime("a session", *ttl_ms, SESSION_MS_MIN, SESSION_MS_MAX)
             }
             Self::SetPassword { password_hash, .. } => {
                 if password_hash.is_empty() || password_hash.len() > PASSWORD_HASH_BYTES_MAX {
@@ -148,7 +148,9 @@ impl AccountCommand {
                 }
                 Ok(())
             }
-            Self::IssueLink { ttl_ms, .. } => within("a link", *ttl_ms, LINK_MS_MIN, LINK_MS_MAX),
+            Self::IssueLink { ttl_ms, .. } => {
+                check_lifetime("a link", *ttl_ms, LINK_MS_MIN, LINK_MS_MAX)
+            }
             Self::SetApiKey { grant, .. } => grant.as_ref().map_or(Ok(()), |grant| grant.check()),
             Self::EndSessions { .. }
             | Self::VerifyEmail { .. }

@@ -311,7 +311,7 @@ fn check_cluster_record(bytes: &[u8]) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn hold_ttl(ttl_ms: u64) -> Result<(), Refusal> {
+fn check_hold_ttl(ttl_ms: u64) -> Result<(), Refusal> {
     if !(HOLD_TTL_MS_MIN..=HOLD_TTL_MS_MAX).contains(&ttl_ms) {
         return Err(invalid(format!(
             "a hold lasts {} to {} seconds",
@@ -428,7 +428,7 @@ impl CommandKind {
                     return Err(invalid("currency is not three capital letters"));
                 }
                 prices(&spec.prices)?;
-                hold_ttl(spec.hold_ttl_ms)
+                check_hold_ttl(spec.hold_ttl_ms)
             }
             Self::UpdateEvent { patch, .. } => {
                 if let Some(name) = &patch.name {
@@ -448,7 +448,7 @@ impl CommandKind {
                     text("timeZone", &place.time_zone, NAME_BYTES_MAX)?;
                 }
                 prices(&patch.prices)?;
-                patch.hold_ttl_ms.map_or(Ok(()), hold_ttl)
+                patch.hold_ttl_ms.map_or(Ok(()), check_hold_ttl)
             }
             Self::HoldSeats { seats, .. } => check_seats(seats),
             Self::AttachIntent { intent, .. } | Self::ConfirmPayment { intent, .. } => {
@@ -525,7 +525,7 @@ pub fn check_seat_list(seats: &[u32], most: usize) -> Result<(), Refusal> {
     if seats.is_empty() {
         return Err(Refusal::of(ErrorCode::NoSeats));
     }
-    too_many(seats.len(), most)?;
+    check_seat_count(seats.len(), most)?;
     let repeated = repeated(seats);
     if repeated.is_empty() {
         Ok(())
@@ -534,7 +534,7 @@ pub fn check_seat_list(seats: &[u32], most: usize) -> Result<(), Refusal> {
     }
 }
 
-fn too_many(count: usize, most: usize) -> Result<(), Refusal> {
+fn check_seat_count(count: usize, most: usize) -> Result<(), Refusal> {
     if count > most {
         return Err(Refusal { limit: most as u64, ..Refusal::of(ErrorCode::TooManySeats) });
     }
@@ -566,7 +566,7 @@ pub fn check_places(places: &[u32]) -> Result<(), Refusal> {
     if places.is_empty() {
         return Err(Refusal::of(ErrorCode::NoSeats));
     }
-    too_many(places.len(), SEATS_PER_HOLD_MAX)?;
+    check_seat_count(places.len(), SEATS_PER_HOLD_MAX)?;
     match repeated(places).first() {
         None => Ok(()),
         Some(place) => Err(invalid(format!("place {place} is named twice"))),
@@ -587,7 +587,7 @@ pub fn check_cart(cart: &Cart) -> Result<(), Refusal> {
     if count == 0 {
         return Err(Refusal::of(ErrorCode::NoSeats));
     }
-    too_many(count, SEATS_PER_HOLD_MAX)?;
+    check_seat_count(count, SEATS_PER_HOLD_MAX)?;
     if !cart.seats.is_empty() {
         check_seats(&cart.seats)?;
     }

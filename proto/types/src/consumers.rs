@@ -32,7 +32,7 @@ pub enum ConsumerCommand {
     Unregister { name: String },
 }
 
-fn name(name: &str) -> Result<(), Refusal> {
+fn check_name(name: &str) -> Result<(), Refusal> {
     let allowed = |byte: &u8| {
         byte.is_ascii_lowercase() || byte.is_ascii_digit() || matches!(byte, b'-' | b'.' | b'_')
     };
@@ -47,7 +47,7 @@ fn name(name: &str) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn holder(holder: &str) -> Result<(), Refusal> {
+fn check_holder(holder: &str) -> Result<(), Refusal> {
     required("holder", holder)?;
     if holder.len() > HOLDER_BYTES_MAX {
         return Err(invalid(format!("holder is longer than {HOLDER_BYTES_MAX} bytes")));
@@ -58,10 +58,10 @@ fn holder(holder: &str) -> Result<(), Refusal> {
 impl ConsumerCommand {
     pub fn check(&self) -> Result<(), Refusal> {
         match self {
-            Self::Register { name: its, .. } | Self::Unregister { name: its } => name(its),
+            Self::Register { name: its, .. } | Self::Unregister { name: its } => check_name(its),
             Self::Lease { name: its, holder: by, ttl_ms } => {
-                name(its)?;
-                holder(by)?;
+                check_name(its)?;
+                check_holder(by)?;
                 if !(LEASE_MS_MIN..=LEASE_MS_MAX).contains(ttl_ms) {
                     return Err(invalid(format!(
                         "a lease lasts {} to {} seconds",
@@ -73,8 +73,8 @@ impl ConsumerCommand {
             }
             Self::Acknowledge { name: its, holder: by, .. }
             | Self::Yield { name: its, holder: by, .. } => {
-                name(its)?;
-                holder(by)
+                check_name(its)?;
+                check_holder(by)
             }
         }
     }

@@ -166,7 +166,7 @@ impl Webhook {
     }
 
     /// Applies a delivery report. Returns true if that disables the endpoint.
-    pub fn hear(&mut self, now_ms: u64, report: &Report) -> bool {
+    pub fn apply_report(&mut self, now_ms: u64, report: &Report) -> bool {
         self.deliveries.extend_from_slice(&report.deliveries);
         let old = self.deliveries.len().saturating_sub(DELIVERIES_MAX);
         self.deliveries.drain(..old);
@@ -192,10 +192,10 @@ impl Webhook {
             }
         }
         self.late.retain(|_, late| late.after < late.until);
-        self.give_up(now_ms)
+        self.abandon_overdue(now_ms)
     }
 
-    fn give_up(&mut self, now_ms: u64) -> bool {
+    fn abandon_overdue(&mut self, now_ms: u64) -> bool {
         let is_over = |late: &Late| now_ms.saturating_sub(late.since_ms) >= FAILING_MS_MAX;
         // If the endpoint has accepted other changes meanwhile, only the overdue ones are abandoned.
         let taken_ms = self.taken_ms;

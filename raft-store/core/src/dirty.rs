@@ -32,8 +32,8 @@ impl Dirty {
         let is_known = if let RecordKey::Bookings(no, block) = key {
             self.bookings.replace((no, block)) == Some((no, block))
         } else if let RecordKey::Seats(no, block) = key {
-            let place = usize::try_from(block).unwrap_or(0) % BLOCKS;
-            let seats = self.seats.get_mut(place);
+            let index = usize::try_from(block).unwrap_or(0) % BLOCKS;
+            let seats = self.seats.get_mut(index);
             seats.is_some_and(|last| last.replace((no, block)) == Some((no, block)))
         } else {
             key == RecordKey::Shard && std::mem::replace(&mut self.shard, true)

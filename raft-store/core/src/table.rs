@@ -22,21 +22,21 @@ pub trait Key: Copy + Ord {
     fn hash(self) -> u64;
 }
 
-fn halves(number: u128) -> u64 {
+fn fold_halves(number: u128) -> u64 {
     let half = |bits: u128| u64::try_from(bits & u128::from(u64::MAX)).unwrap_or(0);
     half(number) ^ half(number >> 64).rotate_left(32)
 }
 
 impl Key for UserId {
     fn hash(self) -> u64 {
-        mix64(halves(self.0))
+        mix64(fold_halves(self.0))
     }
 }
 
 impl Key for (UserId, RequestKey) {
     fn hash(self) -> u64 {
         let (user, key) = self;
-        mix64(halves(user.0).rotate_left(17) ^ halves(key.0))
+        mix64(fold_halves(user.0).rotate_left(17) ^ fold_halves(key.0))
     }
 }
 
@@ -58,19 +58,19 @@ impl<K: Key, V: Copy> Table<K, V> {
         self.buckets.len().wrapping_sub(1)
     }
 
-    fn home(&self, key: K) -> usize {
+    fn home_bucket(&self, key: K) -> usize {
         let hash = usize::try_from(key.hash() >> 16).unwrap_or(0);
         hash & self.mask()
     }
 
     /// Returns the number of probe steps from bucket `from` to bucket `to`, wrapping around.
-    const fn steps(&self, from: usize, to: usize) -> usize {
+    const fn probe_distance(&self, from: usize, to: usize) -> usize {
         to.wrapping_sub(from) & self.mask()
     }
 
     /// Returns the key's bucket and true, or the free bucket where it belongs and false.
     fn seek(&self, key: K) -> (usize, bool) {
-        let mut at = self.home(key);
+        let mut at = self.home_bucket(key);
         while let Some(Some((there, _))) = self.buckets.get(at) {
             if *there == key {
                 return (at, true);
@@ -127,7 +127,7 @@ impl<K: Key, V: Copy> Table<K, V> {
         loop {
             at = at.wrapping_add(1) & self.mask();
             let Some(Some((there, _))) = self.buckets.get(at) else { break };
-            if self.steps(self.home(*there), at) >= self.steps(hole, at) {
+            if self.probe_distance(self.home_bucket(*there), at) >= self.probe_distance(hole, at) {
                 self.buckets.swap(hole, at);
                 hole = at;
             }

@@ -135,19 +135,19 @@ pub enum TermsCommand {
     },
 }
 
-fn code(what: &str, code: &str) -> Result<(), Refusal> {
+fn check_code(what: &str, code: &str) -> Result<(), Refusal> {
     required(what, code)?;
     text(what, code, CODE_BYTES_MAX)
 }
 
-fn few(what: &str, count: usize, most: usize) -> Result<(), Refusal> {
+fn check_count(what: &str, count: usize, most: usize) -> Result<(), Refusal> {
     if count > most {
         return Err(invalid(format!("there are {count} {what}, and {most} are allowed")));
     }
     Ok(())
 }
 
-fn share(what: &str, hundredths: u32) -> Result<(), Refusal> {
+fn check_share(what: &str, hundredths: u32) -> Result<(), Refusal> {
     if hundredths > WHOLE {
         return Err(invalid(format!(
             "{what}: {hundredths} is over {WHOLE} hundredths of a percent"
@@ -156,14 +156,14 @@ fn share(what: &str, hundredths: u32) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn amount(what: &str, amount: u64) -> Result<(), Refusal> {
+fn check_amount(what: &str, amount: u64) -> Result<(), Refusal> {
     if amount > PRICE_MAX {
         return Err(invalid(format!("{what}: {amount} is over {PRICE_MAX} minor units")));
     }
     Ok(())
 }
 
-fn window(from_ms: u64, until_ms: u64) -> Result<(), Refusal> {
+fn check_period(from_ms: u64, until_ms: u64) -> Result<(), Refusal> {
     if until_ms != 0 && until_ms <= from_ms {
         return Err(invalid("it ends before it begins"));
     }
@@ -172,41 +172,43 @@ fn window(from_ms: u64, until_ms: u64) -> Result<(), Refusal> {
 
 fn check_fee(fee: &Fee) -> Result<(), Refusal> {
     required("fee", &fee.name)?;
-    few("categories of a fee", fee.categories.len(), ITEMS_MAX)?;
+    check_count("categories of a fee", fee.categories.len(), ITEMS_MAX)?;
     check_fee_kind(fee.kind)
 }
 
 fn check_fee_kind(kind: FeeKind) -> Result<(), Refusal> {
     match kind {
-        FeeKind::PerPlace(minor) | FeeKind::PerBooking(minor) => amount("fee", minor),
-        FeeKind::Share(hundredths) | FeeKind::RoundedShare(hundredths) => share("fee", hundredths),
+        FeeKind::PerPlace(minor) | FeeKind::PerBooking(minor) => check_amount("fee", minor),
+        FeeKind::Share(hundredths) | FeeKind::RoundedShare(hundredths) => {
+            check_share("fee", hundredths)
+        }
     }
 }
 
 fn check_taxes(taxes: &[Tax]) -> Result<(), Refusal> {
-    few("taxes", taxes.len(), TAXES_MAX)?;
+    check_count("taxes", taxes.len(), TAXES_MAX)?;
     for tax in taxes {
         required("tax", &tax.name)?;
         if tax.rate > WHOLE_RATE {
             let what = format!("tax: {} is over {WHOLE_RATE} thousandths of a percent", tax.rate);
             return Err(invalid(what));
         }
-        few("categories of a tax", tax.categories.len(), ITEMS_MAX)?;
-        few("fees of a tax", tax.fees.len(), FEES_PER_VERSION_MAX)?;
+        check_count("categories of a tax", tax.categories.len(), ITEMS_MAX)?;
+        check_count("fees of a tax", tax.fees.len(), FEES_PER_VERSION_MAX)?;
         tax.fees.iter().try_for_each(|fee| required("fee", fee))?;
     }
     Ok(())
 }
 
 fn check_types(types: &[TicketType]) -> Result<(), Refusal> {
-    few("ticket types", types.len(), TYPES_ON_SALE_MAX)?;
+    check_count("ticket types", types.len(), TYPES_ON_SALE_MAX)?;
     for it in types {
         required("ticket type", &it.name)?;
         text("ticket type", &it.name, TYPE_BYTES_MAX)?;
         text("condition", &it.condition, NAME_BYTES_MAX)?;
         match &it.price {
             TypePrice::Fixed(fixed) => prices(fixed)?,
-            TypePrice::Share(hundredths) => share("price of a ticket type", *hundredths)?,
+            TypePrice::Share(hundredths) => check_share("price of a ticket type", *hundredths)?,
         }
     }
     let names: std::collections::BTreeSet<&String> = types.iter().map(|it| &it.name).collect();
@@ -217,10 +219,10 @@ fn check_types(types: &[TicketType]) -> Result<(), Refusal> {
 }
 
 fn check_capacities(capacities: &[Capacity<String>]) -> Result<(), Refusal> {
-    few("capacities", capacities.len(), CAPACITIES_MAX)?;
+    check_count("capacities", capacities.len(), CAPACITIES_MAX)?;
     for it in capacities {
         required("capacity", &it.name)?;
-        few("ticket types of a capacity", it.types.len(), ITEMS_MAX)?;
+        check_count("ticket types of a capacity", it.types.len(), ITEMS_MAX)?;
         if it.types.is_empty() {
             return Err(invalid("no ticket types count towards a capacity"));
         }
@@ -241,21 +243,21 @@ fn check_capacities(capacities: &[Capacity<String>]) -> Result<(), Refusal> {
 }
 
 fn check_promotion(promotion: &Promotion) -> Result<(), Refusal> {
-    code("promotion code", &promotion.code)?;
-    few("categories of a promotion", promotion.categories.len(), ITEMS_MAX)?;
-    window(promotion.from_ms, promotion.until_ms)?;
+    check_code("promotion code", &promotion.code)?;
+    check_count("categories of a promotion", promotion.categories.len(), ITEMS_MAX)?;
+    check_period(promotion.from_ms, promotion.until_ms)?;
     match promotion.discount {
         Discount::Share(hundredths) | Discount::RoundedShare(hundredths) => {
-            share("discount", hundredths)
+            check_share("discount", hundredths)
         }
-        Discount::PerPlace(minor) | Discount::PerBooking(minor) => amount("discount", minor),
+        Discount::PerPlace(minor) | Discount::PerBooking(minor) => check_amount("discount", minor),
     }
 }
 
 fn check_channel(channel: &Channel) -> Result<(), Refusal> {
     required("channel", &channel.name)?;
-    few("quotas of a channel", channel.quotas.len(), ITEMS_MAX)?;
-    window(channel.opens_ms, channel.closes_ms)?;
+    check_count("quotas of a channel", channel.quotas.len(), ITEMS_MAX)?;
+    check_period(channel.opens_ms, channel.closes_ms)?;
     let mut categories: Vec<u8> = channel.quotas.iter().map(|&(category, _)| category).collect();
     categories.sort_unstable();
     let twice = categories.windows(2).find_map(|pair| match pair {
@@ -278,8 +280,8 @@ fn check_codes(codes: &[String]) -> Result<(), Refusal> {
     if codes.is_empty() {
         return Err(invalid("no codes are named"));
     }
-    few("codes", codes.len(), CODES_PER_COMMAND_MAX)?;
-    codes.iter().try_for_each(|it| code("access code", it))?;
+    check_count("codes", codes.len(), CODES_PER_COMMAND_MAX)?;
+    codes.iter().try_for_each(|it| check_code("access code", it))?;
     let distinct: std::collections::BTreeSet<&String> = codes.iter().collect();
     if distinct.len() < codes.len() {
         return Err(invalid("a code is named twice"));
@@ -316,7 +318,7 @@ impl TermsCommand {
         match self {
             Self::SetLimits { .. } => Ok(()),
             Self::SetFees { fees, .. } => {
-                few("fees", fees.len(), FEES_PER_VERSION_MAX)?;
+                check_count("fees", fees.len(), FEES_PER_VERSION_MAX)?;
                 fees.iter().try_for_each(check_fee)
             }
             Self::SetTaxes { taxes, .. } => check_taxes(taxes),
@@ -344,10 +346,10 @@ impl TermsCommand {
             }
             Self::RevokeCodes { codes, .. } => check_codes(codes),
             Self::AddPromotion { promotion, .. } => check_promotion(promotion),
-            Self::ClosePromotion { code: it, .. } => code("promotion code", it),
+            Self::ClosePromotion { code: it, .. } => check_code("promotion code", it),
             Self::ApplyPromotion { code, .. } => text("promotion code", code, CODE_BYTES_MAX),
             Self::Hold { cart, code: it, .. } => {
-                code("access code", it)?;
+                check_code("access code", it)?;
                 check_cart(cart)
             }
             Self::HoldAtDesk { cart, code, .. } => {

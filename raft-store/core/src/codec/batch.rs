@@ -71,7 +71,7 @@ pub fn decode_batch(bytes: &[u8]) -> Result<Batch, Error> {
         commands.push(Command { principal, by: None, key, kind });
     }
     if named {
-        name(&mut commands, decode_front(&mut rest)?)?;
+        set_requesters(&mut commands, decode_front(&mut rest)?)?;
     }
     if !rest.is_empty() || count != Some(commands.len()) {
         return Err(Error::TrailingBytes);
@@ -81,7 +81,7 @@ pub fn decode_batch(bytes: &[u8]) -> Result<Batch, Error> {
 
 /// Sets the users who asked for commands. The list must be sorted, without duplicates and not empty, so that each
 /// batch has only one encoding.
-fn name(commands: &mut [Command], named: Vec<(u64, UserId)>) -> Result<(), Error> {
+fn set_requesters(commands: &mut [Command], named: Vec<(u64, UserId)>) -> Result<(), Error> {
     let ordered = named.is_sorted_by(|(one, _), (next, _)| one < next);
     if named.is_empty() || !ordered {
         return Err(Error::Meaning);

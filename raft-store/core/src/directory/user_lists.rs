@@ -176,7 +176,7 @@ impl UserList {
 }
 
 impl Directory {
-    pub(crate) fn user_list_command(
+    pub(crate) fn apply_user_list_command(
         &mut self,
         outbox: &mut Outbox,
         principal: UserId,
@@ -187,7 +187,7 @@ impl Directory {
         }
         match command {
             UserListCommand::Apply { source, listings } => {
-                listings.iter().for_each(|listing| self.list(outbox, *source, listing));
+                listings.iter().for_each(|listing| self.apply_listing(outbox, *source, listing));
             }
             UserListCommand::Forget { user } => self.forget_list(outbox, *user),
         }
@@ -196,7 +196,7 @@ impl Directory {
 
     /// Adds a listing. Adds no change to the feed, since the consumer that sends listings would then read its own
     /// output.
-    fn list(&mut self, outbox: &mut Outbox, source: u32, listing: &Listing) {
+    fn apply_listing(&mut self, outbox: &mut Outbox, source: u32, listing: &Listing) {
         let (user, booking) = (listing.user, listing.booking);
         let list = self.user_lists.entry(user).or_default();
         if !list.is_newer(source, listing) {

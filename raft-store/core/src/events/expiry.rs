@@ -61,7 +61,7 @@ impl Context<'_> {
 
     /// Retires the oldest due holds of one event, at most `max`, and returns how many.
     pub(crate) fn retire_due_of(&mut self, max: u32) -> u32 {
-        self.retire_first_of(max.min(self.outbox.may_retire()))
+        self.retire_first_of(max.min(self.outbox.retire_budget()))
     }
 
     /// Retires some due holds of this event only: a command must not pay for those of other events. Returns false if
@@ -179,7 +179,7 @@ impl Context<'_> {
 
 impl Outbox {
     /// Returns the number of due holds that this entry may still retire.
-    pub(crate) const fn may_retire(&self) -> u32 {
+    pub(crate) const fn retire_budget(&self) -> u32 {
         RETIRED_PER_ENTRY_MAX.saturating_sub(self.spent.retired)
     }
 

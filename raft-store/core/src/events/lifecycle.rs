@@ -111,7 +111,7 @@ impl Context<'_> {
             }
             EventState::Published | EventState::Paused => {
                 let reason = reason.to_owned();
-                self.enter(EventState::Paused, |lifecycle| lifecycle.pause_reason = reason);
+                self.enter_state(EventState::Paused, |lifecycle| lifecycle.pause_reason = reason);
                 Ok(Reply::Done)
             }
         }
@@ -123,7 +123,7 @@ impl Context<'_> {
                 refuse(ErrorCode::EventStateConflict)
             }
             EventState::Published | EventState::Paused => {
-                self.enter(EventState::Published, |lifecycle| lifecycle.pause_reason.clear());
+                self.enter_state(EventState::Published, |lifecycle| lifecycle.pause_reason.clear());
                 Ok(Reply::Done)
             }
         }
@@ -133,7 +133,7 @@ impl Context<'_> {
         match self.event.state_at(self.outbox.clock.now_ms) {
             EventState::Draft | EventState::Cancelled => refuse(ErrorCode::EventStateConflict),
             EventState::Published | EventState::Paused | EventState::Ended => {
-                self.enter(EventState::Ended, |lifecycle| lifecycle.pause_reason.clear());
+                self.enter_state(EventState::Ended, |lifecycle| lifecycle.pause_reason.clear());
                 Ok(Reply::Done)
             }
         }
@@ -146,7 +146,7 @@ impl Context<'_> {
             _ if same => Ok(Reply::Done),
             EventState::Cancelled | EventState::Ended => refuse(ErrorCode::EventStateConflict),
             state @ (EventState::Draft | EventState::Published | EventState::Paused) => {
-                self.enter(state, |lifecycle| lifecycle.sale_ends_ms = ends_ms);
+                self.enter_state(state, |lifecycle| lifecycle.sale_ends_ms = ends_ms);
                 Ok(Reply::Done)
             }
         }
@@ -159,7 +159,7 @@ impl Context<'_> {
             | EventState::Published
             | EventState::Paused
             | EventState::Ended) => {
-                self.enter(state, |lifecycle| {
+                self.enter_state(state, |lifecycle| {
                     (lifecycle.doors_before_ms, lifecycle.lasts_ms) = (doors_before_ms, lasts_ms);
                 });
                 Ok(Reply::Done)
@@ -168,7 +168,7 @@ impl Context<'_> {
     }
 
     /// Sets the state and lifecycle of an event, and records a change if they differ from before.
-    pub(crate) fn enter(&mut self, state: EventState, change: impl FnOnce(&mut Lifecycle)) {
+    pub(crate) fn enter_state(&mut self, state: EventState, change: impl FnOnce(&mut Lifecycle)) {
         let before = (self.event.state, self.event.lifecycle.clone());
         self.event.state = state;
         change(&mut self.event.lifecycle);

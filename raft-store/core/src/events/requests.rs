@@ -59,7 +59,7 @@ impl Answered {
         (self.user, self.key) == (user, key)
     }
 
-    const fn is_known(&self, now_ms: u64) -> bool {
+    const fn is_remembered(&self, now_ms: u64) -> bool {
         let kept_ms = if self.refusal.is_some() { REFUSAL_MEMORY_MS } else { KEPT_MS };
         self.at_ms.saturating_add(kept_ms) >= now_ms
     }
@@ -77,7 +77,7 @@ impl Context<'_> {
         rule: impl FnOnce(&mut Self) -> Answer,
     ) -> Answer {
         let asked = (self.outbox.principal, self.outbox.key);
-        if let Some(known) = self.event.known(asked, self.outbox.clock.now_ms) {
+        if let Some(known) = self.event.find_request(asked, self.outbox.clock.now_ms) {
             if known.fingerprint != fingerprint {
                 return refuse(ErrorCode::IdempotencyKeyReused);
             }
@@ -100,7 +100,7 @@ impl Context<'_> {
             }
             Ok(_) => None,
         };
-        self.event.requests.retain(|it| it.is_known(now_ms) && !it.is_of(asked));
+        self.event.requests.retain(|it| it.is_remembered(now_ms) && !it.is_of(asked));
         if self.event.requests.len() >= REQUESTS_MAX {
             self.event.requests.pop_front();
         }
@@ -113,7 +113,7 @@ impl Context<'_> {
     pub(crate) fn forget_requests(&mut self) {
         let now_ms = self.outbox.clock.now_ms;
         let before = self.event.requests.len();
-        self.event.requests.retain(|it| it.is_known(now_ms));
+        self.event.requests.retain(|it| it.is_remembered(now_ms));
         if self.event.requests.len() != before {
             self.outbox.touch(RecordKey::Requests(self.event.no()));
         }
@@ -121,9 +121,9 @@ impl Context<'_> {
 }
 
 impl Event {
-    fn known(&self, asked: (UserId, RequestKey), now_ms: u64) -> Option<&Answered> {
+    fn find_request(&self, asked: (UserId, RequestKey), now_ms: u64) -> Option<&Answered> {
         self.assert_whole();
-        self.requests.iter().find(|it| it.is_of(asked) && it.is_known(now_ms))
+        self.requests.iter().find(|it| it.is_of(asked) && it.is_remembered(now_ms))
     }
 }
 

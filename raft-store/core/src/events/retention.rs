@@ -98,7 +98,7 @@ impl Event {
     }
 
     /// Returns the time from which the event may be archived.
-    fn over_at(&self) -> u64 {
+    fn archivable_at(&self) -> u64 {
         self.spec.date_ms.max(self.created_ms).saturating_add(ARCHIVE_AFTER_MS)
     }
 
@@ -113,7 +113,7 @@ impl Event {
         }
         let next_ms = of.swept_ms.max(self.created_ms).saturating_add(KEPT_MS);
         let cleanup = (of.lapsed > 0 || of.refused > 0).then_some(next_ms);
-        let over_ms = self.over_at();
+        let over_ms = self.archivable_at();
         let archive = match self.state {
             EventState::Draft => None,
             EventState::Published
@@ -229,8 +229,9 @@ impl Context<'_> {
         }
         let more = to < end;
         self.event.retention.swept = if more { to } else { 0 };
-        let over =
-            !more && self.event.over_at() <= clock_ms && self.event.state != EventState::Draft;
+        let over = !more
+            && self.event.archivable_at() <= clock_ms
+            && self.event.state != EventState::Draft;
         if over && self.event.is_settled() {
             self.archive();
         }
@@ -248,7 +249,7 @@ impl Context<'_> {
         };
         self.indexes.archived_here.insert(self.event.id);
         let before = self.outbox.revision;
-        self.enter(state, |lifecycle| lifecycle.pause_reason.clear());
+        self.enter_state(state, |lifecycle| lifecycle.pause_reason.clear());
         if self.outbox.revision == before {
             self.event_changed();
         }

@@ -34,7 +34,7 @@ impl Revenue {
         if !booking.was_charged() {
             return revenue;
         }
-        revenue.provider = booking.by_provider(total).into();
+        revenue.provider = booking.charged_by_provider(total).into();
         if booking.state() == BookingState::RefundDue {
             // The payment came too late, and all of it goes back.
             revenue.refunded = revenue.provider;
@@ -58,7 +58,7 @@ impl Revenue {
                 Tender::Free | Tender::Complimentary => {}
             }
         }
-        revenue.charged_back = money.standing().into();
+        revenue.charged_back = money.standing_chargebacks().into();
         let standing = money.chargebacks.iter().filter(|it| it.reversed_ms.is_none());
         revenue.chargebacks = standing.count() as u64;
         revenue.complimentary = u64::from(booking.is_complimentary());
@@ -69,7 +69,7 @@ impl Revenue {
         self.provider + self.cash + self.card + self.invoice
     }
 
-    fn each(&self, other: &Self, with: fn(u128, u128) -> u128) -> Self {
+    fn combine(&self, other: &Self, with: fn(u128, u128) -> u128) -> Self {
         let count = |a: u64, b: u64| u64::try_from(with(a.into(), b.into())).unwrap_or(u64::MAX);
         Self {
             provider: with(self.provider, other.provider),
@@ -87,12 +87,12 @@ impl Revenue {
 
     /// Adds the sums of one booking.
     pub fn add(&mut self, booking: &Self) {
-        *self = self.each(booking, u128::saturating_add);
+        *self = self.combine(booking, u128::saturating_add);
     }
 
     /// Subtracts a booking that was added before.
     pub fn remove(&mut self, booking: &Self) {
-        *self = self.each(booking, u128::saturating_sub);
+        *self = self.combine(booking, u128::saturating_sub);
     }
 }
 
@@ -112,7 +112,7 @@ impl Booking {
         let absorbed = money.map_or(0, |money| money.absorbed);
         let fees = money.map_or(0, |money| money.return_fees);
         let gone = revenue.refunded + u128::from(absorbed) + u128::from(fees);
-        revenue.charged() == gone + u128::from(self.worth(total))
+        revenue.charged() == gone + u128::from(self.price_of_owned_places(total))
             && u128::from(absorbed) <= revenue.charged_back
             && revenue.charged_back <= revenue.charged()
     }

@@ -32,7 +32,7 @@ pub(crate) struct Sealed {
 }
 
 impl StoredMap {
-    fn complete(&self) -> bool {
+    fn has_all_parts(&self) -> bool {
         u32::try_from(self.data.len()).is_ok_and(|count| count == self.parts)
     }
 
@@ -73,7 +73,7 @@ impl Venues {
         }
         map.data.insert(part, data.to_vec());
         outbox.touch(RecordKey::MapPart(hash, part));
-        if !map.complete() {
+        if !map.has_all_parts() {
             return Ok(Reply::Done);
         }
         match map.seal(hash) {

@@ -35,7 +35,7 @@ impl Event {
             (view.total, view.discount, view.fees) = (price.total(), price.discount, price.fees);
             view.taxes = price.taxes;
         }
-        view.charged = booking.by_provider(view.total);
+        view.charged = booking.charged_by_provider(view.total);
         let seq = booking.id.locator().seq();
         view.buyer = self.buyers.get(&seq).cloned().map(Box::new);
         view.risk = self.risk.notes.get(&seq).cloned().map(Box::new);

@@ -125,7 +125,7 @@ impl Context<'_> {
             if let Some(known) = all.find(|known| known.reference == reference) {
                 known.reversed_ms = Some(now);
             }
-            let standing = money.standing();
+            let standing = money.standing_chargebacks();
             price = money.absorbed.saturating_sub(standing);
             money.absorbed = money.absorbed.min(standing);
         });

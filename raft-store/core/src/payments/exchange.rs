@@ -156,7 +156,7 @@ impl Context<'_> {
     ) -> Result<Swap, Refusal> {
         let sold = self.check_exchangeable(booking)?;
         let money = booking.money.as_deref();
-        if money.is_some_and(|money| money.standing() > 0) {
+        if money.is_some_and(|money| money.standing_chargebacks() > 0) {
             return Err(Refusal::of(ErrorCode::BookingDisputed));
         }
         if money.is_some_and(|money| money.exchanges.len() >= EXCHANGES_MAX) {
@@ -308,7 +308,7 @@ impl Context<'_> {
         let booking = self.event.booking(seq)?;
         let was = self.event.total_of(booking);
         let left_at_provider = booking.left_at_provider(was);
-        let by_provider = booking.by_provider(was);
+        let by_provider = booking.charged_by_provider(was);
         let (tried, expires_ms) = (booking.payment.is_some(), booking.expires_ms);
         let places = self.event.finish_exchange(seq, &given, &added, &types);
         let no = self.event.no();

@@ -73,7 +73,7 @@ impl Context<'_> {
         if self.event.state == EventState::Cancelled {
             return Err(Refusal::of(ErrorCode::EventStateConflict));
         }
-        if booking.money.as_ref().is_some_and(|money| money.standing() > 0) {
+        if booking.money.as_ref().is_some_and(|money| money.standing_chargebacks() > 0) {
             return Err(Refusal::of(ErrorCode::BookingDisputed));
         }
         let Some(policy) = self.event.refund_policy_of(booking) else {

@@ -151,7 +151,7 @@ struct Search<'a> {
 impl Search<'_> {
     fn run(mut self) -> Result<Vec<u32>, Refusal> {
         let wanted = self.wanted.quantity;
-        let free: u32 = self.zones.iter().map(|&zone| self.free.count(zone)).sum();
+        let free: u32 = self.zones.iter().map(|&zone| self.free.free_in_zone(zone)).sum();
         if free < wanted {
             let limit = free.into();
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::NotEnoughSeats) });
@@ -183,7 +183,7 @@ impl Search<'_> {
 
     /// Returns the largest number of free neighbours.
     fn most(&self) -> u32 {
-        let known = self.zones.iter().map(|&zone| self.free.most(zone)).max().unwrap_or(0);
+        let known = self.zones.iter().map(|&zone| self.free.longest_run(zone)).max().unwrap_or(0);
         if known < NEIGHBOURS_MAX {
             return known;
         }
@@ -195,7 +195,8 @@ impl Search<'_> {
     /// and their lengths. For parties that are too large for the trees.
     fn long_runs(&self, zone: usize, least: u32) -> impl Iterator<Item = (usize, u32)> {
         let places = self.layout.zones.get(zone).map_or(0, |zone| zone.stretches.len());
-        let large = (0..places).filter(move |&place| self.free.count_at(zone, place) >= least);
+        let large =
+            (0..places).filter(move |&place| self.free.free_in_stretch(zone, place) >= least);
         let with_stretch = large.filter_map(move |place| Some((place, self.stretch(zone, place)?)));
         let runs = with_stretch.flat_map(|(place, stretch)| {
             self.free.runs(stretch).map(move |run| (place, run.end - run.start))
@@ -206,7 +207,7 @@ impl Search<'_> {
     /// The place of the zone's best stretch that has room for so many neighbours.
     fn first(&self, zone: usize, count: u32, fit: Fit) -> Option<usize> {
         if count <= NEIGHBOURS_MAX {
-            return self.free.first(zone, count, fit);
+            return self.free.best_stretch(zone, count, fit);
         }
         let fits = |has: u32| fit == Fit::Any || has == count || has >= count + 2;
         self.long_runs(zone, count).find(|&(_, has)| fits(has)).map(|(place, _)| place)
@@ -312,7 +313,7 @@ impl Search<'_> {
                 let Some(stretch) = self.stretch(zone, place) else { continue };
                 let (nearest, free) = rows.entry(stretch.row).or_insert((u32::MAX, 0));
                 *nearest = stretch.distance_mm.min(*nearest);
-                *free += self.free.count_at(zone, place);
+                *free += self.free.free_in_stretch(zone, place);
             }
         }
         let rows = rows.into_iter().filter(|&(_, (_, free))| free >= count);

@@ -126,7 +126,7 @@ impl Extras {
     }
 
     /// Marks these places as gone, while the others stay.
-    pub(super) fn lose(&mut self, numbers: &[u32]) {
+    pub(super) fn mark_gone(&mut self, numbers: &[u32]) {
         self.gone.extend_from_slice(numbers);
         self.gone.sort_unstable();
     }
@@ -266,7 +266,7 @@ impl Booking {
     /// Replaces the places numbered `given` with the places `added`, which have the ticket types `types`.
     pub(super) fn exchange(&mut self, given: &[u32], added: &[(Place, u64)], types: &[u8]) {
         let next = self.place_count();
-        self.extras_mut().lose(given);
+        self.extras_mut().mark_gone(given);
         self.extras_mut().add_types(next, types);
         self.money_mut().added.extend_from_slice(added);
     }
@@ -286,7 +286,7 @@ impl Booking {
     /// Returns a copy as it would be without these places, for pricing.
     pub(crate) fn without(&self, numbers: &[u32]) -> Self {
         let mut after = self.clone();
-        after.extras_mut().lose(numbers);
+        after.extras_mut().mark_gone(numbers);
         after
     }
 

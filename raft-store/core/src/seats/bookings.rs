@@ -33,18 +33,18 @@ impl Bookings {
     pub fn block(&self, block: u32) -> &[Booking] {
         self.blocks.get(block as usize).map_or(&[], Vec::as_slice)
     }
-    pub fn get(&self, place: usize) -> Option<&Booking> {
-        self.blocks.get(place / PER_BLOCK)?.get(place % PER_BLOCK)
+    pub fn get(&self, index: usize) -> Option<&Booking> {
+        self.blocks.get(index / PER_BLOCK)?.get(index % PER_BLOCK)
     }
-    pub fn get_mut(&mut self, place: usize) -> Option<&mut Booking> {
-        self.blocks.get_mut(place / PER_BLOCK)?.get_mut(place % PER_BLOCK)
+    pub fn get_mut(&mut self, index: usize) -> Option<&mut Booking> {
+        self.blocks.get_mut(index / PER_BLOCK)?.get_mut(index % PER_BLOCK)
     }
 
     /// Bookings of `user`, the newest first.
     pub fn of_user(&self, user: UserId) -> impl Iterator<Item = &Booking> {
-        let place = |number: u32| number.checked_sub(1).map(|place| place as usize);
-        let first = self.newest.get(user).and_then(place);
-        let before = move |&at: &usize| self.before.get(at).copied().and_then(place);
+        let index_of = |number: u32| number.checked_sub(1).map(|index| index as usize);
+        let first = self.newest.get(user).and_then(index_of);
+        let before = move |&at: &usize| self.before.get(at).copied().and_then(index_of);
         let all = std::iter::successors(first, before).filter_map(|at| self.get(at));
         all.filter(|booking| !booking.is_collected())
     }
@@ -70,9 +70,9 @@ impl Bookings {
     }
 
     /// Returns the bookings from `index` on, without visiting earlier ones.
-    pub fn iter_from(&self, place: usize) -> impl Iterator<Item = &Booking> {
-        let blocks = self.blocks.get(place / PER_BLOCK..).unwrap_or_default();
-        blocks.iter().flatten().skip(place % PER_BLOCK)
+    pub fn iter_from(&self, index: usize) -> impl Iterator<Item = &Booking> {
+        let blocks = self.blocks.get(index / PER_BLOCK..).unwrap_or_default();
+        blocks.iter().flatten().skip(index % PER_BLOCK)
     }
 }
 

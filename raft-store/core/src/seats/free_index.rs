@@ -53,7 +53,7 @@ struct Tree {
 }
 
 impl Room {
-    fn over(self, other: Self) -> Self {
+    fn merged_with(self, other: Self) -> Self {
         Self {
             any: self.any | other.any,
             clean: self.clean | other.clean,
@@ -112,11 +112,11 @@ impl Free {
         if self.stale.has(seat) {
             return;
         }
-        let Some(place) = layout.stretch_of(seat) else { return };
-        let Some(stretch) = layout.stretches.get(place) else { return };
+        let Some(index) = layout.stretch_of(seat) else { return };
+        let Some(stretch) = layout.stretches.get(index) else { return };
         let Some(tree) = self.zones.get_mut(stretch.zone as usize) else { return };
         if self.stale.runs(stretch.seats()).next().is_none() {
-            tree.stale.push(u32::try_from(place).unwrap_or(u32::MAX));
+            tree.stale.push(u32::try_from(index).unwrap_or(u32::MAX));
         }
         self.stale.set(seat, true);
     }
@@ -148,7 +148,7 @@ impl Free {
                 for run in self.open.runs(stretch.seats()) {
                     room.add_run(run.end - run.start);
                 }
-                set(&mut tree.rooms, stretch.place as usize, room);
+                set_leaf(&mut tree.rooms, stretch.rank as usize, room);
             }
         }
     }
@@ -164,7 +164,7 @@ impl Free {
     }
 
     /// Returns the rank of the zone's best stretch that has room for `neighbours` adjacent seats.
-    pub(crate) fn first(&self, zone: usize, neighbours: u32, fit: Fit) -> Option<usize> {
+    pub(crate) fn best_stretch(&self, zone: usize, neighbours: u32, fit: Fit) -> Option<usize> {
         let tree = &self.zones.get(zone)?.rooms;
         tree.get(1).filter(|root| root.has(neighbours, fit))?;
         let leaves = tree.len() / 2;
@@ -179,18 +179,18 @@ impl Free {
     }
 
     /// Returns the number of free seats in a zone.
-    pub(crate) fn count(&self, zone: usize) -> u32 {
+    pub(crate) fn free_in_zone(&self, zone: usize) -> u32 {
         self.root(zone).free
     }
 
     /// Returns the number of free seats in the zone's stretch of this rank.
-    pub(crate) fn count_at(&self, zone: usize, place: usize) -> u32 {
+    pub(crate) fn free_in_stretch(&self, zone: usize, rank: usize) -> u32 {
         let tree = self.zones.get(zone).map(|zone| &zone.rooms);
-        tree.and_then(|tree| tree.get(tree.len() / 2 + place)).map_or(0, |room| room.free)
+        tree.and_then(|tree| tree.get(tree.len() / 2 + rank)).map_or(0, |room| room.free)
     }
 
     /// Returns the largest number of neighbours that a zone has room for, up to `NEIGHBOURS_MAX`.
-    pub(crate) fn most(&self, zone: usize) -> u32 {
+    pub(crate) fn longest_run(&self, zone: usize) -> u32 {
         NEIGHBOURS_MAX - self.root(zone).any.leading_zeros()
     }
 
@@ -200,7 +200,7 @@ impl Free {
 }
 
 /// Writes a leaf, and updates the nodes above it.
-fn set(tree: &mut [Room], leaf: usize, room: Room) {
+fn set_leaf(tree: &mut [Room], leaf: usize, room: Room) {
     let mut node = tree.len() / 2 + leaf;
     let Some(slot) = tree.get_mut(node) else { return };
     *slot = room;
@@ -209,7 +209,7 @@ fn set(tree: &mut [Room], leaf: usize, room: Room) {
         let children = tree.get(node * 2).copied().zip(tree.get(node * 2 + 1).copied());
         let Some((left, right)) = children else { return };
         if let Some(slot) = tree.get_mut(node) {
-            *slot = left.over(right);
+            *slot = left.merged_with(right);
         }
     }
 }

@@ -49,7 +49,7 @@ pub struct Stretch {
     pub row: u32,
     pub zone: u32,
     /// Rank of the stretch in its zone; 0 is the best.
-    pub place: u32,
+    pub rank: u32,
     /// Mean distance of its seats.
     pub distance_mm: u32,
 }
@@ -100,7 +100,7 @@ impl Layout {
             }
         }
         let distances_mm: Box<[u32]> =
-            map.seats().map(|(_, _, _, seat)| distance(at(seat), focus)).collect();
+            map.seats().map(|(_, _, _, seat)| distance(position_mm(seat), focus)).collect();
         let wheelchairs = map.seats().filter(|(_, _, _, seat)| seat.flags & flag::WHEELCHAIR != 0);
         let wheelchairs = wheelchairs.map(|(index, ..)| index).collect();
         let mut layout = Self {
@@ -114,8 +114,8 @@ impl Layout {
             stretches: Vec::new(),
             zones: Vec::new(),
         };
-        layout.cut(&map.sections);
-        layout.rank();
+        layout.cut_into_stretches(&map.sections);
+        layout.rank_by_distance();
         layout
     }
 
@@ -139,9 +139,9 @@ impl Layout {
     }
 
     /// Returns all seats of the stretches that `seats` lie in.
-    pub fn beside(&self, seats: &[u32]) -> Vec<u32> {
-        let places: BTreeSet<usize> = seats.iter().filter_map(|&it| self.stretch_of(it)).collect();
-        let stretches = places.into_iter().filter_map(|place| self.stretches.get(place));
+    pub fn seats_in_same_stretches(&self, seats: &[u32]) -> Vec<u32> {
+        let indexes: BTreeSet<usize> = seats.iter().filter_map(|&it| self.stretch_of(it)).collect();
+        let stretches = indexes.into_iter().filter_map(|index| self.stretches.get(index));
         stretches.flat_map(Stretch::seats).collect()
     }
 
@@ -155,12 +155,12 @@ impl Layout {
     }
 
     /// Cuts every row into stretches, and gathers those that belong to one zone.
-    fn cut(&mut self, sections: &[Section]) {
+    fn cut_into_stretches(&mut self, sections: &[Section]) {
         let mut zones: BTreeMap<(u16, u8, SeatKind), u32> = BTreeMap::new();
         let (mut next_seat, mut next_row) = (0_u32, 0_u32);
         for (section, rows) in (0_u16..).zip(sections.iter().map(|section| &section.rows)) {
             for row in rows {
-                for piece in pieces(row) {
+                for piece in split_row(row) {
                     let Some(seat) = piece.first() else { continue };
                     let kind = SeatKind::of(seat);
                     let count = u32::try_from(piece.len()).unwrap_or(u32::MAX);
@@ -174,7 +174,7 @@ impl Layout {
                         count,
                         row: next_row,
                         zone,
-                        place: 0,
+                        rank: 0,
                         distance_mm: u32::try_from(mean).unwrap_or(u32::MAX),
                     });
                     next_seat += count;
@@ -201,7 +201,7 @@ impl Layout {
     }
 
     /// Puts the zones, and the stretches of each, into the order of their distance.
-    fn rank(&mut self) {
+    fn rank_by_distance(&mut self) {
         let mut ranked: Vec<(u32, u32)> =
             (0_u32..).zip(&self.stretches).map(|(index, it)| (it.distance_mm, index)).collect();
         ranked.sort_unstable();
@@ -210,8 +210,8 @@ impl Layout {
         let mut rank_of: BTreeMap<u32, u32> = BTreeMap::new();
         let mut stretches: Vec<Vec<u32>> = Vec::new();
         for (_, index) in ranked {
-            let place = usize::try_from(index).unwrap_or(usize::MAX);
-            let Some(stretch) = self.stretches.get_mut(place) else { continue };
+            let at = usize::try_from(index).unwrap_or(usize::MAX);
+            let Some(stretch) = self.stretches.get_mut(at) else { continue };
             let rank = *rank_of.entry(stretch.zone).or_insert_with(|| {
                 let rank = u32::try_from(order.len()).unwrap_or(u32::MAX);
                 order.push(stretch.zone);
@@ -220,7 +220,7 @@ impl Layout {
             });
             stretch.zone = rank;
             let Some(zone) = stretches.get_mut(rank as usize) else { continue };
-            stretch.place = u32::try_from(zone.len()).unwrap_or(u32::MAX);
+            stretch.rank = u32::try_from(zone.len()).unwrap_or(u32::MAX);
             zone.push(index);
         }
         let zone = |(old, stretches): (u32, Vec<u32>)| {
@@ -230,7 +230,7 @@ impl Layout {
     }
 }
 
-const fn at(seat: &Seat) -> (i32, i32) {
+const fn position_mm(seat: &Seat) -> (i32, i32) {
     (seat.x_mm, seat.y_mm)
 }
 
@@ -252,8 +252,8 @@ fn front_middle(map: &SeatMap) -> (i32, i32) {
 }
 
 /// Splits a row where two seats are neighbours in the list, but not in the hall.
-fn pieces(row: &Row) -> impl Iterator<Item = &[Seat]> {
-    let gap = |(a, b): (&Seat, &Seat)| u64::from(distance(at(a), at(b)));
+fn split_row(row: &Row) -> impl Iterator<Item = &[Seat]> {
+    let gap = |(a, b): (&Seat, &Seat)| u64::from(distance(position_mm(a), position_mm(b)));
     let mut gaps: Vec<u64> = row.seats.iter().zip(row.seats.iter().skip(1)).map(gap).collect();
     gaps.sort_unstable();
     let usual = gaps.get(gaps.len() / 2).copied().unwrap_or(0);

@@ -63,7 +63,7 @@ impl Money {
     }
 
     /// Returns the sum of the chargebacks that were not reversed.
-    pub fn standing(&self) -> u64 {
+    pub fn standing_chargebacks(&self) -> u64 {
         let standing = self.chargebacks.iter().filter(|it| it.reversed_ms.is_none());
         sum(standing.map(|it| it.amount))
     }
@@ -99,7 +99,7 @@ impl Booking {
     }
 
     /// Returns the amount that a provider charged for the booking. `total` is the price of its remaining places.
-    pub fn by_provider(&self, total: u64) -> u64 {
+    pub fn charged_by_provider(&self, total: u64) -> u64 {
         let money = self.money.as_deref();
         if !self.was_charged() || money.is_some_and(|money| money.direct) {
             return 0;
@@ -119,13 +119,15 @@ impl Booking {
         let by_provider =
             (0_u32..).zip(self.refunds()).filter(|(number, _)| !desk.contains(number));
         let gone = sum(by_provider.map(|(_, refund)| refund.amount));
-        let charged_back = self.money.as_ref().map_or(0, |money| money.standing());
-        self.by_provider(total).saturating_sub(gone).saturating_sub(charged_back)
+        let charged_back = self.money.as_ref().map_or(0, |money| money.standing_chargebacks());
+        self.charged_by_provider(total).saturating_sub(gone).saturating_sub(charged_back)
     }
 
     /// Returns the charged-back amount that is not yet set off against anything.
     pub(crate) fn chargeback_to_offset(&self) -> u64 {
-        self.money.as_ref().map_or(0, |money| money.standing().saturating_sub(money.absorbed))
+        self.money
+            .as_ref()
+            .map_or(0, |money| money.standing_chargebacks().saturating_sub(money.absorbed))
     }
 
     /// Returns true if no ticket is valid until a chargeback is resolved.
@@ -147,7 +149,7 @@ impl Booking {
     }
 
     /// Returns the price of the places that the booking has bought and still owns.
-    pub(crate) const fn worth(&self, total: u64) -> u64 {
+    pub(crate) const fn price_of_owned_places(&self, total: u64) -> u64 {
         match self.state {
             BookingState::Confirmed => total,
             BookingState::Held

@@ -128,24 +128,24 @@ impl Seats {
 
     /// Takes some places back from a booking, which keeps the others.
     pub(crate) fn give_up(&mut self, seq: u32, numbers: &[u32]) -> Moved {
-        let (booking, claim) = self.owning(seq);
+        let (booking, claim) = self.booking_with_claim(seq);
         let going = (0..booking.place_count()).filter(|number| numbers.contains(number));
         let places = booking.places_numbered(going);
-        booking.extras_mut().lose(numbers);
+        booking.extras_mut().mark_gone(numbers);
         self.move_places(seq, places, claim, Claim::None)
     }
 
     /// Frees the places that a booking offers in an exchange, so that a search can find them too. The same command
     /// must cancel or finish the exchange.
     pub(crate) fn begin_exchange(&mut self, seq: u32, given: &[u32]) -> Moved {
-        let (booking, claim) = self.owning(seq);
+        let (booking, claim) = self.booking_with_claim(seq);
         let places = booking.places_numbered(given.iter().copied());
         self.move_places(seq, places, claim, Claim::None)
     }
 
     /// Gives the offered places back to a booking whose exchange was refused.
     pub(crate) fn cancel_exchange(&mut self, seq: u32, given: &[u32]) -> Moved {
-        let (booking, claim) = self.owning(seq);
+        let (booking, claim) = self.booking_with_claim(seq);
         let places = booking.places_numbered(given.iter().copied());
         self.move_places(seq, places, Claim::None, claim)
     }
@@ -158,7 +158,7 @@ impl Seats {
         added: &[(Place, u64)],
         types: &[u8],
     ) -> Moved {
-        let (booking, claim) = self.owning(seq);
+        let (booking, claim) = self.booking_with_claim(seq);
         let first = booking.place_count();
         booking.exchange(given, added, types);
         let places = booking.places_numbered(first..booking.place_count());
@@ -177,7 +177,7 @@ impl Seats {
     }
 
     /// Returns a booking that owns its places, and whether they are held or sold.
-    fn owning(&mut self, seq: u32) -> (&mut Booking, Claim) {
+    fn booking_with_claim(&mut self, seq: u32) -> (&mut Booking, Claim) {
         let booking = self.booking_mut(seq).expect("the caller has found the booking");
         let claim = Claim::of(booking.state);
         assert_ne!(claim, Claim::None, "single places move only while a booking owns places");
@@ -192,7 +192,7 @@ impl Seats {
         } else if to == Claim::None {
             self.give_back(seq, &places);
         }
-        self.count(&places, from, to);
+        self.update_counts(&places, from, to);
         Moved { user, terms, places, from, to }
     }
 
@@ -222,7 +222,7 @@ impl Seats {
     }
 
     /// Updates the counts of available, held and sold places after their claim changed.
-    fn count(&mut self, places: &Places, from: Claim, to: Claim) {
+    fn update_counts(&mut self, places: &Places, from: Claim, to: Claim) {
         let step = |held: &mut u32, sold: &mut u32, count: u32| {
             let part = |claim: Claim, of: Claim| if claim == of { count } else { 0 };
             *held = *held + part(to, Claim::Held) - part(from, Claim::Held);

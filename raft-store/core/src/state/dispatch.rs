@@ -105,13 +105,13 @@ impl State {
                 self.directory.update_user(outbox, *user, patch)
             }
             CommandKind::Account(account) => {
-                self.directory.account_command(outbox, principal, account)
+                self.directory.apply_account_command(outbox, principal, account)
             }
             CommandKind::Organisation(organisation) => {
-                self.directory.organisation_command(outbox, principal, organisation)
+                self.directory.apply_organisation_command(outbox, principal, organisation)
             }
             CommandKind::UserList(list) => {
-                self.directory.user_list_command(outbox, principal, list)
+                self.directory.apply_user_list_command(outbox, principal, list)
             }
             CommandKind::Consumer(consumer) => self.consumers.apply(outbox, consumer),
             CommandKind::SetClusterRecord { epoch, record } => {

@@ -17,7 +17,7 @@ impl State {
 
     /// Retires the oldest holds that are due at `now_ms`, at most `max`.
     pub(super) fn expire_due(&mut self, now_ms: u64, max: u32) -> Reply {
-        let max = max.min(EXPIRE_MAX).min(self.outbox.may_retire());
+        let max = max.min(EXPIRE_MAX).min(self.outbox.retire_budget());
         let due: Vec<Deadline> = self.due_holds(now_ms).take(max as usize).collect();
         let mut holds = Vec::new();
         // The feed has the holds in the order of their deadlines, so only neighbours share a look-up.
@@ -41,7 +41,7 @@ impl State {
             if context.event.state == EventState::Cancelled {
                 left -= context.refund_next_bookings(left);
             } else {
-                context.enter(EventState::Ended, |lifecycle| lifecycle.pause_reason.clear());
+                context.enter_state(EventState::Ended, |lifecycle| lifecycle.pause_reason.clear());
                 left -= 1;
             }
         }
@@ -55,7 +55,7 @@ impl State {
     /// nothing to do, it only looks at the first element of two ordered sets.
     pub(super) fn serve_waitlists(&mut self) {
         let now_ms = self.outbox.clock.now_ms;
-        let mut holds = EXPIRE_MAX.min(self.outbox.may_retire());
+        let mut holds = EXPIRE_MAX.min(self.outbox.retire_budget());
         while holds > 0
             && let Some(id) = self.indexes.deadlines.first_watched(now_ms)
         {

@@ -26,11 +26,11 @@ use crate::seats::booking::{Booking, Extras};
 use crate::seats::ledger::Money;
 
 /// Returns the items that are `Some`, each with its position.
-fn positioned<T>(items: impl Iterator<Item = Option<T>>) -> Vec<(u16, T)> {
+fn with_positions<T>(items: impl Iterator<Item = Option<T>>) -> Vec<(u16, T)> {
     (0..).zip(items).filter_map(|(position, item)| Some((position, item?))).collect()
 }
 
-fn unwrapped<K, T>(items: Vec<(K, V1<T>)>) -> Vec<(K, T)> {
+fn unwrap_v1<K, T>(items: Vec<(K, V1<T>)>) -> Vec<(K, T)> {
     items.into_iter().map(|(key, V1(item))| (key, item)).collect()
 }
 
@@ -160,7 +160,7 @@ pub struct BlockOfExtras;
 
 impl BlockOfExtras {
     pub fn encode<'a>(extras: impl Iterator<Item = Option<&'a Extras>>) -> Vec<u8> {
-        let all = positioned(extras.map(|extras| extras.map(V1)));
+        let all = with_positions(extras.map(|extras| extras.map(V1)));
         let (mut requests, mut prints, mut more) = (Vec::new(), Vec::new(), Vec::new());
         for &(position, V1(extras)) in &all {
             requests.extend(extras.requests.iter().map(|request| (position, request)));
@@ -177,7 +177,7 @@ impl BlockOfExtras {
     pub fn decode(bytes: &[u8]) -> Result<Vec<(u16, Extras)>, Error> {
         let (all, mut lists) = Reader::new(bytes, 4)?;
         let (requests, prints, more) = (lists.list()?, lists.list()?, lists.last_list()?);
-        let mut all: Vec<(u16, Extras)> = unwrapped(all);
+        let mut all: Vec<(u16, Extras)> = unwrap_v1(all);
         for (position, request) in requests {
             find(&mut all, position)?.requests.push(request);
         }
@@ -203,7 +203,7 @@ pub struct BlockOfMoney;
 
 impl BlockOfMoney {
     pub fn encode<'a>(money: impl Iterator<Item = Option<&'a Money>>) -> Vec<u8> {
-        let all = positioned(money.map(|money| money.map(V1)));
+        let all = with_positions(money.map(|money| money.map(V1)));
         let (mut fees, mut receipts) = (Vec::new(), Vec::new());
         for &(position, V1(money)) in &all {
             if money.return_fees > 0 {
@@ -217,7 +217,7 @@ impl BlockOfMoney {
     pub fn decode(bytes: &[u8]) -> Result<Vec<(u16, Money)>, Error> {
         let (all, mut lists) = Reader::new(bytes, 3)?;
         let (fees, receipts) = (lists.list()?, lists.last_list::<(u16, Paper)>()?);
-        let mut all: Vec<(u16, Money)> = unwrapped(all);
+        let mut all: Vec<(u16, Money)> = unwrap_v1(all);
         for (position, fees) in fees {
             find(&mut all, position)?.return_fees = fees;
         }
@@ -244,7 +244,7 @@ impl BlockOfNotes {
 
     pub fn decode(bytes: &[u8]) -> Result<Vec<Noted>, Error> {
         let (all, lists) = Reader::new(bytes, 2)?;
-        let mut all: Vec<Noted> = unwrapped(all);
+        let mut all: Vec<Noted> = unwrap_v1(all);
         for (ticket, scan) in lists.last_list()? {
             find(&mut all, ticket)?.undone.push(scan);
         }

@@ -108,14 +108,14 @@ impl Account {
     }
 
     /// Returns the least recently used session.
-    fn oldest(&self) -> Option<u128> {
+    fn least_recently_used_session(&self) -> Option<u128> {
         let by_use = |(id, session): &(&u128, &Session)| (session.used_ms, **id);
         self.sessions.iter().min_by_key(by_use).map(|(id, _)| *id)
     }
 }
 
 impl Directory {
-    pub(crate) fn account_command(
+    pub(crate) fn apply_account_command(
         &mut self,
         outbox: &mut Outbox,
         principal: UserId,
@@ -175,7 +175,7 @@ impl Directory {
         require(!account.ended.contains(&id), ErrorCode::SessionEnded)?;
         account.end_sessions(|session| session.until_ms <= now_ms);
         if account.sessions.len() >= SESSIONS_MAX
-            && let Some(oldest) = account.oldest()
+            && let Some(oldest) = account.least_recently_used_session()
         {
             account.end_session(oldest);
         }

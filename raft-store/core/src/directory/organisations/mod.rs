@@ -257,7 +257,7 @@ impl Organisation {
 }
 
 impl Directory {
-    pub(crate) fn organisation_command(
+    pub(crate) fn apply_organisation_command(
         &mut self,
         outbox: &mut Outbox,
         principal: UserId,

@@ -43,8 +43,8 @@ pub type Shifts = BTreeMap<RequestKey, Shift>;
 impl Directory {
     /// Opens a clerk's till: from now on it adds up their money at the desk in this shard.
     pub(super) fn open_till(&mut self, outbox: &mut Outbox, key: TillKey) -> Answer {
-        if let Entry::Vacant(place) = self.tills.entry(key) {
-            place.insert(Till::default());
+        if let Entry::Vacant(entry) = self.tills.entry(key) {
+            entry.insert(Till::default());
             outbox.touch(RecordKey::Till(key.0, key.1, key.2));
         }
         Ok(Reply::Done)

@@ -121,7 +121,7 @@ impl Directory {
         }
         let webhook = known.webhooks.get_mut(&number).filter(|it| it.endpoint.enabled);
         let Some(webhook) = webhook else { return Ok(Reply::Done) };
-        if webhook.hear(now_ms, report) {
+        if webhook.apply_report(now_ms, report) {
             let change = OrganisationChange::Changed { organisation };
             self.organisation_changed(outbox, organisation, change);
         } else {
@@ -162,30 +162,30 @@ mod tests {
     fn endpoint_skipped_during_catch_up_is_still_lagging() {
         let mut webhook = webhook();
         let missed = |after, until| report(3, Progress::Missed { after, until }, &[]);
-        webhook.hear(1_000, &missed(6, 7));
-        webhook.hear(2_000, &missed(9, 12));
-        webhook.hear(3_000, &report(3, Progress::CaughtUp { to: 10 }, &[204]));
+        webhook.apply_report(1_000, &missed(6, 7));
+        webhook.apply_report(2_000, &missed(9, 12));
+        webhook.apply_report(3_000, &report(3, Progress::CaughtUp { to: 10 }, &[204]));
         let expected = Late { after: 10, until: 12, since_ms: 3_000, tried_ms: 3_000, tries: 0 };
         assert_eq!(webhook.late, BTreeMap::from([(3, expected)]));
-        webhook.hear(4_000, &report(3, Progress::CaughtUp { to: 12 }, &[204]));
+        webhook.apply_report(4_000, &report(3, Progress::CaughtUp { to: 12 }, &[204]));
         assert_eq!(webhook.late, BTreeMap::new());
         // The endpoint had caught up, but a server that did not know that has skipped it.
-        webhook.hear(5_000, &missed(12, 13));
+        webhook.apply_report(5_000, &missed(12, 13));
         assert_eq!(webhook.late.get(&3).map(|late| late.after), Some(12));
     }
 
     #[test]
     fn endpoint_is_disabled_only_if_all_deliveries_fail_for_days() {
         let mut silent = webhook();
-        silent.hear(0, &report(3, Progress::Missed { after: 6, until: 7 }, &[500]));
+        silent.apply_report(0, &report(3, Progress::Missed { after: 6, until: 7 }, &[500]));
         let again = report(3, Progress::CaughtUp { to: 6 }, &[500]);
-        assert!(!silent.hear(4 * DAY_MS, &again));
+        assert!(!silent.apply_report(4 * DAY_MS, &again));
         assert_eq!(silent.late.get(&3).map(|late| late.tries), Some(1));
         let mut works = silent.clone();
-        works.hear(4 * DAY_MS, &report(4, Progress::Taken, &[200]));
-        assert!(!works.hear(5 * DAY_MS, &again));
+        works.apply_report(4 * DAY_MS, &report(4, Progress::Taken, &[200]));
+        assert!(!works.apply_report(5 * DAY_MS, &again));
         assert!(works.late.is_empty() && works.endpoint.enabled);
-        assert!(silent.hear(5 * DAY_MS, &again));
+        assert!(silent.apply_report(5 * DAY_MS, &again));
         assert!(silent.late.is_empty() && !silent.endpoint.enabled);
         assert_eq!(silent.endpoint.edition, 2);
     }
@@ -225,7 +225,7 @@ mod tests {
     fn the_newest_deliveries_are_remembered() {
         let mut webhook = webhook();
         for status in 200..250 {
-            webhook.hear(1, &report(3, Progress::Taken, &[status]));
+            webhook.apply_report(1, &report(3, Progress::Taken, &[status]));
         }
         assert_eq!(webhook.deliveries.len(), DELIVERIES_MAX);
         assert_eq!(webhook.deliveries.last().unwrap().status, 249);

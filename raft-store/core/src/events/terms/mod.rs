@@ -81,8 +81,8 @@ impl Terms {
 
     /// Number of the channel with this name, from 1.
     pub fn channel_no(&self, name: &str) -> Option<u8> {
-        let place = self.channels.iter().position(|channel| channel.name == name)?;
-        u8::try_from(place + 1).ok()
+        let index = self.channels.iter().position(|channel| channel.name == name)?;
+        u8::try_from(index + 1).ok()
     }
 
     pub fn ticket_type(&self, no: u8) -> Option<&TicketType> {
@@ -126,8 +126,8 @@ impl Terms {
 
     /// Revokes an access code. Returns false if there is none, or it was revoked before.
     pub(crate) fn revoke(&mut self, code: &str) -> bool {
-        let place = self.code_no(code).and_then(|no| usize::try_from(no.checked_sub(1)?).ok());
-        let code = place.and_then(|place| self.codes.get_mut(place));
+        let index = self.code_no(code).and_then(|no| usize::try_from(no.checked_sub(1)?).ok());
+        let code = index.and_then(|index| self.codes.get_mut(index));
         code.is_some_and(|code| !std::mem::replace(&mut code.revoked, true))
     }
 

@@ -88,7 +88,7 @@ impl Event {
     }
 
     /// Returns the free seats of a category that are not allocated by name: quotas are met from these.
-    pub(crate) fn pool(&self, category: u8) -> u32 {
+    pub(crate) fn free_unallocated_seats(&self, category: u8) -> u32 {
         let count = |counts: &[u32]| counts.get(usize::from(category)).copied().unwrap_or(0);
         let named = self.terms.iter().flat_map(|terms| &terms.used.named);
         let named = named.filter(|((_, of), _)| *of == category).map(|(_, count)| *count);

@@ -32,7 +32,7 @@ impl Event {
     fn window_for(&self, under: BookingTerms) -> (u64, u64) {
         let channel = self.terms.as_deref().and_then(|terms| terms.channel(under.channel));
         match channel {
-            Some(channel) => window(channel, self),
+            Some(channel) => channel_window(channel, self),
             None => (self.spec.sale_start_ms, self.spec.date_ms),
         }
     }
@@ -63,7 +63,7 @@ impl Terms {
 }
 
 /// Returns the start and end of sale through the channel; the event's own times if the channel has none.
-fn window(channel: &Channel, event: &Event) -> (u64, u64) {
+fn channel_window(channel: &Channel, event: &Event) -> (u64, u64) {
     let or = |own: u64, events: u64| if own == 0 { events } else { own };
     (or(channel.opens_ms, event.spec.sale_start_ms), or(channel.closes_ms, event.spec.date_ms))
 }

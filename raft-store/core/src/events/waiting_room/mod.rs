@@ -176,11 +176,11 @@ impl WaitingRoom {
         self.drawn.entries = self.total();
         self.phase = Phase::Drawing;
         if self.drawn.entries == 0 {
-            self.begin(now_ms);
+            self.begin_admitting(now_ms);
         }
     }
 
-    fn begin(&mut self, now_ms: u64) {
+    fn begin_admitting(&mut self, now_ms: u64) {
         self.phase = Phase::Admitting;
         self.counters.credited_ms = now_ms;
     }
@@ -199,7 +199,7 @@ impl WaitingRoom {
             }
         }
         if self.counters.placed == self.drawn.entries {
-            self.begin(now_ms);
+            self.begin_admitting(now_ms);
         }
     }
 

@@ -162,13 +162,13 @@ impl Waitlist {
         let waiter = Waiter { user, key, wish, joined_ms: now_ms, status: WaiterStatus::Waiting };
         self.entries.push(waiter);
         self.by_user.insert((user, entry));
-        self.wait(entry);
+        self.add_to_line(entry);
         entry
     }
 
     /// Puts an entry into the line of its wish.
-    fn wait(&mut self, entry: u32) {
-        self.in_line(entry, |line| {
+    fn add_to_line(&mut self, entry: u32) {
+        self.change_line_of(entry, |line| {
             line.ready.insert(entry);
         });
         self.waiting += 1;
@@ -183,7 +183,7 @@ impl Waitlist {
             self.holders.remove(&entry);
         }
         let mut moved = false;
-        self.in_line(entry, |line| {
+        self.change_line_of(entry, |line| {
             let (from, to) = if blocked {
                 (&mut line.ready, &mut line.blocked)
             } else {
@@ -198,7 +198,7 @@ impl Waitlist {
     }
 
     /// Changes the line of an entry, and updates the line's first entry.
-    fn in_line(&mut self, entry: u32, change: impl FnOnce(&mut Line)) {
+    fn change_line_of(&mut self, entry: u32, change: impl FnOnce(&mut Line)) {
         let Some(wish) = self.entry(entry).map(|waiter| Arc::clone(&waiter.wish)) else { return };
         let line = self.lines.entry(Arc::clone(&wish)).or_default();
         let before = line.ready.first().copied();
@@ -229,7 +229,7 @@ impl Waitlist {
         self.gone.insert(entry);
         self.holders.remove(&entry);
         self.waiting -= 1;
-        self.in_line(entry, |line| {
+        self.change_line_of(entry, |line| {
             line.ready.remove(&entry);
             line.blocked.remove(&entry);
         });
@@ -249,7 +249,7 @@ impl Waitlist {
         for entry in 0..self.total() {
             match self.entry(entry).map(|waiter| waiter.status) {
                 Some(WaiterStatus::Waiting) => {
-                    self.wait(entry);
+                    self.add_to_line(entry);
                     continue;
                 }
                 Some(WaiterStatus::Offered(seq)) => {

@@ -57,7 +57,7 @@ impl<'a> Free<'a> {
             return Self { terms, named, others: Vec::new(), filled: BTreeMap::new(), tickets };
         }
         let categories = (0..=u8::MAX).take(event.layout.category_count);
-        let others = categories.map(|category| event.pool(category)).collect();
+        let others = categories.map(|category| event.free_unallocated_seats(category)).collect();
         Self { terms, named, others, filled: terms.used.quotas.clone(), tickets }
     }
 

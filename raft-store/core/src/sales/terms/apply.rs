@@ -43,7 +43,7 @@ impl Context<'_> {
             self.retire_due_of_user(user)?;
         }
         if limits.no_single_seats {
-            let beside = self.event.layout.beside(seats);
+            let beside = self.event.layout.seats_in_same_stretches(seats);
             self.retire_due_owners(&beside);
         }
         Ok(())

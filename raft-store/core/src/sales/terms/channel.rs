@@ -45,8 +45,9 @@ impl Event {
         }
         let areas = self.layout.areas.iter().zip(self.areas());
         let areas = areas.filter(|((of, _), _)| *of == category);
-        let free = areas
-            .fold(self.pool(category), |sum, (_, counts)| sum.saturating_add(counts.available()));
+        let free = areas.fold(self.free_unallocated_seats(category), |sum, (_, counts)| {
+            sum.saturating_add(counts.available())
+        });
         Some(free.saturating_sub(promised))
     }
 
@@ -67,7 +68,7 @@ impl Event {
     pub(super) fn open_seats(&self, category: u8, channel: u8) -> u32 {
         let named = self.terms.iter().flat_map(|terms| &terms.used.named);
         let own = named.filter(|(of, _)| **of == (channel, category)).map(|(_, count)| *count);
-        own.fold(self.pool(category), u32::saturating_add)
+        own.fold(self.free_unallocated_seats(category), u32::saturating_add)
     }
 
     /// Places of a category that `channel` may have besides `places`; `None`: as many as are free.

@@ -53,7 +53,8 @@ impl Context<'_> {
         let leaving = booking.all_places().filter(|(number, ..)| going.contains(number));
         let leaving = Places::of(leaving.map(|(_, place, _)| (place, 0))).seats;
         let staying: Vec<u32> = own.iter().copied().filter(|it| !leaving.contains(it)).collect();
-        let (channel, beside) = (booking.terms.channel, self.event.layout.beside(&own));
+        let (channel, beside) =
+            (booking.terms.channel, self.event.layout.seats_in_same_stretches(&own));
         self.retire_due_owners(&beside);
         let mut seats = orphan_seats(self.event, &staying, channel, &own);
         seats.retain(|seat| own.contains(seat));

@@ -79,7 +79,7 @@ fn every_seat_lies_in_one_stretch() {
         let stretch = layout.stretches[layout.stretch_of(seat).unwrap()];
         assert!(stretch.seats().contains(&seat));
         let zone = &layout.zones[stretch.zone as usize];
-        let listed = zone.stretches[stretch.place as usize];
+        let listed = zone.stretches[stretch.rank as usize];
         assert_eq!(layout.stretches[listed as usize], stretch);
     }
 }
