@@ -8,13 +8,13 @@ use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use rowlock_proto::ErrorCode;
 
-/// The process runs.
+/// Liveness probe: succeeds as long as the process runs.
 pub(crate) async fn healthz() -> &'static str {
     "ok\n"
 }
 
-/// Ready if this server has read every shard once, some shard answers, and the server is not about to stop. If only
-/// some shards answer, their events are still sold, by this server as well as by any other.
+/// Readiness probe: succeeds if this server has read every shard once, some shard answers, and the server is not about
+/// to stop. If only some shards answer, their events are still sold, by this server as well as by any other.
 pub(crate) async fn readyz(State(app): State<App>) -> Result<String, Problem> {
     if app.is_stopping() {
         return Err(Problem::new(ErrorCode::Unavailable, "this server is stopping"));
@@ -31,7 +31,7 @@ pub(crate) async fn readyz(State(app): State<App>) -> Result<String, Problem> {
 }
 
 /// Serves /metrics at the shop's own address, which is public: to this machine alone, and not at all if metrics have
-/// another address. How well events sell, and how much is refused, is the organisers' business.
+/// another address. How well events sell, and how much is refused, is confidential to the organisers.
 pub(crate) async fn local_metrics(State(app): State<App>, request: Request) -> Response {
     if app.has_metrics_listener || !address::is_local_request(&request) {
         return Problem::page_not_found().into_response();

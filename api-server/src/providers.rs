@@ -1,4 +1,4 @@
-//! The providers that a configuration names.
+//! Builds the payment providers that the configuration names.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ pub(crate) fn provider(config: &Config, public_url: &str) -> anyhow::Result<Arc<
     };
     let (mut current, former) = (make(current)?, make(former)?);
     let tests = current.iter().chain(&former).filter(|it| it.is_test()).count();
-    // Tickets that were paid in test mode would admit their holders like any others.
+    // Test and live providers must not be mixed: tickets paid in test mode would admit their holders like any others.
     anyhow::ensure!(
         tests == 0 || tests == count,
         "play money and money can't be taken side by side"

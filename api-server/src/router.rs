@@ -68,7 +68,7 @@ async fn jwks(State(app): State<App>) -> Response {
     key_set(&app.tokens.jwks())
 }
 
-/// The keys that tickets are checked with, for doors that have no network.
+/// Returns the public keys that verify tickets, for doors that have no network.
 async fn ticket_keys(State(app): State<App>) -> Response {
     key_set(&app.tickets.jwks())
 }

@@ -42,7 +42,7 @@ use crate::router::{monitoring_router, router};
 const CALL_TIME_MAX: Duration = Duration::from_secs(6);
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// The search index, in the data directory.
+/// Name of the search index's folder in the data directory.
 const SEARCH_DIR: &str = "search";
 const COMMIT_TIME_MAX: Duration = Duration::from_secs(5);
 
@@ -87,7 +87,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let public_url =
         config.public_url.clone().unwrap_or_else(|| format!("http://{}", config.listen));
     let public_url = public_url.trim_end_matches('/').to_owned();
-    // Without a public URL, no links are better than links to an address that only this machine knows.
+    // Without a public URL, responses use plain paths: the listen address may be reachable only from this machine.
     let links = config.public_url.as_ref().map_or_else(String::new, |_| public_url.clone());
     let files = config.tls_ca.clone().zip(config.tls_cert.clone()).zip(config.tls_key.clone());
     let tls = files.map(|((ca, cert), key)| Tls::open(Files { ca, cert, key })).transpose();
@@ -171,7 +171,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         payment = ?config.payment,
         "serves"
     );
-    // Load balancers see in time that this server is not ready for more, and send it no requests.
+    // The listener closes only after `--stop-delay`, so that load balancers first see that this server is not ready.
     let close = CancellationToken::new();
     let shutdown = {
         let (app, stop, close) = (app.clone(), stop.clone(), close.clone());

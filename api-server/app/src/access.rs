@@ -1,9 +1,9 @@
 //! Authorisation for events, venues, bookings and tickets. Every route that shows a draft, manages, sells for others,
-//! reads other users' bookings or admits them checks permissions here, and nowhere else.
+//! reads other users' bookings or admits ticket holders checks permissions here, and nowhere else.
 //!
 //! Resources without an organisation are open to the roles in a token: organiser, door, administrator. Resources of an
 //! organisation are open to administrators and to its members, by their role there; other token roles grant nothing. An
-//! organisation's API key has a role in it too, but a user's API key has none.
+//! organisation's API key has its own role in the organisation; a user's API key has no role in any.
 //!
 //! A refusal does not reveal whether the resource exists: it says "not found" if the token's role has the permission,
 //! and "not allowed" otherwise.
@@ -33,11 +33,11 @@ const OPTIONAL_CHECK_TIME_MAX: Duration = Duration::from_millis(250);
 /// A permission to act for an organiser.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Permission {
-    /// Events with their prices and terms, refunds, reports.
+    /// Editing events with their prices and terms, refunding, and reading reports.
     Manage,
-    /// Sales at a desk, and exchanges, whoever holds the booking.
+    /// Selling at a desk, and exchanging the places of any user's booking.
     Sell,
-    /// Admission with tickets, and the number of people admitted.
+    /// Admitting ticket holders, and reading how many were admitted.
     Admit,
 }
 
@@ -128,8 +128,8 @@ pub async fn is_allowed_best_effort(
     matches!(check.await, Ok(Ok(true)))
 }
 
-/// Returns the resource if the caller has the permission for its event. `missing` is the problem for one that doesn't
-/// exist.
+/// Returns the resource if the caller has the permission for its event. `missing` is the problem for a resource that
+/// doesn't exist.
 async fn authorise_found<T>(
     app: &App,
     caller: &Caller,
@@ -242,9 +242,8 @@ pub async fn visible_booking(
     Err(Problem::booking_not_found())
 }
 
-/// Returns the booking, and true if the caller has the permission for its event. All other callers have to hold the
-/// booking. If the permission can't be read, holders are still served, unless `needs_permission` says that the request
-/// depends on it.
+/// Returns the booking, and whether the caller has the permission for its event. A caller without the permission must
+/// own the booking. If the permission can't be read, the owner is still served, unless `needs_permission` is set.
 pub async fn own_or_managed_booking(
     app: &App,
     id: &str,
@@ -286,7 +285,7 @@ pub async fn require_visible(
     Err(Problem::event_not_found())
 }
 
-/// The event, if `caller` may see it.
+/// Returns the event, if `caller` may see it.
 pub async fn visible_event(
     app: &App,
     id: &str,
@@ -311,8 +310,8 @@ pub async fn cached_visible_event(
     Ok(Arc::new(visible_event(app, id, caller).await?.value))
 }
 
-/// Returns the problem for a request that an event refuses. Only callers that manage the event learn that it is a
-/// draft.
+/// Converts the cluster's error for a request about an event to a problem. Only callers that manage the event learn
+/// that it is a draft.
 pub async fn refusal_problem(app: &App, caller: &Caller, event: EventId, error: Error) -> Problem {
     let hidden = match error.code() {
         Some(ErrorCode::EventNotFound) => true,
@@ -324,13 +323,13 @@ pub async fn refusal_problem(app: &App, caller: &Caller, event: EventId, error: 
     if hidden { Problem::event_not_found() } else { Problem::of_event(error, event) }
 }
 
-/// Returns the scopes of the caller's staff search. `None`: all events.
+/// Returns which events the caller's staff search covers; `None` means all events.
 pub async fn event_scopes(app: &App, caller: &Caller) -> Result<Option<Vec<EventScope>>, Problem> {
     if caller.role == Role::Admin {
         return Ok(None);
     }
     let mut event_scopes = Vec::new();
-    // Every staff role may admit.
+    // Every staff role has `Admit`, so this checks for any staff role.
     if Permission::Admit.is_granted_to_role(caller.role) {
         event_scopes.push(EventScope {
             organisation: None,
@@ -370,7 +369,7 @@ pub async fn organisation_scope(
     Ok(EventScope { organisation, drafts })
 }
 
-/// True if the caller may manage anything at all. Checked before a large body is read.
+/// True if the caller may manage anything at all. Routes check this before they read a large body.
 pub async fn may_manage_any(app: &App, caller: &Caller) -> Result<bool, Problem> {
     if Permission::Manage.is_granted_to_role(caller.role) || caller.scopes.is_some() {
         return Ok(Permission::Manage.is_granted_to_role(caller.role)
@@ -394,7 +393,8 @@ pub async fn authorise_owner(
     authorise_organisation(app, caller, Permission::Manage, named).await
 }
 
-/// Returns the organisation that a request names, or none, if the caller has the permission in it.
+/// Returns the organisation that a request names (`None` if it names none). Fails unless the caller has the permission
+/// in it.
 pub async fn authorise_organisation(
     app: &App,
     caller: &Caller,

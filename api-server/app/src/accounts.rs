@@ -39,7 +39,7 @@ pub async fn register(
     check_name("firstName", &first_name)?;
     check_name("lastName", &last_name)?;
     check_phone(&phone)?;
-    // The id and the salt come from the request, so that its repeat makes the same account.
+    // The id and the salt come from the request, so that a retry creates the same account.
     let id = UserId::new(key::email_slot(&email), request.id());
     let password_hash = app.passwords.hash(password, request.salt(email.as_bytes())).await?;
     let doc = User {
@@ -92,8 +92,8 @@ pub async fn sign_in(
     if password.len() > BYTES_MAX {
         return Err(wrong_credentials());
     }
-    // Unknown addresses get a lookup too, so that the answer takes as long. The password's version is read before the
-    // password: if the password changes in between, the session doesn't start.
+    // Unknown addresses get a lookup too, so that the response time doesn't reveal which addresses exist. The
+    // password's version is read before the password: if the password changes in between, the session doesn't start.
     let id = found_id.unwrap_or_else(|| UserId(rand::random()));
     let passwords = app.inventory.account(id).await?.value.passwords;
     let found = match app.inventory.user(id).await {
@@ -156,7 +156,7 @@ pub async fn change_password(
         .map_err(Problem::after_side_effect)
 }
 
-/// Returns the seed of a session: the same for a repeated request, and unknown to all but us.
+/// Returns the seed of a session: a repeated request gets the same seed, and only our servers can derive it.
 fn session_seed(app: &App, request: &Request) -> [u8; 32] {
     app.tokens.derive_secret("session", &[&request.bytes(3)])
 }

@@ -19,7 +19,7 @@ use crate::http::scopes::Scope;
 use crate::organisations;
 use crate::tokens::Role;
 
-/// Returns the caller that this API key belongs to; `None` if it is not valid.
+/// Returns the caller that this API key belongs to; `None` if the key is not valid.
 pub(crate) async fn authenticate(app: &App, text: &str) -> Result<Option<Caller>, Problem> {
     if let Some(token) = OrganisationKeyToken::parse(text) {
         return authenticate_organisation_key(app, token).await;
@@ -123,7 +123,7 @@ pub async fn create(
         }
         error => error.into(),
     })?;
-    // Checked last: a password that is set from now on revokes this key with the others.
+    // The session is checked after the key is stored: a later password reset then revokes this key with the others.
     if let Err(problem) = sessions::require_active(app, caller).await {
         if problem.code() == ErrorCode::SessionEnded {
             app.inventory.set_api_key(caller.user, id, None).await?;
@@ -134,7 +134,7 @@ pub async fn create(
     Ok((grant, ApiKeyToken { user: caller.user, key: id, secret }.text()))
 }
 
-/// Creates an API key for an organisation, by one of its owners.
+/// Creates an API key for an organisation. The caller must be one of its owners, or an administrator.
 pub async fn create_for_organisation(
     app: &App,
     caller: &Caller,

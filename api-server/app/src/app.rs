@@ -42,7 +42,7 @@ use crate::webhook_sender::Sender;
 /// Limit of concurrent requests, most of which wait for other servers. Beyond it the answer is 503, at once.
 /// `overload` refuses requests earlier if the processors don't keep up.
 const IN_FLIGHT_MAX: usize = 4_096;
-/// Limit of emails that are being sent. Beyond it, requests for one get 503.
+/// Limit of emails that are sent at once. Beyond it, requests that would send an email get 503.
 const EMAILS_MAX: usize = 64;
 
 /// Limit of unsigned provider webhooks that are handled at once. Each causes a call to the provider.
@@ -51,18 +51,18 @@ const UNSIGNED_WEBHOOKS_MAX: usize = 4;
 /// Optional parts and settings of a server.
 #[derive(Debug)]
 pub struct Options {
-    /// Proxies whose forwarding headers are trusted, for the limits of requests by user and address. `None`: only
-    /// guesses at accounts and emails to them are limited.
+    /// Enables rate limits by user and address, and lists the proxies whose forwarding headers are trusted. With
+    /// `None`, only the limits per account apply, such as those on password guesses and emails.
     pub rate_limit: Option<Vec<Network>>,
     /// Buyers need a confirmed email address.
     pub verified_buyers: bool,
-    /// Entries into waiting rooms within a minute beyond which each needs a proof of work; `None`: none does.
+    /// Number of waiting room entries per minute above which each entry needs a proof of work; `None` means never.
     pub proof_of_work_from: Option<u32>,
     pub mailer: Arc<dyn Mailer>,
     /// `None`: this server sends no SMS.
     pub sms_sender: Option<Arc<dyn SmsSender>>,
     pub public_url: String,
-    /// Prefix of the paths in answers, for shops at other addresses. Empty: the paths are this server's own.
+    /// Prefix of the links in responses, for shops that are hosted elsewhere. If it is empty, links are plain paths.
     pub link_prefix: String,
     /// Other issuers whose tokens are accepted.
     pub issuers: Option<Issuers>,
@@ -70,7 +70,7 @@ pub struct Options {
     pub wallet: Option<Wallet>,
     /// Makes passes for Apple Wallet.
     pub apple_wallet: Option<AppleWallet>,
-    /// /metrics has an address of its own.
+    /// True if /metrics is served on a separate address.
     pub has_metrics_listener: bool,
     /// Sends traces.
     pub traces: Option<Traces>,
@@ -78,7 +78,8 @@ pub struct Options {
     pub webhooks: Option<Arc<Sender>>,
     /// Counts searches and page views of events.
     pub visits: Option<Arc<Visits>>,
-    /// Seller of events without an organisation, line by line as on receipts. Empty: they have no receipts.
+    /// Seller of events without an organisation, line by line as on receipts. If it is empty, these events have no
+    /// receipts.
     pub seller: String,
 }
 
@@ -105,7 +106,7 @@ impl Default for Options {
     }
 }
 
-/// A cheap handle; all clones are one server.
+/// A cheap handle to the server's state, which all clones share.
 #[derive(Clone, Debug)]
 pub struct App(Arc<Parts>);
 
@@ -119,7 +120,7 @@ pub struct Parts {
     pub events: EventCache,
     pub expiry_tracker: ExpiryTracker,
     pub members: OrganisationCache,
-    /// Searches that run at once: as many as there are cores.
+    /// Limits concurrent searches to the number of cores.
     pub searches: Arc<Semaphore>,
     pub tokens: Tokens,
     pub issuers: Option<Issuers>,
@@ -221,7 +222,7 @@ impl App {
         }))
     }
 
-    /// Returns a path of this server as responses link to it.
+    /// Returns the link to `path` for use in a response: `path` behind the configured prefix.
     pub fn link(&self, path: &str) -> String {
         format!("{}{path}", self.link_prefix)
     }
@@ -240,7 +241,7 @@ impl App {
         self.overload.watch(&self.metrics, &self.stopping).await;
     }
 
-    /// Ends once the server is told to stop.
+    /// Waits until the server is told to stop.
     pub async fn stopped(&self) {
         self.stopping.cancelled().await;
     }

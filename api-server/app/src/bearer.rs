@@ -1,4 +1,5 @@
-//! The layer that authenticates the caller, once a request: by a token of ours or of another issuer, or by an API key.
+//! The layer that authenticates the caller, once per request: by a token of ours or of another issuer, or by an API
+//! key.
 
 use axum::extract::{MatchedPath, Request, State};
 use axum::http::{HeaderMap, Method, header};
@@ -16,7 +17,7 @@ use crate::http::scopes::{Requirement, needs_session, requirement};
 use crate::http::{Caller, rate_limit};
 use crate::tokens::Invalid;
 
-/// Reads the bearer token.
+/// Checks the bearer token, and adds the resulting `Credentials` to the request.
 pub async fn layer(State(app): State<App>, mut request: Request, next: Next) -> Response {
     let credentials = match bearer(request.headers()) {
         None => Credentials::Missing,

@@ -37,7 +37,7 @@ pub async fn fees_of(inventory: &Client, booking: &Booking) -> Vec<Fee> {
     if booking.extras.fees == 0 { Vec::new() } else { current_fees(inventory, booking.event).await }
 }
 
-/// Returns the lines that lead from the prices of the booking's places to its total.
+/// Returns the discount, fee and tax lines that, added to the prices of the booking's places, give its total.
 pub fn lines(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Vec<Line> {
     let extras = &booking.extras;
     let mut lines = Vec::new();
@@ -58,7 +58,7 @@ pub fn lines(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Vec<Line> {
     lines
 }
 
-/// `VAT 10 %`.
+/// Formats a tax with its rate, such as `VAT 10 %`.
 pub(crate) fn tax_name(tax: &TaxLine) -> String {
     format!("{} {} %", tax.name, decimal(&money::rate(tax.rate)))
 }
@@ -73,8 +73,8 @@ pub fn included_taxes(booking: &Booking) -> Vec<Line> {
     taxes.map(line).collect()
 }
 
-/// Returns a line for each fee, or one for all if the amounts are unclear: the event's fees may have changed since the
-/// booking was made.
+/// Returns a line for each fee, or one combined line if the single amounts can't be reconstructed: the event's fees may
+/// have changed since the booking was made.
 fn fee_lines(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Vec<Line> {
     let charged = i128::from(booking.extras.fees);
     if charged == 0 {
@@ -90,7 +90,8 @@ fn fee_lines(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Vec<Line> {
     lines.into_iter().filter(|line| line.minor != 0).collect()
 }
 
-/// Returns what the cluster charges for a fee. `None`: that depends on how a promotion is shared out.
+/// Returns what the cluster charges for a fee. Returns `None` if the amount depends on how a discount is split between
+/// categories.
 fn fee_amount(fee: &Fee, booking: &Booking, layout: &Layout) -> Option<u64> {
     let is_for = |kind: PlaceKind| {
         let category = layout.category_of(kind);
@@ -117,7 +118,7 @@ fn fee_amount(fee: &Fee, booking: &Booking, layout: &Layout) -> Option<u64> {
     }
 }
 
-/// Returns the note on fees that stands beside prices; empty if there are none.
+/// Returns the note on fees that is shown beside prices; empty if there are no fees.
 pub fn fee_note(fees: &[Fee], layout: &Layout, currency: &str) -> String {
     let note = |fee: &Fee| {
         let sum = match fee.sum {

@@ -13,8 +13,8 @@ const HOLDS_MAX: usize = 1 << 19;
 pub struct ExpiryTracker(Mutex<HashSet<BookingId>>);
 
 impl ExpiryTracker {
-    /// Remembers a hold that was made here. Not for answers that repeat an earlier one: the end of that hold may have
-    /// been reported already.
+    /// Remembers a hold that was made here. Don't call it for a repeated request: the end of that hold may have been
+    /// reported already.
     pub fn track(&self, hold: &Booking) {
         let mut holds = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if holds.len() >= HOLDS_MAX {

@@ -15,14 +15,14 @@ use rowlock_proto::{BookingReference, ErrorCode};
 use crate::app::App;
 use crate::layout::Layout;
 
-/// Organisations of one user that are read at a time.
+/// Limit of concurrent reads of one user's organisations.
 const READS_MAX: usize = 16;
 
 pub fn event_id(id: &str) -> Result<EventId, Problem> {
     id.parse().map_err(|_| Problem::event_not_found())
 }
 
-/// The event, whatever its state.
+/// Returns the event in any state, even a draft.
 pub(crate) async fn event(app: &App, id: &str) -> Result<Answered<Event>, Problem> {
     match app.inventory.event(event_id(id)?).await {
         Ok(found) => Ok(found),

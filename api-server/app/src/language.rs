@@ -10,7 +10,8 @@ use crate::app::App;
 /// Timeout for reading the language that an organisation has chosen, after which emails and tickets use the fallback.
 const CHOICE_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// Returns the language that the event's organisation has chosen. `None`: it has chosen none, or can't be asked now.
+/// Returns the language that the event's organisation has chosen. Returns `None` if it has chosen none, or can't be
+/// read now.
 async fn chosen_language(app: &App, event: &Event) -> Option<Language> {
     let asked = app.members.get(&app.inventory, event.spec.organisation?);
     let found = tokio::time::timeout(CHOICE_TIME_MAX, asked).await;

@@ -18,8 +18,8 @@ use crate::metrics::UNKNOWN;
 use crate::traces::Traces;
 use crate::visits::Visits;
 
-/// Longer than any route waits for the cluster or a provider, so that the route gives up first and can report what it
-/// knows.
+/// Timeout of a request. It is longer than any route waits for the cluster or a provider, so that the route gives up
+/// first and can report what it knows.
 const ROUTE_TIME_MAX: Duration = Duration::from_secs(30);
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 const REQUEST_ID_CHARS_MAX: usize = 64;
@@ -28,7 +28,8 @@ const REQUEST_ID_CHARS_MAX: usize = 64;
 pub const CONTENT_SECURITY_POLICY: &str = "default-src 'self'; img-src 'self' https: data:; style-src 'self' \
                       'unsafe-inline'; frame-ancestors 'none'; base-uri 'self'; form-action 'self'";
 
-/// The outermost layer: request id, overload, time, headers, metrics, log.
+/// The outermost layer: assigns the request id, sheds load, applies the timeout, sets headers, and records metrics and
+/// the log line.
 pub async fn outer(State(app): State<App>, request: Request, next: Next) -> Response {
     let started = Instant::now();
     let id = request_id(&request);
@@ -97,8 +98,8 @@ pub async fn outer(State(app): State<App>, request: Request, next: Next) -> Resp
     response
 }
 
-/// Returns the method, if a route can have it. Labels and logs must not repeat what callers invent: their cardinality
-/// would be unbounded.
+/// Returns the method's name, or `UNKNOWN` for a method that no route has. Labels and logs must not repeat what callers
+/// invent: their cardinality would be unbounded.
 const fn method_label(method: &Method) -> &'static str {
     match *method {
         Method::GET => "GET",
@@ -127,7 +128,8 @@ fn request_id(request: &Request) -> HeaderValue {
     })
 }
 
-/// Any origin may call the API and read our keys: it is called with a token, never with a cookie.
+/// Returns the CORS layer. Any origin may call the API and read our public keys, since the API is called with a token,
+/// never with a cookie.
 pub fn cors() -> CorsLayer {
     let exposed = [
         "rowlock-shard",

@@ -86,19 +86,19 @@ impl Layout {
         Some(u32::from(category))
     }
 
-    /// Returns the name of an area; empty if there is none.
+    /// Returns the name of an area; empty if there is no such area.
     pub fn area_name(&self, index: u32) -> &str {
         let area = usize::try_from(index).ok().and_then(|index| self.map.areas.get(index));
         area.map_or("", |area| area.name.as_str())
     }
 
-    /// Returns the name of a category; empty if there is none.
+    /// Returns the name of a category; empty if there is no such category.
     pub fn category_name(&self, index: u32) -> &str {
         let category = usize::try_from(index).ok().and_then(|it| self.map.categories.get(it));
         category.map_or("", |category| category.name.as_str())
     }
 
-    /// Every seat with its index.
+    /// Returns every seat with its index.
     pub fn seats(&self) -> impl Iterator<Item = (u32, Place<'_>)> {
         let seats = self.map.seats();
         seats.map(|(index, section, row, seat)| (index, Place { section, row, seat }))
@@ -125,7 +125,7 @@ pub struct SeatLabel {
 }
 
 impl SeatLabel {
-    /// Returns the label of a place. One in an area has the area's name and nothing else.
+    /// Returns the label of a place. The label of a place in an area has only the area's name.
     pub fn of_place(layout: &Layout, kind: PlaceKind) -> Self {
         match kind {
             PlaceKind::Seat(seat) => Self::of(layout, seat),
@@ -136,7 +136,7 @@ impl SeatLabel {
         }
     }
 
-    /// For display: `row A, seat 1`, or an area's name.
+    /// Returns the label for display: `row A, seat 1`, or an area's name.
     pub fn display_text(&self) -> String {
         if self.row.is_empty() {
             self.section.clone()
@@ -145,7 +145,7 @@ impl SeatLabel {
         }
     }
 
-    /// The same with the seat's notes, such as a restricted view.
+    /// Like `display_text`, with the seat's notes, such as a restricted view.
     pub(crate) fn display_text_with_notes(&self) -> String {
         t!("row {0}, seat {1}", self.row, self.number_with_notes)
     }

@@ -6,7 +6,7 @@
 //! Invariants:
 //! - Only [`access`] decides whether a caller may act for an organiser.
 //! - Background loops are started through [`supervisor`], which restarts them after a panic.
-//! - Imports point down, and a part of the state never takes `App`:
+//! - A module imports only from its own layer and those below, and a part of the state never takes `App`:
 //!
 //! ```text
 //!   bearer, layers, accounts, api_keys, organisations, access, auth, find …     work for a request

@@ -2,10 +2,10 @@
 //!
 //! Each event with viewers has one broadcaster. When the change feed reports a change of the event, the broadcaster
 //! reads the seats again, at most a few times a second, and sends the differences. So viewers always see the cluster's
-//! state at one revision, and a thousand viewers cost no more than one.
+//! state at one revision, and a thousand viewers cost no more than one viewer.
 //!
 //! A viewer that names the last revision it has seen gets the changes since then, if the broadcaster still knows them,
-//! and else the whole state: both lead to the same.
+//! and otherwise the whole state. The viewer ends up with the same seats either way.
 //!
 //! Waiting rooms work in the same way, with one read for all waiting users. The state of both is in `broadcasters`.
 

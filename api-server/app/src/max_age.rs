@@ -27,9 +27,9 @@ use crate::app::App;
 use crate::caches::seats::SeatSnapshot;
 use crate::http::Caller;
 
-/// Greatest age of an answer while nothing fails, whatever the caller allows.
+/// Greatest age of an answer while the cluster is healthy, even if the caller accepts older ones.
 const NORMAL_AGE_MAX: Duration = Duration::from_secs(1);
-/// Timeout of a read within that age. After it an older answer is accepted.
+/// Timeout of a read within `NORMAL_AGE_MAX`. After the timeout, an older answer is accepted.
 const NORMAL_READ_TIME_MAX: Duration = Duration::from_secs(1);
 /// Greatest age of an answer for anonymous visitors.
 const ANONYMOUS_AGE_MAX: Duration = Duration::from_secs(10);
@@ -63,7 +63,7 @@ impl MaxAge {
     }
 }
 
-/// Everything that one answer reads about an event.
+/// Makes the reads of an event for one response, and tracks the age of the oldest.
 #[derive(Debug)]
 pub struct Reads<'a> {
     pub app: &'a App,
@@ -104,7 +104,8 @@ impl Reads<'_> {
         found
     }
 
-    /// Like `read`, for something that the caller names: if an old answer doesn't have it, asks for a current one.
+    /// Like `read`, for something that the caller names: if a stale read doesn't find it, repeats the read with current
+    /// data.
     pub async fn find<T, F>(&self, read: impl Fn(Client) -> F) -> Result<Answered<T>, Error>
     where
         F: Future<Output = Result<Answered<T>, Error>>,
@@ -138,7 +139,7 @@ impl Reads<'_> {
         Ok(found)
     }
 
-    /// The event, if the caller may see it.
+    /// Returns the event, if the caller may see it.
     pub async fn visible_event(&self, caller: Option<&Caller>) -> Result<Answered<Event>, Problem> {
         let id = self.event;
         if !self.are_current() {
@@ -151,7 +152,7 @@ impl Reads<'_> {
                 Err(Error::Refused(_)) => {}
                 Err(error) => return Err(error.into()),
             }
-            // It may have been published since.
+            // The event may have been published since the stale read, so read it again.
         }
         access::visible_event(self.app, &id.to_string(), caller).await
     }

@@ -22,7 +22,7 @@ pub(crate) const UNKNOWN: &str = "other";
 pub enum BookingStatus {
     attempt,
     success,
-    /// Seats taken, sale closed and the like: an answer, not a failure.
+    /// Seats taken, sale closed and the like: a normal refusal, not a failure of the system.
     refused,
     failed,
     /// The hold expired: nobody paid in time.
@@ -216,7 +216,7 @@ impl Metrics {
         self.refunds_owed.set(i64::try_from(bookings).unwrap_or(i64::MAX));
     }
 
-    /// Counts further panics of a background task.
+    /// Adds `times` to the panic counter of a background task.
     pub fn panicked(&self, task: &'static str, times: u64) {
         self.task_panics.get_or_create(&TaskLabels { task }).inc_by(times);
     }
@@ -229,7 +229,7 @@ impl Metrics {
         self.streams.set(i64::try_from(open).unwrap_or(i64::MAX));
     }
 
-    /// Counts a call of a webhook, or lost messages to one.
+    /// Counts a webhook call by its outcome, or a loss of messages for an endpoint.
     pub fn webhook(&self, outcome: &'static str) {
         self.webhooks.get_or_create(&OutcomeLabels { outcome }).inc();
     }
@@ -246,7 +246,7 @@ impl Metrics {
         }
     }
 
-    /// The text that a scrape gets; `hot` are the events to show.
+    /// Renders all metrics for a scrape. `hot` lists the events whose available seats are reported.
     pub fn render(&self, hot: &[(EventId, u32)], search: &LagSnapshot) -> String {
         self.search.set(search);
         self.available.clear();

@@ -60,7 +60,7 @@ pub async fn find_as_owner(
             return Err(Problem::new(ErrorCode::NotAllowed, what));
         }
     };
-    // Members that they add and keys that they create outlast the session.
+    // The session must be active, since the members and keys that an owner adds outlast it.
     sessions::require_active(app, caller).await?;
     Ok((found, principal))
 }
@@ -78,7 +78,7 @@ pub async fn find_as_manager(
         let what = "only owners and managers of the organisation can do this";
         return Err(Problem::new(ErrorCode::NotAllowed, what));
     }
-    // Webhooks that they set up outlast the session.
+    // The session must be active, since the webhooks that a manager sets up outlast it.
     sessions::require_active(app, caller).await?;
     Ok((found, Principal::seller(caller.user)))
 }
@@ -95,7 +95,7 @@ pub async fn create(
                     `rowctl token --role founder`";
         return Err(Problem::new(ErrorCode::NotAllowed, what));
     }
-    // A founder's token makes one organisation: its id comes from the token, so a second one is refused.
+    // A founder's token creates only one organisation: the id is derived from the token, so a second is refused.
     let request = match (caller.role, caller.token_issued_s) {
         (Role::Founder, Some(issued_s)) => {
             let token = IdempotencyKey(Some(issued_s.to_string()));
@@ -116,7 +116,7 @@ pub async fn create(
         }
         error => error.into(),
     })?;
-    // It may be cached as missing, if it was asked for before it was created.
+    // The organisation may be cached as missing, if it was requested before it was created.
     app.members.invalidate(id);
     record_membership(app, caller.user, id, made.at, true).await;
     find::organisation(app, id).await.map_err(Problem::after_side_effect)
@@ -130,7 +130,7 @@ pub async fn change(
     key: RequestKey,
 ) -> Result<Position, Problem> {
     let changed = app.inventory.change_organisation(id, order, principal, key).await;
-    // The cached organisation is out of date, whatever is known of the outcome.
+    // Invalidate even after an error, since the change may still have been applied.
     app.members.invalidate(id);
     Ok(changed?.at)
 }
@@ -162,7 +162,7 @@ pub async fn remove(
     Ok(at)
 }
 
-/// Invites somebody by an email. The same request again sends the email again.
+/// Invites somebody by email. A repeated request sends the email again.
 pub async fn invite(
     app: &App,
     caller: &Caller,
@@ -203,7 +203,7 @@ fn invitation_invalid() -> Problem {
     Problem::new(ErrorCode::InvitationUnknown, what)
 }
 
-/// Accepts an invitation that was emailed to the address of their account.
+/// Accepts an invitation that was emailed to the address of the caller's account.
 pub async fn accept(
     app: &App,
     caller: &Caller,
@@ -237,8 +237,8 @@ pub async fn accept(
     find::organisation(app, id).await.map_err(Problem::after_side_effect)
 }
 
-/// Takes a user out of all organisations when the account ends. Refused if others would be left without an owner: then
-/// the user leaves none of them.
+/// Takes a user out of all organisations when the account ends. If that would leave an organisation's other members
+/// without an owner, fails and removes the user from none.
 pub(crate) async fn leave_all(app: &App, user: UserId) -> Result<(), Problem> {
     let all = find::organisations_of(app, user).await?;
     let last_owner = |id: OrganisationId, problem: Problem| {

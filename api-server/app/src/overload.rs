@@ -14,8 +14,8 @@ use tokio_util::sync::CancellationToken;
 use crate::metrics::Metrics;
 
 const TICK: Duration = Duration::from_millis(10);
-/// Tolerated delay. A request is polled several times before it is answered, and waits about this long each time at
-/// most.
+/// Greatest lateness of the timer that is not counted as load. A request is polled several times before it is answered,
+/// and waits about this long each time at most.
 const DELAY_MAX: Duration = Duration::from_millis(30);
 const WINDOW: Duration = Duration::from_millis(200);
 

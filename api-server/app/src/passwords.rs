@@ -9,7 +9,7 @@ use argon2::password_hash::{PasswordHasher, PasswordVerifier};
 use rowlock_proto::ErrorCode;
 use tokio::sync::Semaphore;
 
-/// Hashes at once: each takes 19 MiB and tens of milliseconds of a core.
+/// Limit of concurrent hashes: each takes 19 MiB and tens of milliseconds of a core.
 const CONCURRENCY_MAX: usize = 2;
 /// Limit of waiting callers; further ones get 503.
 const WAITING_MAX: usize = 64;
@@ -20,7 +20,7 @@ pub(crate) const BYTES_MAX: usize = 256;
 pub(crate) struct Passwords {
     running: Arc<Semaphore>,
     waiting: Arc<Semaphore>,
-    /// Hash to check if there is no such account, so that the answer takes as long.
+    /// Hash to check if there is no such account, so that the response time doesn't reveal that the account is missing.
     decoy: tokio::sync::OnceCell<String>,
 }
 
@@ -106,8 +106,8 @@ mod tests {
 
     use super::*;
 
-    /// Otherwise a client that asks and disconnects, again and again, could have as many hashes made at once as there
-    /// are threads.
+    /// Without this, a client that keeps asking and disconnecting could run as many hashes at once as there are
+    /// threads.
     #[tokio::test]
     async fn cancelled_caller_keeps_its_permit_until_the_hash_ends() {
         let passwords = Passwords::default();

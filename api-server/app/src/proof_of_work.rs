@@ -1,5 +1,5 @@
-//! Proof of work for entering a waiting room while many users do: it costs a person's device a second, and a bot with
-//! ten thousand accounts hours.
+//! Proof of work for entering a waiting room at peak times: it costs a person's device a second, and a bot with ten
+//! thousand accounts hours.
 //!
 //! The protocol is ALTCHA's, so its widget works as well as our own script:
 //!
@@ -10,10 +10,11 @@
 //! ```
 //!
 //! The server stores no challenges: the signature proves that a challenge is ours, for this user and event. The salt
-//! contains the expiry, and ends with `&`, so that no digit of the number can be taken for one of the time. Legitimate
-//! users can always pass:
+//! contains the expiry, and ends with `&`, so that no digit of the number can be mistaken for a digit of the expiry.
+//! Legitimate users can always pass:
 //! - They use a screen reader: there is nothing to see, hear or click.
-//! - Their telephone is old: on average it computes 50,000 hashes, which takes it a few seconds, and has ten minutes.
+//! - Their telephone is old: on average it computes 50,000 hashes, which takes a few seconds of the ten minutes
+//!   allowed.
 //! - Their browser runs no scripts: they may wait a minute instead ([`wait_token`]).
 //! - Their request comes twice: the same solution is accepted again for the same user.
 
@@ -77,7 +78,7 @@ fn challenge(tokens: &Tokens, subject: (UserId, EventId), now_ms: u64) -> Challe
 /// Returns a token for browsers that can't compute a proof. It is accepted instead of one after [`WAIT_S`] seconds.
 pub fn wait_token(tokens: &Tokens, subject: (UserId, EventId), now_ms: u64) -> String {
     let signature = sign(tokens, subject, &format!("from {now_ms}"));
-    // In hexadecimal digits: forms with a number that looks like a card's are refused.
+    // The time is written in hexadecimal, since forms with a number that looks like a card's are refused.
     format!("{now_ms:x}.{signature}")
 }
 

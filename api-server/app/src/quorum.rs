@@ -8,7 +8,7 @@ use rowlock_client::types::ShardId;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-/// Time for which the result is cached: anybody may ask, any number of times.
+/// Time for which the result is cached: the readiness probe is public, and not rate-limited.
 const CACHE_TTL: Duration = Duration::from_secs(1);
 /// Timeout of the check: an election takes about a second.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(2);
@@ -19,7 +19,7 @@ pub struct QuorumCheck(Mutex<Option<(Instant, Vec<ShardId>)>>);
 
 impl QuorumCheck {
     /// Returns the shards that can't serve current data: no majority of their replicas is up, or this server can't
-    /// reach it.
+    /// reach a majority.
     pub async fn unavailable_shards(&self, inventory: &Client) -> Vec<ShardId> {
         let mut cached = self.0.lock().await;
         if let Some((asked, unavailable)) = &*cached

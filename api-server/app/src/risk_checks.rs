@@ -59,7 +59,8 @@ pub async fn layer(State(app): State<App>, request: Request, next: Next) -> Resp
     CLIENT_PREFIX.scope(from, next.run(request)).await
 }
 
-/// Refuses a hold by a user who holds places again and again. Costs nothing for users without any points.
+/// Refuses a hold by a user who holds places again and again. For users without risk points it makes no call to the
+/// cluster.
 pub async fn before_hold(app: &App, user: UserId, event: EventId) -> Result<(), Problem> {
     if let Ok(Some(prefix)) = CLIENT_PREFIX.try_with(|from| *from) {
         app.risk.tracker.record_address(user, prefix);
@@ -104,7 +105,7 @@ pub(crate) async fn before_payment(app: &App, booking: &Booking) -> Result<(), P
     let look = reaches(score, limits.look_from);
     match app.inventory.note_risk(booking.id, reasons, look, CLUSTER).await {
         Ok(_) => Ok(()),
-        // The hold has expired or is being paid by now: the payment finds out.
+        // The hold has expired or is being paid by now: the payment code handles that.
         Err(Error::Refused(_)) => Ok(()),
         Err(error) if look => Err(error.into()),
         Err(error) => {

@@ -50,7 +50,7 @@ pub struct Sums {
     pub refunded: u64,
     /// Chargebacks that were not reversed.
     pub charged_back: u64,
-    /// Fees that were kept of the price of returned places. They are part of `net`.
+    /// Fees that were withheld from the refunds of returned places. They are part of `net`.
     pub return_fees: u64,
 }
 
@@ -83,7 +83,7 @@ pub struct Report {
     pub taxes: Vec<(Rate, Taxed)>,
 }
 
-/// Adds up bookings as they come.
+/// Builds a report from bookings that are added one at a time.
 #[derive(Debug)]
 pub struct ReportBuilder<'a> {
     event: &'a Event,
@@ -123,7 +123,7 @@ impl<'a> ReportBuilder<'a> {
             }
             GroupBy::Category | GroupBy::TicketType if booking.state == BookingState::Confirmed => {
                 for place in places(booking) {
-                    // Nobody paid for the place, whatever it costs others.
+                    // A place that was given away counts as 0, whatever its price.
                     let price = if its.gross == 0 { 0 } else { place.price };
                     let name = if self.by == GroupBy::Category {
                         self.category(place.kind)
@@ -156,7 +156,7 @@ impl<'a> ReportBuilder<'a> {
         }
     }
 
-    /// The day by the clock of the event's venue.
+    /// Returns the day of `ms` in the time zone of the event's venue.
     fn day(&self, ms: u64) -> String {
         time::day(ms, &self.event.spec.time_zone)
     }
@@ -190,7 +190,7 @@ impl<'a> ReportBuilder<'a> {
     }
 }
 
-/// Returns the sums of one booking.
+/// Returns what one booking adds to a report.
 fn sums(booking: &Booking) -> Sums {
     let charged = booking.extras.charged;
     match booking.state {

@@ -6,7 +6,7 @@ use rowlock_client::types::Event;
 
 use crate::app::App;
 
-/// Each part but the name may be empty.
+/// The seller's details. Every field except the name may be empty.
 #[derive(Clone, Debug, Default)]
 pub struct Seller {
     name: String,
@@ -31,7 +31,7 @@ impl Seller {
         Some(seller).filter(|seller| !seller.name.is_empty())
     }
 
-    /// `Sold by Quay Theatre Ltd.`
+    /// Returns the line that names the seller, such as `Sold by Quay Theatre Ltd.`
     pub fn name(&self) -> String {
         t!("Sold by {0}", self.name)
     }

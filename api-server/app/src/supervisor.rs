@@ -13,8 +13,8 @@ use crate::app::App;
 const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
-/// Runs `work` until it ends by itself, and never panics. `work` gets true if it is a restart: unfinished work of the
-/// last run may be lost.
+/// Runs `work` until it returns, and restarts it whenever it panics. `work` gets true if it is a restart: unfinished
+/// work of the last run may be lost.
 pub fn supervise(
     app: App,
     task: &'static str,
@@ -40,7 +40,7 @@ async fn run(
             return;
         }
         app.metrics.panicked(task, 1);
-        // Without the panic's message, which may contain a user's data.
+        // The log omits the panic's message, which may contain a user's data.
         tracing::error!(task, "a background task panicked");
         if is_last {
             return;

@@ -1,5 +1,4 @@
-//! Keeps the lists of users' bookings up to date: one consumer per shard, shared by all API servers, of which one
-//! works at a time.
+//! Keeps the lists of users' bookings up to date: one consumer per shard, which one API server at a time runs.
 
 use futures_util::FutureExt as _;
 use rowlock_client::Client;

@@ -58,7 +58,7 @@ impl Visits {
         Ok(Self { dir, name, counts: Mutex::default() })
     }
 
-    /// Returns the visit that a request to `route` counts as, before it is answered.
+    /// Classifies a request to `route` as a search or a view of an event; `None` if it is neither.
     pub fn page_view(route: &str, uri: &Uri) -> Option<PageView> {
         let (what, event) = match route {
             "/" | "/api/v1/events/search" => ("searched", None),
@@ -118,7 +118,7 @@ pub struct PageView {
     campaign: String,
 }
 
-/// Writes every minute, and once more at the end.
+/// Writes the counts every minute, and once more after `stop`.
 pub async fn write_periodically(visits: Arc<Visits>, stop: CancellationToken) {
     loop {
         let stopped = tokio::time::timeout(WRITE_EVERY, stop.cancelled()).await.is_ok();

@@ -1,6 +1,6 @@
 //! A file with settings, in TOML, under the names of the flags.
 //!
-//! A setting in the file counts only if neither a flag nor the environment sets it. Settings are put behind the
+//! A setting in the file counts only if neither a flag nor the environment sets it. Settings are appended to the
 //! arguments as flags, so that they are read and checked like flags.
 
 use std::ffi::{OsStr, OsString};
@@ -10,7 +10,7 @@ use clap::{Arg, ArgAction, Command, CommandFactory};
 
 use super::Config;
 
-/// The environment's name for the file.
+/// The environment variable that names the file.
 const FILE_ENV: &str = "ROWLOCK_API_CONFIG";
 const FILE_FLAG: &str = "--config";
 
@@ -73,7 +73,7 @@ fn setting<'a>(command: &'a Command, name: &str) -> Option<&'a Arg> {
     command.get_arguments().find(long).filter(|arg| arg.get_long() != Some("config"))
 }
 
-/// Returns the equivalent command line flags, or what the value must be.
+/// Returns the equivalent command line flags, or an error that says which type the value must have.
 fn as_flags(argument: &Arg, name: &str, value: &toml::Value) -> Result<Vec<String>, &'static str> {
     let flag = |value: &toml::Value| match value {
         toml::Value::String(text) => Some(format!("--{name}={text}")),
@@ -98,7 +98,7 @@ fn as_flags(argument: &Arg, name: &str, value: &toml::Value) -> Result<Vec<Strin
     }
 }
 
-/// The value of a flag on the command line; empty if nothing follows it.
+/// Returns the value of a flag on the command line; empty if nothing follows it.
 fn flag_value(arguments: &[OsString], flag: &str) -> Option<OsString> {
     let mut arguments = arguments.iter().skip(1);
     while let Some(argument) = arguments.next() {

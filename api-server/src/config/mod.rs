@@ -235,7 +235,7 @@ pub struct Config {
     pub stop_delay: u64,
 }
 
-/// An address such as https://tickets.example, with nothing behind a path.
+/// Parses an HTTP or HTTPS URL without a query, such as `https://tickets.example`.
 fn web_address(text: &str) -> Result<String, String> {
     let wrong = || "must be an address such as https://tickets.example".to_owned();
     let address: axum::http::Uri = text.parse().map_err(|_| wrong())?;
@@ -244,14 +244,14 @@ fn web_address(text: &str) -> Result<String, String> {
     if is_web && has_host && address.query().is_none() { Ok(text.to_owned()) } else { Err(wrong()) }
 }
 
-/// The beginning of a phone number, with `+`.
+/// Parses a phone number prefix: `+` and digits.
 fn country(text: &str) -> Result<String, String> {
     let digits = text.strip_prefix('+').unwrap_or("");
     let fits = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
     if fits { Ok(text.to_owned()) } else { Err("must be a country code such as +46".to_owned()) }
 }
 
-/// Names of the environment that look like settings of this server and are none: mostly misspelt ones.
+/// Returns the environment variables that have this server's prefix but are not settings, most likely typos.
 fn unknown_names(names: impl Iterator<Item = String>) -> Vec<String> {
     let command = <Config as clap::CommandFactory>::command();
     let known: Vec<_> = command.get_arguments().filter_map(clap::Arg::get_env).collect();

@@ -50,13 +50,13 @@ pub(crate) fn send_verification(app: &App, user: &UserEntry) {
         return;
     }
     let user = user.clone();
-    // A user who gets no email can ask for one.
+    // A failure is ignored, since the user can request the email again.
     drop(in_background(app, move |app| async move {
         send_link(&app, &user, LinkPurpose::Verify, "/").await
     }));
 }
 
-/// Like `send_verification`, but at the user's own request.
+/// Like `send_verification`, but at the user's own request: rate-limited, and a failure is returned.
 pub async fn resend_verification(app: &App, user: &UserEntry) -> Result<(), Problem> {
     require_mailer(app)?;
     rate_limit::check_account(&app.limiter, Policy::MailAccount, &user.user.email)?;
@@ -136,7 +136,7 @@ async fn send_link(
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Change {
     ApiKeyCreated,
-    /// Number of API keys that still work.
+    /// The password was changed. Holds the number of API keys that still work.
     PasswordChanged(usize),
     PhoneChanged,
 }
@@ -276,8 +276,8 @@ pub fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
     })
 }
 
-/// Tells the owners of an organisation that one of its webhooks is disabled. Names only the host, since the address
-/// may contain a secret.
+/// Tells the owners of an organisation that one of its webhooks is disabled. Names only the host, since the URL may
+/// contain a secret.
 pub(crate) fn send_webhook_disabled(app: &App, organisation: &Organisation, url: &str) {
     if !app.mailer.is_configured() {
         return;
@@ -311,7 +311,7 @@ pub(crate) fn send_webhook_disabled(app: &App, organisation: &Organisation, url:
     drop(language.sync_scope(write));
 }
 
-/// Invites somebody to an organisation. Whoever gets the email can join, signed in with its address.
+/// Invites somebody to an organisation. To join, the recipient must be signed in with the invited address.
 pub(crate) async fn send_invitation(
     app: &App,
     email: String,
@@ -353,9 +353,9 @@ fn link_invalid() -> Problem {
     )
 }
 
-/// Verifies the address for a caller who is signed in to the account or gives its password. The email alone only proves
-/// who has the address: somebody else may have opened the account with it, and would get the tickets that are passed to
-/// it.
+/// Verifies the address for a caller who is signed in to the account or gives its password. The emailed token alone
+/// only proves who owns the address: somebody else may have opened the account with that address, and would then get
+/// the tickets that are transferred to it.
 pub async fn verify_as_holder(
     app: &App,
     token: &str,
@@ -378,7 +378,7 @@ pub async fn verify_as_holder(
     verify(app, token).await
 }
 
-/// Returns the user whose address the email with this token is about.
+/// Returns the user that an emailed token names, without checking the token's secret.
 pub fn user_of_token(token: &str) -> Option<UserId> {
     EmailToken::parse(token.trim()).map(|token| token.user)
 }
@@ -395,7 +395,7 @@ pub async fn verify(app: &App, token: &str) -> Result<(), Problem> {
 
 /// Sets a new password with the token of an email. The cluster also revokes what was accessible with the old password
 /// (sessions, API keys and the phone number), since somebody else may have opened the account with this address, or
-/// stolen it.
+/// stolen the account.
 pub async fn reset(
     app: &App,
     token: &str,

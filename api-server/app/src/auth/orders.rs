@@ -4,7 +4,7 @@
 //! under a user that represents the address (`Client::guest`).
 //!
 //! Ways to abuse another person's email address, and the defence against each:
-//! - Buy with it. The tickets go to the address's owner. The buyer sees only this booking, by the token in the
+//! - Buy with the address. The tickets go to the address's owner. The buyer sees only this booking, by the token in the
 //!   response.
 //! - List its bookings. A token opens one booking, and links are only sent to the address itself.
 //! - Register with it. An account sees guest bookings only after its address is verified.
@@ -32,23 +32,23 @@ const PURPOSE: &str = "order";
 /// Minimum length of a guest's Idempotency-Key in characters. It identifies a repeated request, so it must be hard to
 /// guess.
 const KEY_CHARS_MIN: usize = 16;
-/// Largest number of an address's bookings, the newest first, that are searched for places of an event.
+/// Number of an email address's newest bookings that are counted towards the purchase limit.
 const COUNTED_BOOKINGS_MAX: u32 = 100;
 
-/// Returns the buyer's address, if the booking has one of its own.
+/// Returns the buyer's email address, if it is stored in the booking rather than in an account.
 pub fn buyer_email(booking: &Booking) -> Option<&str> {
     let buyer = booking.extras.buyer.as_deref();
     buyer.map(|buyer| buyer.email.as_str()).filter(|email| !email.is_empty())
 }
 
-/// Token in the link that is sent to `email`. With an empty address it is the token of a guest who holds places and has
-/// not given a name yet.
+/// Returns the token for the link that is sent to `email`. With an empty `email` it is the token of a guest who holds
+/// places and has not given a name yet.
 pub fn token(app: &App, booking: BookingId, email: &str) -> String {
     let secret = app.tokens.derive_secret(PURPOSE, &[&booking.to_bytes(), email.as_bytes()]);
     OrderToken { booking, secret }.text()
 }
 
-/// The secret link of a booking, if it has a buyer with an address.
+/// Returns the secret link of a booking, if it has a buyer with an address.
 pub fn link(app: &App, booking: &Booking) -> Option<String> {
     let email = buyer_email(booking)?;
     Some(format!("{}/orders/{}", app.public_url, token(app, booking.id, email)))
@@ -58,11 +58,11 @@ pub fn link(app: &App, booking: &Booking) -> Option<String> {
 #[derive(Debug)]
 pub struct GuestAccess {
     pub caller: Caller,
-    /// The booking was sold at the desk, and only the desk changes it.
+    /// True if the booking was sold at the desk, so that only the desk may change it.
     pub is_read_only: bool,
 }
 
-/// Returns the guest with this token. `None`: it is unknown or has ended.
+/// Returns the access that a booking's token grants; `None` if the token is unknown or no longer valid.
 pub async fn authenticate(app: &App, text: &str) -> Result<Option<GuestAccess>, Problem> {
     let Some(token) = OrderToken::parse(text) else { return Ok(None) };
     let booking = match app.inventory.booking(token.booking).await {
@@ -108,7 +108,7 @@ pub fn require_guest_checkout(app: &App) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Returns a buyer without an account as a caller, and the identity of their request.
+/// Returns the `Caller` for a buyer without an account, and the identity of their request.
 pub fn guest_caller(
     app: &App,
     email: &str,
@@ -128,7 +128,8 @@ pub fn guest_caller(
 }
 
 /// Refuses a hold that exceeds the limit of places per person, counting earlier purchases with the address. Two orders
-/// that are paid at once don't see each other: a buyer who wants more can use another address anyway.
+/// that are paid at the same time are not counted together. That is acceptable: a buyer who wants more can use another
+/// address anyway.
 pub async fn check_purchase_limit(
     app: &App,
     email: &str,

@@ -1,11 +1,13 @@
 //! Phone number verification. A code sent by SMS must be confirmed before the number gets any other SMS.
 //!
 //! Codes are not stored. A code is derived from a secret that all our servers have, the user, the number and the
-//! minute, so each server recognises it, and for no other number. It has forty bits, and few attempts are allowed.
+//! minute, so every server can check it, and it is valid for no other number. A code has forty bits, and few attempts
+//! are allowed.
 //!
-//! The code handles these failures:
+//! This module handles these races:
 //! - The number changes while SMS is enabled: SMS is disabled until the new number is verified.
-//! - The number changes while SMS is being enabled: the request that finishes last reads it again, and disables SMS.
+//! - The number changes while SMS is being enabled: the request that finishes last reads the number again, and disables
+//!   SMS.
 
 use api_base::problem::Problem;
 use api_base::sms::{self, Sms, to_e164};
@@ -22,7 +24,7 @@ const MINUTE_MS: u64 = 60_000;
 /// Lifetime of a code.
 const CODE_TTL_MINUTES: u64 = 15;
 const CODE_CHARS: usize = 8;
-/// Without I, L, O and U, which are easily misread.
+/// The characters of a code. Omits I, L, O and U, which are easily misread.
 const ALPHABET: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
 fn derive_code(app: &App, user: UserId, number: &str, minute: u64) -> String {
@@ -85,7 +87,7 @@ fn check_code(app: &App, user: UserId, number: &str, given: &str) -> Result<(), 
     if is_valid { Ok(()) } else { Err(Problem::field("phoneCode", what)) }
 }
 
-/// Updates a user, and whether they want SMS.
+/// Updates a user and their SMS setting. Enabling SMS requires `given` to be the code that was sent to the number.
 pub async fn update_user(
     app: &App,
     user: &UserEntry,
@@ -102,8 +104,8 @@ pub async fn update_user(
         let number = sms_number(patch.phone.as_deref().unwrap_or(&user.user.phone))?;
         check_code(app, user.id, &number, given)?;
     }
-    // SMS messages must not go to an unconfirmed number even for a moment, and another request may have switched them
-    // on meanwhile.
+    // SMS messages must not go to an unconfirmed number even for a moment, and another request may have enabled SMS
+    // meanwhile.
     if number_changed {
         app.inventory.set_texts(user.id, false).await?;
     }

@@ -18,7 +18,7 @@ pub(crate) fn hash(secret: &[u8; 32]) -> SecretHash {
     Sha256::digest(secret).into()
 }
 
-/// `rwr1.` and, in base64url, the user, the session and the secret.
+/// A refresh token. Its text is `rwr1.` followed by the base64url of the user, the session and the secret.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct RefreshToken {
     pub(crate) user: UserId,
@@ -26,14 +26,14 @@ pub(crate) struct RefreshToken {
     pub(crate) secret: [u8; 32],
 }
 
-/// `rwl1.` and, in base64url, the user and the secret.
+/// The token in an emailed link. Its text is `rwl1.` followed by the base64url of the user and the secret.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct EmailToken {
     pub(crate) user: UserId,
     pub(crate) secret: [u8; 32],
 }
 
-/// `rwk1.` and, in base64url, the user, the key's number and the secret.
+/// A user's API key. Its text is `rwk1.` followed by the base64url of the user, the key's number and the secret.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct ApiKeyToken {
     pub(crate) user: UserId,
@@ -41,7 +41,8 @@ pub(crate) struct ApiKeyToken {
     pub(crate) secret: [u8; 32],
 }
 
-/// `rwo1.` and, in base64url, the organisation, the key's number and the secret.
+/// An organisation's API key. Its text is `rwo1.` followed by the base64url of the organisation, the key's number and
+/// the secret.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct OrganisationKeyToken {
     pub(crate) organisation: OrganisationId,
@@ -49,24 +50,25 @@ pub(crate) struct OrganisationKeyToken {
     pub(crate) secret: [u8; 32],
 }
 
-/// Returns true if a bearer's text is an API key, of a user or an organisation.
+/// Returns true if a bearer token is an API key, of a user or an organisation.
 pub(crate) fn is_api_key(text: &str) -> bool {
     text.starts_with(API_KEY_PREFIX) || text.starts_with(ORGANISATION_KEY_PREFIX)
 }
 
-/// `rwb1.` and, in base64url, the booking and the secret.
+/// The token of a guest booking. Its text is `rwb1.` followed by the base64url of the booking and the secret.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct OrderToken {
     pub(crate) booking: BookingId,
     pub(crate) secret: [u8; 32],
 }
 
-/// True if a bearer's text is the token of one booking.
+/// True if a bearer token is the token of a guest booking.
 pub(crate) fn is_order_token(text: &str) -> bool {
     text.starts_with(ORDER_PREFIX)
 }
 
-/// `rwi1.` and, in base64url, the organisation, the invitation's number and the secret.
+/// The token of an invitation. Its text is `rwi1.` followed by the base64url of the organisation, the invitation's
+/// number and the secret.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct InvitationToken {
     pub(crate) organisation: OrganisationId,
@@ -79,7 +81,7 @@ fn decode<const N: usize>(text: &str, prefix: &str) -> Option<[u8; N]> {
     URL_SAFE_NO_PAD.decode(body).ok()?.try_into().ok()
 }
 
-/// Owner of the token, its number there, and its secret.
+/// The parts of a token: its owner's id, the number of the session, key or invitation, and the secret.
 type Numbered = ([u8; 16], u128, [u8; 32]);
 
 fn decode_numbered(text: &str, prefix: &str) -> Option<Numbered> {
@@ -141,7 +143,7 @@ impl InvitationToken {
     }
 }
 
-/// The owner, and the secret.
+/// Decodes a token without a number into its owner's id and its secret.
 fn decode_plain(text: &str, prefix: &str) -> Option<([u8; 16], [u8; 32])> {
     let bytes: [u8; 48] = decode(text, prefix)?;
     let (owner, secret) = bytes.split_first_chunk::<16>()?;

@@ -1,8 +1,8 @@
 //! Sessions: their start, refresh and end.
 //!
 //! An access token is accepted for an hour without a lookup. The refresh token is a secret whose hash the cluster
-//! knows. It can be exchanged for the next one once. If it is shown again later, the session ends, since two parties
-//! have it, and one of them should not.
+//! knows. Each refresh token can be exchanged for a new one only once. If a used token is presented again later, the
+//! session ends, since two parties have it, and one of them should not.
 
 use api_base::problem::Problem;
 use rowlock_client::Error;
@@ -124,7 +124,7 @@ pub async fn end(app: &App, caller: &Caller, everywhere: bool) -> Result<(), Pro
     Ok(())
 }
 
-/// Refuses a password that is not the account's. Wrong ones count as attempts to sign in.
+/// Refuses a password that is not the account's. Each check counts towards the account's limit of sign-in attempts.
 pub(crate) async fn check_password(
     app: &App,
     entry: &UserEntry,

@@ -3,7 +3,7 @@ use rowlock_proto::seat_map::{Area, Category, Row, Seat, SeatMap, Section, Shape
 
 use super::*;
 
-/// Seats of the category "Stalls", and a floor of the category "Floor".
+/// Returns a layout with two seats of the category "Stalls", and a standing area of the category "Floor".
 fn layout() -> Layout {
     let seat =
         |label: &str| Seat { label: label.to_owned(), x_mm: 0, y_mm: 0, category: 0, flags: 0 };
@@ -28,7 +28,7 @@ fn layout() -> Layout {
     })
 }
 
-/// Two seats at 30.00 and three places to stand at 18.50.
+/// Returns a booking of two seats at 30.00 and three standing places at 18.50.
 fn booking(discount: u64, fees: u64) -> Booking {
     Booking {
         id: BookingId(1),
@@ -60,7 +60,7 @@ fn fee(name: &str, sum: Sum, categories: &[u32]) -> Fee {
     Fee { name: name.to_owned(), sum, categories: categories.to_vec() }
 }
 
-/// Asserts the lines besides the places, and that they add up.
+/// Asserts the bill's lines other than the places, and that the bill adds up to the booking's total.
 #[track_caller]
 fn assert_lines(booking: &Booking, fees: &[Fee], expected: &[&str]) {
     let lines = lines(booking, &layout(), fees);
@@ -94,7 +94,7 @@ fn percentage_fee_applies_after_the_discount() {
 #[test]
 fn fees_with_unknown_split_share_one_line() {
     assert_lines(&booking(0, 1_445), &[], &["Fees £14.45"]);
-    // The event's fees have changed since.
+    // The event's fees have changed since the booking was made.
     let now = [fee("Service", Sum::PerPlace(300), &[])];
     assert_lines(&booking(0, 1_445), &now, &["Fees £14.45"]);
     let shared = [fee("Levy", Sum::Share(1_000), &[0])];

@@ -8,14 +8,14 @@ use api_base::places::AreaId;
 use rowlock_client::types::{AreaCounts, EventId, SeatState, Seats};
 use serde_json::{Value, json};
 
-/// One message.
+/// One message of a live stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
     /// Revision of the shard that the viewer has seen after this message.
     pub revision: u64,
-    /// `state` or `change` of seats; `place` or `closed` of a waiting room.
+    /// The message type: `state` or `change` for seats, `place` or `closed` for a waiting room.
     pub kind: &'static str,
-    /// JSON.
+    /// The payload, as JSON.
     pub text: Arc<str>,
 }
 

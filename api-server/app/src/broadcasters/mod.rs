@@ -46,8 +46,8 @@ impl<T> Registry<T> {
         self.with(|by_event| by_event.values().cloned().collect())
     }
 
-    /// Subscribes to an event. Also returns its broadcaster if that is new, so that the caller starts to refresh it.
-    /// `None`: the limit of events is reached.
+    /// Subscribes to an event. Also returns the event's broadcaster if this call created it, so that the caller starts
+    /// to refresh it. Returns `None` if `EVENTS_MAX` other events have a broadcaster.
     pub fn subscribe<L>(
         &self,
         event: EventId,
@@ -69,7 +69,7 @@ impl<T> Registry<T> {
 
     /// Removes an event's broadcaster if it has no subscribers.
     pub fn remove_if_idle(&self, event: EventId, is_idle: impl FnOnce() -> bool) -> bool {
-        // Checked under the lock that new viewers take.
+        // Checked under the lock that `subscribe` takes, so that no viewer joins a removed broadcaster.
         self.with(|by_event| {
             let idle = is_idle();
             if idle {
@@ -150,7 +150,7 @@ impl Broadcasters {
                     room.observe(change);
                 }
             }
-            // These change no seats, or a separate change says what they did to them.
+            // These change no seats, or a separate change reports their effect on the seats.
             ChangeKind::PaymentStarted { .. }
             | ChangeKind::IntentAttached { .. }
             | ChangeKind::PaymentFailed { .. }

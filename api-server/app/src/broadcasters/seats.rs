@@ -13,7 +13,7 @@ use super::message::{Message, Snapshot};
 
 /// Shortest time between two reads of the seats.
 pub(crate) const READ_INTERVAL_MIN: Duration = Duration::from_millis(200);
-/// Changes that are remembered for viewers who reconnect.
+/// Number of changes that are remembered for viewers who reconnect.
 const HISTORY_MAX: usize = 256;
 
 #[derive(Debug)]
@@ -23,14 +23,14 @@ pub struct SeatBroadcaster {
     state: watch::Sender<Option<Arc<State>>>,
 }
 
-/// State that the broadcaster shows.
+/// The seats as the broadcaster last read them, and their recent changes.
 #[derive(Debug)]
 struct State {
     /// The first revision at which the seats were in this state.
     revision: u64,
     /// The last revision at which the seats were known to be in this state.
     read_revision: u64,
-    /// Number of changes so far. The status also changes with time, which has no revision.
+    /// Number of changes so far. Revisions can't replace it: the status also changes with time, without a new revision.
     count: u64,
     snapshot: Snapshot,
     full_message: OnceLock<Message>,
@@ -145,7 +145,7 @@ impl SeatBroadcaster {
 
     fn publish(&self, snapshot: Snapshot, revision: u64) {
         self.state.send_modify(|now| {
-            // Answers of two leaders may arrive in any order.
+            // Answers from an old and a new leader may arrive in any order, so an older revision is ignored.
             let is_newer = now.as_ref().is_none_or(|now| revision >= now.read_revision);
             if is_newer {
                 *now = Some(Arc::new(State::advance(now.as_deref(), snapshot, revision)));
@@ -154,7 +154,7 @@ impl SeatBroadcaster {
     }
 }
 
-/// A viewer of a broadcaster.
+/// One client's subscription to the seats of an event.
 #[derive(Debug)]
 pub struct Viewer {
     broadcaster: Arc<SeatBroadcaster>,
@@ -162,14 +162,14 @@ pub struct Viewer {
     seen: Option<u64>,
     /// Number of the broadcaster's changes that the viewer knows; `None` before the first message.
     count: Option<u64>,
-    /// The broadcaster was asked to catch up with what the viewer has seen.
+    /// True once the broadcaster was asked to catch up with the revision that the viewer has seen.
     requested_refresh: bool,
     outbox: VecDeque<Message>,
     _permit: OwnedSemaphorePermit,
 }
 
 impl Viewer {
-    /// Returns the next message; `None`: there will be no more. Cancel-safe.
+    /// Returns the next message; `None` once the stream has ended. Cancel-safe.
     pub async fn next(&mut self) -> Option<Message> {
         loop {
             if let Some(message) = self.outbox.pop_front() {

@@ -2,8 +2,8 @@
 //!
 //! Each user's exact position is read occasionally. In between, one shared read of the waiting room gives the number of
 //! users admitted since. All of them were ahead, so the new position is a subtraction, and 100,000 waiting users cost
-//! the cluster as much as one. When the change feed names a user, as on admission, that user's position is read at
-//! once.
+//! the cluster no more than one user. When the change feed names a user, as on admission, that user's position is read
+//! at once.
 //!
 //! Other users get updates at a rate that suits their wait: with an hour to go, one every 30 seconds. Otherwise
 //! admissions would be delayed behind progress messages.
@@ -33,7 +33,7 @@ const DRAWN_READS_PER_MS: u64 = 4;
 /// Longest time between two messages that only report progress.
 const UPDATE_INTERVAL_MAX: Duration = Duration::from_secs(30);
 
-/// One read of the waiting room, for all who wait.
+/// The result of one read of the waiting room, shared by all waiting users.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Snapshot {
     revision: u64,
@@ -134,7 +134,7 @@ impl WaitingRoomBroadcaster {
         let found = inventory.queue(self.event).await?;
         let latest = Snapshot::of(&found.value, found.at.revision);
         self.snapshot.send_if_modified(|now| {
-            // Answers of two leaders may come in any order.
+            // Answers from an old and a new leader may arrive in any order, so an older revision is ignored.
             let before = *now;
             if before.is_none_or(|before| latest.revision >= before.revision) {
                 *now = Some(latest);
@@ -159,7 +159,7 @@ struct CachedPosition {
     revision: u64,
     /// Number of users ever admitted, from the first snapshot that is at least as new as the position.
     admitted: Option<u64>,
-    /// The draw was made since, and the position is about to be read again.
+    /// True if the draw took place after this read, and a new read of the position is scheduled.
     drawn: bool,
 }
 
@@ -174,7 +174,7 @@ impl CachedPosition {
         if place.standing != QueueStanding::Waiting {
             return place;
         }
-        // All users admitted since were ahead of this one.
+        // All users admitted since the position was read were ahead of this user.
         let since = u32::try_from(latest.admitted.saturating_sub(before)).unwrap_or(u32::MAX);
         let position = place.position.saturating_sub(since).max(1);
         let part = |wait_ms: u64| {
@@ -193,7 +193,7 @@ impl CachedPosition {
                 let wait = self.place.wait_ms.map_or(Duration::MAX, Duration::from_millis);
                 (wait / 60).clamp(READ_INTERVAL_MIN, UPDATE_INTERVAL_MAX)
             }
-            // The position can only be updated from a snapshot that is at least as new as it.
+            // No snapshot is as new as the position yet, so check again soon.
             (QueueStanding::Waiting, None) => READ_INTERVAL_MIN,
             _ => POSITION_TTL_IDLE,
         }
@@ -264,7 +264,7 @@ impl Waiter {
                         self.reload_at.min(Instant::now() + Duration::from_millis(turn));
                 }
                 if latest.is_none_or(|latest| latest.revision < last_read.revision) {
-                    // The position is counted from a snapshot that is at least as new as it.
+                    // Request a refresh: extrapolation needs a snapshot at least as new as the position.
                     self.broadcaster.mark_dirty();
                 }
                 let place = last_read.extrapolate(latest);

@@ -1,5 +1,5 @@
-//! Cache of recently requested events: good for what never changes (seat map, currency), and never for the places
-//! left.
+//! Cache of recently requested events: use it for what never changes (seat map, currency), never for the number of
+//! places left.
 
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -29,7 +29,7 @@ impl EventCache {
         Ok(event)
     }
 
-    /// Updates the cached event after it was read.
+    /// Replaces the cached event with a newly read one. Does nothing if the event is not cached.
     pub fn refresh(&self, event: &Event) {
         let is_cached =
             self.0.read().unwrap_or_else(PoisonError::into_inner).contains_key(&event.id);

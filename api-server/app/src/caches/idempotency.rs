@@ -4,7 +4,8 @@
 //! Most repeats are recognised by the state itself: a hold has its key, new things have ids that are derived from it,
 //! and a refund has its number. For some effects the state does not record the request, or not for ever: an extended
 //! hold, an undone redemption, a ticket that was passed on, or the original body of an event or a venue that was edited
-//! since. The changes in the feeds do say it, and every server reads those anyway. The code handles these failures:
+//! since. The change feeds do record the request's key, and every server reads the feeds anyway. The code handles these
+//! failures:
 //! - The feed lags behind the state: the lookup waits until the feed reaches the caller's revision.
 //! - Another server applied the request before this one started: the recent part of each feed is replayed at startup.
 

@@ -1,4 +1,4 @@
-//! Cache of organisations and their members, as they were a moment ago.
+//! Cache of organisations and their members, at most a few seconds old.
 
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -15,7 +15,7 @@ const TTL: Duration = Duration::from_secs(5);
 /// Size of the cache. Beyond it all organisations are evicted, and read again when they are needed.
 const ORGANISATIONS_MAX: usize = 4_096;
 
-/// A cached organisation, or that there is none, and the time since which it may have changed.
+/// A cached organisation (`None` if it doesn't exist), and the time at which its read began.
 type Entry = (Option<Arc<Organisation>>, Instant);
 
 #[derive(Debug, Default)]
@@ -44,7 +44,7 @@ impl OrganisationCache {
         {
             return Ok(organisation);
         }
-        // The time before the request, since the answer may be delayed on its way.
+        // Take the time before sending the request, since the answer may be delayed on its way.
         let read = Instant::now();
         let organisation = match inventory.organisation(id).await {
             Ok(found) => Some(Arc::new(found.value)),
@@ -52,8 +52,8 @@ impl OrganisationCache {
             Err(error) => return Err(error),
         };
         let mut entries = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        // A change made here meanwhile may be newer than what was read: caching the read could restore a removed
-        // member.
+        // A change made through this server meanwhile may be newer than what was read: caching the read could restore a
+        // removed member.
         if entries.invalidations == invalidations {
             if entries.by_id.len() >= ORGANISATIONS_MAX {
                 entries.by_id.clear();
@@ -63,7 +63,7 @@ impl OrganisationCache {
         Ok(organisation)
     }
 
-    /// Evicts an organisation that was changed here, so that the next request reads it again.
+    /// Evicts an organisation that this server has changed, so that the next request reads it again.
     pub fn invalidate(&self, id: OrganisationId) {
         let mut entries = self.0.write().unwrap_or_else(PoisonError::into_inner);
         entries.by_id.remove(&id);

@@ -21,7 +21,7 @@ struct Entries {
 }
 
 impl SeatMapCache {
-    /// Returns the map with this entity tag.
+    /// Returns the map with this entity tag, calling `render` if it is not cached.
     pub async fn get(
         &self,
         tag: &str,

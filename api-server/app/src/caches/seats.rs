@@ -1,11 +1,11 @@
-//! Seat cache: the seats of an event, read and serialised once for all concurrent requests: an event's list of seats
-//! may have 25 MB, and needs no account.
+//! Seat cache: the seats of an event, read and serialised once for all concurrent requests. An event's list of seats
+//! may have 25 MB, and anybody may request it.
 //!
 //! A request may only share a read that began after it arrived: a user who has just taken a seat must not be shown it
 //! as free. So one read of an event runs at a time, and requests that arrive meanwhile share the next.
 //!
 //! Large answers count towards `IN_FLIGHT_KIB_MAX` until the last client has received them. Beyond that limit new ones
-//! wait, so that slow clients can't fill the memory of a server that sells.
+//! wait, so that slow clients can't fill the server's memory and stop sales.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,7 +19,7 @@ use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
 
 /// Limit of large answers that are still being sent, in KiB.
 const IN_FLIGHT_KIB_MAX: u32 = 512 << 10;
-/// Smaller answers are not counted.
+/// Size from which an answer counts towards `IN_FLIGHT_KIB_MAX`.
 const LARGE_BYTES: usize = 256 << 10;
 
 /// The seats of an event at one moment.
@@ -64,7 +64,7 @@ struct ReadGuard<'a> {
 impl Drop for ReadGuard<'_> {
     fn drop(&mut self) {
         let mut reads = self.cache.reads.lock().unwrap_or_else(PoisonError::into_inner);
-        // The map's reference and this one. New ones are only made under the lock.
+        // Only the map and this guard still hold a reference. New references are only made under the lock.
         if Arc::strong_count(&self.shared) == 2 {
             reads.remove(&self.event);
         }

@@ -9,7 +9,7 @@ use axum::http::HeaderMap;
 /// Largest number of addresses that are read from one forwarding header.
 const FORWARDS_MAX: usize = 32;
 
-/// Addresses that share their first bits.
+/// An IP network: the addresses whose first `bits` bits equal those of `address`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Network {
     address: u128,
@@ -62,7 +62,7 @@ pub(crate) fn client_prefix(address: IpAddr) -> u128 {
     }
 }
 
-/// The address that a request comes from, as far as our proxies can tell.
+/// Returns the address that a request comes from, as far as our proxies can tell.
 pub(crate) fn client_address(request: &Request, proxies: &[Network]) -> Option<IpAddr> {
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>()?.0.ip().to_canonical();
     Some(resolve_forwarded(peer, request.headers(), proxies))
@@ -91,8 +91,8 @@ fn is_forwarded(request: &Request) -> bool {
     names.iter().any(|name| request.headers().contains_key(*name))
 }
 
-/// Follows the forwarding header back from the peer, through our own proxies. Everything before those was written by
-/// the client.
+/// Follows the forwarding header back from the peer, through our own proxies. Returns the first address that is not one
+/// of them: earlier entries were written by the client.
 fn resolve_forwarded(peer: IpAddr, headers: &HeaderMap, proxies: &[Network]) -> IpAddr {
     let ours = |address: IpAddr| proxies.iter().any(|network| network.contains(address));
     let mut seen = peer;
@@ -108,7 +108,7 @@ fn resolve_forwarded(peer: IpAddr, headers: &HeaderMap, proxies: &[Network]) -> 
     seen
 }
 
-/// Some proxies write the port too.
+/// Parses an address of a forwarding header. Some proxies add a port or brackets.
 fn parse(text: &str) -> Option<IpAddr> {
     let bare = text.parse::<IpAddr>().ok();
     let with_port = || text.parse::<SocketAddr>().ok().map(|address| address.ip());
@@ -152,7 +152,7 @@ mod tests {
         };
         assert_eq!(seen("203.0.113.9", "198.51.100.1"), "203.0.113.9");
         assert_eq!(seen("10.0.0.1", "198.51.100.1"), "198.51.100.1");
-        // The client wrote the first itself; our outer proxy saw the second.
+        // The client wrote the first address itself; our outer proxy saw the second.
         assert_eq!(seen("10.0.0.1", "192.0.2.7, 198.51.100.1, 10.0.0.2"), "198.51.100.1");
         assert_eq!(seen("10.0.0.1", "nonsense"), "10.0.0.1");
         assert_eq!(seen("10.0.0.1", "198.51.100.1:4711"), "198.51.100.1");

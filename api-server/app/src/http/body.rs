@@ -75,7 +75,7 @@ fn check_type(headers: &HeaderMap) -> Result<(), Problem> {
     }
 }
 
-/// The whole body, if it is at most `max` bytes.
+/// Reads the whole body, and fails if it has more than `max` bytes.
 pub async fn read(body: Body, max: usize) -> Result<Bytes, Problem> {
     let mut stream = body.into_data_stream();
     let mut bytes = BytesMut::new();
@@ -121,7 +121,8 @@ type Deserializer<'a, 'de> = serde_path_to_error::Deserializer<
 >;
 type OnUnknown<'a> = &'a mut dyn FnMut(serde_ignored::Path<'_>);
 
-/// Compiled once for each kind of body, so all that doesn't need `T` belongs in [`check`].
+/// Checks and deserializes a body. It is compiled once for each `T`, so all code that doesn't need `T` belongs in
+/// [`check`].
 fn parse<T: DeserializeOwned>(
     bytes: &[u8],
     cards: Cards,
@@ -135,8 +136,8 @@ fn parse<T: DeserializeOwned>(
     Ok(value.expect("a body only passes the checks if it was deserialized"))
 }
 
-/// Checks the body before and after `deserialize` reads it. `request` is only looked up in the OpenAPI document for
-/// errors and unknown fields.
+/// Checks the body before and after `deserialize` reads it. The schema of `request` is only looked up in the OpenAPI
+/// document if there is an error or an unknown field.
 fn check(
     bytes: &[u8],
     cards: Cards,

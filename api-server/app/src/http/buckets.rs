@@ -1,5 +1,5 @@
-//! Token buckets by key, in bounded memory. A bucket is one number: the time at which it will be full
-//! again. Time is an argument.
+//! Token buckets by key, in bounded memory. A bucket is one number: the time at which it will be full again. Callers
+//! pass the current time; this module reads no clock.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -35,12 +35,12 @@ pub(crate) struct Taken {
     pub(crate) left: u64,
     /// Seconds until the bucket is full again.
     pub(crate) full_in_s: u64,
-    /// Seconds to wait, if there was nothing to take.
+    /// Seconds to wait, if the bucket was empty and the request is refused.
     pub(crate) wait_s: Option<u64>,
 }
 
-/// At most two generations of keys. A bucket that is used moves to the young generation. When that is full, the old
-/// one is evicted. So a bucket is only forgotten, and full again, after many others were used.
+/// Token buckets in two generations. A bucket that is used moves to the young generation. When the young generation is
+/// full, it replaces the old one. So a bucket is only forgotten, and full again, after many others were used.
 #[derive(Debug)]
 pub(crate) struct Buckets<K> {
     young: HashMap<K, u64>,
@@ -75,7 +75,7 @@ impl<K: Eq + Hash> Buckets<K> {
         }
     }
 
-    /// Undoes a request that was taken.
+    /// Puts back the token that `take` used for a request.
     pub(crate) fn refund(&mut self, key: &K, quota: Quota) {
         if let Some(full_us) = self.young.get_mut(key) {
             *full_us = full_us.saturating_sub(quota.cost_us());

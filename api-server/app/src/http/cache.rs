@@ -1,4 +1,5 @@
-//! HTTP caching between server and browser: an entity tag for each reply, and how long it is valid without asking.
+//! HTTP caching between server and browser: an entity tag for each reply, and how long the reply may be used without
+//! revalidation.
 
 use axum::body::Body;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
@@ -8,11 +9,11 @@ use sha2::{Digest as _, Sha256};
 /// How long a reply may be cached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CachePolicy {
-    /// Lists and details: places that are left may be wrong by seconds, as they are on any screen.
+    /// For lists and details: the number of places left may be a few seconds old, as on any screen.
     Seconds,
     /// Replies that hardly ever change.
     Minutes,
-    /// Replies that are named by their content.
+    /// Replies whose URL is derived from their content, so that they never change.
     Forever,
     /// Only for this caller, who has to revalidate the reply each time.
     Private,
@@ -53,7 +54,7 @@ pub fn matches_etag(request: &HeaderMap, tag: &str) -> bool {
     })
 }
 
-/// Makes `response` cacheable, with this entity tag, or without a body if the caller has it already.
+/// Adds the cache headers and the entity tag to `response`. Turns it into a 304 if the caller has this version.
 pub fn apply(
     request: &HeaderMap,
     mut response: Response,

@@ -40,7 +40,7 @@ impl Caller {
         Self { order: Some(booking), ..Self::guest(user) }
     }
 
-    /// Somebody without an account.
+    /// Returns a caller without an account.
     pub fn guest(user: UserId) -> Self {
         Self {
             subject: user.to_string(),
@@ -95,8 +95,8 @@ impl Caller {
         }
     }
 
-    /// Returns the principal for a request. If `sells`, it is a seller: it has the cluster's rights, and the user is
-    /// recorded.
+    /// Returns the principal for a command to the cluster. If `sells`, the principal is a seller, which has the
+    /// cluster's rights but still records the user.
     pub fn principal(&self, sells: bool) -> Principal {
         if sells { Principal::seller(self.user) } else { self.user.into() }
     }

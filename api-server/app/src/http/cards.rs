@@ -1,9 +1,9 @@
 //! Detects card numbers, which must never reach the server. Input that looks like one is refused before it is parsed.
 
-/// Digits of a card number.
+/// Smallest and largest number of digits in a card number.
 const DIGITS_MIN: usize = 13;
 const DIGITS_MAX: usize = 19;
-/// Digits between two spaces or hyphens of a card number. The parts of a UUID have more.
+/// Most digits between two spaces or hyphens of a card number. The parts of a UUID have more.
 const GROUP_DIGITS_MAX: usize = 6;
 
 /// True if `text` has a card number in it: 13 to 19 digits, perhaps in groups with single spaces or hyphens between,
@@ -37,8 +37,8 @@ pub fn contains_card_number(text: &str) -> bool {
     false
 }
 
-/// True if a card number could be written like this. One UUID in 17,000 has a run of digits that passes
-/// Luhn's check, and a request can have a thousand of them.
+/// True if the digits are ungrouped, or in groups as short as a card number's. This excludes UUIDs. One UUID in 17,000
+/// has a run of digits that passes Luhn's check, and a request can have a thousand of them.
 fn is_grouped(written: &[u8]) -> bool {
     let mut groups = written.split(|byte| !byte.is_ascii_digit());
     written.iter().all(u8::is_ascii_digit) || groups.all(|group| group.len() <= GROUP_DIGITS_MAX)
@@ -62,7 +62,8 @@ pub fn in_form(fields: &[(String, String)]) -> bool {
     fields.iter().any(|(_, value)| contains_card_number(value))
 }
 
-/// No card number begins with 0. Phone numbers that are dialled abroad do.
+/// True if the digits have a card number's length and checksum. A leading 0 is excluded: no card number has one, but
+/// international phone numbers do.
 fn is_valid_number(digits: &[u8]) -> bool {
     (DIGITS_MIN..=DIGITS_MAX).contains(&digits.len())
         && digits.first().is_some_and(|&digit| digit != 0)

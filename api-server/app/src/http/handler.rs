@@ -12,7 +12,8 @@ use futures_util::future::BoxFuture;
 /// Axum boxes the future of every handler function, so erasing the handler's type allocates nothing more.
 type Answer = BoxFuture<'static, Response>;
 
-/// A reference, since axum clones the handler for each request, and all threads would contend for an `Arc`.
+/// A type-erased handler. It is a plain reference, since axum clones the handler for each request, and all threads
+/// would contend for an `Arc`.
 #[derive(Clone)]
 struct Erased<S: 'static>(&'static (dyn Fn(Request, S) -> Answer + Sync));
 

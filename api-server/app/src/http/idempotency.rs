@@ -1,9 +1,9 @@
 //! `Idempotency-Key`: requests with the same key and body are one request, which takes effect once (P4).
 //!
 //! Repeats are recognised elsewhere: the cluster remembers holds by the key that is made here, the ids of new things
-//! are derived from it, the provider stores the key of a payment, and the change feeds know the rest
-//! (`caches::idempotency`). This module only detects a key that is reused with another body on this server, for the
-//! cases that those miss.
+//! are derived from it, the provider stores the key of a payment, and the change feeds record the keys of all other
+//! requests (`caches::idempotency`). This module only detects a key that is reused with another body on this server, in
+//! the cases that those mechanisms miss.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Mutex, PoisonError};
@@ -15,7 +15,7 @@ use rowlock_proto::RequestKey;
 use sha2::{Digest, Sha256};
 
 const KEY_CHARS_MAX: usize = 255;
-/// Requests whose bodies are remembered here.
+/// Number of requests whose body hashes this server remembers.
 const REMEMBERED_MAX: usize = 65_536;
 
 /// The header's value, if it was sent.
@@ -52,7 +52,7 @@ impl Request {
         RequestKey(self.number(0))
     }
 
-    /// Returns the identity of this request with this body: another body has another key.
+    /// Returns an identity that also depends on the body's hash, so that a different body gives a different key.
     #[must_use]
     pub fn with_body(&self, body: &[u8; 32]) -> Self {
         let digest = Sha256::new().chain_update(self.digest).chain_update(body).finalize().into();
@@ -71,13 +71,13 @@ impl Request {
         self.with_body(&digest).bytes(2)
     }
 
-    /// Returns bytes for a secret that outlasts the servers' keys. A thief of those keys can't derive them without the
-    /// Idempotency-Key, which is stored nowhere.
+    /// Returns bytes for a secret that outlasts the servers' keys. A thief of those keys can't derive the bytes without
+    /// the Idempotency-Key, which is stored nowhere.
     pub fn seed(&self) -> [u8; 32] {
         Sha256::new().chain_update(self.digest).chain_update(b"seed").finalize().into()
     }
 
-    /// Returns sixteen bytes that only this request has.
+    /// Derives sixteen bytes that are unique to this request and `purpose`.
     pub fn bytes(&self, purpose: u8) -> [u8; 16] {
         self.number(purpose).to_be_bytes()
     }
@@ -100,7 +100,7 @@ fn digest(parts: &[&str]) -> [u8; 32] {
     hash.finalize().into()
 }
 
-/// Bodies of the latest requests by key.
+/// The body hashes of the latest requests, by idempotency key.
 #[derive(Debug, Default)]
 pub struct RecentRequests(Mutex<Remembered>);
 

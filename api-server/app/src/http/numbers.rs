@@ -1,5 +1,5 @@
-//! Whole numbers with a zero fraction, as some programs write all their numbers: `2.0` equals `2` in JSON Schema, and
-//! so it does here.
+//! Accepts whole numbers with a zero fraction. Some programs write all numbers that way, and JSON Schema treats `2.0`
+//! as equal to `2`.
 
 use std::borrow::Cow;
 

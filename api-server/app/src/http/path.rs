@@ -1,5 +1,5 @@
-//! Paths of the API: their common beginning, and the parameters of a route. An unreadable parameter is a problem like
-//! any other.
+//! Paths of the API: their common prefix, and the parameters of a route. An unreadable parameter is answered with a
+//! problem document, like any other error.
 
 use api_base::problem::Problem;
 use axum::extract::FromRequestParts;

@@ -1,8 +1,8 @@
 //! Rate limits: by user, by address, and for guesses at passwords by route and by account. Replies say what is left,
 //! in the fields of draft-ietf-httpapi-ratelimit-headers.
 //!
-//! A request takes from all buckets that apply to it, and is refused if one of them is empty. Servers count
-//! separately: with N of them a caller has up to N times as much.
+//! A request takes from all buckets that apply to it, and is refused if one of them is empty. Servers count separately:
+//! with N servers a caller gets up to N times the quota.
 
 use std::sync::{Arc, Mutex, Once, PoisonError};
 use std::time::{Duration, Instant};
@@ -23,7 +23,7 @@ use super::path::BASE;
 
 pub(crate) const RATE_LIMIT: HeaderName = HeaderName::from_static("ratelimit");
 pub(crate) const RATE_LIMIT_POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
-/// Buckets of one generation; two are kept. About ten megabytes in all.
+/// Number of buckets in one generation. Two generations are kept, which take about ten megabytes.
 const BUCKETS_MAX: usize = 100_000;
 /// Route of signed webhooks, which have no limit: the provider sends many from one address, and is known by its
 /// signature.
@@ -31,18 +31,18 @@ const SIGNED_WEBHOOK_ROUTE: &str = "/webhooks/stripe";
 /// Route of unsigned webhooks, with which anybody can cause a call to a provider.
 const UNSIGNED_WEBHOOK_ROUTE: &str = "/webhooks/paypal";
 
-/// A quota by name. Each has buckets of its own.
+/// A named rate limit. Each policy has its own quota and its own buckets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Policy {
-    /// One user.
+    /// Requests of one user.
     User,
-    /// One user's requests from doors. All phones of an event's helpers may share one key, and so one user.
+    /// One user's requests to the door routes. All phones of an event's door staff may share one key, and so one user.
     Door,
-    /// One address, all users behind it together.
+    /// Authenticated requests from one address, of all users behind it together.
     Address,
     /// Requests from one address without a token.
     Anonymous,
-    /// Signing in from one address, and into one account.
+    /// Sign-in attempts from one address; `SignInAccount` counts those for one account.
     SignIn,
     SignInAccount,
     /// Codes that are entered for one account.
@@ -53,15 +53,15 @@ pub enum Policy {
     WrongCode,
     /// New accounts from one address.
     Register,
-    /// Holds, and codes for them, without an account: from one address, and with one email address.
+    /// Guests' holds and promotion codes from one address; `GuestAccount` counts them by email address.
     Guest,
     GuestAccount,
-    /// Emails and SMS codes: requested from one address, and sent to one account or phone number.
+    /// Emails and SMS codes requested from one address; `MailAccount` counts those to one account or phone number.
     Mail,
     MailAccount,
     /// Emails that alert one account to changes.
     ChangeAccount,
-    /// API keys that one address sends.
+    /// Lookups of API keys and booking tokens from one address.
     Key,
     /// Unsigned webhooks from one address.
     ProviderWebhook,
@@ -93,7 +93,7 @@ impl Policy {
 
     const fn quota(self) -> Quota {
         match self {
-            // The same as in the reference design.
+            // This quota is taken from the reference design.
             Self::User | Self::Anonymous => Quota::new(100, 60),
             // All users in a school or an office may share one address, as all phones at the doors may.
             Self::Address | Self::Door | Self::Key => Quota::new(1_000, 60),
@@ -175,7 +175,7 @@ impl Client {
 #[derive(Debug)]
 pub struct Limiter {
     started: Instant,
-    /// Trusted proxies. `None`: only accounts have limits, not users and addresses.
+    /// Trusted proxies. With `None`, only the limits per account apply, not those per user and address.
     proxies: Option<Vec<Network>>,
     untrusted_proxy_warning: Once,
     buckets: Mutex<Buckets<(Policy, Client)>>,
@@ -255,15 +255,15 @@ pub fn refund(limiter: &Limiter, policy: Policy, account: &str) {
     buckets.refund(&(policy, Client::account(account)), policy.quota());
 }
 
-/// Does `work` with an access or promotion code that `user` has entered. Users who have entered too many unknown codes
-/// have to wait: codes are words that people can remember, and so can be guessed.
+/// Runs `work`, which uses an access or promotion code that `user` has entered. Users who have entered too many unknown
+/// codes have to wait: codes are words that people can remember, and so can be guessed.
 pub async fn limit_code_guesses<T>(
     limiter: &Limiter,
     user: UserId,
     work: impl Future<Output = Result<T, Problem>>,
 ) -> Result<T, Problem> {
     let (policy, client) = (Policy::WrongCode, Client::User(user));
-    // Taken before the answer is known: otherwise a thousand concurrent guesses would all be allowed.
+    // The guess is counted before its result is known: otherwise a thousand concurrent guesses would all be allowed.
     if let Some(wait_s) = limiter.take(policy, client.clone()).wait_s {
         return Err(refusal(policy, wait_s));
     }
@@ -321,7 +321,7 @@ pub async fn layer(State(limiter): State<Arc<Limiter>>, request: Request, next: 
     response
 }
 
-/// `RateLimit-Policy: "user";q=100;w=60` and `RateLimit: "user";r=99;t=1`.
+/// Sets the rate limit headers, such as `RateLimit-Policy: "user";q=100;w=60` and `RateLimit: "user";r=99;t=1`.
 fn set_headers(headers: &mut HeaderMap, taken: &[(Policy, Taken)]) {
     let policies: Vec<_> = taken
         .iter()

@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::cache::{self, CachePolicy};
 use super::path::BASE;
 
-/// `value` as JSON.
+/// Returns a response with `value` as its JSON body.
 pub fn json(status: StatusCode, value: &impl Serialize) -> Response {
     match serde_json::to_vec(value) {
         Ok(text) => json_response(status, text),
@@ -48,12 +48,12 @@ pub fn json_at(status: StatusCode, position: Position, value: &impl Serialize) -
     with_position(json(status, value), position)
 }
 
-/// Returns finished JSON, with the headers for its position in the shard's history.
+/// Returns JSON that is already serialised, with the headers for its position in the shard's history.
 pub fn raw_json_at(position: Position, text: Bytes) -> Response {
     with_position(json_response(StatusCode::OK, text), position)
 }
 
-/// Returns the JSON of a thing that was just created, with its address at `path` of the API.
+/// Returns a 201 with the new resource as JSON, and `path` under the API's base as its `Location`.
 pub fn created(position: Position, value: &impl Serialize, path: &str) -> Response {
     let mut response = json_at(StatusCode::CREATED, position, value);
     if let Ok(location) = HeaderValue::from_str(&format!("{BASE}{path}")) {

@@ -12,7 +12,7 @@ pub(super) enum Found {
     CardNumber,
 }
 
-/// The places of a body in which card numbers are looked for.
+/// How strictly the strings of a body are searched for card numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cards {
     /// Card numbers anywhere in a string.
@@ -62,7 +62,7 @@ pub(super) fn scan(text: &str, cards: Cards) -> Result<(), Found> {
     Ok(())
 }
 
-/// Index of the quote that ends the string, or of the text's end.
+/// Returns the index of the quote that ends the string, or of the text's end.
 fn end_of_string(bytes: &[u8], mut at: usize) -> usize {
     while at < bytes.len() {
         match bytes[at] {

@@ -1,4 +1,4 @@
-//! Permissions of programs with keys: each route needs a scope, or can't be called with a key at all.
+//! Permissions of API keys: each route needs a scope, or can't be called with a key at all.
 //!
 //! Routes that are missing here are for people only, so that forgetting one opens nothing to programs.
 
@@ -47,7 +47,7 @@ pub(crate) enum Requirement {
     /// The route is public, or only says who the caller is.
     Nothing,
     Scope(Scope),
-    /// Accounts are for people only, not for programs.
+    /// The route refuses all API keys, as the account routes do.
     Person,
 }
 
@@ -132,18 +132,18 @@ mod tests {
             "/bookings/{bookingId}/payment",
             "/bookings/{bookingId}/refund",
             "/tickets/{ticketId}/transfer",
-            // An offer that was paid is answered with its tickets.
+            // The response for a paid offer contains its tickets.
             "/events/{eventId}/waitlist/accept",
             "/events/{eventId}/cancel",
             "/organisations/{organisationId}/api-keys",
         ] {
             assert!(needs(Method::POST, route), "{route}");
         }
-        // The tickets are sent to the buyer.
+        // Changing the buyer changes who gets the tickets.
         for method in [Method::PUT, Method::DELETE] {
             assert!(needs(method, "/bookings/{bookingId}/buyer"));
         }
-        // There are thousands of holds, and they end by themselves.
+        // Holds need no session check: there are thousands of them, and they expire by themselves.
         for route in ["/bookings", "/events/{eventId}/queue/place", "/tickets/redeem"] {
             assert!(!needs(Method::POST, route), "{route}");
         }

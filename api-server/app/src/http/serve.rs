@@ -29,14 +29,14 @@ use super::slow_client::SlowClientTimeout;
 /// Default limit of concurrent connections.
 pub(crate) const CONNECTIONS_MAX: u32 = 10_000;
 
-/// Bounds of connections.
+/// Limits and timeouts of connections.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Connections at once.
+    /// Limit of concurrent connections.
     pub connections: u32,
     /// Timeout for a request's head, from its first byte or the end of the previous request.
     pub head_time: Duration,
-    /// Bytes of a request's head.
+    /// Size limit of a request's head, in bytes.
     pub head_bytes: usize,
     pub headers: usize,
     /// Time that running requests have to finish once the server is told to stop.
@@ -66,7 +66,7 @@ fn builder(limits: &Limits) -> http1::Builder {
     builder
 }
 
-/// Serves until `stop`, then drains.
+/// Serves until `stop`, then waits up to `drain_time` for running requests.
 pub async fn serve(listener: TcpListener, router: Router, limits: Limits, stop: CancellationToken) {
     let builder = Arc::new(builder(&limits));
     let connections_max = usize::try_from(limits.connections).unwrap_or(usize::MAX);

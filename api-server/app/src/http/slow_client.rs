@@ -9,8 +9,8 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
-/// Bytes that the peer has to read in each `time_max` while more wait. A phone on a bad network reads ten times as
-/// much; smaller answers fit into the kernel's buffer and never wait.
+/// Bytes that the peer has to read in each `time_max` while more data is waiting. A phone on a bad network reads ten
+/// times as much; smaller answers fit into the kernel's buffer and never wait.
 const WINDOW_BYTES_MIN: usize = 256 << 10;
 
 #[derive(Debug)]
@@ -120,7 +120,7 @@ mod tests {
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
         drop(lazy);
     }
-    /// Writes a mebibyte to a peer that reads so many bytes a second.
+    /// Writes a mebibyte to a peer that reads `bytes_a_second` bytes each second.
     async fn write_at(bytes_a_second: usize) -> io::Result<()> {
         let (stream, mut reader) = tokio::io::duplex(1_024);
         let mut stream = SlowClientTimeout::new(stream, Duration::from_secs(30));

@@ -1,4 +1,4 @@
-//! Tables for spreadsheets, as RFC 4180 writes them: a line of names, then one a row.
+//! CSV files as in RFC 4180: a header line, then one line per row.
 
 use api_base::problem::Problem;
 use api_base::query::Query;
@@ -10,7 +10,7 @@ use axum::response::Response;
 const FORMULAS: [char; 11] =
     ['=', '+', '-', '@', '\t', '\r', '\n', '\u{ff1d}', '\u{ff0b}', '\u{ff0d}', '\u{ff20}'];
 
-/// Separators that can be asked for.
+/// Separators that a request may choose.
 pub const SEPARATORS: [&str; 2] = [",", ";"];
 
 /// The dialect of a CSV file: one for programs, or one that Excel opens correctly.

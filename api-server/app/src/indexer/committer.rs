@@ -9,10 +9,10 @@ use crate::app::App;
 
 /// Interval between the beginnings of two commits. With the duration of a commit, it bounds the lag of searches.
 const COMMIT_INTERVAL: Duration = Duration::from_millis(200);
-/// The same while shards are being read for the first time: fewer and larger segments.
+/// The commit interval while shards are read for the first time. It is longer, to get fewer and larger segments.
 const COMMIT_INTERVAL_WHILE_LOADING: Duration = Duration::from_secs(3);
 
-/// Commits until `stop`, and once more then.
+/// Commits until `stop`, and then one last time.
 pub(crate) async fn run(app: App, stop: CancellationToken) {
     let mut is_merged = false;
     loop {
@@ -49,7 +49,7 @@ fn merge_segments(app: &App) {
     }
 }
 
-/// Returns false if nothing more can be committed.
+/// Commits the index. Returns false if that fails: the index then accepts no more commits.
 async fn commit(app: &App) -> bool {
     let index = app.clone();
     match tokio::task::spawn_blocking(move || index.index.commit()).await {

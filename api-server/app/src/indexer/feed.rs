@@ -1,8 +1,8 @@
 //! Keeps the index up to date: reads each shard once, then follows its changes.
 //!
-//! Most changes of seats are counted from the feed alone. After others (a changed event, a sale whose payment may have
-//! come after the hold expired), the event is read again, a few at a time. Duplicate deliveries are recognised by their
-//! revision.
+//! Most changes of seats are counted from the feed alone. After other changes (a changed event, a sale whose payment
+//! may have come after the hold expired), the event is read again, a few at a time. Duplicate deliveries are recognised
+//! by their revision.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,7 +23,7 @@ const PAGE_EVENTS: u32 = 200;
 const READ_BACK_MAX: u64 = 10_000;
 const READ_BACK_TIME_MAX: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(500);
-/// Interval at which events that were sold are read again, and the most at a time.
+/// Interval at which events with outdated counts are read again; `REFRESH_MAX` limits how many each time.
 const REFRESH_EVERY: Duration = Duration::from_secs(2);
 const REFRESH_MAX: usize = 20;
 
@@ -136,7 +136,7 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reco
                 }
                 app.idempotency_cache.advance_to(shard, seen);
                 for event in changed {
-                    // Seats may have changed hands in the same batch, before the event was known here.
+                    // Seats may have been held or sold in the same batch, before the index had the event.
                     let is_sold = pending.is_stale(event);
                     reload_event(app, event, &mut pending, ReloadReason::Changed).await;
                     if is_sold {
@@ -169,7 +169,7 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reco
     }
 }
 
-/// Applies a change to the index. Events in `changed` are read again at once, stale ones when there is time.
+/// Applies a change to the index. Events in `changed` are read again at once, stale ones at a later refresh.
 fn apply_change(
     app: &App,
     change: &Change,
@@ -279,9 +279,9 @@ fn seat_count(seats: &[u32]) -> u32 {
 /// Why an event is read again.
 #[derive(Clone, Copy)]
 enum ReloadReason {
-    /// Its data has changed.
+    /// The event's own data has changed.
     Changed,
-    /// Only its seats have changed hands.
+    /// Only the event's seat counts have changed.
     Counts,
 }
 

@@ -1,7 +1,7 @@
 //! The loops that keep the search index in step with the shards: `feed` follows each shard, and `committer` commits in
 //! batches. The feed also hands each change to the server's caches and broadcasters, and to the reconciler.
 //!
-//! Invariant: a position on disk is never past a change that no document has (`pending`).
+//! Invariant: the feed position stored on disk never passes a change that the stored documents lack (`pending`).
 
 mod committer;
 mod feed;

@@ -1,9 +1,9 @@
 //! Events of a shard that have to be read again, and the revision up to which the index on disk can be trusted.
 //!
 //! Counts are kept in memory and change with every hold; the document on disk has the counts of the time when it was
-//! written. So the feed position that is stored with the documents is one before the oldest change of seats that no
-//! document has: from there on the feed delivers all missing changes, and duplicates are recognised by their revision.
-//! Events whose seats changed are written again bit by bit, so that the position advances.
+//! written. So the feed position that is stored with the documents is the revision just before the oldest change of
+//! seats that the documents lack: from there on the feed delivers all missing changes, and duplicates are recognised by
+//! their revision. Events whose seats changed are written again a few at a time, so that the position advances.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use rowlock_client::types::EventId;
 
 #[derive(Debug, Default)]
 pub(crate) struct Pending {
-    /// Events whose counts can't be kept by the feed alone.
+    /// Events whose counts can't be derived from the feed alone.
     stale: BTreeSet<EventId>,
     /// For each event, the revision of the first change that its document lacks; not used by an index in memory.
     unwritten: BTreeMap<EventId, u64>,
@@ -39,7 +39,8 @@ impl Pending {
         self.stale.contains(&event)
     }
 
-    /// Returns up to `most` events to read next: those that may be wrong before those that are not written.
+    /// Returns up to `count_max` events to read next: first the stale ones, then those with the oldest unwritten
+    /// change.
     pub(crate) fn next_batch(&self, count_max: usize) -> Vec<EventId> {
         let mut next: Vec<EventId> = self.stale.iter().copied().take(count_max).collect();
         let mut oldest: Vec<_> =
@@ -55,7 +56,7 @@ impl Pending {
         self.unwritten.remove(&event);
     }
 
-    /// Returns the revision up to which documents have every change, if all up to `revision` were seen.
+    /// Returns the revision up to which documents have every change, given that the feed was read up to `revision`.
     pub(crate) fn position(&self, revision: u64) -> u64 {
         self.unwritten.values().min().map_or(revision, |oldest| oldest.saturating_sub(1))
     }

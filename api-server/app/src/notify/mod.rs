@@ -50,9 +50,9 @@ use crate::{bill, find, receipts};
 
 /// Lease of a consumer: the other servers take over from a dead process after this time.
 const LEASE: Duration = Duration::from_secs(20);
-/// Limit of changes that may be repeated after a server dies.
+/// Limit of changes per batch, and so of those that are handled twice after a server dies.
 const STEP_MAX: usize = 64;
-/// Bookings of an event that are notified in one page.
+/// Page size for reading the bookings of a rescheduled event.
 const PAGE_BOOKINGS: u32 = 256;
 /// Limit of notifications that are sent at once.
 const CONCURRENCY_MAX: usize = 16;
@@ -89,8 +89,8 @@ pub struct Notifier {
     sent: Arc<Mutex<SentKeys>>,
 }
 
-/// Deduplication keys of sent notifications. A batch is delivered again after a failure, and some sales are two
-/// changes.
+/// Deduplication keys of sent notifications. A batch is delivered again after a failure, and a sale of both seats and
+/// area places appears as two changes.
 #[derive(Debug, Default)]
 struct SentKeys {
     current: BTreeSet<String>,
@@ -118,7 +118,7 @@ impl Notifier {
         sent_keys.current.contains(name) || sent_keys.previous.contains(name)
     }
 
-    /// Notifies the recipients of a booking's trigger. `Ok`: nothing is left to do for it.
+    /// Notifies the recipients of a booking's trigger. `Ok` means that the trigger needs no retry.
     async fn notify(&self, id: BookingId, trigger: Trigger) -> Result<(), Error> {
         let Some(booking) = if_exists(self.app.inventory.booking(id).await)? else { return Ok(()) };
         let event = if_exists(self.app.inventory.event(booking.event).await)?;
@@ -141,11 +141,11 @@ impl Notifier {
                 continue;
             }
             let public_url = &self.app.public_url;
-            // A booking from the desk belongs to the clerk, but its tickets to the buyer.
+            // A booking sold at the desk belongs to the clerk, but its tickets go to the buyer.
             let is_buyer = recipient == booking.user;
             let buyer = orders::buyer_email(booking).filter(|_| is_buyer);
             let order = buyer.and_then(|_| orders::link(&self.app, booking));
-            // The page behind a secret link has the receipts.
+            // Guests get no receipt links: the page behind their secret link lists the receipts.
             let receipts = match &order {
                 Some(_) => Vec::new(),
                 None => receipts::subjects(&self.app, booking, event),
@@ -278,7 +278,7 @@ async fn throttle(began: Instant) {
     tokio::time::sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
 }
 
-/// Returns what was found, or `None` if it no longer exists.
+/// Returns the value of a read, or `None` if the cluster no longer has it.
 fn if_exists<T>(found: Result<rowlock_client::Answered<T>, Error>) -> Result<Option<T>, Error> {
     match found {
         Ok(found) => Ok(Some(found.value)),
@@ -343,7 +343,7 @@ pub async fn send_approved_tickets(app: &App, booking: BookingId) -> Result<(), 
     Notifier::new(app.clone(), Transport::Email).notify(booking, Trigger::Sold).await
 }
 
-/// Starts one loop for each shard and transport. Each returns its lease once it is told to stop.
+/// Starts one loop for each shard and transport. Each loop releases its lease once it is told to stop.
 pub fn start(app: &App, transports: &[Transport], stop: &CancellationToken) -> JoinSet<()> {
     let mut loops = JoinSet::new();
     // Identifies this run of this process.

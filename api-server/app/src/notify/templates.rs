@@ -53,7 +53,7 @@ impl Notification<'_> {
         })
     }
 
-    /// Returns the link to more information. No two SMS messages to one number have the same.
+    /// Returns the link to more information. No two SMS messages to one number have the same link.
     fn link(&self) -> String {
         let base = self.public_url;
         let ticket =
@@ -82,7 +82,7 @@ impl Notification<'_> {
         }
     }
 
-    /// Link to the receipt or credit note for the money in this email. Empty: there is none.
+    /// Returns the link to the receipt or credit note that this email is about; empty if there is none.
     fn receipt_link(&self) -> String {
         let (name, expected) = match self.trigger {
             Trigger::Sold => (t!("Your receipt:"), Some(Subject::Sale)),
@@ -101,7 +101,7 @@ impl Notification<'_> {
         format!("\n{name}\n{base}/bookings/{booking}/{}\n", subject.pdf_path())
     }
 
-    /// True if the email names the booking's total, and so everything that adds up to it.
+    /// True if the email names the booking's total, and so has to list the prices and fees that add up to it.
     fn has_bill(&self) -> bool {
         match self.trigger {
             Trigger::Sold | Trigger::Offered | Trigger::TooLate => true,
@@ -269,7 +269,7 @@ impl Notification<'_> {
     }
 }
 
-/// Writes to a user who may not have the places that they waited for.
+/// Writes the email to a user who was skipped on a waitlist because they reached the purchase limit.
 pub(super) fn passed_over(skipped: PassedOver, event: &Event, to: &str, public_url: &str) -> Email {
     let spec = &event.spec;
     let (name, venue, city, id) = (&spec.name, &spec.venue_name, &spec.city, event.id);

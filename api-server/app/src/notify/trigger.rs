@@ -1,4 +1,5 @@
-//! Notification triggers: selects the changes that users are notified of, and checks that they still apply. Pure.
+//! Notification triggers: selects the changes that users are notified of, and checks that they still apply. This module
+//! does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,13 +14,13 @@ use rowlock_client::waitlist::WaitlistChange;
 /// Reason for a notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Trigger {
-    /// They have tickets.
+    /// The booking was sold, so the user has tickets.
     Sold,
     /// Places became free, and are held for the user.
     Offered,
     /// A ticket was transferred to the user.
     Received { place: u32, version: u32 },
-    /// Places were returned, all because of the event or some for another reason, and `amount` is owed.
+    /// Places were returned, because the event was cancelled or for another reason, and `amount` is owed.
     Refunded { refund: u32, amount: u64 },
     /// A refund that was owed is paid.
     PaidBack { refund: u32 },
@@ -32,9 +33,9 @@ pub(super) enum Trigger {
 /// Move of an event to another date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Reschedule {
-    /// Revision of the change: the same dates may come again.
+    /// Revision of the change. It tells two moves between the same dates apart.
     pub(super) revision: u64,
-    /// Time of the change: later buyers have read of the new date.
+    /// Time of the change. Later buyers saw the new date, and are not notified.
     pub(super) at_ms: u64,
     pub(super) from_ms: u64,
     pub(super) to_ms: u64,

@@ -41,14 +41,14 @@ impl Attempt {
     }
 }
 
-/// Outcome of an attempt, and the booking as the last answer showed it.
+/// Outcome of an attempt, and the booking from the cluster's last answer.
 #[derive(Debug)]
 pub(crate) struct Ended {
     pub(crate) outcome: Outcome,
     pub(crate) booking: Option<Answered<Booking>>,
 }
 
-/// Carries out steps from `step` on until there are no more.
+/// Carries out the saga's steps, beginning with `step`, until the saga ends.
 pub(crate) async fn drive(app: &App, attempt: &Attempt, mut step: Step) -> Ended {
     let mut booking = None;
     loop {

@@ -2,8 +2,8 @@
 //!
 //! Owns: the loop that carries steps out (`drive`), requests to pay ([`pay`]), refunds that bookings owe ([`refunds`]),
 //! payments that other servers left unfinished ([`reconcile`]), and webhooks from providers ([`provider_webhooks`]).
-//! Must not: decide anything by this machine's clock, except when to check again, and that a customer took too long to
-//! authenticate. The invariants of P6 are listed in `api_payments`.
+//! Must not: use this machine's clock for any decision, except for when to check a payment again and whether a customer
+//! took too long to authenticate. The invariants of P6 are listed in `api_payments`.
 
 mod drive;
 pub mod pay;

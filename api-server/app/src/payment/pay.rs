@@ -29,7 +29,7 @@ const JOIN_PAUSE_MAX: Duration = Duration::from_millis(250);
 /// Interval at which a waiting request polls the provider.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Reasons of attempts that ended without a refusal: another attempt may begin.
+/// Failure reasons that mean an attempt was interrupted, not declined, so that another attempt may begin.
 const INTERRUPTED: [&str; 3] = [ABANDONED, CANCELED, OVERTAKEN];
 
 /// A customer's request to pay.
@@ -38,7 +38,7 @@ pub struct Payment {
     pub booking: BookingId,
     pub user: UserId,
     pub method: String,
-    /// `None`: whatever the booking costs.
+    /// The amount that the customer expects to pay; `None` accepts the booking's total unchecked.
     pub amount: Option<Decimal>,
     pub request: Request,
     pub fingerprint: [u8; 32],
@@ -86,7 +86,7 @@ pub async fn pay_inline(app: &App, payment: Payment) -> Result<Paid, Problem> {
     {
         return Err(declined(&reason, &found.value));
     }
-    // Checked before any money moves, but after repeated requests have got their earlier answer.
+    // Risk is checked before any money moves, but after repeated requests have got their earlier answer.
     risk_checks::before_payment(app, &found.value).await?;
     let deadline = Instant::now() + JOIN_TIME_MAX;
     let mut begin_key = key::request_key();
@@ -144,7 +144,7 @@ pub async fn pay_inline(app: &App, payment: Payment) -> Result<Paid, Problem> {
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::BookingExpired => {
                 return Err(expired(app));
             }
-            // The next read shows if it has begun; the same key finds the same attempt again.
+            // The next read shows whether the attempt has begun; the same key finds the same attempt again.
             Err(Error::Unknown) if Instant::now() < deadline => may_have_begun = true,
             Err(Error::Unavailable { .. }) if may_have_begun => return Err(Error::Unknown.into()),
             Err(error) => return Err(error.into()),
@@ -283,7 +283,7 @@ async fn poll_provider(app: &App, payment: &Payment, booking: &Booking) -> Progr
     }
 }
 
-/// The booking, if it is the user's own.
+/// Returns the booking, if it is the user's own.
 pub(crate) async fn own_booking(
     app: &App,
     id: BookingId,
@@ -305,7 +305,8 @@ async fn own_booking_in_payment(
     })
 }
 
-/// Checks the method, before the hold is changed, and before another method is given up for this one.
+/// Checks that the payment method is known and can charge the total. Runs before the hold is changed, and before an
+/// attempt with another method is cancelled.
 fn check_method(app: &App, method: &str, booking: &Booking) -> Result<(), Problem> {
     if !app.provider.knows_method(method) {
         return Err(Problem::new(
@@ -314,7 +315,7 @@ fn check_method(app: &App, method: &str, booking: &Booking) -> Result<(), Proble
         )
         .with("field", json!("paymentMethodId")));
     }
-    // The rest of a paid booking may cost an amount that the method could not charge.
+    // Paid bookings skip the amount check: after a refund, the remaining total may be one that the method can't charge.
     let is_unpaid = matches!(
         booking.state,
         BookingState::Held | BookingState::Paying | BookingState::Capturing

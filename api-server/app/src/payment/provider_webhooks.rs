@@ -79,7 +79,7 @@ fn is_paid(booking: &Booking) -> bool {
     }
 }
 
-/// An intent and its booking, if it is one of ours.
+/// Returns an intent and its booking; `None` if the intent is not one of ours.
 async fn find_intent(app: &App, id: &str) -> Result<Option<(Intent, Answered<Booking>)>, Problem> {
     let Some(intent) = if_found(with_timeout(app.provider.retrieve(id)).await)? else {
         return Ok(None);
@@ -87,7 +87,7 @@ async fn find_intent(app: &App, id: &str) -> Result<Option<(Intent, Answered<Boo
     let Ok(booking) = intent.booking.parse::<BookingId>() else { return Ok(None) };
     match app.inventory.booking(booking).await {
         Ok(found) => Ok(Some((intent, found))),
-        // The account is shared with another cluster.
+        // The booking is unknown here: another cluster uses the same provider account.
         Err(ClusterError::Refused(_)) => Ok(None),
         Err(error) => Err(error.into()),
     }
@@ -105,8 +105,8 @@ async fn handle_intent(app: &App, intent: Intent, found: Answered<Booking>) -> R
         return Ok(());
     }
     match intent.state {
-        // P6: no attempt of ours made this charge. It pays for the seats if the booking may still have them and they
-        // are free; otherwise it is refunded.
+        // P6: no attempt of ours made this charge. The charge pays for the seats if the booking may still have them and
+        // they are free; otherwise the charge is refunded.
         IntentState::Succeeded if !(is_attached && paid) => {
             tracing::error!(booking = %booking.id, intent = intent.id, "charged out of turn");
             let step = Step::Record { intent: intent.id };
@@ -156,7 +156,7 @@ async fn handle_dispute(app: &App, dispute: Dispute) -> Result<(), Problem> {
         match marked.await {
             Ok(_) => break,
             Err(ClusterError::Refused(refusal)) => match refusal.code {
-                // Recorded already, with another amount: it was reduced below.
+                // The chargeback is already recorded, with the reduced amount from the next match arm.
                 ErrorCode::IdempotencyKeyReused => break,
                 // A part was refunded before, so only the rest can be charged back.
                 ErrorCode::ChargebackTooMuch
@@ -189,14 +189,15 @@ async fn handle_dispute(app: &App, dispute: Dispute) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Refunds that were not made by this shop, and those that the provider could not carry out, need a person.
+/// Compares the provider's refunds with the booking's. Refunds that this shop did not make, and those that failed at
+/// the provider, are logged as errors for an operator.
 async fn handle_refunds(app: &App, intent: &Intent, booking: &Booking) -> Result<(), Problem> {
     let Some(summary) = if_found(with_timeout(app.provider.refund_summary(&intent.id)).await)?
     else {
         return Ok(());
     };
     let decided: u64 = match booking.state {
-        // Charged out of turn: all of it is refunded, and no booking records that.
+        // No attempt of this booking made the charge: all of it is refunded, and no booking records that.
         _ if booking.intent != intent.id => intent.amount,
         // Charged too late: all of it is refunded.
         BookingState::RefundDue => booking.total,

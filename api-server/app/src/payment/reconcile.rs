@@ -34,16 +34,16 @@ const ROUND_INTERVAL: Duration = Duration::from_secs(2);
 const STALE_AFTER: Duration = Duration::from_secs(30);
 /// Pause after a check that could not end a payment.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
-/// Pause after the provider has accepted a refund without paying it. The provider sends a webhook once it has.
+/// Pause after the provider has accepted a refund without paying it. The provider sends a webhook once it has paid.
 const PENDING_REFUND_RETRY_AFTER: Duration = Duration::from_secs(3_600);
 /// Longest time that a customer has to authenticate, measured by this server's clock from when it first saw the
 /// payment.
 const AUTHENTICATE_TIME_MAX: Duration = Duration::from_secs(3_600);
-/// Bookings that are settled in one round, and events that are searched.
+/// Limit of bookings that are settled in one round; `EVENTS_MAX` limits the events that are scanned.
 const SETTLED_MAX: usize = 50;
 const EVENTS_MAX: usize = 20;
 const PAGE_BOOKINGS: u32 = 500;
-/// Events of a shard that are checked in one round.
+/// Number of a shard's events that are checked in one round.
 const PAGE_EVENTS: u32 = 200;
 
 /// Open payments and refunds, shared with the loops that read the feeds.
@@ -54,16 +54,16 @@ pub struct Reconciler(Arc<Mutex<Backlog>>);
 struct Backlog {
     /// Open payments, and the time of the next check of each.
     payments: BTreeMap<BookingId, Instant>,
-    /// Payments that wait for their customer to authenticate, and the end of the time for that.
+    /// Payments that wait for their customer to authenticate, each with its deadline.
     authenticating: BTreeMap<BookingId, Instant>,
     /// Bookings that owe a refund.
     owing: BTreeSet<BookingId>,
     /// Bookings whose refunds the provider had all accepted when it was last asked. Nobody can do more about them now,
     /// so they raise no alert, but a refund may still fail.
     accepted: BTreeSet<BookingId>,
-    /// Events with bookings from before this server followed them.
+    /// Events to scan, since they have bookings that this server has not seen in the feed.
     events: VecDeque<EventId>,
-    /// Shards whose events still have to be checked, and the last event that was.
+    /// Shards whose events still have to be checked, each with the last event checked so far.
     shards: BTreeMap<ShardId, Option<EventId>>,
 }
 
@@ -72,8 +72,7 @@ impl Reconciler {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds an event to search, since some of its bookings are from before this server followed it, and may be in
-    /// payment.
+    /// Schedules a scan of an event: bookings from before this server followed the feed may be in payment.
     pub fn schedule_event_scan(&self, event: EventId) {
         let mut open = self.backlog();
         if !open.events.contains(&event) {
@@ -81,7 +80,7 @@ impl Reconciler {
         }
     }
 
-    /// Adds all events of a shard that had changes unseen by this server: any of them may owe money, or have open
+    /// Schedules a scan of a shard whose changes this server has missed: any of its events may owe money, or have open
     /// payments.
     pub(crate) fn schedule_shard_scan(&self, shard: ShardId) {
         self.backlog().shards.insert(shard, None);
@@ -170,7 +169,7 @@ impl Reconciler {
         left.is_zero() || *open.authenticating.entry(found.value.id).or_insert(now + left) <= now
     }
 
-    /// Like `schedule_check`, but an earlier check that is due already stays.
+    /// Like `schedule_check`, but keeps a check that is already scheduled for an earlier time.
     fn schedule_check_within(&self, booking: BookingId, after: Duration) {
         let at = Instant::now() + after;
         let mut open = self.backlog();
@@ -193,7 +192,7 @@ impl Reconciler {
         due.into_iter().take(SETTLED_MAX).map(|(_, booking)| booking).collect()
     }
 
-    /// Works until `stop`.
+    /// Runs reconciliation rounds until `stop`.
     pub async fn run(self, app: App, stop: CancellationToken) {
         supervise(app.clone(), "payments", move |again| {
             self.clone().work(app.clone(), stop.clone(), again).boxed()
@@ -228,7 +227,7 @@ impl Reconciler {
                     after
                 }
             };
-            // Unless the shard has to be searched from the start again.
+            // Continue after this page, unless a scan from the start was scheduled meanwhile.
             self.backlog().shards.entry(shard).or_insert(next);
         }
         for _ in 0..EVENTS_MAX {
@@ -326,7 +325,7 @@ async fn has_open_payments(app: &App, event: &Event) -> Result<bool, Error> {
     }
 }
 
-/// Brings one booking's payment as far as possible. Returns true if it has ended.
+/// Advances one booking's payment or refunds as far as possible. Returns true if nothing is left to do.
 pub async fn settle(
     app: &App,
     id: BookingId,

@@ -3,13 +3,13 @@
 //! The log decides a refund first; from then on it is owed, and is recorded in its booking until it is settled. The
 //! code handles these failures:
 //! - The server dies before the provider is asked: the reconciler finds the refund in the booking.
-//! - It dies before the refund is settled: it is asked for again under the same key, and the provider
+//! - The server dies before the refund is settled: the refund is requested again under the same key, and the provider
 //!   answers with the same refund.
-//! - Two servers pay at once: the same key, the same refund, and settling is idempotent.
-//! - A payment came when its seats were gone: `drive` gives all of it back, and the booking owes it until that
-//!   is in the log as well.
-//! - The provider accepts it and has no money to pay it with: it stays owed, and is asked about once an hour, or after
-//!   a webhook.
+//! - Two servers pay at once: both use the same key and get the same refund, and settling is idempotent.
+//! - A payment came when its seats were gone: `drive` refunds it in full, and the booking owes the refund until the log
+//!   records it.
+//! - The provider accepts a refund but lacks the funds: the refund stays owed, and is checked once an hour, or after a
+//!   webhook.
 //! - The provider doesn't respond, or refuses: the refund stays owed, raises an alert, and is retried.
 //! - Somebody has refunded manually, or the provider pays no fractions of this currency: `refund_plan` says how much is
 //!   asked for.
@@ -40,8 +40,8 @@ pub(crate) fn owes_refund(booking: &Booking) -> bool {
     booking.owes_late() || owed(booking).next().is_some()
 }
 
-/// Records in the log that the charge of `intent` was refunded, if its booking owes that. Returns false if the log may
-/// not have it.
+/// Records in the log that the charge of `intent` was refunded, if its booking owes that. Returns false if the record
+/// may not have been written.
 pub(crate) async fn settle_late(
     app: &App,
     booking: &Booking,
@@ -90,9 +90,9 @@ async fn request_refund(
     with_timeout(app.provider.refund(new)).await
 }
 
-/// True if a refund that the provider has not paid for a day may be settled in another way. Only the provider can say
-/// that it will never pay; without that answer the customer could get the money twice. Asked again, it may pay after
-/// all.
+/// Requests an owed refund again, and returns true if the provider refuses it. A refund that is unpaid for a day may be
+/// settled in another way only after such a refusal: otherwise the customer could get the money twice. This request may
+/// also make the provider pay after all.
 pub async fn is_refused(app: &App, booking: &Booking, number: u32) -> bool {
     let found = owed(booking).find(|(of, _)| *of == number);
     let Some((_, refund)) = found else { return false };

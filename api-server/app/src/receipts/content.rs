@@ -22,7 +22,7 @@ pub enum Subject {
     /// Payment at the desk for an exchange into more expensive places, by its number among the booking's payments
     /// there.
     Payment(u16),
-    /// By its number among the booking's refunds.
+    /// A refund, by its number among the booking's refunds.
     Refund(u16),
 }
 
@@ -107,9 +107,9 @@ pub struct Line {
 #[serde(default, rename_all = "camelCase")]
 pub struct Tax {
     pub name: String,
-    /// Thousandths of a percent.
+    /// The tax rate, in thousandths of a percent.
     pub rate: u32,
-    /// With the tax.
+    /// The amount including the tax.
     pub gross: i64,
     pub tax: i64,
 }
@@ -118,15 +118,15 @@ pub struct Tax {
 #[serde(default, rename_all = "camelCase")]
 pub struct Content {
     pub issued_ms: u64,
-    /// This and the next three fields are the event's.
+    /// The event's time zone. `event`, `date` and `venue` also describe the event.
     time_zone: String,
     pub event: String,
     pub date: String,
     pub venue: String,
-    /// Name, address and more, line by line.
+    /// The seller's name, address and other details, one entry per printed line.
     pub seller: Vec<String>,
     pub buyer: Vec<String>,
-    /// `BKG-…`
+    /// The booking's reference: `BKG-…`.
     pub booking: String,
     pub currency: String,
     pub lines: Vec<Line>,
@@ -134,14 +134,14 @@ pub struct Content {
     pub total: i64,
     /// Method and time of the payment.
     pub payment: String,
-    /// Paid in test mode.
+    /// True if the booking was paid in test mode.
     pub test: bool,
     /// Language of all texts. Older receipts have none, and are in English.
     pub language: String,
 }
 
 impl Content {
-    /// The day of issue where the event is: `2026-11-24`.
+    /// Returns the day of issue in the event's time zone, such as `2026-11-24`.
     pub fn day(&self) -> String {
         time::day(self.issued_ms, &self.time_zone)
     }
@@ -164,7 +164,7 @@ pub(super) struct Inputs<'a> {
 
 impl Inputs<'_> {
     /// Returns the content of a receipt that is `due`. `before` are the taxes on the receipts of all other payments of
-    /// the booking; `None`: several have no receipt yet.
+    /// the booking; it is `None` if several payments have no receipt yet.
     pub(super) fn content(&self, booking: &Booking, due: &Due, before: Option<&[Tax]>) -> Content {
         let (spec, amount) = (&self.event.spec, signed(due.amount));
         let language = self.language;
@@ -248,9 +248,8 @@ impl Inputs<'_> {
     }
 }
 
-/// Returns the taxes in an amount. The taxes of all payments together are those that the booking pays now and those
-/// that were refunded; without the taxes on other receipts, those of this payment are left. The list is empty if they
-/// are unknown.
+/// Returns the taxes contained in a payment or refund; empty if they are unknown. A payment's taxes are the booking's
+/// current taxes, plus the refunded ones, minus those on the receipts of its other payments (`before`).
 fn taxes(booking: &Booking, subject: Subject, amount: i64, before: Option<&[Tax]>) -> Vec<Tax> {
     let refunds = &booking.extras.refunds;
     let mut taxes: Vec<Tax> = Vec::new();
@@ -308,7 +307,8 @@ pub(super) async fn seller(app: &App, event: &Event) -> Result<(Vec<String>, Lan
     Ok((non_empty_lines(lines), language))
 }
 
-/// The buyer. A booking from the desk belongs to the clerk's account, so that is not theirs.
+/// Returns the buyer's name and email address. Empty for a sale at the desk, since that booking belongs to the clerk's
+/// account.
 pub(super) async fn buyer(app: &App, booking: &Booking) -> Result<Vec<String>, Problem> {
     if booking.extras.money.as_ref().is_some_and(|money| money.direct) {
         return Ok(Vec::new());

@@ -5,8 +5,8 @@
 //!                                            '--numbered--> the seller's shard --pdf.rs--> PDF
 //! ```
 //!
-//! A receipt is issued when the receipts of its booking are first requested. The client calls it a `Paper`. The code
-//! handles these failures:
+//! A receipt is issued when the receipts of its booking are first requested. The client crate calls a receipt a
+//! `Paper`. The code handles these failures:
 //! - The server dies between the two shards: the receipt is stored before it is numbered, so no number lacks a receipt,
 //!   and the next request completes it.
 //! - Two servers issue the same receipt, or a request comes again: the first one stays, and has one number.
@@ -34,7 +34,7 @@ use crate::{bill, find};
 #[derive(Debug)]
 pub struct Issued {
     pub subject: Subject,
-    /// `2026-00017`.
+    /// The receipt's number, such as `2026-00017`.
     pub number: String,
     /// Number of the receipt that a credit note is for.
     pub corrects: Option<String>,
@@ -57,7 +57,7 @@ fn has_seller(app: &App, event: &Event) -> bool {
     event.spec.organisation.is_some() || !app.seller.is_empty()
 }
 
-/// Payments and refunds of a booking that have a receipt.
+/// Returns the payments and refunds of a booking that get a receipt.
 pub fn subjects(app: &App, booking: &Booking, event: &Event) -> Vec<Subject> {
     let due = if has_seller(app, event) { content::due(booking) } else { Vec::new() };
     due.into_iter().map(|due| due.subject).collect()

@@ -5,8 +5,9 @@
 //! - They buy several times, for friends too: paid holds never give points.
 //! - A school, an office or a mobile network has one address for thousands: an address gives points only where hardly
 //!   anything that is held is paid for, and never enough to refuse: one bot must not shut out a whole dormitory.
-//! - The browser fills in the form and the card: paying within seconds gives a few points, and alone never enough.
-//! - Their email domain is on the list of throwaway services: that alone is never enough either.
+//! - The browser fills in the form and the card: paying within seconds gives a few points, never enough on their own to
+//!   refuse the order.
+//! - Their email domain is on the list of throwaway services: that alone never refuses an order either.
 //! - The parents pay for their grown children: up to three accounts may share a card.
 //! - One rule gives a false positive: with the limits that docs/FRAUD.md advises, no single rule refuses an order,
 //!   except twenty or more unpaid holds in an hour.
@@ -21,7 +22,7 @@ pub(crate) struct Signals {
     /// Holds from the same address that ended within the hour, by any user: unpaid and paid ones.
     pub(crate) address_unpaid: u32,
     pub(crate) address_paid: u32,
-    /// From the hold to the payment.
+    /// Time from the hold to the payment.
     pub(crate) paid_after_ms: Option<u64>,
     pub(crate) throwaway_email: bool,
     /// Accounts that paid with the same card within the hour.
@@ -32,7 +33,7 @@ pub(crate) struct Signals {
 
 pub struct Rule {
     pub name: &'static str,
-    /// For organisers.
+    /// Explanation of the rule, shown to organisers.
     pub description: &'static str,
     points: fn(&Signals) -> u32,
 }

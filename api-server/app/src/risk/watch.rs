@@ -2,8 +2,8 @@
 //!
 //! The record is only in memory, and is deleted after an hour. Addresses are stored as hashes with a random key that
 //! changes each hour and never leaves the process, so nobody can tell later who was where. Holds come from the change
-//! feeds, which every server reads; addresses come from this server's own requests. A frequent user soon reaches every
-//! server.
+//! feeds, which every server reads; addresses come from this server's own requests. Servers need not share addresses:
+//! behind a load balancer, a user with many requests soon reaches every server.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher as _, RandomState};
@@ -16,14 +16,14 @@ use tokio::time::Instant;
 use super::rules::Signals;
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
-/// Limit of entries of each kind; beyond it, the hour ends early.
+/// Limit of entries of each kind; when it is reached, the hour's record is reset early.
 const ENTRIES_MAX: usize = 1 << 19;
 
 #[derive(Debug)]
 struct Hour {
     began: Instant,
     key: RandomState,
-    /// Hash of the address that each user holds from.
+    /// Hash of the address from which each user last requested a hold.
     address_by_user: HashMap<UserId, u64>,
     /// Number of unpaid and of paid holds from each address.
     holds_by_address: HashMap<u64, (u32, u32)>,

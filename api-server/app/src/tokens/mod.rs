@@ -26,7 +26,7 @@ const ACCESS: Purpose = Purpose { typ: "at+jwt", audience: "rowlock-api", checks
 pub(crate) const TOKEN_CHARS_MAX: usize = 4_096;
 pub(crate) const SUBJECT_CHARS_MAX: usize = 255;
 pub const ACCESS_SECONDS: u64 = 60 * 60;
-/// PKCS #8 v1 around an Ed25519 seed.
+/// The PKCS #8 v1 header that precedes an Ed25519 seed.
 pub(crate) const PKCS8_HEAD: [u8; 16] = [
     0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20,
 ];
@@ -36,7 +36,7 @@ pub(crate) const PKCS8_HEAD: [u8; 16] = [
 pub struct Purpose {
     pub(crate) typ: &'static str,
     pub(crate) audience: &'static str,
-    /// True if this server decides when it has expired.
+    /// True if this server checks the token's expiry by its own clock.
     pub(crate) checks_expiry: bool,
 }
 
@@ -52,7 +52,7 @@ pub enum Role {
 }
 
 impl Role {
-    /// Reads a role that an API key can have. Founding an organisation takes a person.
+    /// Parses a role that an API key can have. `Founder` is excluded: only a person may found an organisation.
     pub fn parse(text: &str) -> Option<Self> {
         let all = [Self::Customer, Self::Organiser, Self::Door, Self::Admin];
         all.into_iter().find(|role| role.as_str() == text)
@@ -87,7 +87,7 @@ impl Claims {
         &self.sub
     }
 
-    /// Seconds since 1970.
+    /// Returns the time at which the token was issued, in seconds since 1970.
     pub(crate) const fn issued_s(&self) -> u64 {
         self.iat
     }
@@ -266,7 +266,7 @@ impl Tokens {
         }
     }
 
-    /// The public keys that tokens are checked with, as RFC 7517 and RFC 8037 write them.
+    /// Returns the public keys that verify tokens, as a JWK set (RFC 7517 and RFC 8037).
     pub fn jwks(&self) -> Value {
         let key = |it: &Verifier| signing_keys::jwk(&it.kid, &it.public);
         json!({"keys": self.verifiers.iter().map(key).collect::<Vec<_>>()})
@@ -283,7 +283,8 @@ impl Tokens {
         derive(&self.secret, purpose, parts)
     }
 
-    /// Returns true if `secret` was derived from `parts`, with any of the keys: links outlast the key that signs.
+    /// Returns true if `secret` was derived from `parts`, with any of the keys: links must stay valid after a key
+    /// rotation.
     pub(crate) fn is_derived_secret(
         &self,
         secret: &[u8; 32],

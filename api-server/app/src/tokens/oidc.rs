@@ -38,7 +38,7 @@ const ALGORITHMS: [Algorithm; 7] = [
 const LEEWAY_S: u64 = 30;
 /// Age at which the keys are fetched again, so that a withdrawn key is forgotten.
 const KEYS_AGE_MAX: Duration = Duration::from_secs(10 * 60);
-/// Shortest time between two fetches, so that tokens with unknown keys can't make us ask all the time.
+/// Shortest time between two fetches, so that tokens with unknown keys can't cause a flood of requests to the issuer.
 const FETCH_INTERVAL_MIN: Duration = Duration::from_secs(30);
 const KEYS_MAX: usize = 64;
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(4);
@@ -128,7 +128,7 @@ struct Subject {
 /// User of an outside issuer, as described by the token.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ExternalUser {
-    /// The issuer, and its name for the user.
+    /// The issuer's URL and the token's `sub`, joined by `#`.
     pub subject: String,
     pub profile: Profile,
 }
@@ -144,7 +144,7 @@ pub struct Profile {
 }
 
 impl Profile {
-    /// Reads the claims. Those of another type than the standard's count as missing: nothing depends on them.
+    /// Reads the claims. Claims of a non-standard type count as missing: nothing depends on them.
     fn of(claims: &Map<String, Value>) -> Self {
         let text = |name| claims.get(name).and_then(Value::as_str).map(str::to_owned);
         Self {
@@ -165,7 +165,7 @@ fn is_allowed_url(url: &str) -> bool {
         && url.bytes().all(|byte| byte.is_ascii_graphic() && !b"#\"\\".contains(&byte))
 }
 
-/// An issuer is named without a query. The address of its keys may have one.
+/// True for a valid issuer URL. Unlike the URL of the issuer's keys, it must have no query.
 fn is_issuer(url: &str) -> bool {
     is_allowed_url(url) && !url.contains('?')
 }
@@ -189,7 +189,7 @@ impl Issuers {
         Ok(Self { trusted: known.collect::<Result<_, _>>()?, audiences, documents })
     }
 
-    /// The user whose token this is.
+    /// Verifies a token of a trusted issuer, and returns its user.
     pub async fn verify(&self, token: &str) -> Result<ExternalUser, Invalid> {
         if token.len() > TOKEN_CHARS_MAX {
             return Err(Invalid::Forged);
@@ -228,7 +228,7 @@ impl Issuers {
         Ok(ExternalUser { subject, profile: Profile::of(&more) })
     }
 
-    /// The issuer's keys, asked for again if they are old or lack this one.
+    /// Returns the issuer's keys. Fetches them again if they are old or lack the key `kid`.
     async fn keys_with(&self, known: &Issuer, kid: &str) -> Arc<Keys> {
         let now = || Arc::clone(&known.keys.read().unwrap_or_else(PoisonError::into_inner));
         let good = |keys: &Keys| {
@@ -278,7 +278,7 @@ impl Issuers {
     }
 }
 
-/// A key that signs, of a kind that we know.
+/// Returns a JWK's id, algorithm and key; `None` unless it is a signing key of a supported kind.
 fn signing_key(jwk: &Jwk) -> Option<(String, (Option<Algorithm>, DecodingKey))> {
     let signs = jwk.common.public_key_use.as_ref().is_none_or(|of| *of == PublicKeyUse::Signature);
     let kid = Some(jwk.common.key_id.clone().unwrap_or_default()).filter(|_| signs)?;

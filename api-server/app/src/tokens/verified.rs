@@ -6,10 +6,10 @@ use std::sync::{Mutex, PoisonError};
 
 use sha2::{Digest as _, Sha256};
 
-/// Tokens of one generation; two are kept. About eight megabytes in all.
+/// Number of tokens in one generation. Two generations are kept, which take about eight megabytes.
 const GENERATION_MAX: usize = 50_000;
 
-/// Identifies a token that was shown for one purpose.
+/// Returns the cache key of a token that is presented for `purpose`.
 pub(crate) fn digest(purpose: &str, token: &str) -> [u8; 32] {
     Sha256::new().chain_update(purpose).chain_update([0]).chain_update(token).finalize().into()
 }

@@ -40,7 +40,7 @@ pub(super) fn provider(
     Ok(provider.with_sampler(share).with_resource(resource).build())
 }
 
-/// HTTP client of the exporter. The library's thread has no runtime, so calls are made on ours.
+/// HTTP client of the exporter. The library's thread has no runtime, so calls are made on the server's runtime.
 #[derive(Debug)]
 struct OtlpClient {
     outbound: Outbound,

@@ -3,7 +3,7 @@
 //!
 //! Owns: which requests are traced, their spans, and the ids that logs and nodes know them by. Must not: delay a
 //! request, or reveal more of it than its route, ids and times. Without an address to send spans to nothing is traced,
-//! and a request only costs the check for a trace.
+//! and the only cost per request is one check.
 //!
 //! ```text
 //!   POST /api/v1/bookings/{bookingId}/payment        the request; its parent is the caller's, if it has one

@@ -1,4 +1,4 @@
-//! Messages as endpoints get them. Their content is defined in `rowlock_client::messages`.
+//! The webhook messages that are sent to endpoints. Their content is defined in `rowlock_client::messages`.
 
 use api_base::time;
 use serde_json::{Value, json};
@@ -20,7 +20,7 @@ pub const KINDS: [&str; 12] = [
 ];
 const TEST: &str = "webhook.test";
 
-/// A message for endpoints. It is the same however often it is created.
+/// A message for endpoints. The same change always gives the same message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
     /// Revision of the change in its shard's feed.

@@ -51,8 +51,8 @@ pub struct Sender {
     keys: Vec<[u8; 32]>,
     outbound: Outbound,
     allow_http: bool,
-    /// Times before which endpoints have asked not to be called (`Retry-After`), by organisation and number. Each
-    /// server finds them out by itself.
+    /// Times before which endpoints have asked not to be called (`Retry-After`), by organisation and number. Servers
+    /// don't share these times.
     pauses: Mutex<BTreeMap<(OrganisationId, u128), u64>>,
 }
 
@@ -76,7 +76,7 @@ impl Sender {
         Self { keys, outbound, allow_http, pauses: Mutex::default() }
     }
 
-    /// Refuses addresses that can't be endpoints. The host name is looked up when it is called.
+    /// Validates a webhook URL. DNS is resolved at delivery, not here.
     pub fn check(&self, url: &str) -> Result<(), Problem> {
         let refused = |what: &str| Err(Problem::field("url", what));
         if url.len() > URL_BYTES_MAX {
@@ -87,7 +87,7 @@ impl Sender {
         if scheme != "https" && !(self.allow_http && scheme == "http") {
             return refused("must begin with https://");
         }
-        // The caller is authenticated by the signature, not by a password.
+        // Endpoints authenticate us by the signature, so a URL must not contain credentials.
         if host.is_empty() || uri.authority().is_some_and(|it| it.as_str().contains('@')) {
             return refused("must name a host, and no user");
         }
@@ -100,7 +100,7 @@ impl Sender {
         mac(key, &[b"rowlock webhook:", &organisation, &webhook, &number.to_be_bytes()])
     }
 
-    /// Returns the newest secret in the format that its owner needs.
+    /// Returns the endpoint's newest secret in the Standard Webhooks format: `whsec_` and base64.
     pub fn secret_text(&self, target: &Target) -> Option<String> {
         let (number, _) = target.endpoint.secrets.last()?;
         let secret = Self::secret(self.keys.first()?, target, *number);
@@ -138,12 +138,12 @@ impl Sender {
         }
     }
 
-    /// Until when the endpoint has asked not to be called; 0: it has not.
+    /// Returns the time until which the endpoint has asked not to be called; 0 if it has not asked.
     pub(crate) fn paused_until_ms(&self, target: &Target) -> u64 {
         self.pauses().get(&(target.organisation, target.webhook)).copied().unwrap_or(0)
     }
 
-    /// The status of the answer; 0: there was none.
+    /// Sends a signed message to the endpoint. Returns the HTTP status, or 0 if there was no response.
     pub async fn send(&self, target: &Target, message: &Message) -> u32 {
         let at_s = time::now_ms() / 1_000;
         let request = Request::post(&target.endpoint.url)
@@ -191,7 +191,7 @@ mod tests {
         Target { organisation: OrganisationId(7), webhook: 8, endpoint }
     }
 
-    /// Taken from the specification.
+    /// The secret, message and signature are taken from the specification.
     #[test]
     fn signature_matches_the_standard_webhooks_example() {
         let secret = STANDARD.decode("MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();

@@ -32,8 +32,8 @@ pub(super) struct Sent {
     pub(super) is_gone: bool,
 }
 
-/// Sends messages in order until one is not accepted or time is up; then returns false. With `may_fail` one failed
-/// message is skipped if the endpoint accepts the next, which may be among the messages of the next call.
+/// Sends messages in order. Stops and returns false if one is not accepted or time is up. With `may_fail`, one failed
+/// message is skipped if the endpoint accepts the next, even if the next is only sent by a later call.
 pub(super) async fn send_all(
     app: &App,
     (target, shard): (&Target, ShardId),
@@ -123,13 +123,13 @@ pub(super) async fn report(
     let reported = app.inventory.change_organisation(id, order, CLUSTER, key).await;
     let is_up_to_date = progress == Progress::Taken;
     if !is_up_to_date {
-        // The cached organisation says if the endpoint is lagging.
+        // The dispatcher reads from the cached organisation whether an endpoint is lagging.
         app.members.invalidate(id);
         notify_if_disabled(app, target).await?;
     }
     match reported {
         Ok(_) | Err(Error::Refused(_)) => Ok(()),
-        // Only the list of accepted messages is incomplete.
+        // The failure is harmless: only the history of accepted messages is incomplete.
         Err(_) if is_up_to_date => Ok(()),
         Err(error) => Err(error),
     }

@@ -21,7 +21,7 @@ use crate::webhook_sender::message::Message;
 
 /// Name of the consumer, in every shard.
 pub(super) const CONSUMER: &str = "webhooks";
-/// Largest number of changes that are handled together. They may come again when a server dies.
+/// Largest number of changes that are handled together. They may be delivered again if a server dies.
 const STEP_MAX: usize = 256;
 /// Timeout of a step: endpoints that have not accepted all its messages by then are lagging.
 const STEP_TIME_MAX: Duration = Duration::from_secs(3);
@@ -31,7 +31,7 @@ const SLOW_FOR: Duration = Duration::from_secs(10 * 60);
 /// Largest number of endpoints that are called concurrently.
 const CONCURRENCY_MAX: usize = 64;
 
-/// An endpoint: its organisation, and its number there.
+/// Identifies an endpoint: its organisation, and its number within the organisation.
 type EndpointId = (OrganisationId, u128);
 type DeliveryTask = BoxFuture<'static, Result<Option<EndpointId>, Error>>;
 

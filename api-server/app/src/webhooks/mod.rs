@@ -13,8 +13,8 @@
 //! - A message has the same id and body however often it is sent, and whichever server sends it.
 //! - Messages that an endpoint has not accepted are recorded before the consumer advances, so a server's crash loses
 //!   nothing.
-//! - An endpoint that is slow or unresponsive delays the others of a shard for a few seconds, and not again for a
-//!   while: meanwhile it counts as lagging at once, and follows the feed at its own pace.
+//! - An endpoint that is slow or unresponsive delays the other endpoints of a shard for a few seconds, and not again
+//!   for a while: meanwhile it counts as lagging at once, and follows the feed at its own pace.
 
 mod delivery;
 mod dispatcher;
@@ -36,7 +36,7 @@ pub use self::retries::{Backlog, Retries};
 use crate::app::App;
 use crate::supervisor::supervise;
 
-/// Duration of a lease: the others take over from a dead process after this time.
+/// Duration of a lease: other servers take over from a dead process after this time.
 const LEASE: Duration = Duration::from_secs(20);
 
 /// Starts one loop per shard, and one for retries; each gives its leases back once it is told to stop.

@@ -40,10 +40,10 @@ const ROUND_PAUSE_MAX: Duration = Duration::from_secs(30);
 const ROUND_TIME_MAX: Duration = Duration::from_secs(20);
 /// Largest number of endpoints that are called concurrently.
 const CONCURRENCY_MAX: usize = 64;
-/// Organisations that are read together.
+/// Page size for reading organisations.
 const PAGE_ORGANISATIONS: u32 = 200;
 
-/// The first pause; each further one is four times as long. Standard Webhooks wants some days of tries.
+/// The first pause; each further one is four times as long. Standard Webhooks recommends retrying for several days.
 const PAUSE_MS_MIN: u64 = 5_000;
 const PAUSE_MS_MAX: u64 = 60 * 60 * 1_000;
 /// After this many failed tries, over some hours, one message is skipped if the endpoint accepts the next.
@@ -73,7 +73,7 @@ struct Lagging {
 }
 
 impl Lagging {
-    /// When its pause is over.
+    /// Returns the time at which the endpoint's next retry is due.
     fn due_ms(&self) -> u64 {
         let Late { tried_ms, tries, .. } = self.lag;
         let seed = u64::try_from(self.target.webhook >> 64).unwrap_or(0);
@@ -221,14 +221,14 @@ async fn catch_up(app: &App, entry: &Lagging, until: Instant) -> Result<(), Erro
     }
     let to = sent.first_failed.map_or(to, |left| left.saturating_sub(1));
     if to == lag.after && sent.deliveries.is_empty() {
-        // Other endpoints took all the time. An endpoint that was not called has not failed, and is the first next
-        // time.
+        // Other endpoints used up this round. This one was not called, so it has not failed, and goes first in the next
+        // round.
         return Ok(());
     }
     report(app, target, *shard, Progress::CaughtUp { to }, sent.deliveries).await
 }
 
-/// Works until `stop` whenever no other process does.
+/// Runs the retries until `stop`, whenever this process holds the lease.
 pub(super) async fn run(client: Client, holder: String, retries: Retries, stop: CancellationToken) {
     let worker = Worker { client, holder };
     tokio::select! {
@@ -261,8 +261,8 @@ impl Worker {
         if self.lease(LEASE_SHARD).await?.is_none() {
             return Ok(ROUND_PAUSE_MAX);
         }
-        // Read before the organisations: an endpoint that is recorded as lagging after that has missed only changes
-        // behind these positions.
+        // Read the consumers before the organisations: an endpoint that is recorded as lagging after that has missed
+        // only changes after the consumers' positions.
         let consumers = self.consumers().await;
         let backlog = retries.backlog().await?;
         for (shard, consumers) in consumers {

@@ -28,7 +28,7 @@ async fn requests_during_a_read_share_the_next_read() {
         }
     };
     let (open, gate) = oneshot::channel();
-    // They are polled in this order.
+    // `join!` polls the requests in this order, so the first one starts the read.
     let (first, second, third, ()) =
         tokio::join!(ask(Some(gate)), ask(None), ask(None), async { open.send(()).unwrap() });
     assert_eq!([first, second, third], ["1", "2", "2"]);

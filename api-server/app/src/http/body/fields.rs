@@ -20,16 +20,16 @@ use crate::http::path::BASE;
 
 /// Limit of unknown fields that are examined in one body. Any more are ignored without being named.
 pub(super) const UNKNOWN_MAX: usize = 20;
-/// Characters of a name that is repeated in an answer.
+/// Longest part of a field name, in characters, that a response echoes.
 const NAME_CHARS_MAX: usize = 64;
-/// Characters of an example that an error shows.
+/// Length of the longest example that an error message includes.
 const EXAMPLE_CHARS_MAX: usize = 200;
 /// Header that names the ignored fields of the body, each encoded as in a query string.
 const IGNORED: HeaderName = HeaderName::from_static("rowlock-ignored-fields");
-/// Field that names the caller in the requests that have it. Other requests ignore it.
+/// Field with which some requests name the caller. Other requests ignore it, and suggest no other route for it.
 const CALLER: &str = "userId";
 
-/// The OpenAPI document.
+/// A function that returns the OpenAPI document.
 type Document = fn() -> &'static Value;
 
 struct Context {
@@ -78,7 +78,7 @@ async fn report_ignored(response: Response, ignored: &[String]) -> Response {
 /// Path of a value in a body: names of members, and `[0]` for items.
 pub(super) type FieldPath = Vec<String>;
 
-/// Path of the field that serde ignored.
+/// Converts the path of a field that serde ignored to a `FieldPath`.
 pub(super) fn path_of(path: &serde_ignored::Path<'_>) -> FieldPath {
     use serde_ignored::Path;
     let (parent, step) = match path {
@@ -94,7 +94,7 @@ pub(super) fn path_of(path: &serde_ignored::Path<'_>) -> FieldPath {
     place
 }
 
-/// Names these fields in the answer, or refuses the first one that looks like a mistake.
+/// Records these fields as ignored, for the response, or refuses the first one that looks like a mistake.
 pub(super) fn ignore(
     unknown: &[FieldPath],
     request_schema: Option<&RequestSchema>,
@@ -106,12 +106,12 @@ pub(super) fn ignore(
         return Err(problem);
     }
     let names = unknown.iter().map(|place| display_path(place));
-    // `CONTEXT` is set here: requests are only described within the layer, which waits for the names.
+    // `CONTEXT` is set here: a `RequestSchema` only exists inside `layer`, which collects the names afterwards.
     CONTEXT.with(|context| context.ignored.borrow_mut().extend(names));
     Ok(())
 }
 
-/// `areas[0].quantity`.
+/// Formats a field path, such as `areas[0].quantity`.
 pub(super) fn display_path(place: &[String]) -> String {
     let mut text = String::new();
     for step in place {
@@ -123,16 +123,16 @@ pub(super) fn display_path(place: &[String]) -> String {
     text
 }
 
-/// A request and its body, as the document describes them.
+/// A request and its body, as the OpenAPI document describes them.
 pub(super) struct RequestSchema {
     document: &'static Value,
     method: String,
-    /// Without the API's base.
+    /// The route's path, without the API's base.
     path: String,
 }
 
 impl RequestSchema {
-    /// `None` for requests that did not pass through [`layer`].
+    /// Returns the request's schema; `None` for requests that did not pass through [`layer`].
     pub(super) fn of(request: &Parts) -> Option<Self> {
         let path = request.extensions.get::<MatchedPath>()?.as_str();
         let path = path.strip_prefix(BASE).unwrap_or(path).to_owned();
@@ -140,7 +140,7 @@ impl RequestSchema {
         Some(Self { document, method: request.method.as_str().to_lowercase(), path })
     }
 
-    /// Returns the error for an unknown field, if it looks like a mistake. `is_closed`: the body may have no other
+    /// Returns the error for an unknown field, if it looks like a mistake. If `is_closed`, the body may have no other
     /// fields, so every unknown one is a mistake.
     pub(super) fn unknown_field_error(&self, place: &[String], is_closed: bool) -> Option<Problem> {
         let (name, parent_path) = place.split_last()?;
@@ -164,7 +164,7 @@ impl RequestSchema {
         Some(Problem::malformed(what).with("field", json!(place)))
     }
 
-    /// `an object such as {"quantity": 2}`.
+    /// Describes the object expected at `place`: `an object such as {"quantity": 2}`.
     pub(super) fn describe_object(&self, place: &[String]) -> String {
         let of_schema = self.schemas_at(place).into_iter().find_map(|form| form.get("example"));
         let of_request = || self.content(&self.method, &self.path).get("example");
@@ -245,7 +245,7 @@ fn schema_variants(document: &'static Value, schema: &'static Value) -> Vec<&'st
     std::iter::once(schema).chain(parts).collect()
 }
 
-/// `refundPolicy` for `refund-policy`.
+/// Converts a path segment to camel case: `refund-policy` becomes `refundPolicy`.
 fn camel_case(segment: &str) -> String {
     let mut words = segment.split('-');
     let mut name = words.next().unwrap_or_default().to_owned();
@@ -257,7 +257,7 @@ fn camel_case(segment: &str) -> String {
     name
 }
 
-/// The known name that `name` is most likely meant to be.
+/// Returns the known name of which `name` is most likely a misspelling.
 fn closest_name<'a>(name: &str, known: &[&'a str]) -> Option<&'a str> {
     let name = normalise(name);
     let nearest =
@@ -271,7 +271,7 @@ fn closest_name<'a>(name: &str, known: &[&'a str]) -> Option<&'a str> {
     Some(nearest.1).filter(|_| nearest.0 <= distance_max)
 }
 
-/// Removes case, word separators and the plural: `seat_id` is `seatIds`.
+/// Removes case, word separators and the plural: `seat_id` and `seatIds` give the same result.
 fn normalise(name: &str) -> String {
     let characters = name.chars().filter(|character| character.is_ascii_alphanumeric());
     let characters: String = characters.take(NAME_CHARS_MAX).collect();

@@ -6,7 +6,7 @@ use serde_path_to_error::Segment;
 
 use super::fields::{FieldPath, RequestSchema, display_path};
 
-/// Serde's names for kinds of values, and the usual ones.
+/// Serde's names for kinds of values, each with the words that error messages use instead.
 const KINDS: &[(&str, &str)] = &[
     ("a sequence", "an array"),
     ("a map", "an object"),
@@ -59,7 +59,7 @@ fn step(segment: &Segment) -> Option<String> {
     }
 }
 
-/// `invalid type: map, expected a string` is `expected a string, not an object`.
+/// Rewords serde's message: `invalid type: map, expected a string` becomes `expected a string, not an object`.
 fn reword(message: &str, object: impl Fn() -> String) -> String {
     let kind = |name: &str| {
         KINDS.iter().find(|(its, _)| *its == name).map_or(name, |(_, word)| word).to_owned()

@@ -1,4 +1,4 @@
-//! Each email, word by word.
+//! Checks the exact text of each email.
 
 use rowlock_client::types::{
     BookingExtras, BookingId, EventId, EventLife, EventSpec, Refund, SeatCounts, SeatMapHash,
@@ -64,7 +64,7 @@ fn event(state: EventState) -> Event {
     }
 }
 
-/// Ann's, of two seats; the second ticket is Bob's.
+/// Returns Ann's booking of two seats; the second ticket is Bob's.
 fn booking(state: BookingState) -> Booking {
     let refund = Refund {
         amount: 8_000,
@@ -98,7 +98,7 @@ fn booking(state: BookingState) -> Booking {
     }
 }
 
-/// Asserts subject and text of an email, whose first lines say what and when.
+/// Asserts subject and text of an email, which must begin with `HEADER`.
 #[track_caller]
 fn assert_email(
     trigger: Trigger,
