@@ -41,10 +41,10 @@ pub(crate) async fn local_metrics(State(app): State<App>, request: Request) -> R
 
 pub(crate) async fn metrics(State(app): State<App>) -> Response {
     for (provider, is_up) in app.provider.health() {
-        app.metrics.provider(provider, is_up);
+        app.metrics.set_provider_up(provider, is_up);
     }
-    app.metrics.certificates(app.inventory.certificate_expiry());
-    app.metrics.streams(app.broadcasters.open_streams());
+    app.metrics.set_certificate_expiry(app.inventory.certificate_expiry());
+    app.metrics.set_open_streams(app.broadcasters.open_streams());
     let mut response =
         app.metrics.render(&app.index.hot_events(), &app.index.lag()).into_response();
     response.headers_mut().insert(

@@ -57,7 +57,7 @@ fn build_provider(
         }
         PaymentProvider::Stripe => {
             let file = config.stripe_key_file.as_ref().context("read --stripe-key-file")?;
-            let key = secret(file).context("read Stripe's key")?;
+            let key = read_secret(file).context("read Stripe's key")?;
             let stripe = stripe::Config {
                 url: config.stripe_url.clone(),
                 publishable_key: publishable_key(config, &key)?,
@@ -76,7 +76,7 @@ fn build_provider(
             let paypal = paypal::Config {
                 url: config.paypal_url.clone(),
                 client_id: config.paypal_client_id.clone().context("read --paypal-client-id")?,
-                secret: secret(file).context("read PayPal's secret")?,
+                secret: read_secret(file).context("read PayPal's secret")?,
                 return_url: return_url.unwrap_or_else(|| format!("{public_url}{RETURN_PATH}")),
                 call_time_max: paypal::CALL_TIME_MAX,
                 webhook_id: config.paypal_webhook_id.clone().unwrap_or_default(),
@@ -87,7 +87,7 @@ fn build_provider(
     })
 }
 
-fn secret(file: &Path) -> anyhow::Result<Secret> {
+fn read_secret(file: &Path) -> anyhow::Result<Secret> {
     let text = std::fs::read_to_string(file).with_context(|| format!("read {}", file.display()))?;
     let secret = Secret::new(text.trim());
     anyhow::ensure!(!secret.is_empty(), "{} is empty", file.display());

@@ -65,15 +65,15 @@ pub fn monitoring_router(app: App) -> Router {
 
 /// Returns the public keys of access tokens, for services that check them without asking this server.
 async fn jwks(State(app): State<App>) -> Response {
-    key_set(&app.tokens.jwks())
+    key_set_response(&app.tokens.jwks())
 }
 
 /// Returns the public keys that verify tickets, for doors that have no network.
 async fn ticket_keys(State(app): State<App>) -> Response {
-    key_set(&app.tickets.jwks())
+    key_set_response(&app.tickets.jwks())
 }
 
-fn key_set(keys: &serde_json::Value) -> Response {
+fn key_set_response(keys: &serde_json::Value) -> Response {
     let mut response = reply::json(StatusCode::OK, keys);
     let shared = HeaderValue::from_static("public, max-age=300");
     response.headers_mut().insert(header::CACHE_CONTROL, shared);

@@ -36,7 +36,7 @@ pub(crate) async fn authenticate(app: &App, text: &str) -> Result<Option<Caller>
         role,
         token_issued_s: None,
         session: None,
-        scopes: Some(scopes(&key)),
+        scopes: Some(parse_scopes(&key)),
         organisation_role: None,
         profile: None,
         order: None,
@@ -56,7 +56,7 @@ fn find_valid_key(
     (is_unexpired && key.secret == hash(secret)).then_some(key)
 }
 
-fn scopes(key: &ApiKey) -> Vec<Scope> {
+fn parse_scopes(key: &ApiKey) -> Vec<Scope> {
     key.scopes.iter().filter_map(|scope| Scope::parse(scope)).collect()
 }
 
@@ -83,7 +83,7 @@ async fn authenticate_organisation_key(
         role: Role::Customer,
         token_issued_s: None,
         session: None,
-        scopes: Some(scopes(&grant)),
+        scopes: Some(parse_scopes(&grant)),
         organisation_role: Some((id, role)),
         profile: None,
         order: None,

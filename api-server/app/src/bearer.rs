@@ -19,7 +19,7 @@ use crate::tokens::Invalid;
 
 /// Checks the bearer token, and adds the resulting `Credentials` to the request.
 pub async fn layer(State(app): State<App>, mut request: Request, next: Next) -> Response {
-    let credentials = match bearer(request.headers()) {
+    let credentials = match bearer_token(request.headers()) {
         None => Credentials::Missing,
         Some(token) if is_api_key(token) => {
             if let Err(problem) = rate_limit::check_api_key(&app.limiter, &request) {
@@ -103,7 +103,7 @@ fn check_scopes(caller: Caller, request: &Request) -> Credentials {
     }
 }
 
-fn bearer(headers: &HeaderMap) -> Option<&str> {
+fn bearer_token(headers: &HeaderMap) -> Option<&str> {
     let value = headers.get(header::AUTHORIZATION)?.to_str().unwrap_or("");
     let (scheme, token) = value.split_once(' ').unwrap_or((value, ""));
     Some(if scheme.eq_ignore_ascii_case("bearer") { token.trim() } else { "" })

@@ -67,7 +67,7 @@ pub async fn outer(State(app): State<App>, request: Request, next: Next) -> Resp
     if let Some(trace) = &trace {
         trace.end(response.status());
     }
-    app.metrics.request(method, &route, response.status().as_u16(), took);
+    app.metrics.record_request(method, &route, response.status().as_u16(), took);
     if let Some((visits, view)) = view {
         visits.count(view, response.status(), time::now_ms());
     }

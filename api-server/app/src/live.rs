@@ -30,7 +30,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Subscribes to an event's seats; `seen` is the revision that the viewer has.
 pub fn subscribe_to_seats(app: &App, event: EventId, seen: Option<u64>) -> Result<Viewer, Problem> {
-    let permit = app.broadcasters.permit()?;
+    let permit = app.broadcasters.acquire_viewer_permit()?;
     let subscribe =
         |broadcaster: &Arc<SeatBroadcaster>| SeatBroadcaster::subscribe(broadcaster, seen, permit);
     let (viewer, new) = app
@@ -53,7 +53,7 @@ pub fn subscribe_to_waiting_room(
     event: EventId,
     user: UserId,
 ) -> Result<Waiter, Problem> {
-    let permit = app.broadcasters.permit()?;
+    let permit = app.broadcasters.acquire_viewer_permit()?;
     let subscribe = |broadcaster: &Arc<WaitingRoomBroadcaster>| {
         WaitingRoomBroadcaster::subscribe(broadcaster, user, permit)
     };

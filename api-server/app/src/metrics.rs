@@ -177,12 +177,12 @@ impl Default for Metrics {
 }
 
 impl Metrics {
-    pub fn booking(&self, status: BookingStatus) {
+    pub fn count_booking(&self, status: BookingStatus) {
         self.bookings.get_or_create(&BookingLabels { status }).inc();
     }
 
     /// Counts holds that were made here and have expired.
-    pub(crate) fn holds_expired(&self, holds: u64) {
+    pub(crate) fn count_expired_holds(&self, holds: u64) {
         if holds > 0 {
             self.bookings
                 .get_or_create(&BookingLabels { status: BookingStatus::expired })
@@ -190,55 +190,55 @@ impl Metrics {
         }
     }
 
-    pub fn booking_duration(&self, took: Duration) {
+    pub fn record_booking_duration(&self, took: Duration) {
         self.booking_seconds.observe(took.as_secs_f64());
     }
 
-    pub fn hold_duration(&self, took: Duration) {
+    pub fn record_hold_duration(&self, took: Duration) {
         self.lock_seconds.observe(took.as_secs_f64());
     }
 
-    pub fn payment(&self, outcome: &'static str) {
+    pub fn count_payment(&self, outcome: &'static str) {
         self.payments.get_or_create(&OutcomeLabels { outcome }).inc();
     }
 
-    pub(crate) fn payment_duration(&self, took: Duration) {
+    pub(crate) fn record_payment_duration(&self, took: Duration) {
         self.payment_seconds.observe(took.as_secs_f64());
     }
 
-    pub fn request(&self, method: &'static str, route: &str, status: u16, took: Duration) {
+    pub fn record_request(&self, method: &'static str, route: &str, status: u16, took: Duration) {
         let labels = RequestLabels { method: method.to_owned(), route: route.to_owned(), status };
         self.requests.get_or_create(&labels).inc();
         self.request_seconds.observe(took.as_secs_f64());
     }
 
-    pub(crate) fn refunds_owed(&self, bookings: usize) {
+    pub(crate) fn set_refunds_owed(&self, bookings: usize) {
         self.refunds_owed.set(i64::try_from(bookings).unwrap_or(i64::MAX));
     }
 
     /// Adds `times` to the panic counter of a background task.
-    pub fn panicked(&self, task: &'static str, times: u64) {
+    pub fn count_panics(&self, task: &'static str, times: u64) {
         self.task_panics.get_or_create(&TaskLabels { task }).inc_by(times);
     }
 
-    pub(crate) fn overloaded(&self, is_overloaded: bool) {
+    pub(crate) fn set_overloaded(&self, is_overloaded: bool) {
         self.overloaded.set(i64::from(is_overloaded));
     }
 
-    pub fn streams(&self, open: usize) {
+    pub fn set_open_streams(&self, open: usize) {
         self.streams.set(i64::try_from(open).unwrap_or(i64::MAX));
     }
 
     /// Counts a webhook call by its outcome, or a loss of messages for an endpoint.
-    pub fn webhook(&self, outcome: &'static str) {
+    pub fn count_webhook(&self, outcome: &'static str) {
         self.webhooks.get_or_create(&OutcomeLabels { outcome }).inc();
     }
 
-    pub fn provider(&self, provider: &'static str, up: bool) {
+    pub fn set_provider_up(&self, provider: &'static str, up: bool) {
         self.provider_up.get_or_create(&ProviderLabels { provider }).set(i64::from(up));
     }
 
-    pub fn certificates(&self, expiry: Option<Expiry>) {
+    pub fn set_certificate_expiry(&self, expiry: Option<Expiry>) {
         let Some(Expiry { own_unix_s, ca_unix_s }) = expiry else { return };
         for (certificate, at) in [("own", own_unix_s), ("ca", ca_unix_s)] {
             let gauge = self.certificates.get_or_create(&CertificateLabels { certificate });

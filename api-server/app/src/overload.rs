@@ -43,7 +43,7 @@ impl Overload {
             let delay = now - due;
             let is_standing = queue.is_standing(now, delay);
             if self.0.swap(is_standing, Ordering::Relaxed) != is_standing {
-                metrics.overloaded(is_standing);
+                metrics.set_overloaded(is_standing);
             }
         }
     }

@@ -67,7 +67,7 @@ fn sign(tokens: &Tokens, (user, event): (UserId, EventId), what: &str) -> String
     hex::encode(tokens.derive_secret("proof of work", &parts))
 }
 
-fn challenge(tokens: &Tokens, subject: (UserId, EventId), now_ms: u64) -> Challenge {
+fn new_challenge(tokens: &Tokens, subject: (UserId, EventId), now_ms: u64) -> Challenge {
     let expires_s = (now_ms + VALID_MS) / 1_000;
     let salt = format!("{}?expires={expires_s}&", hex::encode(rand::random::<[u8; 12]>()));
     let challenge = hash(&salt, rand::random_range(0..=NUMBER_MAX));
@@ -119,7 +119,7 @@ impl ProofOfWork {
         Self { threshold: from, minute: Mutex::default() }
     }
 
-    fn is_peak(&self, now_ms: u64) -> bool {
+    fn count_entry_and_check_peak(&self, now_ms: u64) -> bool {
         let Some(from) = self.threshold else { return false };
         let mut minute = self.minute.lock().unwrap_or_else(PoisonError::into_inner);
         if minute.0 != now_ms / MINUTE_MS {
@@ -141,12 +141,12 @@ impl ProofOfWork {
             is_solved(tokens, subject, proof, now_ms)
                 || is_valid_wait_token(tokens, subject, proof, now_ms)
         };
-        if !self.is_peak(now_ms) || proof.is_some_and(is_valid) {
+        if !self.count_entry_and_check_peak(now_ms) || proof.is_some_and(is_valid) {
             return Ok(());
         }
         let what =
             "many people are entering now; solve `challenge`, and send the answer as `proof`";
-        let challenge = json!(challenge(tokens, subject, now_ms));
+        let challenge = json!(new_challenge(tokens, subject, now_ms));
         Err(Problem::new(ErrorCode::ProofNeeded, what).with("challenge", challenge))
     }
 }
@@ -172,7 +172,7 @@ mod tests {
     fn solution_is_valid_only_for_its_user_until_it_expires() {
         let tokens = Tokens::with_older(&SigningKey::from_bytes(&[1; 32]), &[]);
         let now_ms = 1_800_000_000_000;
-        let proof = solve(&challenge(&tokens, SUBJECT, now_ms));
+        let proof = solve(&new_challenge(&tokens, SUBJECT, now_ms));
         assert!(is_solved(&tokens, SUBJECT, &proof, now_ms));
         assert!(!is_solved(&tokens, (UserId(3), EventId(2)), &proof, now_ms));
         assert!(!is_solved(&tokens, SUBJECT, &proof, now_ms + VALID_MS + 1_000));

@@ -31,16 +31,16 @@ use crate::risk::rules::{self, Signals, is_throwaway, reasons};
 /// Lowest score that is recorded in the booking.
 const RECORDED_SCORE_MIN: u32 = 20;
 
-fn score(reasons: &[Reason]) -> u32 {
+fn total_score(reasons: &[Reason]) -> u32 {
     reasons.iter().fold(0, |sum, reason| sum.saturating_add(reason.points))
 }
 
-const fn reaches(score: u32, limit: u32) -> bool {
+const fn reaches_limit(score: u32, limit: u32) -> bool {
     limit != 0 && score >= limit
 }
 
 /// Returns the problem for a refused order. It gives no reason, so that bots can't learn from it.
-fn refused() -> Problem {
+fn order_refused() -> Problem {
     let what = "this order can't be accepted now; try again in an hour, or ask the organiser";
     Problem::new(ErrorCode::OrderRefused, what)
 }
@@ -65,13 +65,13 @@ pub async fn before_hold(app: &App, user: UserId, event: EventId) -> Result<(), 
     if let Ok(Some(prefix)) = CLIENT_PREFIX.try_with(|from| *from) {
         app.risk.tracker.record_address(user, prefix);
     }
-    let score = score(&reasons(&app.risk.tracker.signals(user, event)));
+    let score = total_score(&reasons(&app.risk.tracker.signals(user, event)));
     if score == 0 {
         return Ok(());
     }
     // Orders are let through if the limits can't be read: the payment is checked too.
     let limits = app.risk.limits(&app.inventory, event).await.unwrap_or_default();
-    if reaches(score, limits.refuse_from) { Err(refused()) } else { Ok(()) }
+    if reaches_limit(score, limits.refuse_from) { Err(order_refused()) } else { Ok(()) }
 }
 
 async fn signals(app: &App, booking: &Booking, limits: RiskLimits) -> Signals {
@@ -95,14 +95,14 @@ pub(crate) async fn before_payment(app: &App, booking: &Booking) -> Result<(), P
     }
     let limits = app.risk.limits(&app.inventory, booking.event).await?;
     let reasons = reasons(&signals(app, booking, limits).await);
-    let score = score(&reasons);
+    let score = total_score(&reasons);
     if score < RECORDED_SCORE_MIN && booking.extras.risk.is_none() {
         return Ok(());
     }
-    if reaches(score, limits.refuse_from) {
-        return Err(refused());
+    if reaches_limit(score, limits.refuse_from) {
+        return Err(order_refused());
     }
-    let look = reaches(score, limits.look_from);
+    let look = reaches_limit(score, limits.look_from);
     match app.inventory.note_risk(booking.id, reasons, look, CLUSTER).await {
         Ok(_) => Ok(()),
         // The hold has expired or is being paid by now: the payment code handles that.
@@ -137,7 +137,7 @@ pub(crate) async fn after_payment(app: &App, paid: Answered<Booking>) -> Answere
     if reasons.len() == booking.extras.risk.as_ref().map_or(0, |known| known.reasons.len()) {
         return paid;
     }
-    let look = known.look || reaches(score(&reasons), limits.look_from);
+    let look = known.look || reaches_limit(total_score(&reasons), limits.look_from);
     match app.inventory.note_risk(booking.id, reasons, look, CLUSTER).await {
         Ok(noted) => noted,
         Err(error) => {

@@ -101,7 +101,7 @@ impl<'a> ReportBuilder<'a> {
     }
 
     pub fn add(&mut self, booking: &Booking) {
-        let its = sums(booking);
+        let its = booking_sums(booking);
         if its == Sums::default() {
             return;
         }
@@ -110,15 +110,17 @@ impl<'a> ReportBuilder<'a> {
         match self.by {
             GroupBy::Event | GroupBy::Tax => {}
             // The booking was charged but never sold: its income and refund count on the same day, and cancel out.
-            GroupBy::Day if its.bookings == 0 => self.row(self.day(booking.created_ms)).add(its),
+            GroupBy::Day if its.bookings == 0 => {
+                self.row_mut(self.day(booking.created_ms)).add(its)
+            }
             GroupBy::Day => {
                 let sold = Sums { refunded: 0, charged_back: 0, ..its };
-                self.row(self.day(booking.confirmed_ms)).add(sold);
+                self.row_mut(self.day(booking.confirmed_ms)).add(sold);
                 for refund in &booking.extras.refunds {
-                    self.row(self.day(refund.decided_ms)).refunded += refund.amount;
+                    self.row_mut(self.day(refund.decided_ms)).refunded += refund.amount;
                 }
-                for taken in chargebacks(booking) {
-                    self.row(self.day(taken.at_ms)).charged_back += taken.order.amount;
+                for taken in unreversed_chargebacks(booking) {
+                    self.row_mut(self.day(taken.at_ms)).charged_back += taken.order.amount;
                 }
             }
             GroupBy::Category | GroupBy::TicketType if booking.state == BookingState::Confirmed => {
@@ -126,11 +128,11 @@ impl<'a> ReportBuilder<'a> {
                     // A place that was given away counts as 0, whatever its price.
                     let price = if its.gross == 0 { 0 } else { place.price };
                     let name = if self.by == GroupBy::Category {
-                        self.category(place.kind)
+                        self.category_name_of(place.kind)
                     } else {
                         place.ticket_type.to_owned()
                     };
-                    let row = self.row(name);
+                    let row = self.row_mut(name);
                     (row.tickets, row.gross) = (row.tickets + 1, row.gross + price);
                 }
             }
@@ -161,11 +163,11 @@ impl<'a> ReportBuilder<'a> {
         time::day(ms, &self.event.spec.time_zone)
     }
 
-    fn row(&mut self, name: String) -> &mut Sums {
+    fn row_mut(&mut self, name: String) -> &mut Sums {
         self.rows.entry(name).or_default()
     }
 
-    fn category(&self, place: PlaceKind) -> String {
+    fn category_name_of(&self, place: PlaceKind) -> String {
         let category = match place {
             PlaceKind::Seat(seat) => self.layout.place(seat).map(|place| place.seat.category),
             PlaceKind::Area(area) => {
@@ -191,7 +193,7 @@ impl<'a> ReportBuilder<'a> {
 }
 
 /// Returns what one booking adds to a report.
-fn sums(booking: &Booking) -> Sums {
+fn booking_sums(booking: &Booking) -> Sums {
     let charged = booking.extras.charged;
     match booking.state {
         BookingState::Confirmed | BookingState::Refunded => {}
@@ -217,13 +219,13 @@ fn sums(booking: &Booking) -> Sums {
         tickets: u64::try_from(tickets).unwrap_or(u64::MAX),
         gross: charged + at_desk,
         refunded: booking.extras.refunds.iter().map(|refund| refund.amount).sum(),
-        charged_back: chargebacks(booking).map(|taken| taken.order.amount).sum(),
+        charged_back: unreversed_chargebacks(booking).map(|taken| taken.order.amount).sum(),
         return_fees: money.map_or(0, |money| money.return_fees),
     }
 }
 
 /// Returns the chargebacks that were not reversed.
-fn chargebacks(booking: &Booking) -> impl Iterator<Item = &Chargeback> {
+fn unreversed_chargebacks(booking: &Booking) -> impl Iterator<Item = &Chargeback> {
     let all = booking.extras.money.iter().flat_map(|money| &money.chargebacks);
     all.filter(|taken| taken.reversed_ms.is_none())
 }

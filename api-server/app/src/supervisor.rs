@@ -21,16 +21,16 @@ pub fn supervise(
     work: impl Fn(bool) -> BoxFuture<'static, ()> + Send + 'static,
 ) -> BoxFuture<'static, ()> {
     // Tokio's task code is compiled for each type of future, so all background tasks get the same type.
-    run(app, task, Box::new(work)).boxed()
+    restart_on_panic(app, task, Box::new(work)).boxed()
 }
 
-async fn run(
+async fn restart_on_panic(
     app: App,
     task: &'static str,
     work: Box<dyn Fn(bool) -> BoxFuture<'static, ()> + Send>,
 ) {
     // The counter starts at 0, so that the first panic shows as an increase.
-    app.metrics.panicked(task, 0);
+    app.metrics.count_panics(task, 0);
     let (mut again, mut pause) = (false, Duration::ZERO);
     loop {
         // While the server stops, one more try may finish the work properly, but no further ones.
@@ -39,7 +39,7 @@ async fn run(
         if AssertUnwindSafe(working).catch_unwind().await.is_ok() {
             return;
         }
-        app.metrics.panicked(task, 1);
+        app.metrics.count_panics(task, 1);
         // The log omits the panic's message, which may contain a user's data.
         tracing::error!(task, "a background task panicked");
         if is_last {

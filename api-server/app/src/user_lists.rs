@@ -18,12 +18,17 @@ pub fn start(app: &App, stop: &CancellationToken) -> JoinSet<()> {
     for shard in (0..app.inventory.shard_count()).map(ShardId) {
         let (client, holder, stop) = (app.inventory.clone(), holder.clone(), stop.clone());
         loops.spawn(supervise(app.clone(), CONSUMER, move |_| {
-            run(client.clone(), shard, holder.clone(), stop.clone()).boxed()
+            keep_lists_of_shard(client.clone(), shard, holder.clone(), stop.clone()).boxed()
         }));
     }
     loops
 }
 
-async fn run(client: Client, shard: ShardId, holder: String, stop: CancellationToken) {
+async fn keep_lists_of_shard(
+    client: Client,
+    shard: ShardId,
+    holder: String,
+    stop: CancellationToken,
+) {
     Box::pin(client.keep_user_lists(shard, &holder, stop.cancelled())).await;
 }

@@ -104,13 +104,13 @@ pub(crate) async fn with_metrics(
     attempt: impl Future<Output = Result<Answered<Booking>, Error>>,
 ) -> Result<Answered<Booking>, Problem> {
     let started = Instant::now();
-    app.metrics.booking(BookingStatus::attempt);
+    app.metrics.count_booking(BookingStatus::attempt);
     let held = attempt.await;
-    app.metrics.booking_duration(started.elapsed());
+    app.metrics.record_booking_duration(started.elapsed());
     if held.is_ok() {
-        app.metrics.hold_duration(started.elapsed());
+        app.metrics.record_hold_duration(started.elapsed());
     }
-    app.metrics.booking(match &held {
+    app.metrics.count_booking(match &held {
         Ok(_) => BookingStatus::success,
         Err(Error::Refused(_)) => BookingStatus::refused,
         Err(Error::Unknown | Error::Unavailable { .. }) => BookingStatus::failed,

@@ -35,11 +35,11 @@ pub(super) fn with_file(
     let Some(path) = named.map(PathBuf::from) else { return Ok(arguments) };
     let text = std::fs::read_to_string(&path)
         .map_err(|source| Error::Read { path: path.clone(), source })?;
-    let added = from_text(&text, &path, &arguments, env)?;
+    let added = flags_from_toml(&text, &path, &arguments, env)?;
     Ok(arguments.into_iter().chain(added).collect())
 }
 
-fn from_text(
+fn flags_from_toml(
     text: &str,
     path: &Path,
     arguments: &[OsString],
@@ -51,7 +51,7 @@ fn from_text(
     let command = Config::command();
     let mut added = Vec::new();
     for (name, value) in &table {
-        let argument = setting(&command, name)
+        let argument = argument_for_setting(&command, name)
             .ok_or_else(|| Error::Unknown { path: path.to_owned(), name: name.clone() })?;
         let flags = as_flags(argument, name, value).map_err(|expected| Error::Kind {
             path: path.to_owned(),
@@ -132,55 +132,55 @@ sandbox-ledger = "ledger.jsonl"
 rate-limit = true
 "#;
 
-    fn read(file: &str, arguments: &[&str], env: &[(&str, &str)]) -> Result<Config, String> {
+    fn read_config(file: &str, arguments: &[&str], env: &[(&str, &str)]) -> Result<Config, String> {
         let arguments: Vec<OsString> =
             std::iter::once(&"rowlock-api").chain(arguments).map(OsString::from).collect();
         let env = |name: &str| {
             env.iter().find(|(known, _)| *known == name).map(|(_, value)| OsString::from(value))
         };
-        let added = from_text(file, Path::new("api.toml"), &arguments, env);
+        let added = flags_from_toml(file, Path::new("api.toml"), &arguments, env);
         let all = arguments.iter().cloned().chain(added.map_err(|error| error.to_string())?);
         Config::try_parse_from(all).map_err(|error| error.to_string())
     }
 
     #[test]
     fn file_sets_the_same_settings_as_flags() {
-        let config = read(FILE, &[], &[]).unwrap();
+        let config = read_config(FILE, &[], &[]).unwrap();
         assert_eq!(config.listen.to_string(), "127.0.0.1:9000");
         assert_eq!(config.cluster_endpoints, ["127.0.0.1:1", "127.0.0.1:2"]);
         assert_eq!(config.token_key, [PathBuf::from("a.key"), PathBuf::from("b.key")]);
         assert!(config.rate_limit);
         let off = FILE.replace("rate-limit = true", "rate-limit = false");
-        assert!(!read(&off, &[], &[]).unwrap().rate_limit);
+        assert!(!read_config(&off, &[], &[]).unwrap().rate_limit);
         let unsaid = FILE.replace("rate-limit = true", "");
-        assert!(read(&unsaid, &["--rate-limit"], &[]).unwrap().rate_limit);
-        assert!(read(&unsaid, &[], &[]).unwrap().rate_limit);
-        assert!(!read(&unsaid, &["--rate-limit=false"], &[]).unwrap().rate_limit);
+        assert!(read_config(&unsaid, &["--rate-limit"], &[]).unwrap().rate_limit);
+        assert!(read_config(&unsaid, &[], &[]).unwrap().rate_limit);
+        assert!(!read_config(&unsaid, &["--rate-limit=false"], &[]).unwrap().rate_limit);
     }
 
     #[test]
     fn flags_override_the_environment_which_overrides_the_file() {
-        let flagged = read(FILE, &["--listen", "127.0.0.1:9001"], &[]).unwrap();
+        let flagged = read_config(FILE, &["--listen", "127.0.0.1:9001"], &[]).unwrap();
         assert_eq!(flagged.listen.port(), 9001);
-        let lists = read(FILE, &["--token-key=c.key"], &[]).unwrap();
+        let lists = read_config(FILE, &["--token-key=c.key"], &[]).unwrap();
         assert_eq!(lists.token_key, [PathBuf::from("c.key")]);
         let arguments: Vec<OsString> = vec!["rowlock-api".into()];
         let env = |name: &str| (name == "ROWLOCK_API_LISTEN").then(|| OsString::from("x"));
-        let added = from_text(FILE, Path::new("api.toml"), &arguments, env).unwrap();
+        let added = flags_from_toml(FILE, Path::new("api.toml"), &arguments, env).unwrap();
         assert!(added.iter().all(|it| !it.to_string_lossy().starts_with("--listen")), "{added:?}");
     }
 
     #[test]
     fn error_names_the_invalid_setting() {
-        let wrong = |line: &str| read(&format!("{FILE}{line}\n"), &[], &[]).unwrap_err();
+        let wrong = |line: &str| read_config(&format!("{FILE}{line}\n"), &[], &[]).unwrap_err();
         assert!(wrong("colour = \"red\"").contains("no setting \"colour\""));
         assert!(wrong("config = \"other.toml\"").contains("no setting \"config\""));
         assert!(wrong("mail-dir = true").contains("mail-dir must be a text"));
         assert!(wrong("trusted-proxies = [true]").contains("must be a list of texts"));
         assert!(wrong("listen = \"again\"").contains("not TOML"));
-        let flag = read("rate-limit = \"yes\"", &[], &[]).unwrap_err();
+        let flag = read_config("rate-limit = \"yes\"", &[], &[]).unwrap_err();
         assert!(flag.contains("rate-limit must be true or false"), "{flag}");
-        let value = read("listen = \"nowhere\"", &[], &[]).unwrap_err();
+        let value = read_config("listen = \"nowhere\"", &[], &[]).unwrap_err();
         assert!(value.contains("nowhere"), "{value}");
     }
 }

@@ -252,7 +252,7 @@ fn country(text: &str) -> Result<String, String> {
 }
 
 /// Returns the environment variables that have this server's prefix but are not settings, most likely typos.
-fn unknown_names(names: impl Iterator<Item = String>) -> Vec<String> {
+fn unknown_env_names(names: impl Iterator<Item = String>) -> Vec<String> {
     let command = <Config as clap::CommandFactory>::command();
     let known: Vec<_> = command.get_arguments().filter_map(clap::Arg::get_env).collect();
     let ours = names.filter(|name| name.starts_with("ROWLOCK_API_"));
@@ -280,7 +280,7 @@ impl Config {
     /// ends the process.
     pub fn read() -> Self {
         let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-        if let Some(name) = unknown_names(names).first() {
+        if let Some(name) = unknown_env_names(names).first() {
             let what = format!("the environment sets {name}, which is no setting of this server\n");
             <Self as clap::CommandFactory>::command()
                 .error(clap::error::ErrorKind::UnknownArgument, what)
@@ -307,7 +307,7 @@ mod tests {
     #[test]
     fn misspelt_environment_variable_is_reported() {
         let names = ["PATH", "ROWLOCK_API_RATE_LIMIT", "ROWLOCK_API_RATE_LIMT", "ROWLOCK_LOG"];
-        let unknown = unknown_names(names.into_iter().map(str::to_owned));
+        let unknown = unknown_env_names(names.into_iter().map(str::to_owned));
         assert_eq!(unknown, ["ROWLOCK_API_RATE_LIMT"]);
     }
 

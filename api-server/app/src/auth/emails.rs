@@ -34,7 +34,7 @@ pub fn send_reset(app: &App, email: &str, next: &str) -> Result<(), Problem> {
     let email = key::normal_email(email);
     let next = next.to_owned();
     rate_limit::check_account(&app.limiter, Policy::MailAccount, &email)?;
-    in_background(app, move |app| async move {
+    send_in_background(app, move |app| async move {
         let user = match app.inventory.user_by_email(&email).await {
             Ok(found) => found.value,
             Err(Error::Refused(_)) => return Ok(()),
@@ -51,7 +51,7 @@ pub(crate) fn send_verification(app: &App, user: &UserEntry) {
     }
     let user = user.clone();
     // A failure is ignored, since the user can request the email again.
-    drop(in_background(app, move |app| async move {
+    drop(send_in_background(app, move |app| async move {
         send_link(&app, &user, LinkPurpose::Verify, "/").await
     }));
 }
@@ -70,7 +70,7 @@ pub fn require_mailer(app: &App) -> Result<(), Problem> {
     Err(Problem::new(ErrorCode::Unavailable, "this server sends no email"))
 }
 
-fn in_background<F>(app: &App, job: impl FnOnce(App) -> F) -> Result<(), Problem>
+fn send_in_background<F>(app: &App, job: impl FnOnce(App) -> F) -> Result<(), Problem>
 where
     F: Future<Output = Result<(), Problem>> + Send + 'static,
 {
@@ -146,7 +146,7 @@ pub(crate) fn send_change_alert(app: &App, user: UserId, change: Change) {
     if !app.mailer.is_configured() {
         return;
     }
-    drop(in_background(app, move |app| async move {
+    drop(send_in_background(app, move |app| async move {
         let user = match app.inventory.user(user).await {
             Ok(found) => found.value.user,
             // Users of other issuers have no address here.
@@ -194,7 +194,7 @@ fn send_ticket_link(
     before: Option<String>,
 ) {
     let (id, reference) = (booking.event, booking.id.reference());
-    drop(in_background(app, move |app| async move {
+    drop(send_in_background(app, move |app| async move {
         let event = app.events.get(&app.inventory, id).await?;
         let name = &event.spec.name;
         let language = language::email_language(&app, &event).await;
@@ -253,7 +253,7 @@ pub fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
     require_mailer(app)?;
     rate_limit::check_account(&app.limiter, Policy::MailAccount, email)?;
     let email = email.to_owned();
-    in_background(app, move |app| async move {
+    send_in_background(app, move |app| async move {
         let Some(guest) = app.inventory.guest(&email).await? else { return Ok(()) };
         let found = app.inventory.user_list(guest, None, 0, LINKS_MAX).await?.value;
         let mut lines = String::new();
@@ -288,7 +288,7 @@ pub(crate) fn send_webhook_disabled(app: &App, organisation: &Organisation, url:
     let owners: Vec<UserId> = owners.map(|(user, _)| *user).collect();
     let language = Language::parse(&organisation.language).unwrap_or_else(Language::current);
     let write = || {
-        in_background(app, move |app| async move {
+        send_in_background(app, move |app| async move {
             for owner in owners {
                 let user = match app.inventory.user(owner).await {
                     Ok(found) => found.value.user,

@@ -19,7 +19,7 @@ pub fn check_email(email: &str) -> Result<(), Problem> {
         !email.contains(|character: char| character.is_whitespace() || character.is_control());
     // Emails are sent to the address as lettre parses it, so it is checked with the same parser.
     let address = email.parse::<Address>().ok().filter(|_| plain);
-    if address.is_some_and(|address| is_host(address.domain())) {
+    if address.is_some_and(|address| is_mail_domain(address.domain())) {
         Ok(())
     } else {
         Err(Problem::field("email", "is not an email address such as anna@example.org"))
@@ -27,7 +27,7 @@ pub fn check_email(email: &str) -> Result<(), Problem> {
 }
 
 /// True for a domain name that mail servers can look up: it has a dot, and is not an IP address.
-fn is_host(domain: &str) -> bool {
+fn is_mail_domain(domain: &str) -> bool {
     let name = idna::domain_to_ascii_strict(domain).unwrap_or_default();
     let last = name.rsplit_once('.').map_or("", |(_, last)| last);
     last.contains(|character: char| !character.is_ascii_digit())

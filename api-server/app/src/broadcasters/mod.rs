@@ -34,16 +34,16 @@ impl<T> Default for Registry<T> {
 }
 
 impl<T> Registry<T> {
-    fn with<R>(&self, act: impl FnOnce(&mut HashMap<EventId, Arc<T>>) -> R) -> R {
+    fn with_locked<R>(&self, act: impl FnOnce(&mut HashMap<EventId, Arc<T>>) -> R) -> R {
         act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     fn get(&self, event: EventId) -> Option<Arc<T>> {
-        self.with(|by_event| by_event.get(&event).cloned())
+        self.with_locked(|by_event| by_event.get(&event).cloned())
     }
 
     fn all(&self) -> Vec<Arc<T>> {
-        self.with(|by_event| by_event.values().cloned().collect())
+        self.with_locked(|by_event| by_event.values().cloned().collect())
     }
 
     /// Subscribes to an event. Also returns the event's broadcaster if this call created it, so that the caller starts
@@ -54,7 +54,7 @@ impl<T> Registry<T> {
         new: impl FnOnce() -> T,
         subscribe: impl FnOnce(&Arc<T>) -> L,
     ) -> Option<(L, Option<Arc<T>>)> {
-        self.with(|by_event| {
+        self.with_locked(|by_event| {
             if let Some(existing) = by_event.get(&event) {
                 return Some((subscribe(existing), None));
             }
@@ -70,7 +70,7 @@ impl<T> Registry<T> {
     /// Removes an event's broadcaster if it has no subscribers.
     pub fn remove_if_idle(&self, event: EventId, is_idle: impl FnOnce() -> bool) -> bool {
         // Checked under the lock that `subscribe` takes, so that no viewer joins a removed broadcaster.
-        self.with(|by_event| {
+        self.with_locked(|by_event| {
             let idle = is_idle();
             if idle {
                 by_event.remove(&event);
@@ -106,7 +106,7 @@ impl Broadcasters {
         self.waiting_rooms.get(event).is_some()
     }
 
-    pub(crate) fn permit(&self) -> Result<OwnedSemaphorePermit, Problem> {
+    pub(crate) fn acquire_viewer_permit(&self) -> Result<OwnedSemaphorePermit, Problem> {
         Arc::clone(&self.viewers).try_acquire_owned().map_err(|_| too_many_viewers())
     }
 

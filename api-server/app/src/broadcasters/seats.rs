@@ -208,26 +208,33 @@ mod tests {
 
     use super::*;
 
-    fn published(before: Option<&State>, states: &str, read: u64) -> State {
+    fn state_after_read(before: Option<&State>, states: &str, read: u64) -> State {
         State::advance(before, Snapshot::from_states(states), read)
     }
 
-    fn kinds(messages: &[Message]) -> Vec<(&'static str, u64)> {
+    fn kinds_and_revisions(messages: &[Message]) -> Vec<(&'static str, u64)> {
         messages.iter().map(|message| (message.kind, message.revision)).collect()
     }
 
     #[test]
     fn reconnecting_viewer_gets_changes_and_new_viewer_gets_full_state() {
-        let first = published(None, "AAA", 3);
-        let same = published(Some(&first), "AAA", 5);
-        let second = published(Some(&same), "ARA", 8);
-        let third = published(Some(&second), "AAA", 9);
+        let first = state_after_read(None, "AAA", 3);
+        let same = state_after_read(Some(&first), "AAA", 5);
+        let second = state_after_read(Some(&same), "ARA", 8);
+        let third = state_after_read(Some(&second), "AAA", 9);
         assert_eq!((same.revision, same.read_revision), (3, 5));
-        assert_eq!(kinds(&third.messages_since_revision(Some(3))), [("change", 8), ("change", 9)]);
-        assert_eq!(kinds(&third.messages_since_revision(Some(8))), [("change", 9)]);
+        assert_eq!(
+            kinds_and_revisions(&third.messages_since_revision(Some(3))),
+            [("change", 8), ("change", 9)]
+        );
+        assert_eq!(kinds_and_revisions(&third.messages_since_revision(Some(8))), [("change", 9)]);
         // This broadcaster has shown nothing at revision 5, but another server may have.
         for seen in [None, Some(5), Some(1), Some(20)] {
-            assert_eq!(kinds(&third.messages_since_revision(seen)), [("state", 9)], "{seen:?}");
+            assert_eq!(
+                kinds_and_revisions(&third.messages_since_revision(seen)),
+                [("state", 9)],
+                "{seen:?}"
+            );
         }
     }
 
@@ -252,7 +259,7 @@ mod tests {
             while let Some(Some(message)) = viewer.next().now_or_never() {
                 received.push(message);
             }
-            kinds(&received)
+            kinds_and_revisions(&received)
         };
         let (mut new, mut back) = (subscribe(None), subscribe(Some(3)));
         show("AAA", "UPCOMING", 3);
@@ -270,11 +277,11 @@ mod tests {
 
     #[test]
     fn old_changes_are_dropped_from_history() {
-        let mut now = published(None, "A", 1);
+        let mut now = state_after_read(None, "A", 1);
         for (read, states) in (2..600).zip(["R", "A"].iter().cycle()) {
-            now = published(Some(&now), states, read);
+            now = state_after_read(Some(&now), states, read);
         }
         assert_eq!(now.changes.len(), HISTORY_MAX);
-        assert_eq!(kinds(&now.messages_since_revision(Some(2))), [("state", 599)]);
+        assert_eq!(kinds_and_revisions(&now.messages_since_revision(Some(2))), [("state", 599)]);
     }
 }

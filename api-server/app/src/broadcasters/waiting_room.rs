@@ -324,7 +324,7 @@ impl Waiter {
 mod tests {
     use super::*;
 
-    fn cached(position: u32, revision: u64) -> CachedPosition {
+    fn cached_position(position: u32, revision: u64) -> CachedPosition {
         let place = QueuePlace {
             event: EventId(7),
             user: UserId(1),
@@ -345,7 +345,7 @@ mod tests {
 
     #[test]
     fn position_drops_by_the_number_of_admitted_users() {
-        let mut last_read = cached(5_000, 40);
+        let mut last_read = cached_position(5_000, 40);
         let mut at = |latest| last_read.extrapolate(latest).position;
         assert_eq!(at(None), 5_000);
         // A read that is older than the position says nothing of later changes.
@@ -361,15 +361,15 @@ mod tests {
 
     #[test]
     fn position_near_the_front_is_reloaded_more_often() {
-        assert_eq!(cached(1, 1).ttl(), POSITION_TTL_MIN);
-        assert_eq!(cached(1_000, 1).ttl(), Duration::from_secs(15));
-        assert_eq!(cached(100_000, 1).ttl(), POSITION_TTL_MAX);
+        assert_eq!(cached_position(1, 1).ttl(), POSITION_TTL_MIN);
+        assert_eq!(cached_position(1_000, 1).ttl(), Duration::from_secs(15));
+        assert_eq!(cached_position(100_000, 1).ttl(), POSITION_TTL_MAX);
     }
 
     #[test]
     fn position_near_the_front_is_updated_more_often() {
         let step = |position| {
-            let mut last_read = cached(position, 1);
+            let mut last_read = cached_position(position, 1);
             assert_eq!(
                 last_read.update_interval(),
                 READ_INTERVAL_MIN,

@@ -43,7 +43,7 @@ struct Applied {
 }
 
 impl IdempotencyCache {
-    fn applied(&self) -> MutexGuard<'_, Applied> {
+    fn lock_applied(&self) -> MutexGuard<'_, Applied> {
         self.applied.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -57,7 +57,7 @@ impl IdempotencyCache {
             _ => false,
         };
         let Some(key) = change.key.filter(|_| is_tracked) else { return };
-        let mut applied = self.applied();
+        let mut applied = self.lock_applied();
         if !applied.keys.insert(key) {
             return;
         }
@@ -71,7 +71,7 @@ impl IdempotencyCache {
 
     /// Records that the shard's feed was read up to `revision`.
     pub(crate) fn advance_to(&self, shard: ShardId, revision: u64) {
-        self.applied().revisions.insert(shard.0, revision);
+        self.lock_applied().revisions.insert(shard.0, revision);
         self.advanced.notify_waiters();
     }
 
@@ -81,7 +81,7 @@ impl IdempotencyCache {
             loop {
                 let advanced = self.advanced.notified();
                 {
-                    let applied = self.applied();
+                    let applied = self.lock_applied();
                     if applied.keys.contains(&key) {
                         return true;
                     }
@@ -163,11 +163,11 @@ mod tests {
         let cache = IdempotencyCache::default();
         let changed = || ChangeKind::EventChanged { event: EventId(1), state: EventState::Draft };
         cache.observe(&change(1, "update-event", changed()));
-        assert!(cache.applied().keys.is_empty());
+        assert!(cache.lock_applied().keys.is_empty());
         for key in 0..=KEYS_MAX as u128 {
             cache.observe(&change(key, CREATE_EVENT, changed()));
         }
-        let applied = cache.applied();
+        let applied = cache.lock_applied();
         assert_eq!((applied.keys.len(), applied.order.len()), (KEYS_MAX, KEYS_MAX));
         assert!(!applied.keys.contains(&RequestKey(0)));
     }

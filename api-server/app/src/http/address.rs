@@ -102,14 +102,14 @@ fn resolve_forwarded(peer: IpAddr, headers: &HeaderMap, proxies: &[Network]) -> 
         if !ours(seen) {
             break;
         }
-        let Some(address) = parse(name.trim()) else { break };
+        let Some(address) = parse_forwarded_address(name.trim()) else { break };
         seen = address;
     }
     seen
 }
 
 /// Parses an address of a forwarding header. Some proxies add a port or brackets.
-fn parse(text: &str) -> Option<IpAddr> {
+fn parse_forwarded_address(text: &str) -> Option<IpAddr> {
     let bare = text.parse::<IpAddr>().ok();
     let with_port = || text.parse::<SocketAddr>().ok().map(|address| address.ip());
     let in_brackets = || {

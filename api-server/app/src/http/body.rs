@@ -44,20 +44,20 @@ impl<T: DeserializeOwned, S: Send + Sync, const MAX: usize> FromRequest<S> for J
     type Rejection = Problem;
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, Problem> {
-        let (parts, bytes) = receive(request, MAX).await?;
+        let (parts, bytes) = receive_json_bytes(request, MAX).await?;
         let cards = if MAX == VENUE_BYTES_MAX { Cards::Whole } else { Cards::Within };
         let value = parse(&bytes, cards, Some(&parts))?;
         Ok(Self { value, fingerprint: Sha256::digest(&bytes).into() })
     }
 }
 
-async fn receive(request: Request, max: usize) -> Result<(Parts, Bytes), Problem> {
-    check_type(request.headers())?;
+async fn receive_json_bytes(request: Request, max: usize) -> Result<(Parts, Bytes), Problem> {
+    check_content_type(request.headers())?;
     let (parts, body) = request.into_parts();
     Ok((parts, read(body, max).await?))
 }
 
-fn check_type(headers: &HeaderMap) -> Result<(), Problem> {
+fn check_content_type(headers: &HeaderMap) -> Result<(), Problem> {
     let value = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
     let essence = value.unwrap_or("").split(';').next().unwrap_or("").trim();
     let json = essence.eq_ignore_ascii_case("application/json")

@@ -61,7 +61,7 @@ impl<K: Eq + Hash> Buckets<K> {
         let short_us = then_us.saturating_sub(now_us).saturating_sub(window_us);
         let (new_full_us, wait_s) = match short_us {
             0 => (then_us, None),
-            short_us => (full_us, Some(seconds(short_us).max(1))),
+            short_us => (full_us, Some(seconds_rounded_up(short_us).max(1))),
         };
         if self.young.len() >= self.generation_max && !self.young.contains_key(&key) {
             self.old = std::mem::take(&mut self.young);
@@ -70,7 +70,7 @@ impl<K: Eq + Hash> Buckets<K> {
         let used_us = new_full_us - now_us;
         Taken {
             left: window_us.saturating_sub(used_us) / cost_us,
-            full_in_s: seconds(used_us),
+            full_in_s: seconds_rounded_up(used_us),
             wait_s,
         }
     }
@@ -88,7 +88,7 @@ impl<K: Eq + Hash> Buckets<K> {
     }
 }
 
-const fn seconds(us: u64) -> u64 {
+const fn seconds_rounded_up(us: u64) -> u64 {
     us.div_ceil(1_000_000)
 }
 

@@ -30,7 +30,7 @@ pub fn contains_card_number(text: &str) -> bool {
         let joined = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_' || byte >= 0x80;
         let free = before.is_none_or(|byte| byte != b'+' && byte != b'.' && !joined(byte))
             && bytes.get(at).is_none_or(|&byte| !joined(byte));
-        if free && is_grouped(&bytes[start..at]) && is_valid_number(&digits) {
+        if free && has_card_grouping(&bytes[start..at]) && is_valid_number(&digits) {
             return true;
         }
     }
@@ -39,7 +39,7 @@ pub fn contains_card_number(text: &str) -> bool {
 
 /// True if the digits are ungrouped, or in groups as short as a card number's. This excludes UUIDs. One UUID in 17,000
 /// has a run of digits that passes Luhn's check, and a request can have a thousand of them.
-fn is_grouped(written: &[u8]) -> bool {
+fn has_card_grouping(written: &[u8]) -> bool {
     let mut groups = written.split(|byte| !byte.is_ascii_digit());
     written.iter().all(u8::is_ascii_digit) || groups.all(|group| group.len() <= GROUP_DIGITS_MAX)
 }
@@ -67,10 +67,10 @@ pub fn in_form(fields: &[(String, String)]) -> bool {
 fn is_valid_number(digits: &[u8]) -> bool {
     (DIGITS_MIN..=DIGITS_MAX).contains(&digits.len())
         && digits.first().is_some_and(|&digit| digit != 0)
-        && luhn(digits)
+        && passes_luhn_check(digits)
 }
 
-fn luhn(digits: &[u8]) -> bool {
+fn passes_luhn_check(digits: &[u8]) -> bool {
     let sum: u32 = digits
         .iter()
         .rev()

@@ -49,7 +49,7 @@ impl Request {
     }
 
     pub fn key(&self) -> RequestKey {
-        RequestKey(self.number(0))
+        RequestKey(self.derive_number(0))
     }
 
     /// Returns an identity that also depends on the body's hash, so that a different body gives a different key.
@@ -61,7 +61,7 @@ impl Request {
 
     /// Returns the id for the thing that this request creates.
     pub fn id(&self) -> u128 {
-        self.number(1)
+        self.derive_number(1)
     }
 
     /// Returns the salt for a password that this request sets. It depends on the user, since programs may send the
@@ -79,10 +79,10 @@ impl Request {
 
     /// Derives sixteen bytes that are unique to this request and `purpose`.
     pub fn bytes(&self, purpose: u8) -> [u8; 16] {
-        self.number(purpose).to_be_bytes()
+        self.derive_number(purpose).to_be_bytes()
     }
 
-    fn number(&self, purpose: u8) -> u128 {
+    fn derive_number(&self, purpose: u8) -> u128 {
         let hash = Sha256::new().chain_update(self.digest).chain_update([purpose]).finalize();
         let mut head = [0; 16];
         head.copy_from_slice(&hash[..16]);

@@ -196,7 +196,7 @@ impl Limiter {
     /// Returns the address that a request comes from. `None` if addresses have no limits, or if the request comes
     /// through a proxy that is not in `--trusted-proxies`: all users would share its address, and lock one another
     /// out.
-    fn source(&self, request: &Request) -> Option<Client> {
+    fn address_client(&self, request: &Request) -> Option<Client> {
         let proxies = self.proxies.as_ref()?;
         if proxies.is_empty() && address::is_from_a_proxy(request) {
             self.untrusted_proxy_warning.call_once(|| {
@@ -210,7 +210,7 @@ impl Limiter {
 
     /// Returns the client's address prefix, if it is known.
     pub(crate) fn client_prefix(&self, request: &Request) -> Option<u128> {
-        match self.source(request) {
+        match self.address_client(request) {
             Some(Client::Address(prefix)) => Some(prefix),
             Some(Client::User(_) | Client::Account(_) | Client::Unknown) | None => None,
         }
@@ -218,7 +218,7 @@ impl Limiter {
 
     /// Returns the buckets that a request takes from.
     fn buckets_for(&self, request: &Request) -> Vec<(Policy, Client)> {
-        let (from, route) = (self.source(request), route_of(request));
+        let (from, route) = (self.address_client(request), route_of(request));
         let by_address = |policy| from.clone().map(|from| (policy, from));
         if route == UNSIGNED_WEBHOOK_ROUTE {
             return by_address(Policy::ProviderWebhook).into_iter().collect();
@@ -244,7 +244,7 @@ impl Limiter {
 /// its email address, id or phone number. The result doesn't reveal whether it exists.
 pub fn check_account(limiter: &Limiter, policy: Policy, account: &str) -> Result<(), Problem> {
     match limiter.take(policy, Client::account(account)).wait_s {
-        Some(wait_s) => Err(refusal(policy, wait_s)),
+        Some(wait_s) => Err(rate_limited_problem(policy, wait_s)),
         None => Ok(()),
     }
 }
@@ -265,7 +265,7 @@ pub async fn limit_code_guesses<T>(
     let (policy, client) = (Policy::WrongCode, Client::User(user));
     // The guess is counted before its result is known: otherwise a thousand concurrent guesses would all be allowed.
     if let Some(wait_s) = limiter.take(policy, client.clone()).wait_s {
-        return Err(refusal(policy, wait_s));
+        return Err(rate_limited_problem(policy, wait_s));
     }
     let done = work.await;
     let is_unknown = done.as_ref().is_err_and(|problem| {
@@ -281,14 +281,14 @@ pub async fn limit_code_guesses<T>(
 /// Limits API key lookups per address. Each key, even an invented one, costs a call to the cluster before the caller is
 /// known.
 pub(crate) fn check_api_key(limiter: &Limiter, request: &Request) -> Result<(), Problem> {
-    let Some(from) = limiter.source(request) else { return Ok(()) };
+    let Some(from) = limiter.address_client(request) else { return Ok(()) };
     match limiter.take(Policy::Key, from).wait_s {
-        Some(wait_s) => Err(refusal(Policy::Key, wait_s)),
+        Some(wait_s) => Err(rate_limited_problem(Policy::Key, wait_s)),
         None => Ok(()),
     }
 }
 
-fn refusal(policy: Policy, wait_s: u64) -> Problem {
+fn rate_limited_problem(policy: Policy, wait_s: u64) -> Problem {
     let Quota { requests, window } = policy.quota();
     let what = match window {
         Duration::ZERO => String::new(),
@@ -309,7 +309,7 @@ pub async fn layer(State(limiter): State<Arc<Limiter>>, request: Request, next: 
         let one = limiter.take(policy, client);
         taken.push((policy, one));
         if let Some(wait_s) = one.wait_s {
-            refused = Some(refusal(policy, wait_s));
+            refused = Some(rate_limited_problem(policy, wait_s));
             break;
         }
     }

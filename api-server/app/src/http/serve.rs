@@ -59,7 +59,7 @@ impl Default for Limits {
     }
 }
 
-fn builder(limits: &Limits) -> http1::Builder {
+fn connection_builder(limits: &Limits) -> http1::Builder {
     let mut builder = http1::Builder::new();
     builder.timer(TokioTimer::new()).header_read_timeout(limits.head_time);
     builder.max_buf_size(limits.head_bytes).max_headers(limits.headers);
@@ -68,7 +68,7 @@ fn builder(limits: &Limits) -> http1::Builder {
 
 /// Serves until `stop`, then waits up to `drain_time` for running requests.
 pub async fn serve(listener: TcpListener, router: Router, limits: Limits, stop: CancellationToken) {
-    let builder = Arc::new(builder(&limits));
+    let builder = Arc::new(connection_builder(&limits));
     let connections_max = usize::try_from(limits.connections).unwrap_or(usize::MAX);
     let permits = Arc::new(Semaphore::new(connections_max));
     loop {

@@ -121,7 +121,7 @@ mod tests {
         drop(lazy);
     }
     /// Writes a mebibyte to a peer that reads `bytes_a_second` bytes each second.
-    async fn write_at(bytes_a_second: usize) -> io::Result<()> {
+    async fn write_to_slow_reader(bytes_a_second: usize) -> io::Result<()> {
         let (stream, mut reader) = tokio::io::duplex(1_024);
         let mut stream = SlowClientTimeout::new(stream, Duration::from_secs(30));
         let reading = async {
@@ -142,8 +142,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn client_that_reads_too_slowly_times_out() {
-        let error = write_at(1 << 10).await.unwrap_err();
+        let error = write_to_slow_reader(1 << 10).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
-        write_at(16 << 10).await.unwrap();
+        write_to_slow_reader(16 << 10).await.unwrap();
     }
 }

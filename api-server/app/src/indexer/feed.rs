@@ -130,7 +130,7 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reco
                     app.broadcasters.observe(&change.kind);
                     reconciler.observe(change);
                     app.idempotency_cache.observe(change);
-                    app.metrics.holds_expired(app.expiry_tracker.observe(&change.kind));
+                    app.metrics.count_expired_holds(app.expiry_tracker.observe(&change.kind));
                     app.risk.tracker.observe(change);
                     seen = seen.max(change.revision);
                 }

@@ -109,12 +109,12 @@ impl Notifier {
         Self { app, transport, sent: Arc::default() }
     }
 
-    fn sent(&self) -> std::sync::MutexGuard<'_, SentKeys> {
+    fn lock_sent_keys(&self) -> std::sync::MutexGuard<'_, SentKeys> {
         self.sent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn was_sent(&self, name: &str) -> bool {
-        let sent_keys = self.sent();
+        let sent_keys = self.lock_sent_keys();
         sent_keys.current.contains(name) || sent_keys.previous.contains(name)
     }
 
@@ -164,7 +164,7 @@ impl Notifier {
                     }
                 }
             }
-            self.sent().current.insert(name);
+            self.lock_sent_keys().current.insert(name);
         }
         Ok(())
     }
@@ -186,7 +186,7 @@ impl Notifier {
                 Some(last) if page.more => after = last,
                 Some(_) | None => return Ok(()),
             }
-            throttle(began).await;
+            pause_after_batch(began).await;
         }
     }
 
@@ -213,7 +213,7 @@ impl Notifier {
         let message =
             language.sync_scope(|| templates::passed_over(skipped, &event, to, public_url));
         self.send_email(message, skipped.event).await?;
-        self.sent().current.insert(skipped.dedup_key());
+        self.lock_sent_keys().current.insert(skipped.dedup_key());
         Ok(())
     }
 
@@ -274,7 +274,7 @@ async fn run_all(tasks: Vec<BoxFuture<'_, Result<(), Error>>>) -> Result<(), Err
     result
 }
 
-async fn throttle(began: Instant) {
+async fn pause_after_batch(began: Instant) {
     tokio::time::sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
 }
 
@@ -316,8 +316,8 @@ impl Handle for Notifier {
         }
         result?;
         // These changes are done, but a sale of two changes may have its second one in the next batch.
-        self.sent().rotate();
-        throttle(began).await;
+        self.lock_sent_keys().rotate();
+        pause_after_batch(began).await;
         Ok(())
     }
 
@@ -356,14 +356,14 @@ pub fn start(app: &App, transports: &[Transport], stop: &CancellationToken) -> J
             let (client, stop) = (app.inventory.clone(), stop.clone());
             loops.spawn(supervise(app.clone(), name, move |_| {
                 let (consumer, notifier) = (consumer.clone(), notifier.clone());
-                follow(client.clone(), shard, consumer, notifier, stop.clone()).boxed()
+                consume_feed(client.clone(), shard, consumer, notifier, stop.clone()).boxed()
             }));
         }
     }
     loops
 }
 
-async fn follow(
+async fn consume_feed(
     client: Client,
     shard: ShardId,
     consumer: Consumer,

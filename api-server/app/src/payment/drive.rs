@@ -53,7 +53,7 @@ pub(crate) async fn drive(app: &App, attempt: &Attempt, mut step: Step) -> Ended
     let mut booking = None;
     loop {
         if let Step::End(outcome) = step {
-            app.metrics.payment(match &outcome {
+            app.metrics.count_payment(match &outcome {
                 Outcome::Paid => "paid",
                 Outcome::Declined { .. } => "declined",
                 Outcome::Action { .. } => "action_required",
@@ -63,7 +63,7 @@ pub(crate) async fn drive(app: &App, attempt: &Attempt, mut step: Step) -> Ended
             });
             return Ended { outcome, booking };
         }
-        let step_result = execute(app, attempt, &step, &mut booking).await;
+        let step_result = execute_step(app, attempt, &step, &mut booking).await;
         if let (Step::Record { .. }, StepResult::Fenced | StepResult::SeatsGone) =
             (&step, &step_result)
         {
@@ -73,7 +73,7 @@ pub(crate) async fn drive(app: &App, attempt: &Attempt, mut step: Step) -> Ended
     }
 }
 
-async fn execute(
+async fn execute_step(
     app: &App,
     attempt: &Attempt,
     step: &Step,
@@ -137,7 +137,7 @@ async fn execute(
 }
 
 /// Attaches an intent. If the answer is lost, the booking itself says which intent it has.
-async fn attach(
+async fn attach_and_verify(
     app: &App,
     attempt: &Attempt,
     intent: &str,
@@ -170,11 +170,11 @@ async fn execute_on_cluster(
     let (id, number, user) = (attempt.booking.id, attempt.number, attempt.booking.user);
     let result = match step {
         Step::Attach { intent } => {
-            attach(app, attempt, intent, key).await.map(|()| StepResult::Attached)
+            attach_and_verify(app, attempt, intent, key).await.map(|()| StepResult::Attached)
         }
-        Step::Close => {
-            attach(app, attempt, saga::NO_INTENT, key).await.map(|()| StepResult::Attached)
-        }
+        Step::Close => attach_and_verify(app, attempt, saga::NO_INTENT, key)
+            .await
+            .map(|()| StepResult::Attached),
         Step::Commit { intent } => {
             let committed = app.inventory.commit_authorized(id, number, intent, user, key).await;
             committed.map(|booking| {

@@ -62,7 +62,7 @@ pub async fn pay(app: &App, payment: Payment) -> Result<Paid, Problem> {
             Ok(Paid::Done(paid)) => Ok(Paid::Done(risk_checks::after_payment(&app, paid).await)),
             paid => paid,
         };
-        app.metrics.payment_duration(started.elapsed());
+        app.metrics.record_payment_duration(started.elapsed());
         paid
     };
     let work = tokio::spawn(trace::within(trace, work));
@@ -96,13 +96,13 @@ pub async fn pay_inline(app: &App, payment: Payment) -> Result<Paid, Problem> {
         let booking = &found.value;
         match booking.state {
             BookingState::Confirmed => return Ok(Paid::Done(found)),
-            BookingState::Expired => return Err(expired(app)),
+            BookingState::Expired => return Err(expired_problem(app)),
             BookingState::Released | BookingState::RefundDue | BookingState::Refunded => {
                 let what = "the booking was released and can't be paid";
                 return Err(Problem::new(ErrorCode::BookingStateConflict, what));
             }
             BookingState::Paying | BookingState::Capturing => {
-                match join(app, &payment, booking.attempt, deadline).await? {
+                match join_attempt(app, &payment, booking.attempt, deadline).await? {
                     Some(paid) => return Ok(paid),
                     None => {
                         found = own_booking_in_payment(app, &payment).await?;
@@ -138,11 +138,11 @@ pub async fn pay_inline(app: &App, payment: Payment) -> Result<Paid, Problem> {
                     previous,
                 };
                 let ended = drive(app, &attempt, Step::Create).await;
-                return finish(app, &payment, attempt, ended, deadline).await;
+                return result_of_attempt(app, &payment, attempt, ended, deadline).await;
             }
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::PaymentInProgress => {}
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::BookingExpired => {
-                return Err(expired(app));
+                return Err(expired_problem(app));
             }
             // The next read shows whether the attempt has begun; the same key finds the same attempt again.
             Err(Error::Unknown) if Instant::now() < deadline => may_have_begun = true,
@@ -150,7 +150,7 @@ pub async fn pay_inline(app: &App, payment: Payment) -> Result<Paid, Problem> {
             Err(error) => return Err(error.into()),
         }
         if Instant::now() >= deadline {
-            return Err(in_progress());
+            return Err(in_progress_problem());
         }
         found = own_booking_in_payment(app, &payment).await?;
         if found.value.state == BookingState::Held {
@@ -168,7 +168,7 @@ async fn confirm_free(app: &App, payment: &Payment, booking: &Booking) -> Result
     taken.map(Paid::Done).map_err(|error| Problem::of_booking(error, booking))
 }
 
-async fn finish(
+async fn result_of_attempt(
     app: &App,
     payment: &Payment,
     attempt: Attempt,
@@ -190,9 +190,9 @@ async fn finish(
             "the payment came after the hold had expired, and was refunded",
         )),
         (Outcome::Overtaken | Outcome::Paid, _) => {
-            match join(app, payment, attempt.number, deadline).await? {
+            match join_attempt(app, payment, attempt.number, deadline).await? {
                 Some(paid) => Ok(paid),
-                None => Err(interrupted()),
+                None => Err(interrupted_problem()),
             }
         }
         (Outcome::Open, _) => Err(outcome_unknown()),
@@ -202,7 +202,7 @@ async fn finish(
 /// Waits for the end of an attempt that another request is working on, and returns the same answer. If nobody works on
 /// the attempt, continues it with what the provider has decided since. `None` if nothing was charged, and another
 /// attempt may begin.
-async fn join(
+async fn join_attempt(
     app: &App,
     payment: &Payment,
     attempt: u32,
@@ -226,7 +226,7 @@ async fn join(
             {
                 return Err(declined(&booking.decline_reason, booking));
             }
-            BookingState::Expired => return Err(expired(app)),
+            BookingState::Expired => return Err(expired_problem(app)),
             BookingState::Released | BookingState::RefundDue | BookingState::Refunded => {
                 let what = "the booking was released and can't be paid";
                 return Err(Problem::new(ErrorCode::BookingStateConflict, what));
@@ -245,7 +245,7 @@ async fn join(
             }
         }
         if Instant::now() + pause >= deadline {
-            return Err(in_progress());
+            return Err(in_progress_problem());
         }
         tokio::time::sleep(pause).await;
         pause = (pause * 2).min(JOIN_PAUSE_MAX);
@@ -407,7 +407,7 @@ fn request_id(payment: &Payment) -> String {
 /// Returns the problem for a customer whose payment failed for this reason.
 pub fn declined(reason: &str, booking: &Booking) -> Problem {
     match reason {
-        ABANDONED | CANCELED | OVERTAKEN => interrupted(),
+        ABANDONED | CANCELED | OVERTAKEN => interrupted_problem(),
         PROVIDER_DOWN => Problem::new(
             ErrorCode::PaymentProviderDown,
             "the payment provider did not answer; nothing was charged and the seats are still held",
@@ -468,8 +468,8 @@ fn provider_down(wait: Duration) -> Problem {
     .retry_after(wait.as_secs() + 1)
 }
 
-fn expired(app: &App) -> Problem {
-    app.metrics.payment("too_late");
+fn expired_problem(app: &App) -> Problem {
+    app.metrics.count_payment("too_late");
     Problem::new(ErrorCode::BookingExpired, "the hold's time is over; nothing was charged")
 }
 
@@ -481,14 +481,14 @@ fn outcome_unknown() -> Problem {
     )
 }
 
-fn interrupted() -> Problem {
+fn interrupted_problem() -> Problem {
     Problem::new(
         ErrorCode::Unavailable,
         "the payment was interrupted; nothing was charged and the seats are still held; send it again",
     )
 }
 
-fn in_progress() -> Problem {
+fn in_progress_problem() -> Problem {
     Problem::new(
         ErrorCode::PaymentInProgress,
         "a payment of this booking is running; ask again in a moment",

@@ -173,7 +173,7 @@ async fn handle_dispute(app: &App, dispute: Dispute) -> Result<(), Problem> {
             Err(error) => return Err(error.into()),
         }
     }
-    app.metrics.payment("charged_back");
+    app.metrics.count_payment("charged_back");
     if dispute.state == DisputeState::Won {
         let reversed =
             app.inventory.reverse_chargeback(booking.id, &dispute.id, CLUSTER, request_key());
@@ -215,11 +215,11 @@ async fn handle_refunds(app: &App, intent: &Intent, booking: &Booking) -> Result
     if summary.amount > decided {
         let (amount, booking) = (summary.amount, booking.id);
         tracing::error!(%booking, amount, decided, "more was refunded than was decided here");
-        app.metrics.payment("refunded_elsewhere");
+        app.metrics.count_payment("refunded_elsewhere");
     }
     if !summary.failed.is_empty() {
         tracing::error!(booking = %booking.id, refunds = ?summary.failed, "refunds failed");
-        app.metrics.payment("refund_failed");
+        app.metrics.count_payment("refund_failed");
     }
     // A refund that was pending at the provider may be paid by now, or has to be paid again.
     if owes_refund(booking) && !app.running_payments.contains(booking.id) {

@@ -68,13 +68,13 @@ struct Backlog {
 }
 
 impl Reconciler {
-    fn backlog(&self) -> MutexGuard<'_, Backlog> {
+    fn lock_backlog(&self) -> MutexGuard<'_, Backlog> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Schedules a scan of an event: bookings from before this server followed the feed may be in payment.
     pub fn schedule_event_scan(&self, event: EventId) {
-        let mut open = self.backlog();
+        let mut open = self.lock_backlog();
         if !open.events.contains(&event) {
             open.events.push_back(event);
         }
@@ -83,7 +83,7 @@ impl Reconciler {
     /// Schedules a scan of a shard whose changes this server has missed: any of its events may owe money, or have open
     /// payments.
     pub(crate) fn schedule_shard_scan(&self, shard: ShardId) {
-        self.backlog().shards.insert(shard, None);
+        self.lock_backlog().shards.insert(shard, None);
     }
 
     pub(crate) fn observe(&self, change: &Change) {
@@ -98,7 +98,7 @@ impl Reconciler {
             }
             ChangeKind::RefundOwed { booking, .. } | ChangeKind::PlacesRefunded { booking, .. } => {
                 self.schedule_check(*booking, ROUND_INTERVAL);
-                self.backlog().owing.insert(*booking);
+                self.lock_backlog().owing.insert(*booking);
             }
             ChangeKind::PaymentFailed { booking, .. } | ChangeKind::SeatsSold { booking, .. } => {
                 self.forget(*booking);
@@ -133,11 +133,11 @@ impl Reconciler {
     }
 
     fn schedule_check(&self, booking: BookingId, after: Duration) {
-        self.backlog().payments.insert(booking, Instant::now() + after);
+        self.lock_backlog().payments.insert(booking, Instant::now() + after);
     }
 
     fn forget(&self, booking: BookingId) {
-        let mut open = self.backlog();
+        let mut open = self.lock_backlog();
         open.payments.remove(&booking);
         open.authenticating.remove(&booking);
         open.owing.remove(&booking);
@@ -146,14 +146,14 @@ impl Reconciler {
 
     /// Returns the number of bookings with owed refunds that may need an operator.
     fn owed_count(&self) -> usize {
-        let open = self.backlog();
+        let open = self.lock_backlog();
         open.owing.difference(&open.accepted).count()
     }
 
     /// Records that the last check found nothing left to do. A refund that was decided since has its own check
     /// scheduled, and stays owed.
     fn mark_settled(&self, booking: BookingId) {
-        let mut open = self.backlog();
+        let mut open = self.lock_backlog();
         open.authenticating.remove(&booking);
         if !open.payments.contains_key(&booking) {
             open.owing.remove(&booking);
@@ -165,27 +165,27 @@ impl Reconciler {
     fn is_overdue(&self, found: &Answered<Booking>, now: Instant) -> bool {
         let left = found.value.payment_deadline_ms.saturating_sub(found.at.log_time_ms);
         let left = Duration::from_millis(left).min(AUTHENTICATE_TIME_MAX);
-        let mut open = self.backlog();
+        let mut open = self.lock_backlog();
         left.is_zero() || *open.authenticating.entry(found.value.id).or_insert(now + left) <= now
     }
 
     /// Like `schedule_check`, but keeps a check that is already scheduled for an earlier time.
     fn schedule_check_within(&self, booking: BookingId, after: Duration) {
         let at = Instant::now() + after;
-        let mut open = self.backlog();
+        let mut open = self.lock_backlog();
         let due = open.payments.entry(booking).or_insert(at);
         *due = at.min(*due);
     }
 
     fn mark_owing(&self, booking: BookingId) {
         self.schedule_check_within(booking, ROUND_INTERVAL);
-        self.backlog().owing.insert(booking);
+        self.lock_backlog().owing.insert(booking);
     }
 
     /// Returns the bookings that are due, the longest waiting first: one that can't be settled is due again and again,
     /// and must not keep the others from their turn.
-    fn due(&self, now: Instant) -> Vec<BookingId> {
-        let open = self.backlog();
+    fn due_bookings(&self, now: Instant) -> Vec<BookingId> {
+        let open = self.lock_backlog();
         let due = open.payments.iter().filter(|(_, at)| **at <= now);
         let mut due: Vec<(Instant, BookingId)> = due.map(|(&booking, &at)| (at, booking)).collect();
         due.sort_unstable();
@@ -195,12 +195,12 @@ impl Reconciler {
     /// Runs reconciliation rounds until `stop`.
     pub async fn run(self, app: App, stop: CancellationToken) {
         supervise(app.clone(), "payments", move |again| {
-            self.clone().work(app.clone(), stop.clone(), again).boxed()
+            self.clone().run_rounds(app.clone(), stop.clone(), again).boxed()
         })
         .await;
     }
 
-    async fn work(self, app: App, stop: CancellationToken, again: bool) {
+    async fn run_rounds(self, app: App, stop: CancellationToken, again: bool) {
         if again {
             // The round that panicked has lost the items that it had taken from the backlog.
             (0..app.inventory.shard_count()).for_each(|it| self.schedule_shard_scan(ShardId(it)));
@@ -217,7 +217,7 @@ impl Reconciler {
     }
 
     pub async fn round(&self, app: &App, now: Instant) {
-        let shards = std::mem::take(&mut self.backlog().shards);
+        let shards = std::mem::take(&mut self.lock_backlog().shards);
         for (shard, after) in shards {
             let next = match self.scan_shard_page(app, shard, after).await {
                 Ok(None) => continue,
@@ -228,17 +228,17 @@ impl Reconciler {
                 }
             };
             // Continue after this page, unless a scan from the start was scheduled meanwhile.
-            self.backlog().shards.entry(shard).or_insert(next);
+            self.lock_backlog().shards.entry(shard).or_insert(next);
         }
         for _ in 0..EVENTS_MAX {
-            let Some(event) = self.backlog().events.pop_front() else { break };
+            let Some(event) = self.lock_backlog().events.pop_front() else { break };
             if let Err(error) = self.scan_event(app, event).await {
                 tracing::debug!(%event, %error, "look for open payments");
                 self.schedule_event_scan(event);
                 break;
             }
         }
-        for booking in self.due(now) {
+        for booking in self.due_bookings(now) {
             if app.running_payments.contains(booking) {
                 continue;
             }
@@ -247,23 +247,23 @@ impl Reconciler {
                 false => ResumeReason::Stale,
             };
             // Removed first, so that a payment that begins during the check gets a check of its own.
-            self.backlog().payments.remove(&booking);
+            self.lock_backlog().payments.remove(&booking);
             // Only the answers to this check count, not those to an earlier request or webhook.
             app.pending_refunds.remove(booking);
             let is_settled = settle(app, booking, resume_reason).await;
             if !is_settled && app.pending_refunds.remove(booking) {
-                self.backlog().accepted.insert(booking);
+                self.lock_backlog().accepted.insert(booking);
                 self.schedule_check_within(booking, PENDING_REFUND_RETRY_AFTER);
                 continue;
             }
-            self.backlog().accepted.remove(&booking);
+            self.lock_backlog().accepted.remove(&booking);
             if is_settled {
                 self.mark_settled(booking);
             } else {
                 self.schedule_check_within(booking, RETRY_AFTER);
             }
         }
-        app.metrics.refunds_owed(self.owed_count());
+        app.metrics.set_refunds_owed(self.owed_count());
     }
 
     /// Checks a page of a shard's events. Returns the last of them, if there are more.
@@ -409,12 +409,12 @@ mod tests {
         let (reconciler, start) = (Reconciler::default(), Instant::now());
         let late = start + ROUND_INTERVAL;
         let last = BookingId(u128::MAX);
-        reconciler.backlog().payments.insert(last, start);
+        reconciler.lock_backlog().payments.insert(last, start);
         for id in (0..).take(2 * SETTLED_MAX) {
-            reconciler.backlog().payments.insert(BookingId(id), late);
+            reconciler.lock_backlog().payments.insert(BookingId(id), late);
         }
-        let due = reconciler.due(late);
+        let due = reconciler.due_bookings(late);
         assert_eq!((due.len(), due.first()), (SETTLED_MAX, Some(&last)));
-        assert_eq!(reconciler.due(start), [last]);
+        assert_eq!(reconciler.due_bookings(start), [last]);
     }
 }

@@ -31,13 +31,13 @@ fn provider_refunds(booking: &Booking) -> impl Iterator<Item = (u32, &Refund)> {
 }
 
 /// Returns the refunds that are not paid yet.
-fn owed(booking: &Booking) -> impl Iterator<Item = (u32, &Refund)> {
+fn owed_refunds(booking: &Booking) -> impl Iterator<Item = (u32, &Refund)> {
     provider_refunds(booking).filter(|(_, refund)| refund.reference.is_empty())
 }
 
 /// Returns true if a provider has to pay anything back.
 pub(crate) fn owes_refund(booking: &Booking) -> bool {
-    booking.owes_late() || owed(booking).next().is_some()
+    booking.owes_late() || owed_refunds(booking).next().is_some()
 }
 
 /// Records in the log that the charge of `intent` was refunded, if its booking owes that. Returns false if the record
@@ -94,7 +94,7 @@ async fn request_refund(
 /// settled in another way only after such a refusal: otherwise the customer could get the money twice. This request may
 /// also make the provider pay after all.
 pub async fn is_refused(app: &App, booking: &Booking, number: u32) -> bool {
-    let found = owed(booking).find(|(of, _)| *of == number);
+    let found = owed_refunds(booking).find(|(of, _)| *of == number);
     let Some((_, refund)) = found else { return false };
     matches!(
         request_refund(app, booking, number, refund).await,
@@ -105,7 +105,7 @@ pub async fn is_refused(app: &App, booking: &Booking, number: u32) -> bool {
 /// Pays what a booking owes. Returns the settled booking; `None` while a refund is still owed.
 pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
     let (mut settled, mut is_pending, mut is_refused) = (booking.clone(), false, false);
-    for (number, refund) in owed(booking) {
+    for (number, refund) in owed_refunds(booking) {
         let reference = if refund.amount == 0 {
             NOTHING_TO_PAY.to_owned()
         } else {
@@ -136,7 +136,7 @@ pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
                 return None;
             }
         }
-        app.metrics.payment("paid_back");
+        app.metrics.count_payment("paid_back");
     }
     if is_pending && !is_refused {
         app.pending_refunds.insert(booking.id);

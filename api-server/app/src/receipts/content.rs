@@ -166,7 +166,7 @@ impl Inputs<'_> {
     /// Returns the content of a receipt that is `due`. `before` are the taxes on the receipts of all other payments of
     /// the booking; it is `None` if several payments have no receipt yet.
     pub(super) fn content(&self, booking: &Booking, due: &Due, before: Option<&[Tax]>) -> Content {
-        let (spec, amount) = (&self.event.spec, signed(due.amount));
+        let (spec, amount) = (&self.event.spec, to_signed(due.amount));
         let language = self.language;
         let lines = language.sync_scope(|| match due.subject {
             Subject::Sale => self.sale_lines(booking, amount),
@@ -199,7 +199,7 @@ impl Inputs<'_> {
             booking: booking.id.reference().to_string(),
             currency: booking.currency.clone(),
             lines,
-            taxes: taxes(booking, due.subject, amount, before),
+            taxes: taxes_of(booking, due.subject, amount, before),
             total: amount,
             payment,
             test: is_test_payment(&booking.intent),
@@ -226,7 +226,7 @@ impl Inputs<'_> {
                 "" => label_text,
                 it => format!("{label_text}, {}", name(it)),
             };
-            let amount = signed(place.price);
+            let amount = to_signed(place.price);
             match lines.last_mut().filter(|it| it.description == label_text) {
                 Some(line) => {
                     line.quantity += 1;
@@ -250,7 +250,7 @@ impl Inputs<'_> {
 
 /// Returns the taxes contained in a payment or refund; empty if they are unknown. A payment's taxes are the booking's
 /// current taxes, plus the refunded ones, minus those on the receipts of its other payments (`before`).
-fn taxes(booking: &Booking, subject: Subject, amount: i64, before: Option<&[Tax]>) -> Vec<Tax> {
+fn taxes_of(booking: &Booking, subject: Subject, amount: i64, before: Option<&[Tax]>) -> Vec<Tax> {
     let refunds = &booking.extras.refunds;
     let mut taxes: Vec<Tax> = Vec::new();
     let mut add = |name: &str, rate: u32, gross: i64, tax: i64| match taxes
@@ -279,7 +279,7 @@ fn line(description: &str, quantity: u32, amount: i64) -> Line {
     Line { description: description.to_owned(), quantity, amount }
 }
 
-fn signed(minor: u64) -> i64 {
+fn to_signed(minor: u64) -> i64 {
     i64::try_from(minor).unwrap_or(i64::MAX)
 }
 

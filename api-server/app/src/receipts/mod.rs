@@ -81,7 +81,7 @@ pub async fn of_booking(app: &App, found: &Answered<Booking>) -> Result<Vec<Issu
         let what = "there is no receipt, since nothing was paid";
         return Err(Problem::new(ErrorCode::BookingStateConflict, what));
     }
-    let receipts = store(app, found, &event, &due).await?;
+    let receipts = store_missing(app, found, &event, &due).await?;
     let seller = seller_of(&event);
     let mut numbers = app.inventory.paper_numbers(seller, booking.id).await?.value;
     let has_number = |place| numbers.iter().any(|it| it.place == place);
@@ -107,18 +107,18 @@ pub async fn of_booking(app: &App, found: &Answered<Booking>) -> Result<Vec<Issu
 pub async fn store_due(app: &App, found: &Answered<Booking>) -> Result<(), Problem> {
     let event = app.inventory.event(found.value.event).await?.value;
     let due = if has_seller(app, &event) { content::due(&found.value) } else { Vec::new() };
-    if due.is_empty() { Ok(()) } else { store(app, found, &event, &due).await.map(drop) }
+    if due.is_empty() { Ok(()) } else { store_missing(app, found, &event, &due).await.map(drop) }
 }
 
 /// Stores the receipts that are due, and returns all receipts of the booking in the order of their keys.
-async fn store(
+async fn store_missing(
     app: &App,
     found: &Answered<Booking>,
     event: &Event,
     due: &[content::Due],
 ) -> Result<Vec<(Subject, Content)>, Problem> {
     let booking = &found.value;
-    let receipts = decode(app.inventory.papers(booking.id).await?.value)?;
+    let receipts = decode_receipts(app.inventory.papers(booking.id).await?.value)?;
     let is_new = |subject| !receipts.iter().any(|(known, _)| *known == subject);
     let new: Vec<_> = due.iter().filter(|due| is_new(due.subject)).collect();
     if new.is_empty() {
@@ -142,10 +142,10 @@ async fn store(
         app.inventory.keep_paper(booking.id, receipt).await?;
     }
     // Another request may have stored one first.
-    decode(app.inventory.papers(booking.id).await?.value)
+    decode_receipts(app.inventory.papers(booking.id).await?.value)
 }
 
-fn decode(stored: Vec<Paper>) -> Result<Vec<(Subject, Content)>, Problem> {
+fn decode_receipts(stored: Vec<Paper>) -> Result<Vec<(Subject, Content)>, Problem> {
     let mut receipts = Vec::with_capacity(stored.len());
     for Paper { place, content } in stored {
         let content: Content = serde_json::from_slice(&content).map_err(|it| serde_problem(&it))?;

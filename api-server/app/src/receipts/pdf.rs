@@ -29,35 +29,35 @@ pub(super) fn pdf(issued: &Issued) -> Vec<u8> {
 }
 
 fn render(issued: &Issued) -> Vec<u8> {
-    let (kind, content) = (kind(issued.subject), &issued.content);
+    let (kind, content) = (document_title(issued.subject), &issued.content);
     let title = format!("{kind} {}", issued.number);
     let mut page = Page { document: Document::new(WIDTH, HEIGHT), y: TOP };
     if content.test {
-        page.text(t!("TEST - paid with play money"), STRONG, INK);
+        page.write_text(t!("TEST - paid with play money"), STRONG, INK);
         page.y -= 6.0;
     }
-    page.text(&title, (20.0, true), INK);
+    page.write_text(&title, (20.0, true), INK);
     if let Some(corrects) = &issued.corrects {
-        page.text(&t!("For receipt {0}", corrects), TEXT, INK);
+        page.write_text(&t!("For receipt {0}", corrects), TEXT, INK);
     }
-    page.text(&t!("Date: {0}", content.day()), TEXT, INK);
+    page.write_text(&t!("Date: {0}", content.day()), TEXT, INK);
     page.y -= 14.0;
-    page.two_columns((t!("Seller"), &content.seller), (t!("Buyer"), &content.buyer));
+    page.write_two_columns((t!("Seller"), &content.seller), (t!("Buyer"), &content.buyer));
     page.y -= 14.0;
-    page.text(&content.event, (13.0, true), INK);
-    page.text(&content.date, TEXT, INK);
-    page.text(&content.venue, TEXT, INK);
-    page.text(&t!("Booking {0}", content.booking), TEXT, INK);
+    page.write_text(&content.event, (13.0, true), INK);
+    page.write_text(&content.date, TEXT, INK);
+    page.write_text(&content.venue, TEXT, INK);
+    page.write_text(&t!("Booking {0}", content.booking), TEXT, INK);
     page.y -= 14.0;
     let amount = |minor: i64| money::display(minor, &content.currency);
-    page.row(t!("Description"), t!("Quantity"), t!("Amount"), SMALL, PALE);
-    page.rule();
+    page.write_row(t!("Description"), t!("Quantity"), t!("Amount"), SMALL, PALE);
+    page.draw_rule();
     for line in &content.lines {
         let quantity = line.quantity.to_string();
-        page.row(&line.description, &quantity, &amount(line.amount), TEXT, INK);
+        page.write_row(&line.description, &quantity, &amount(line.amount), TEXT, INK);
     }
-    page.rule();
-    page.row(
+    page.draw_rule();
+    page.write_row(
         if issued.corrects.is_some() { t!("Refunded") } else { t!("Total") },
         "",
         &amount(content.total),
@@ -66,14 +66,14 @@ fn render(issued: &Issued) -> Vec<u8> {
     );
     for tax in &content.taxes {
         let words = t!("{0} {1} % in {2}", tax.name, decimal(&rate(tax.rate)), amount(tax.gross));
-        page.row(&words, "", &amount(tax.tax), SMALL, PALE);
+        page.write_row(&words, "", &amount(tax.tax), SMALL, PALE);
     }
     page.y -= 14.0;
-    page.text(&content.payment, TEXT, INK);
+    page.write_text(&content.payment, TEXT, INK);
     page.document.finish(&title)
 }
 
-fn kind(subject: Subject) -> &'static str {
+fn document_title(subject: Subject) -> &'static str {
     match subject {
         Subject::Sale | Subject::Payment(_) => t!("Receipt"),
         Subject::Refund(_) => t!("Credit note"),
@@ -95,16 +95,17 @@ impl Page {
         }
     }
 
-    fn text(&mut self, text: &str, style: (f32, bool), grey: f32) {
+    fn write_text(&mut self, text: &str, style: (f32, bool), grey: f32) {
         let lines = self.document.layout_lines(text, style, TEXT_WIDTH, LINES_MAX);
-        self.ensure_space(height(lines.len(), style));
+        self.ensure_space(text_height(lines.len(), style));
         let top = self.y;
-        self.document.paragraph(|document| column(document, &lines, style, grey, (LEFT, top)));
-        self.y -= height(lines.len(), style);
+        self.document
+            .paragraph(|document| write_column(document, &lines, style, grey, (LEFT, top)));
+        self.y -= text_height(lines.len(), style);
     }
 
     /// Writes two blocks side by side, each under its heading.
-    fn two_columns(&mut self, left: (&str, &[String]), right: (&str, &[String])) {
+    fn write_two_columns(&mut self, left: (&str, &[String]), right: (&str, &[String])) {
         let half = TEXT_WIDTH / 2.0 - 12.0;
         let (top, mut bottom) = (self.y, self.y);
         for ((name, words), x) in [(left, LEFT), (right, LEFT + TEXT_WIDTH / 2.0)] {
@@ -116,33 +117,40 @@ impl Page {
                 .iter()
                 .flat_map(|it| self.document.layout_lines(it, TEXT, half, LINES_MAX))
                 .collect();
-            let below = top - height(name.len(), SMALL);
+            let below = top - text_height(name.len(), SMALL);
             self.document.paragraph(|document| {
-                column(document, &name, SMALL, PALE, (x, top));
-                column(document, &lines, TEXT, INK, (x, below));
+                write_column(document, &name, SMALL, PALE, (x, top));
+                write_column(document, &lines, TEXT, INK, (x, below));
             });
-            bottom = f32::min(bottom, below - height(lines.len(), TEXT));
+            bottom = f32::min(bottom, below - text_height(lines.len(), TEXT));
         }
         self.y = bottom;
     }
 
-    fn row(&mut self, words: &str, quantity: &str, amount: &str, style: (f32, bool), grey: f32) {
+    fn write_row(
+        &mut self,
+        words: &str,
+        quantity: &str,
+        amount: &str,
+        style: (f32, bool),
+        grey: f32,
+    ) {
         let words = self.document.layout_lines(words, style, DESCRIPTION, LINES_MAX);
         let rest = [(quantity, QUANTITY), (amount, RIGHT)]
             .map(|(text, end)| (self.document.layout_lines(text, style, TEXT_WIDTH, 1), end));
-        self.ensure_space(height(words.len().max(1), style));
+        self.ensure_space(text_height(words.len().max(1), style));
         let top = self.y;
         self.document.paragraph(|document| {
-            column(document, &words, style, grey, (LEFT, top));
+            write_column(document, &words, style, grey, (LEFT, top));
             for (lines, end) in &rest {
                 let width = lines.iter().map(|line| line.width * style.0).fold(0.0, f32::max);
-                column(document, lines, style, grey, (end - width, top));
+                write_column(document, lines, style, grey, (end - width, top));
             }
         });
-        self.y -= height(words.len().max(1), style);
+        self.y -= text_height(words.len().max(1), style);
     }
 
-    fn rule(&mut self) {
+    fn draw_rule(&mut self) {
         self.ensure_space(8.0);
         let y = self.y - 3.0;
         self.document.decoration(|content| {
@@ -153,11 +161,11 @@ impl Page {
     }
 }
 
-fn height(lines: usize, (size, _): (f32, bool)) -> f32 {
+fn text_height(lines: usize, (size, _): (f32, bool)) -> f32 {
     f32::from(u16::try_from(lines).unwrap_or(u16::MAX)) * size * 1.4
 }
 
-fn column(
+fn write_column(
     document: &mut Document,
     lines: &[Line],
     style: (f32, bool),
@@ -166,7 +174,7 @@ fn column(
 ) {
     let size = style.0;
     for (place, line) in lines.iter().enumerate() {
-        let y = top - height(place, style) - size * 1.05;
+        let y = top - text_height(place, style) - size * 1.05;
         document.write(line, size, grey, (x, y));
     }
 }

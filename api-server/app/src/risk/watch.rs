@@ -65,7 +65,7 @@ impl Default for Tracker {
 }
 
 impl Tracker {
-    fn hour(&self) -> MutexGuard<'_, Hour> {
+    fn current_hour(&self) -> MutexGuard<'_, Hour> {
         let mut hour = self.hour.lock().unwrap_or_else(PoisonError::into_inner);
         if hour.is_over() {
             *hour = Hour::new();
@@ -75,14 +75,14 @@ impl Tracker {
 
     /// Records the address from which a user wants to hold places.
     pub(crate) fn record_address(&self, user: UserId, address: u128) {
-        let mut hour = self.hour();
+        let mut hour = self.current_hour();
         let at = hour.key.hash_one(address);
         hour.address_by_user.insert(user, at);
     }
 
     /// Records that a user has paid with this card. Returns the number of users who did.
     pub(crate) fn record_card(&self, user: UserId, card: &str) -> u32 {
-        let mut hour = self.hour();
+        let mut hour = self.current_hour();
         let card = hour.key.hash_one(card);
         let users = hour.cards.entry(card).or_default();
         users.insert(user);
@@ -114,12 +114,12 @@ impl Tracker {
         }
     }
 
-    fn holds(&self) -> MutexGuard<'_, HashMap<BookingId, (UserId, EventId)>> {
+    fn lock_holds(&self) -> MutexGuard<'_, HashMap<BookingId, (UserId, EventId)>> {
         self.holds.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn record_hold(&self, booking: BookingId, user: UserId, event: EventId) {
-        let mut holds = self.holds();
+        let mut holds = self.lock_holds();
         if holds.len() >= ENTRIES_MAX {
             holds.clear();
         }
@@ -132,8 +132,8 @@ impl Tracker {
             BookingState::Confirmed | BookingState::RefundDue | BookingState::Refunded => true,
             BookingState::Released | BookingState::Expired => false,
         };
-        let Some((user, event)) = self.holds().remove(&booking) else { return };
-        let mut hour = self.hour();
+        let Some((user, event)) = self.lock_holds().remove(&booking) else { return };
+        let mut hour = self.current_hour();
         if let Some(at) = hour.address_by_user.get(&user).copied() {
             let (unpaid_there, paid_there) = hour.holds_by_address.entry(at).or_default();
             *(if paid { paid_there } else { unpaid_there }) += 1;
@@ -145,7 +145,7 @@ impl Tracker {
 
     /// Returns the risk signals of this user at this event.
     pub(crate) fn signals(&self, user: UserId, event: EventId) -> Signals {
-        let hour = self.hour();
+        let hour = self.current_hour();
         let there =
             hour.address_by_user.get(&user).and_then(|at| hour.holds_by_address.get(at)).copied();
         let (address_unpaid, address_paid) = there.unwrap_or_default();
@@ -175,7 +175,7 @@ mod tests {
         }
     }
 
-    fn hold(tracker: &Tracker, number: u128, user: UserId, ends: BookingState) {
+    fn hold_and_end(tracker: &Tracker, number: u128, user: UserId, ends: BookingState) {
         let (booking, seats) = (BookingId(number), vec![1, 2]);
         let held = ChangeKind::SeatsHeld {
             event: EVENT,
@@ -195,9 +195,9 @@ mod tests {
         tracker.record_address(bot, 99);
         tracker.record_address(other, 99);
         for number in 0..6 {
-            hold(&tracker, number, bot, BookingState::Released);
+            hold_and_end(&tracker, number, bot, BookingState::Released);
         }
-        hold(&tracker, 10, other, BookingState::Refunded);
+        hold_and_end(&tracker, 10, other, BookingState::Refunded);
         let seen = tracker.signals(bot, EVENT);
         assert_eq!((seen.unpaid, seen.address_unpaid, seen.address_paid), (6, 6, 1));
         assert_eq!(tracker.signals(bot, EventId(8)).unpaid, 0);

@@ -137,12 +137,12 @@ struct Expiry {
 }
 
 /// Returns the secret from which other secrets of `key` are derived.
-fn secret_of(key: &SigningKey) -> [u8; 32] {
+fn root_secret_of(key: &SigningKey) -> [u8; 32] {
     let secret = Sha256::new().chain_update(b"rowlock form secret:").chain_update(key.as_bytes());
     secret.finalize().into()
 }
 
-fn derive(secret: &[u8; 32], purpose: &str, parts: &[&[u8]]) -> [u8; 32] {
+fn derive_from_root(secret: &[u8; 32], purpose: &str, parts: &[&[u8]]) -> [u8; 32] {
     let mut inner = Sha256::new().chain_update(secret).chain_update(purpose);
     for part in parts {
         inner.update((part.len() as u64).to_be_bytes());
@@ -176,8 +176,8 @@ impl Tokens {
             encoding: EncodingKey::from_ed_der(&der),
             kid: signing_keys::id_hex(key),
             verifiers: std::iter::once(key).chain(older).map(verifier).collect(),
-            secret: secret_of(key),
-            older: older.iter().map(secret_of).collect(),
+            secret: root_secret_of(key),
+            older: older.iter().map(root_secret_of).collect(),
             verified: Verified::default(),
         }
     }
@@ -280,7 +280,7 @@ impl Tokens {
 
     /// Derives a secret from `parts`. All our servers derive the same one, and nobody else can.
     pub fn derive_secret(&self, purpose: &str, parts: &[&[u8]]) -> [u8; 32] {
-        derive(&self.secret, purpose, parts)
+        derive_from_root(&self.secret, purpose, parts)
     }
 
     /// Returns true if `secret` was derived from `parts`, with any of the keys: links must stay valid after a key
@@ -294,7 +294,9 @@ impl Tokens {
         let all = std::iter::once(&self.secret).chain(&self.older);
         // Compares hashes, so that the time taken reveals nothing.
         let shown = Sha256::digest(secret);
-        all.fold(false, |found, of| found | (Sha256::digest(derive(of, purpose, parts)) == shown))
+        all.fold(false, |found, of| {
+            found | (Sha256::digest(derive_from_root(of, purpose, parts)) == shown)
+        })
     }
 }
 

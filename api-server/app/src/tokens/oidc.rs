@@ -201,7 +201,7 @@ impl Issuers {
         }
         let named: IssuerClaim = unverified_claims(token).ok_or(Invalid::Forged)?;
         let known = self.trusted.iter().find(|it| it.issuer == named.iss).ok_or(Invalid::Forged)?;
-        let keys = self.keys_with(known, kid).await;
+        let keys = self.keys_including(known, kid).await;
         let (only, key) = keys.find(kid).ok_or(Invalid::Forged)?;
         if only.is_some_and(|only| only != header.alg) {
             return Err(Invalid::Forged);
@@ -229,7 +229,7 @@ impl Issuers {
     }
 
     /// Returns the issuer's keys. Fetches them again if they are old or lack the key `kid`.
-    async fn keys_with(&self, known: &Issuer, kid: &str) -> Arc<Keys> {
+    async fn keys_including(&self, known: &Issuer, kid: &str) -> Arc<Keys> {
         let now = || Arc::clone(&known.keys.read().unwrap_or_else(PoisonError::into_inner));
         let good = |keys: &Keys| {
             let fresh = keys.read.is_some_and(|read| read.elapsed() < KEYS_AGE_MAX);
@@ -332,7 +332,7 @@ mod tests {
         json!({"kty": "OKP", "crv": "Ed25519", "use": "sig", "alg": "EdDSA", "kid": kid, "x": x})
     }
 
-    fn web(keys: &Value) -> Arc<Web> {
+    fn web_with_keys(keys: &Value) -> Arc<Web> {
         let web = Web::default();
         let configuration = format!("{ISSUER}/.well-known/openid-configuration");
         // Azure AD B2C has a query in the address of its keys.
@@ -365,7 +365,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_token_of_a_known_issuer_names_its_user() {
-        let web = web(&json!([jwk("a", 1)]));
+        let web = web_with_keys(&json!([jwk("a", 1)]));
         let issuers = issuers(&web);
         for _ in 0..3 {
             let user = issuers.verify(&token("a", 1, &json!({}))).await.unwrap();
@@ -387,7 +387,7 @@ mod tests {
         let two = json!([jwk("a", 1), jwk("b", 2)]);
         for (keys, good) in [(json!([nameless]), true), (json!([jwk("a", 1)]), true), (two, false)]
         {
-            let issuers = issuers(&web(&keys));
+            let issuers = issuers(&web_with_keys(&keys));
             assert_eq!(issuers.verify(&token("", 1, &json!({}))).await.is_ok(), good, "{keys}");
             assert_eq!(issuers.verify(&token("", 3, &json!({}))).await, Err(Invalid::Forged));
         }
@@ -395,7 +395,7 @@ mod tests {
 
     #[tokio::test]
     async fn token_with_wrong_claims_or_key_is_rejected() {
-        let web = web(&json!([jwk("a", 1), {"kty": "oct", "k": "c2VjcmV0", "kid": "s"}]));
+        let web = web_with_keys(&json!([jwk("a", 1), {"kty": "oct", "k": "c2VjcmV0", "kid": "s"}]));
         let issuers = issuers(&web);
         let now = api_base::time::now_ms() / 1_000;
         let long = "x".repeat(300);
@@ -422,8 +422,9 @@ mod tests {
     /// A public key must not be accepted as a secret, nor a missing signature as a valid one.
     #[tokio::test]
     async fn token_with_a_disallowed_algorithm_is_rejected() {
-        let issuers =
-            issuers(&web(&json!([jwk("a", 1), {"kty": "oct", "k": "c2VjcmV0", "kid": "s"}])));
+        let issuers = issuers(&web_with_keys(
+            &json!([jwk("a", 1), {"kty": "oct", "k": "c2VjcmV0", "kid": "s"}]),
+        ));
         let good = token("a", 1, &json!({}));
         let payload = good.split('.').nth(1).unwrap();
         let claims: Value = unverified_claims(&good).unwrap();
@@ -446,7 +447,7 @@ mod tests {
 
     #[tokio::test]
     async fn unknown_kids_do_not_cause_repeated_fetches() {
-        let web = web(&json!([jwk("a", 1)]));
+        let web = web_with_keys(&json!([jwk("a", 1)]));
         let issuers = issuers(&web);
         for number in 0..50 {
             let strange = token(&format!("k{number}"), 1, &json!({}));

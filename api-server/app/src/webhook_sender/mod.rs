@@ -62,7 +62,7 @@ impl std::fmt::Debug for Sender {
     }
 }
 
-fn mac(key: &[u8], parts: &[&[u8]]) -> [u8; 32] {
+fn hmac_sha256(key: &[u8], parts: &[&[u8]]) -> [u8; 32] {
     let mut mac = Hmac::<Sha256>::new_from_slice(key).expect("a key may have any length");
     parts.iter().for_each(|part| mac.update(part));
     mac.finalize().into_bytes().into()
@@ -97,7 +97,7 @@ impl Sender {
     fn secret(key: &[u8; 32], target: &Target, number: u128) -> [u8; 32] {
         let (organisation, webhook) =
             (target.organisation.to_bytes(), target.webhook.to_be_bytes());
-        mac(key, &[b"rowlock webhook:", &organisation, &webhook, &number.to_be_bytes()])
+        hmac_sha256(key, &[b"rowlock webhook:", &organisation, &webhook, &number.to_be_bytes()])
     }
 
     /// Returns the endpoint's newest secret in the Standard Webhooks format: `whsec_` and base64.
@@ -107,7 +107,7 @@ impl Sender {
         Some(format!("{SECRET_PREFIX}{}", STANDARD.encode(secret)))
     }
 
-    fn signatures(&self, target: &Target, message: &Message, at_s: u64) -> String {
+    fn signature_header(&self, target: &Target, message: &Message, at_s: u64) -> String {
         let at = at_s.to_string();
         let is_valid = |(_, until_ms): &&(u128, u64)| *until_ms == 0 || *until_ms > at_s * 1_000;
         let mut signatures = Vec::new();
@@ -115,18 +115,18 @@ impl Sender {
             for key in &self.keys {
                 let secret = Self::secret(key, target, *number);
                 let parts = [message.id.as_str(), ".", &at, ".", &message.body].map(str::as_bytes);
-                signatures.push(format!("v1,{}", STANDARD.encode(mac(&secret, &parts))));
+                signatures.push(format!("v1,{}", STANDARD.encode(hmac_sha256(&secret, &parts))));
             }
         }
         signatures.join(" ")
     }
 
-    fn pauses(&self) -> MutexGuard<'_, BTreeMap<(OrganisationId, u128), u64>> {
+    fn lock_pauses(&self) -> MutexGuard<'_, BTreeMap<(OrganisationId, u128), u64>> {
         self.pauses.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn record_pause(&self, target: &Target, pause_s: Option<u64>) {
-        let (name, mut pauses) = ((target.organisation, target.webhook), self.pauses());
+        let (name, mut pauses) = ((target.organisation, target.webhook), self.lock_pauses());
         match pause_s {
             Some(pause_s) => {
                 if pauses.len() >= PAUSES_MAX {
@@ -140,7 +140,7 @@ impl Sender {
 
     /// Returns the time until which the endpoint has asked not to be called; 0 if it has not asked.
     pub(crate) fn paused_until_ms(&self, target: &Target) -> u64 {
-        self.pauses().get(&(target.organisation, target.webhook)).copied().unwrap_or(0)
+        self.lock_pauses().get(&(target.organisation, target.webhook)).copied().unwrap_or(0)
     }
 
     /// Sends a signed message to the endpoint. Returns the HTTP status, or 0 if there was no response.
@@ -151,7 +151,7 @@ impl Sender {
             .header(header::USER_AGENT, "Rowlock")
             .header("webhook-id", &message.id)
             .header("webhook-timestamp", at_s)
-            .header("webhook-signature", self.signatures(target, message, at_s))
+            .header("webhook-signature", self.signature_header(target, message, at_s))
             .body(Full::from(message.body.clone()));
         let Ok(request) = request else { return 0 };
         match self.outbound.exchange(request, CALL_TIME_MAX).await {
@@ -198,7 +198,7 @@ mod tests {
         let body = br#"{"test": 2432232314}"#;
         let parts: [&[u8]; 5] = [b"msg_p5jXN8AQM9LWM0D4loKWxJek", b".", b"1614265330", b".", body];
         let expected = "g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=";
-        assert_eq!(STANDARD.encode(mac(&secret, &parts)), expected);
+        assert_eq!(STANDARD.encode(hmac_sha256(&secret, &parts)), expected);
     }
 
     #[test]
@@ -222,7 +222,7 @@ mod tests {
         let outbound = Outbound::new(false).unwrap();
         let (one, both) = (sender(&[1], outbound.clone(), true), sender(&[2, 1], outbound, true));
         let signed = |by: &Sender, secrets| {
-            let signatures = by.signatures(&target(secrets), &message, 10);
+            let signatures = by.signature_header(&target(secrets), &message, 10);
             signatures.split(' ').map(str::to_owned).collect::<Vec<_>>()
         };
         let old = signed(&one, vec![(1, 0)]);

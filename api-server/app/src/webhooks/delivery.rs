@@ -51,7 +51,7 @@ pub(super) async fn send_all(
         let (revision, kind) = (message.revision, message.kind.to_owned());
         let delivery = Delivery { shard: shard.0, revision, kind, at_ms: time::now_ms(), status };
         let was_accepted = delivery.was_taken();
-        app.metrics.webhook(match status {
+        app.metrics.count_webhook(match status {
             _ if was_accepted => "taken",
             0 => "unanswered",
             _ => "refused",

@@ -53,7 +53,7 @@ pub fn start(app: &App, stop: &CancellationToken) -> JoinSet<()> {
         let (client, task_app, stop) = (app.inventory.clone(), app.clone(), stop.clone());
         loops.spawn(supervise(app.clone(), CONSUMER, move |_| {
             let dispatcher = Dispatcher::new(task_app.clone());
-            follow(client.clone(), shard, consumer.clone(), dispatcher, stop.clone()).boxed()
+            consume_feed(client.clone(), shard, consumer.clone(), dispatcher, stop.clone()).boxed()
         }));
     }
     let (client, task_app, stop) = (app.inventory.clone(), app.clone(), stop.clone());
@@ -64,7 +64,7 @@ pub fn start(app: &App, stop: &CancellationToken) -> JoinSet<()> {
     loops
 }
 
-async fn follow(
+async fn consume_feed(
     client: Client,
     shard: ShardId,
     consumer: Consumer,

@@ -57,7 +57,7 @@ fn pause_ms(tries: u32) -> u64 {
 }
 
 /// Adds up to a quarter at random, so that endpoints that failed together are not retried together.
-fn jittered(pause_ms: u64, seed: u64) -> u64 {
+fn add_jitter(pause_ms: u64, seed: u64) -> u64 {
     let random = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
     pause_ms + random % (pause_ms / 4 + 1)
 }
@@ -77,7 +77,7 @@ impl Lagging {
     fn due_ms(&self) -> u64 {
         let Late { tried_ms, tries, .. } = self.lag;
         let seed = u64::try_from(self.target.webhook >> 64).unwrap_or(0);
-        let pause_ms = jittered(pause_ms(tries), seed ^ tried_ms);
+        let pause_ms = add_jitter(pause_ms(tries), seed ^ tried_ms);
         tried_ms.saturating_add(pause_ms).max(self.paused_until_ms)
     }
 }
@@ -109,7 +109,7 @@ impl Backlog {
     }
 
     /// Returns the endpoints whose pause is over, the one that has waited longest first.
-    fn due(self) -> Vec<Lagging> {
+    fn into_due_endpoints(self) -> Vec<Lagging> {
         let now_ms = self.now_ms;
         let mut due: Vec<_> =
             self.endpoints.into_iter().filter(|it| it.due_ms() <= now_ms).collect();
@@ -165,7 +165,7 @@ impl Retries {
     /// Calls the endpoints that are due.
     pub async fn retry_due(&self, backlog: Backlog) {
         let until = Instant::now() + ROUND_TIME_MAX;
-        let trying = backlog.due().into_iter().map(|entry| {
+        let trying = backlog.into_due_endpoints().into_iter().map(|entry| {
             let app = self.app.clone();
             async move {
                 if let Err(error) = catch_up(&app, &entry, until).await {
@@ -192,7 +192,7 @@ async fn catch_up(app: &App, entry: &Lagging, until: Instant) -> Result<(), Erro
             Ok(Ok(batch)) => batch,
             Ok(Err(WatchError::Compacted { oldest: Some(oldest) })) if oldest > to => {
                 tracing::warn!(organisation = %target.organisation, "a webhook missed messages");
-                app.metrics.webhook("lost");
+                app.metrics.count_webhook("lost");
                 to = oldest;
                 feed = app.inventory.watch(*shard, to);
                 continue;
@@ -234,7 +234,7 @@ pub(super) async fn run(client: Client, holder: String, retries: Retries, stop: 
     tokio::select! {
         biased;
         () = stop.cancelled() => {}
-        () = worker.work(&retries) => {}
+        () = worker.run_rounds(&retries) => {}
     }
     worker.yield_leases().await;
 }
@@ -246,9 +246,9 @@ struct Worker {
 }
 
 impl Worker {
-    async fn work(&self, retries: &Retries) {
+    async fn run_rounds(&self, retries: &Retries) {
         loop {
-            let rest = self.round(retries).await.unwrap_or_else(|error| {
+            let rest = self.run_round(retries).await.unwrap_or_else(|error| {
                 tracing::warn!(%error, "find lagging webhook endpoints");
                 ROUND_PAUSE_MIN
             });
@@ -257,7 +257,7 @@ impl Worker {
     }
 
     /// Runs one round, and returns the pause before the next.
-    async fn round(&self, retries: &Retries) -> Result<Duration, Error> {
+    async fn run_round(&self, retries: &Retries) -> Result<Duration, Error> {
         if self.lease(LEASE_SHARD).await?.is_none() {
             return Ok(ROUND_PAUSE_MAX);
         }
@@ -388,7 +388,7 @@ mod tests {
         let pauses: Vec<u64> = (0..8).map(|tries| pause_ms(tries) / 1_000).collect();
         assert_eq!(pauses, [5, 20, 80, 320, 1_280, 3_600, 3_600, 3_600]);
         assert_eq!(pause_ms(u32::MAX), PAUSE_MS_MAX);
-        let some: BTreeSet<u64> = (0..100).map(|seed| jittered(20_000, seed)).collect();
+        let some: BTreeSet<u64> = (0..100).map(|seed| add_jitter(20_000, seed)).collect();
         assert!(
             some.len() > 50 && some.iter().all(|it| (20_000..=25_000).contains(it)),
             "{some:?}"

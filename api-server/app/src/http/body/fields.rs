@@ -167,7 +167,7 @@ impl RequestSchema {
     /// Describes the object expected at `place`: `an object such as {"quantity": 2}`.
     pub(super) fn describe_object(&self, place: &[String]) -> String {
         let of_schema = self.schemas_at(place).into_iter().find_map(|form| form.get("example"));
-        let of_request = || self.content(&self.method, &self.path).get("example");
+        let of_request = || self.json_body_spec(&self.method, &self.path).get("example");
         let example = of_schema.or_else(|| of_request().filter(|_| place.is_empty()));
         match example.map(Value::to_string) {
             Some(text) if text.len() <= EXAMPLE_CHARS_MAX => format!("an object such as {text}"),
@@ -175,14 +175,16 @@ impl RequestSchema {
         }
     }
 
-    fn content(&self, method: &str, path: &str) -> &'static Value {
+    fn json_body_spec(&self, method: &str, path: &str) -> &'static Value {
         &self.document["paths"][path][method]["requestBody"]["content"]["application/json"]
     }
 
     /// Returns the schemas that the value at `place` may have.
     fn schemas_at(&self, place: &[String]) -> Vec<&'static Value> {
-        let mut schemas =
-            schema_variants(self.document, &self.content(&self.method, &self.path)["schema"]);
+        let mut schemas = schema_variants(
+            self.document,
+            &self.json_body_spec(&self.method, &self.path)["schema"],
+        );
         for step in place {
             let inner = schemas.into_iter().filter_map(|schema| match step.strip_prefix('[') {
                 Some(_) => schema.get("items"),
@@ -224,7 +226,8 @@ impl RequestSchema {
                 if camel_case(path.rsplit('/').next()?) == name {
                     return Some((method, path));
                 }
-                let body = schema_variants(self.document, &self.content(method, path)["schema"]);
+                let body =
+                    schema_variants(self.document, &self.json_body_spec(method, path)["schema"]);
                 if taking.is_none() && body.iter().any(|it| it["properties"].get(name).is_some()) {
                     taking = Some((method.as_str(), path.as_str()));
                 }
@@ -259,9 +262,11 @@ fn camel_case(segment: &str) -> String {
 
 /// Returns the known name of which `name` is most likely a misspelling.
 fn closest_name<'a>(name: &str, known: &[&'a str]) -> Option<&'a str> {
-    let name = normalise(name);
-    let nearest =
-        known.iter().map(|&other| (osa_distance(&name, &normalise(other)), other)).min()?;
+    let name = normalise_field_name(name);
+    let nearest = known
+        .iter()
+        .map(|&other| (osa_distance(&name, &normalise_field_name(other)), other))
+        .min()?;
     // In short names, one different letter most likely makes another word.
     let distance_max = match name.len() {
         0..5 => 0,
@@ -272,7 +277,7 @@ fn closest_name<'a>(name: &str, known: &[&'a str]) -> Option<&'a str> {
 }
 
 /// Removes case, word separators and the plural: `seat_id` and `seatIds` give the same result.
-fn normalise(name: &str) -> String {
+fn normalise_field_name(name: &str) -> String {
     let characters = name.chars().filter(|character| character.is_ascii_alphanumeric());
     let characters: String = characters.take(NAME_CHARS_MAX).collect();
     let characters = characters.to_ascii_lowercase();

@@ -28,7 +28,7 @@ pub(super) fn problem(
     error: serde_path_to_error::Error<Error>,
     schema: Option<&RequestSchema>,
 ) -> Problem {
-    let place: FieldPath = error.path().iter().filter_map(step).collect();
+    let place: FieldPath = error.path().iter().filter_map(path_step).collect();
     let error = error.into_inner();
     let message = error.to_string();
     if !error.is_data() {
@@ -51,7 +51,7 @@ pub(super) fn problem(
     Problem::malformed(format!("{place}: {message}")).with("field", place.into())
 }
 
-fn step(segment: &Segment) -> Option<String> {
+fn path_step(segment: &Segment) -> Option<String> {
     match segment {
         Segment::Map { key } => Some(key.clone()),
         Segment::Seq { index } => Some(format!("[{index}]")),
