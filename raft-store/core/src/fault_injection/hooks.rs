@@ -35,13 +35,13 @@ const SKIPPED_CHECKS: &[(RuleBug, ErrorCode)] = &[
     (RuleBug::TicketDayIgnored, ErrorCode::TicketNotToday),
 ];
 
-/// Returns true if a failed check with this error code is to pass.
+/// Returns true if the injected bug disables the check with this error code.
 #[inline]
 pub(crate) fn skips_check(code: ErrorCode) -> bool {
     injected_rule_bug().is_some_and(|bug| SKIPPED_CHECKS.contains(&(bug, code)))
 }
 
-/// Returns true if a change of this record is not to be written.
+/// Returns true if the injected bug drops writes of this record.
 #[inline]
 pub(crate) fn loses_write(key: RecordKey) -> bool {
     let Some(bug) = injected_rule_bug() else { return false };
@@ -58,26 +58,26 @@ pub(crate) fn loses_write(key: RecordKey) -> bool {
     )
 }
 
-/// Returns the first entry of a waitlist.
+/// Returns the first entry of a waitlist, or the last with `WaitlistReversed`.
 #[inline]
 pub(crate) fn first_in_line<T>(mut line: impl DoubleEndedIterator<Item = T>) -> Option<T> {
     if has(RuleBug::WaitlistReversed) { line.next_back() } else { line.next() }
 }
 
-/// Returns the preferences of the search for the best seats.
+/// Returns the seat search's preferences unchanged. `SearchLeavesOrphanSeats` drops the strictest one.
 #[inline]
 pub(crate) fn seat_preferences<T>(strictest_first: &[T]) -> &[T] {
     let skipped = usize::from(has(RuleBug::SearchLeavesOrphanSeats));
     strictest_first.get(skipped..).unwrap_or_default()
 }
 
-/// Returns the number of rounds in the shuffle of a waiting room's draw.
+/// Returns the number of shuffle rounds of a waiting room's draw: `rounds`, or 0 with `DrawSkipped`.
 #[inline]
 pub(crate) fn shuffle_rounds(rounds: u8) -> u8 {
     if has(RuleBug::DrawSkipped) { 0 } else { rounds }
 }
 
-/// Returns the two facts about an event that prevent its eviction.
+/// Returns the two conditions that prevent an event's eviction. Each eviction bug clears one of them.
 #[inline]
 pub(crate) fn eviction_inputs(has_held_seats: bool, is_dirty: bool) -> (bool, bool) {
     (has_held_seats && !has(RuleBug::EvictedWhileHeld), is_dirty && !has(RuleBug::EvictedUnwritten))

@@ -24,7 +24,7 @@ pub use self::rule_bug::RuleBug;
 /// A bug that a test can inject.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Bug {
-    /// In the core.
+    /// A bug in the rules of the inventory.
     Rule(RuleBug),
     /// A vote counts before it is durable.
     VoteNotAwaited,
@@ -36,15 +36,15 @@ pub enum Bug {
     ClockUnchecked,
     /// The last row of each part of a snapshot is lost.
     SnapshotRowLost,
-    /// The members of a group are forgotten with a snapshot.
+    /// A snapshot loses the group's membership.
     MembersForgotten,
     /// State is flushed as if less had been applied, so entries are applied again after a restart.
     AppliedBehind,
-    /// A failed sync is retried, and its success believed.
+    /// A failed disk sync is retried, and the retry's success is trusted.
     SyncRetried,
     /// The change feed silently skips changes that a replica does not have in memory.
     FeedGapped,
-    /// Each new leader gives every hold its whole time again.
+    /// Each new leader gives every hold its full duration again.
     HoldsRenewed,
     /// A snapshot lacks the keys of granted requests.
     SnapshotKeysLost,

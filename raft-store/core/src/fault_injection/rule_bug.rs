@@ -5,7 +5,7 @@
 pub enum RuleBug {
     /// A seat that is taken passes the check for free seats.
     TakenSeatGranted,
-    /// A hold gets only the free ones of its seats, instead of all or none.
+    /// A hold gets whichever of its seats are free, instead of all or none.
     PartialGrant,
     /// A retry of a granted hold is treated as a new request.
     IdempotencyKeyForgotten,
@@ -95,7 +95,7 @@ pub enum RuleBug {
     UpgradeUncharged,
     /// A failed payment attempt can still pay for a hold whose places were exchanged.
     ExchangeUnfenced,
-    /// A holder's commands are accepted after another has taken the lease.
+    /// A former lease holder's commands are accepted after another consumer process has taken the lease.
     StaleLeaseAccepted,
     /// A lease expires at the promised time, without allowing for a clock that is ahead.
     LeaseTakenEarly,
@@ -121,7 +121,7 @@ pub enum RuleBug {
     QuotaCountsSoldSeats,
     /// A promotion is used more often than it may be.
     PromotionOverused,
-    /// A hold keeps its promotion though it gave back places that it needs.
+    /// A hold keeps its promotion after releasing places that the promotion requires.
     PromotionKept,
     /// Holds that end unpaid are not counted.
     LapsedUncounted,
@@ -139,7 +139,7 @@ pub enum RuleBug {
     ListingNotWritten,
     /// A booking that ended unpaid is collected before its retention time is over.
     CollectedEarly,
-    /// A booking is collected for which a payment was begun.
+    /// A booking is garbage-collected although a payment was begun for it.
     PaymentCollected,
     /// The idempotency key of a collected booking stays in the index.
     CollectedKeyKept,
@@ -177,7 +177,7 @@ pub enum RuleBug {
     ClosedChannelKeepsPlaces,
     /// A delayed retry of an organiser's request is applied again.
     OrganiserRequestRepeated,
-    /// A retry starts a session again that has ended.
+    /// A retry restarts a session that has ended.
     EndedSessionRestarted,
     /// A booking may have any number of tickets of any type.
     TicketTypeLimitIgnored,

@@ -1,5 +1,5 @@
-//! Refunds of a cancelled event: every paid booking gets its refund decided, a few at a time. Holds that the
-//! cancellation left, because they were too many, end on the way.
+//! Refunds of a cancelled event: a scan records a refund for every paid booking, a few bookings per command. The scan
+//! also ends the holds that exceeded the cancel command's limit.
 
 use rowlock_proto::BookingState;
 use rowlock_proto::ids::RequestKey;
@@ -13,13 +13,13 @@ use crate::events::event::Event;
 use crate::record_key::RecordKey;
 use crate::seats::booking::Booking;
 
-/// Request key of the refunds of a cancellation: there is one refund for each booking.
+/// Idempotency key of a cancellation's refunds. A constant is enough, since each booking is refunded once.
 const CANCELLED_KEY: RequestKey = RequestKey(0);
 const CANCELLED_REASON: &str = "event cancelled";
 
 impl Context<'_> {
-    /// Scans at most `max` bookings of a cancelled event, and records refunds for the paid ones. Returns how many it
-    /// scanned, and at least one.
+    /// Scans at most `max` bookings of a cancelled event, and records refunds for the paid ones. Returns the number
+    /// scanned, but never less than 1.
     pub(crate) fn refund_next_bookings(&mut self, max: u32) -> u32 {
         let mut seen = 0;
         while seen < max {

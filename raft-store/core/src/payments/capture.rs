@@ -5,12 +5,12 @@
 //!                                    '--can't be captured: fail--> Held, or Expired
 //! ```
 //!
-//! Authorised money is not charged. The seats are the booking's for good from the commit on, so that
-//! nothing is captured for seats that are gone; no ticket is valid until the capture is in the log.
+//! An authorisation charges nothing. From the commit on, the booking keeps its seats until the capture succeeds or
+//! fails, so no money is captured for lost seats. No ticket is valid until the capture is in the log.
 //! The code handles these failures:
 //! - The server crashes between commit and capture: the booking stays `Capturing`, and the reconciler captures or gives
-//!   up, as with any payment that was left behind.
-//! - The event is cancelled: nothing more is committed; what is captured all the same is refunded.
+//!   up, as with any abandoned payment.
+//! - The event is cancelled: further commits are refused, and a capture that still succeeds is refunded.
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
@@ -37,7 +37,7 @@ impl Context<'_> {
         }
         match booking.state() {
             BookingState::Paying => {}
-            // A repeated request, perhaps after later steps.
+            // This is a retry: the commit already happened, and the booking may have moved on since.
             BookingState::Capturing | BookingState::Confirmed | BookingState::Refunded => {
                 return self.booking_answer(id);
             }

@@ -19,7 +19,7 @@ use crate::seats::booking::Booking;
 
 /// Limit of chargebacks of one booking.
 const CHARGEBACKS_MAX: usize = 8;
-/// Reason of a refund that a chargeback had held back.
+/// Reason recorded with a refund that is owed again because its chargeback was reversed.
 const WON_REASON: &str = "chargeback won";
 
 impl Context<'_> {

@@ -12,7 +12,7 @@ use crate::request::{check_seller, refuse};
 use crate::seats::booking::Booking;
 
 impl Context<'_> {
-    /// Sells a live hold. The holder may take what is free of charge; the seller decides all else.
+    /// Sells a live hold. The holder may confirm a free booking; any other tender needs a seller.
     pub(crate) fn confirm_direct(
         &mut self,
         principal: UserId,
@@ -69,7 +69,7 @@ impl Context<'_> {
             money.direct = true;
             money.receipts.push(receipt);
         });
-        // It is paid: an earlier attempt that succeeds after all must not pay it again.
+        // The booking is now paid, so an earlier online attempt that succeeds late must not pay for it again.
         self.change_booking(seq, Booking::clear_intent);
         self.sell(seq, "");
     }

@@ -8,8 +8,8 @@
 //! - A customer exchanges two places for one, to get around the refund policy: the policy applies to the surplus, with
 //!   its fee for each place that is given up. A place whose ticket was transferred can't be given up this way.
 //! - A complimentary ticket could be exchanged for any place at no cost: only the organiser may exchange it.
-//! - The command arrives twice: its key names the exchange that it led to (P4).
-//! - An old place was admitted, or its ticket is void: it is refused, as a refund of it is.
+//! - The command arrives twice: its idempotency key finds the original exchange (P4).
+//! - The ticket of an old place was redeemed or voided: the exchange is refused.
 //! - The ticket of an old place was transferred: its holder gets the ticket of the place that replaces it.
 //! - The buyer orders the places so that this holder would get a cheaper one: the exchange is refused.
 //! - A failed payment of the hold succeeds after the exchange: its intent was cleared, so the payment is refunded.
@@ -38,7 +38,8 @@ use crate::seats::ledger::Exchanged;
 
 /// Limit of exchanges of one booking.
 const EXCHANGES_MAX: usize = 32;
-/// Limit of places that one booking ever has: a ticket's ID has eight bits for the number of its place.
+/// Maximum number of places of one booking, former ones included: a ticket's ID has eight bits for the number of its
+/// place.
 const PLACES_EVER_MAX: u32 = 256;
 const EXCHANGED_REASON: &str = "exchanged";
 
@@ -91,14 +92,14 @@ impl Swap {
 /// Places gained in an exchange, and the difference in price.
 struct Found {
     added: Vec<(Place, u64)>,
-    /// Numbers of their ticket types.
+    /// The ticket type number of each added place.
     types: Vec<u8>,
-    /// Owed to the customer.
+    /// Amount owed to the customer, after the fee.
     surplus: u64,
     taxes: Vec<TaxLine>,
-    /// Part of the left-over amount that the refund policy keeps.
+    /// Part of the surplus that the refund policy keeps.
     fee: u64,
-    /// Paid at the desk.
+    /// Receipt for a shortfall that was paid at the desk.
     paid: Option<Receipt>,
 }
 
@@ -225,7 +226,7 @@ impl Context<'_> {
         self.find(buyer, &order.take)
     }
 
-    /// Returns the cost of the exchange. Refuses if that is not paid.
+    /// Prices the exchange. Refuses if a shortfall is not paid exactly, or if the terms forbid the change.
     fn check_price(
         &self,
         swap: &Swap,
@@ -291,7 +292,7 @@ impl Context<'_> {
         Ok(Found { added, types, surplus: surplus - fee, taxes, fee, paid })
     }
 
-    /// Gives the new places to the booking, and records a refund of the left-over amount. Returns the number of the
+    /// Gives the new places to the booking, and records a refund of any surplus. Returns the number of the
     /// refund.
     fn complete_exchange(
         &mut self,
@@ -391,7 +392,7 @@ impl Context<'_> {
             return;
         }
         self.outbox.note(if sold {
-            // Only the amount paid on top: the change of the first sale has the rest.
+            // `amount` is only the extra payment: the feed reported the rest with the original sale.
             ChangeKind::SeatsSold {
                 event: self.event.id,
                 booking,
@@ -406,7 +407,7 @@ impl Context<'_> {
     }
 }
 
-/// Returns the places of `here` that are to be given up.
+/// Returns the places of `here` that `give` names by number or `give_seats` by seat; all if both lists are empty.
 pub(crate) fn check_given(
     here: &[(u32, Place)],
     give: &[u32],
@@ -465,8 +466,8 @@ pub(super) fn check_tickets(
     }
 }
 
-/// Returns true if exchanges are consistent: places are numbered without gaps, each goes once, and what is owed for an
-/// exchange is one of the booking's refunds.
+/// Returns true if exchanges are consistent: places are numbered without gaps, each is given up at most once, and what
+/// is owed for an exchange is one of the booking's refunds.
 pub(super) fn is_consistent(booking: &Booking) -> bool {
     let gone = booking.extras.as_ref().map_or(&[][..], |extras| &extras.gone);
     let each_once = gone.is_sorted_by(|one, next| one < next);

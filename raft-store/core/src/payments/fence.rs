@@ -30,7 +30,7 @@ use crate::events::revenue::Revenue;
 use crate::request::{refuse, require};
 use crate::seats::booking::{Booking, Payment, Places, Request};
 
-/// Time after the end of its hold at which the provider must be asked about a booking that is still in payment.
+/// How long after its hold's end a booking may stay in payment before the provider is asked about it.
 const PAYMENT_GRACE_MS: u64 = 5 * 60 * 1_000;
 
 /// P6: refuses every payment attempt but the booking's latest.
@@ -61,7 +61,7 @@ impl Context<'_> {
             (BookingState::Held, _) if booking.is_due(self.outbox.clock) => {
                 return refuse(ErrorCode::BookingExpired);
             }
-            // P4: also if that attempt is over, so that a delayed copy of the request begins no other.
+            // P4: a retry gets its original attempt, even a finished one, so that it never starts another.
             (
                 BookingState::Paying | BookingState::Capturing | BookingState::Held,
                 Some(payment),
@@ -75,7 +75,7 @@ impl Context<'_> {
                 return refuse(ErrorCode::PaymentInProgress);
             }
             (BookingState::Held, None) => {
-                // A delayed copy of the request for an earlier attempt begins no other either.
+                // A delayed retry of an earlier attempt must not start a new attempt either.
                 if let Some(attempt) = booking.earlier_attempt(key) {
                     let booking = self.view_of(id)?;
                     return Ok(Reply::PaymentBegun { booking, attempt });
@@ -160,7 +160,7 @@ impl Context<'_> {
         let booking = self.event.owned_booking(principal, id)?;
         let seq = booking.seq();
         check_attempt(booking, attempt)?;
-        // P6: an intent that is not in the log was never charged, and an empty one is no intent.
+        // P6: an intent that is not in the log was never charged, and an empty string means that none is attached.
         let known = booking
             .payment
             .as_ref()
@@ -202,7 +202,7 @@ impl Context<'_> {
         check_attempt(booking, attempt)?;
         if is_in_payment(booking) {
             let at_ms = self.outbox.clock.due_at(booking.expires_ms);
-            // A declined card leaves the hold to its remaining time, no more and no less.
+            // After a declined card, the hold keeps its original expiry time.
             self.transition(seq, BookingState::Held);
             self.change_booking(seq, |booking| {
                 if let Some(payment) = &mut booking.payment {
@@ -226,7 +226,7 @@ impl Context<'_> {
         self.booking_answer(id)
     }
 
-    /// Sells a booking: its held seats become its own.
+    /// Confirms a booking: its held places become sold.
     pub(crate) fn sell(&mut self, seq: u32, intent: &str) {
         let before = self.revenue_of(seq);
         let (places, unblocked) = self.transition(seq, BookingState::Confirmed);
@@ -260,7 +260,7 @@ impl Context<'_> {
         true
     }
 
-    /// Records that a payment came when its seats were gone, and must go back.
+    /// Records that a payment succeeded after its seats were lost, and must be refunded.
     fn owe_refund(&mut self, id: BookingId, seq: u32, intent: &str) -> Answer {
         let before = self.revenue_of(seq);
         self.transition(seq, BookingState::RefundDue);
@@ -271,7 +271,7 @@ impl Context<'_> {
         Ok(Reply::RefundDue(view))
     }
 
-    /// Records the sale of a booking that was just confirmed. `before` is its old part in the event's revenue.
+    /// Records the sale of a booking that was just confirmed. `before` is its previous share of the event's revenue.
     fn finish_sale(&mut self, seq: u32, before: &Revenue, places: Places, intent: &str) {
         let now_ms = self.outbox.clock.now_ms;
         self.change_booking(seq, |booking| {
@@ -289,7 +289,7 @@ impl Context<'_> {
             self.outbox.note(ChangeKind::PlacesChanged { event, booking, areas, state });
         }
         self.outbox.note(ChangeKind::SeatsSold { event, booking, user, seats, amount, intent });
-        // The user of a desk booking is its seller, who does not shop there.
+        // The user of a desk booking is the clerk, whose own waiting room pass must not end.
         if !desk {
             self.end_pass_after_purchase(user);
         }

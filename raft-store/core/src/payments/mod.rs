@@ -1,5 +1,5 @@
-//! Payments: the fence around a charge (P6, `fence.rs`), sales at the desk and without money, payments that are
-//! captured apart, refunds, chargebacks, exchanges, and places that customers give back.
+//! Payments: the fence around a charge (P6, `fence.rs`), sales at the desk and without money, payments with a separate
+//! capture, refunds, chargebacks, exchanges, and places that customers give back.
 //!
 //! Changes a booking's `Money` (`seats/ledger.rs`) and its event's `Revenue` (`events/revenue.rs`). Every rule that
 //! changes what was charged, refunded or charged back does so between `revenue_of` and `update_revenue`.
@@ -7,7 +7,7 @@
 //! The code handles these failures:
 //! - A hold is sold at the desk while its customer pays online: the first command wins, and the other is refused. If a
 //!   failed payment succeeds later, its intent was cleared, so it is refunded.
-//! - The price of a hold changes after a payment of it failed: the same.
+//! - The price of a hold changes after a failed payment: the intent is cleared too, so a late success is refunded.
 //! - A booking is exchanged for places at other prices: a surplus is refunded. A shortfall is paid at the desk, or the
 //!   exchange is refused.
 //! - A refund exceeds what the provider charged: the rest is paid at the desk.
@@ -34,7 +34,7 @@ use crate::events::revenue::Revenue;
 use crate::record_key::RecordKey;
 use crate::seats::ledger::Money;
 
-/// Reference of a refund that nobody has to pay.
+/// Reference that marks a refund of zero as settled.
 pub(crate) const NOTHING_TO_PAY: &str = "nothing to pay";
 
 /// A refund to be recorded.
@@ -51,7 +51,7 @@ pub(crate) struct NewRefund {
 }
 
 impl Context<'_> {
-    /// Returns the booking's part of the sums of its event.
+    /// Returns the booking's contribution to its event's revenue.
     pub(crate) fn revenue_of(&self, seq: u32) -> Revenue {
         let booking = self.event.booking(seq);
         booking
@@ -59,7 +59,7 @@ impl Context<'_> {
             .unwrap_or_default()
     }
 
-    /// Updates the event's sums after a change of the booking. `before` is the booking's old part in them.
+    /// Updates the event's revenue after a change of the booking. `before` is the booking's previous contribution.
     pub(crate) fn update_revenue(&mut self, seq: u32, before: &Revenue) {
         let after = self.revenue_of(seq);
         self.event.revenue.remove(before);
@@ -133,7 +133,7 @@ impl Context<'_> {
         self.change_own_till(|till| till.take(tender, amount));
     }
 
-    /// Does the same for money that was paid back at the desk.
+    /// Records a desk refund in the till of the clerk who paid it, if that till is open.
     fn record_refund(&mut self, tender: Tender, amount: u64) {
         self.change_own_till(|till| till.pay_back(tender, amount));
     }

@@ -4,7 +4,7 @@
 //! Receipts have names and addresses, so neither the changes of the feed nor the audit chains contain them. The code
 //! handles these failures:
 //! - The event is moved, the buyer's name corrected, a place refunded: the receipt stays what it was.
-//! - Two servers issue the same receipt at once: the first stays, and both read that one.
+//! - Two servers issue the same receipt at once: the first copy is kept, and both servers read it.
 //! - A server crashes between storing a receipt and numbering it (`receipt_numbers.rs`): the receipt is stored first,
 //!   so no number lacks a receipt, and the next request numbers it.
 

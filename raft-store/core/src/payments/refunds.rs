@@ -3,11 +3,11 @@
 //! The code handles these failures:
 //! - The server crashes before it calls the provider: the booking records the refund as owed. The reconciler pays it,
 //!   with an idempotency key made of the booking and the refund's number.
-//! - The command arrives twice: its key names the refund it led to (P4).
+//! - The command arrives twice: its idempotency key finds the original refund (P4).
 //! - Another request reuses the key: it is refused, or its sender would mistake the first refund for their own.
 //! - Two refunds of one seat: the second finds the place gone.
 //! - The ticket of the seat was already redeemed: the refund is refused.
-//! - A payment came when its seats were gone: all of it is owed, and settled as refund 0 of its booking.
+//! - A payment succeeds after its seats were lost: the whole amount is owed, and settled as refund 0 of its booking.
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
@@ -24,9 +24,9 @@ use crate::events::terms::price::Price;
 use crate::request::{fingerprint, refuse, require};
 use crate::seats::booking::{Booking, Place, Places, RequestFingerprint};
 
-/// Number of the refund that a payment without seats is settled under: its booking has no other.
+/// Refund number for a payment that succeeded after its seats were lost. Such a booking has no other refund.
 const LATE_REFUND: u32 = 0;
-/// Reason of that refund.
+/// Reason recorded with `LATE_REFUND`.
 pub(crate) const LATE_REASON: &str = "the seats are gone";
 
 /// Places of a booking that are to be refunded.
@@ -60,7 +60,7 @@ impl Event {
 }
 
 impl Booking {
-    /// Returns the number of the refund that a request led to. Refuses if another request had its key.
+    /// Returns the number of the refund that this request already made. Refuses if a different request used its key.
     pub(crate) fn refund_by(&self, request: RequestFingerprint) -> Result<Option<u32>, Refusal> {
         let refunds = self.extras.as_ref().map_or(&[][..], |extras| &extras.refunds);
         let place = refunds.iter().position(|refund| refund.key == request.key);

@@ -3,13 +3,13 @@
 //!
 //! In order of preference:
 //! 1. a plain seat before one with a restricted view;
-//! 2. not to leave a single seat over, since hardly anybody buys one;
-//! 3. the stretch that is nearer to what everybody looks at;
-//! 4. within the stretch: no single seat left over, then the nearest.
+//! 2. a choice that leaves no orphan seat, since single seats rarely sell;
+//! 3. the stretch that is nearer to the venue's focal point;
+//! 4. within the stretch: no orphan seat, then the nearest seats.
 //!
-//! If there are no neighbours, and the party allows it: one row, then groups as large as possible, with nobody alone
-//! if that can be avoided. The cost depends on the allowed zones and the number of wanted seats, not on the size of
-//! the map.
+//! If there are not enough adjacent seats and the party may sit apart, the search tries one row. Then it splits the
+//! party into groups as large as possible, and avoids seating anyone alone. The cost depends on the allowed zones and
+//! the number of wanted seats, not on the size of the map.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -54,8 +54,8 @@ pub(crate) fn search(
     found
 }
 
-/// Searches when the nearest seats are promised to others: of categories that are full for this channel, only seats
-/// that are allocated to it by name.
+/// Searches again after the nearest seats turned out to be promised to other channels. In a category that is full for
+/// `channel`, it considers only the seats allocated to `channel` by name.
 pub(crate) fn search_allocated(
     event: &Event,
     wanted: &Wanted,
@@ -94,7 +94,7 @@ pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
     }
 }
 
-/// The zones that may be searched, best first.
+/// Returns the indexes of the zones that the request may use, best first.
 fn allowed_zones(event: &Event, layout: &Layout, wanted: &Wanted, channel: u8) -> Vec<usize> {
     let cheap = |zone: &Zone| {
         let price = event.spec.prices.get(usize::from(zone.category)).copied();
@@ -110,14 +110,14 @@ fn allowed_zones(event: &Event, layout: &Layout, wanted: &Wanted, channel: u8) -
     (0..).zip(&layout.zones).filter(|(_, zone)| fits(zone)).map(|(index, _)| index).collect()
 }
 
-/// Test for the seats that the party may have. Called for each seat that changed since the last search.
+/// Decides whether the party may have a seat. Called for each seat that changed since the last search.
 #[derive(Clone, Copy)]
 struct Open<'a> {
     owners: &'a Owners,
-    /// Set only if some seats are blocked or allocated to others.
+    /// The event and the buyer's channel. Set only if seats may be blocked or allocated to other channels.
     closed: Option<(&'a Event, u8)>,
     besides: &'a [u32],
-    /// Categories of which only seats that are allocated to the channel by name are open.
+    /// Categories that are full for the channel: there, only seats allocated to it by name are open.
     full: &'a [u8],
 }
 
@@ -128,7 +128,7 @@ impl<'a> Open<'a> {
         Self { owners: event.seats().stored_owners(), closed, besides, full: &[] }
     }
 
-    /// Returns true if a seat of the map is open. A seat whose owner was never written has none.
+    /// Returns true if the party may have the seat. A seat without a stored owner is unowned.
     fn has(&self, seat: u32) -> bool {
         self.owners.get(seat as usize).is_none_or(|owner| owner == 0)
             && self.closed.is_none_or(|(event, channel)| {
@@ -181,7 +181,7 @@ impl Search<'_> {
         self.layout.zones.get(zone).map(|zone| zone.kind)
     }
 
-    /// Returns the largest number of free neighbours.
+    /// Returns the length of the longest run of adjacent free seats.
     fn most(&self) -> u32 {
         let known = self.zones.iter().map(|&zone| self.free.longest_run(zone)).max().unwrap_or(0);
         if known < NEIGHBOURS_MAX {
@@ -191,8 +191,8 @@ impl Search<'_> {
         long.map(|(_, count)| count).max().unwrap_or(known)
     }
 
-    /// Returns the runs of at least `least` free neighbours: the places of their stretches in the zone, best first,
-    /// and their lengths. For parties that are too large for the trees.
+    /// Returns the zone's runs of at least `least` adjacent free seats, best first, as (stretch index, length). Used
+    /// for parties larger than `NEIGHBOURS_MAX`, which the index does not cover.
     fn long_runs(&self, zone: usize, least: u32) -> impl Iterator<Item = (usize, u32)> {
         let places = self.layout.zones.get(zone).map_or(0, |zone| zone.stretches.len());
         let large =
@@ -204,7 +204,7 @@ impl Search<'_> {
         runs.filter(move |&(_, count)| count >= least)
     }
 
-    /// The place of the zone's best stretch that has room for so many neighbours.
+    /// Returns the index, within the zone, of the best stretch that has `count` adjacent free seats.
     fn first(&self, zone: usize, count: u32, fit: Fit) -> Option<usize> {
         if count <= NEIGHBOURS_MAX {
             return self.free.best_stretch(zone, count, fit);
@@ -231,7 +231,7 @@ impl Search<'_> {
     fn best_stretch(&self, kind: SeatKind, count: u32, fit: Fit) -> Option<&Stretch> {
         let mut best: Option<&Stretch> = None;
         for &zone in self.zones.iter().filter(|&&zone| self.kind(zone) == Some(kind)) {
-            // Zones come in the order of their best stretch: no later one can be better than that.
+            // Zones are sorted by their nearest stretch, so no later zone has a stretch nearer than `bound`.
             let bound = self.stretch(zone, 0).map_or(u32::MAX, |first| first.distance_mm);
             if best.is_some_and(|best| best.distance_mm <= bound) {
                 break;
@@ -246,8 +246,8 @@ impl Search<'_> {
         best
     }
 
-    /// Returns adjacent seats that include as few wheelchair places as possible, but at least one. There are few, so
-    /// every stretch that has some is searched.
+    /// Returns adjacent seats that include as few wheelchair places as possible, but at least one. Wheelchair places
+    /// are few, so every stretch that has one is searched.
     pub(super) fn accessible(&self, count: u32) -> Option<Range<u32>> {
         let stretches = self.zones.iter().flat_map(|&zone| {
             let places = self.layout.zones.get(zone).map_or(0, |zone| zone.stretches.len());
@@ -260,21 +260,21 @@ impl Search<'_> {
         found.min_by_key(|&(cost, _)| cost).map(|(_, seats)| seats)
     }
 
-    /// Wheelchair places among the seats.
+    /// Counts the wheelchair places among `seats`.
     pub(crate) fn wheelchairs(&self, seats: &Range<u32>) -> usize {
         let all = &self.layout.wheelchairs;
         let before = |end: u32| all.partition_point(|&seat| seat < end);
         before(seats.end) - before(seats.start)
     }
 
-    /// The best `count` neighbours of one stretch.
+    /// Returns the best `count` adjacent free seats of one stretch.
     fn window(&self, stretch: &Stretch, count: u32) -> Option<Range<u32>> {
         let mut best: Option<((usize, u32, u64), Range<u32>)> = None;
         for run in self.free.runs(stretch).filter(|run| run.end - run.start >= count) {
             let distances = self.layout.distances_of(&run);
             let (before, after) = distances.split_at_checked(count as usize)?;
             let mut sum: u64 = before.iter().map(|&each| u64::from(each)).sum();
-            // One seat further, one enters the window and one leaves it.
+            // Sliding window: each step adds one seat's distance to `sum` and subtracts another's.
             let mut steps = after.iter().zip(distances);
             for start in run.start..=run.end - count {
                 let seats = start..start + count;
@@ -305,7 +305,7 @@ impl Search<'_> {
     }
 
     fn one_row_of(&self, kind: SeatKind, count: u32) -> Option<Vec<u32>> {
-        // Of each row that may be searched, how near its best stretch is and how many seats are free.
+        // For each searchable row: the distance of its nearest stretch, and its number of free seats.
         let mut rows: BTreeMap<u32, (u32, u32)> = BTreeMap::new();
         for &zone in self.zones.iter().filter(|&&zone| self.kind(zone) == Some(kind)) {
             let places = self.layout.zones.get(zone).map_or(0, |zone| zone.stretches.len());
@@ -368,7 +368,7 @@ impl Search<'_> {
             let found = (1..=largest).rev().find_map(|size| self.neighbours(size));
             let Some(mut group) = found else { break };
             let size = group.end - group.start;
-            // Nobody sits alone if the group before can spare a neighbour.
+            // If one person would be left alone, shrink this group so that two remain.
             if left - size == 1 && size > 2 {
                 group.end -= 1;
             }

@@ -1,12 +1,13 @@
-//! Blocked seats and places: kept for the house, broken, behind a camera. Seats by name, places of areas by number.
+//! Takes places off sale, such as house seats, broken seats or seats behind a camera. Seats are blocked by name, places
+//! in areas by count.
 //!
 //! The code handles these failures:
-//! - The command arrives twice: seats are named, and of an area it is said how many places are blocked, not how
-//!   many more.
+//! - The command arrives twice: it names the seats, or gives an area's total of blocked places, so a repeat changes
+//!   nothing.
 //! - Due holds hide free places: they are retired first.
 //! - A place in an area is free on only one day: it can't be blocked, since a block covers all days. A refunded place
 //!   can.
-//! - Every refund gives another reason: past [`REASONS_MAX`] its places are blocked under a common one.
+//! - Every refund gives another reason: beyond [`REASONS_MAX`] reasons, its places are blocked under a common reason.
 
 use std::sync::Arc;
 
@@ -21,8 +22,7 @@ use crate::request::refuse;
 use crate::seats::blocked::{AreaReason, Blocked};
 use crate::seats::booking::Places;
 
-/// Limit of reasons for blocked places in one event, counted for each area. Beyond it, each area gets only one more,
-/// the common reason.
+/// Maximum number of (area, reason) pairs in one event. Beyond it, an area can only add `COMMON_REASON`.
 const REASONS_MAX: usize = 1_000;
 const COMMON_REASON: &str = "refunded";
 

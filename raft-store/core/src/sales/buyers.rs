@@ -1,10 +1,10 @@
 //! Contact details of buyers who don't own their booking: a clerk sold it at the desk or by telephone, or it was made
 //! without an account.
 //!
-//! This is personal data, so it is stored separately: no change of the feed has it, nor do the audit chains, and it
-//! can be deleted at any time. No decision here depends on it; it is read for emails and receipts.
+//! This is personal data, so it is stored separately: it appears in neither the change feed nor the audit chains, and
+//! it can be deleted at any time. No decision here depends on it; it is read for emails and receipts.
 //!
-//! Invariant: every buyer is that of a booking that is not collected.
+//! Invariant: every buyer record belongs to a booking that has not been garbage-collected.
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, UserId};
@@ -18,7 +18,7 @@ use crate::request::refuse;
 
 impl Context<'_> {
     /// Sets the buyer of a booking; `None` deletes it. Buyers get emails with a link to the tickets. So sellers may
-    /// only set the buyer of a desk sale, or correct an existing one: an account's tickets are its own.
+    /// only set the buyer of a desk sale, or correct an existing one: they must not get at the tickets of an account.
     pub(crate) fn set_buyer(
         &mut self,
         principal: UserId,

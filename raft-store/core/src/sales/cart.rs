@@ -6,8 +6,7 @@
 //! - Two parties ask for the best seats at once: each command searches what earlier ones have left.
 //! - Due holds occupy places: some are retired first, oldest first. More are retired while the cart is not available,
 //!   up to the limit of the log entry (`expiry.rs`).
-//! - The command arrives twice: its key names the booking or the refusal it led to, or that it was this one
-//!   that extended the hold (P4).
+//! - The command arrives twice: its idempotency key finds the original booking, refusal or extension (P4).
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
@@ -36,10 +35,12 @@ impl Context<'_> {
         self.hold_for(buyer, command, cart, cart_fingerprint(cart, code))
     }
 
-    /// Makes a hold for a clerk at the desk, who owns it until it is sold. The caller has checked that a seller asks.
+    /// Makes a hold for a clerk at the desk, who owns it until it is sold. The caller has checked that the sender is a
+    /// seller.
     ///
-    /// A clerk sells to many, so the hold needs no pass, counts towards no user's limit, and may be made while the sale
-    /// is paused or before it opens. Order limits and allocations apply, and an open sale serves its waitlist first.
+    /// A clerk sells to many customers, so the hold needs no pass, counts towards no user's limit, and may be made
+    /// while the sale is paused or before it opens. Order limits and allocations apply, and an open sale serves its
+    /// waitlist first.
     pub(crate) fn hold_at_desk(
         &mut self,
         command: &Command,
@@ -57,7 +58,7 @@ impl Context<'_> {
             return answer;
         }
         check_cart(cart)?;
-        // Customers at the desk queue there, and in no waiting room.
+        // Desk sales need no pass: their customers queue at the desk, not in the waiting room.
         if matches!(buyer, Buyer::New { .. }) {
             self.check_pass(buyer.user())?;
         }
@@ -144,7 +145,7 @@ impl Context<'_> {
         }
     }
 
-    /// Extends a hold for the request with this key; 0: no request asked for it.
+    /// Extends a hold, at most once. `key` is the request's idempotency key, or 0 for an internal extension.
     pub(crate) fn extend_hold(
         &mut self,
         principal: UserId,
@@ -169,7 +170,7 @@ impl Context<'_> {
             return refuse(ErrorCode::HoldAlreadyExtended);
         }
         let was_ms = booking.expires_ms;
-        // Never shorter: an organiser may have shortened the holds of the event meanwhile.
+        // Never move the expiry earlier: the organiser may have reduced the event's hold time meanwhile.
         let expires_ms = self.outbox.clock.now_ms.saturating_add(ttl_ms).max(was_ms);
         let (from, to) = (self.outbox.clock.due_at(was_ms), self.outbox.clock.due_at(expires_ms));
         self.indexes.deadlines.remove(&Deadline { at_ms: from, event: self.event.id, seq });
@@ -195,7 +196,7 @@ impl Context<'_> {
         let print = RequestFingerprint { key, fingerprint: fingerprint(6, named) };
         if let Some(is_repeat) = booking.knows(print) {
             require(is_repeat, ErrorCode::IdempotencyKeyReused)?;
-            // Repeats are answered, whatever became of the hold since.
+            // A retry succeeds, whatever has happened to the hold since.
             return self.booking_answer(id);
         }
         let seq = booking.seq();
@@ -229,7 +230,7 @@ impl Context<'_> {
 pub(crate) struct Choice {
     pub seats: Vec<u32>,
     pub areas: Vec<AreaLine>,
-    /// Numbers of their ticket types; none: the event has no types.
+    /// One ticket type number per place. Empty if the event has no types.
     pub types: Vec<u8>,
     pub under: BookingTerms,
 }
@@ -241,7 +242,7 @@ pub(crate) enum Buyer<'a> {
     New { user: UserId, code: &'a str },
     /// A clerk at the desk, with or without an access code.
     AtDesk { seller: UserId, code: &'a str },
-    /// Somebody who has a booking already, which keeps its terms.
+    /// The owner of an existing booking, in an exchange. The booking keeps its terms.
     Owner { user: UserId, under: BookingTerms, stays: ExistingBooking, when: When },
 }
 
@@ -296,7 +297,7 @@ fn is_lack_of_places(code: ErrorCode) -> bool {
     code == ErrorCode::NotEnoughSeats || code == ErrorCode::NotTogether
 }
 
-/// Places in areas, with their prices, if there is room for all.
+/// Returns a priced line for each requested area. Refuses if an area is unknown or lacks room.
 pub(crate) fn check_areas(event: &Event, wanted: &[(u16, u32)]) -> Result<Vec<AreaLine>, Refusal> {
     let line = |&(area, count): &(u16, u32)| {
         let known =

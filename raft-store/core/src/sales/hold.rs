@@ -1,11 +1,11 @@
-//! Holding seats, all or nothing, and letting them go.
+//! Holds seats, all or nothing, and releases holds.
 //!
 //! The code handles these failures:
 //! - Two buyers, one seat: the second command finds an owner and is refused whole (P1, P2).
-//! - The command arrives twice: its key names the booking or the refusal it led to (P4).
-//! - A hold is due but nobody has swept: it is retired here, before its seats are checked.
-//! - A refusal is repeated after ten minutes: it is checked again, which changes nothing until it is
-//!   granted.
+//! - The command arrives twice: its idempotency key finds the original booking or refusal (P4).
+//! - A hold is due but no sweep has ended it yet: it is retired here, before its seats are checked.
+//! - A refused request is retried after ten minutes: the refusal is forgotten, so the request is checked again. That is
+//!   safe, because the refusal changed nothing.
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
@@ -24,7 +24,7 @@ use crate::request::{fingerprint, refuse, reject};
 use crate::seats::booking::{Booking, Extras, Grant, Places, seat_count};
 
 impl Context<'_> {
-    /// Holds seats that are asked for by name.
+    /// Holds the seats that the request names.
     pub(crate) fn hold(&mut self, command: &Command, seats: &[u32]) -> Answer {
         let fingerprint = seats_fingerprint(seats);
         if let Some(answer) = self.repeated(command, fingerprint) {
@@ -38,7 +38,7 @@ impl Context<'_> {
         self.retire_due_owners(seats);
         self.retire_due_over_limit(user, seat_count(seats))?;
         self.retire_for_buyer(user, seats)?;
-        // P2: all that was asked for, or nothing.
+        // P2: the hold gets all requested seats, or none.
         match check_hold(self.event, self.outbox.clock.now_ms, user, seats) {
             Ok((under, types)) => self.give(command, fingerprint, (seats, &[], &types), under),
             Err(refusal) => {
@@ -47,7 +47,7 @@ impl Context<'_> {
         }
     }
 
-    /// Gives free places to a new booking. The caller has seen that each of them is free.
+    /// Creates a hold on the given places. The caller has checked that each of them is free.
     pub(crate) fn give(
         &mut self,
         command: &Command,
@@ -97,14 +97,14 @@ impl Context<'_> {
         Ok(Reply::Booking(Box::new(view)))
     }
 
-    /// Refuses a hold and remembers it for the repeats of its request (P4).
+    /// Refuses a hold and remembers the refusal for retries of the request (P4).
     pub(crate) fn refuse_hold(
         &mut self,
         command: &Command,
         fingerprint: u64,
         refusal: Refusal,
     ) -> Answer {
-        // A retry must be evaluated again.
+        // Overload is temporary, so it is not remembered: a retry must be evaluated again.
         if refusal.code == ErrorCode::Overloaded {
             return Err(refusal);
         }
@@ -122,7 +122,7 @@ impl Context<'_> {
         Err(refusal)
     }
 
-    /// The first answer to this key, if it was used and is remembered (P4).
+    /// Returns the first answer to the command's idempotency key, if one is remembered (P4).
     pub(crate) fn repeated(&mut self, command: &Command, print: u64) -> Option<Answer> {
         let owner = self.event.by_key.get((command.principal, command.key))?;
         let reused = || Some(refuse(ErrorCode::IdempotencyKeyReused));
@@ -172,7 +172,7 @@ impl Context<'_> {
         }
     }
 
-    /// Retires the due holds of one user in one event, if they are what puts it over its limit.
+    /// Retires the user's due holds if `more` places would put the user over the event's limit.
     pub(crate) fn retire_due_over_limit(&mut self, user: UserId, more: u32) -> Result<(), Refusal> {
         if self.is_any_due() && over_limit(self.event, user, more) {
             self.retire_due_of_user(user)?;
@@ -190,7 +190,8 @@ fn over_limit(event: &Event, user: UserId, more: u32) -> bool {
     owned.saturating_add(more) > limit
 }
 
-/// Seats, places in areas, and the number of the ticket type of each place; no types: the event has none.
+/// The places of a new hold: seats, places in areas, and one ticket type number per place. The list of types is empty
+/// if the event has none.
 pub(crate) type Granted<'a> = (&'a [u32], &'a [AreaLine], &'a [u8]);
 
 /// Returns the fingerprint of a request for seats by name.

@@ -1,7 +1,8 @@
 //! Selling: holds and carts, the search for the best seats, blocking, and the commands of the terms of sale, the
 //! waiting room (P8), the waitlist and fraud review.
 //!
-//! Decides who may have which places. Must not: change an owner except through `Event`, or know of payments.
+//! Decides who may have which places. This module changes a seat's owner only through `Event`, and must not depend on
+//! payments.
 
 pub(crate) mod best_available;
 pub(crate) mod blocking;

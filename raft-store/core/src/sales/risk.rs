@@ -1,7 +1,7 @@
 //! Orders that may be fraud: the reasons, and the results of reviews.
 //!
 //! API servers know where an order comes from, and compute its risk points by their rules. This module keeps the
-//! result beside the booking, with no address and no card: the names of rules and their points. The code handles these
+//! result beside the booking, as rule names and their points, without address or card data. The code handles these
 //! failures:
 //! - Tickets of an order under review are scanned: they are refused, whatever code is shown.
 //! - A flagged order is paid (P6): it keeps its seats like any other. If it turns out to be fraud, it is refunded.
@@ -9,7 +9,7 @@
 //!   the next payment attempt replaces it.
 //! - Two people review at once: the last verdict wins, and can be changed.
 //!
-//! Invariant: every note belongs to a booking that is not collected.
+//! Invariant: every note belongs to a booking that has not been garbage-collected.
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;

@@ -117,7 +117,7 @@ impl State {
             CommandKind::SetClusterRecord { epoch, record } => {
                 self.cluster.replace(outbox, *epoch, record)
             }
-            // Replicas hash their state at this index; the state itself is not touched.
+            // Replicas hash their state at this index; the command itself changes nothing.
             CommandKind::Checksum { nonce: _ } => Ok(Reply::Done),
         }
     }
@@ -309,11 +309,11 @@ impl Context<'_> {
         if command.key == RequestKey(0) {
             return rule(self);
         }
-        // A command has exactly one encoding, which never changes.
+        // The hash is a stable fingerprint, because a command has exactly one encoding, which never changes.
         self.run_once(hash64(&codec::encode_batch(0, std::iter::once(command))), rule)
     }
 
-    /// Does the same for a rule that changes the terms.
+    /// Runs a rule that changes the terms through `once`, and drops the terms if they end up empty.
     fn change_terms(
         &mut self,
         command: &Command,

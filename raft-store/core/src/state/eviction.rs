@@ -16,12 +16,12 @@ use crate::events::seat_maps::StoredMap;
 use crate::record_key::{EventNo, RecordKey};
 
 impl State {
-    /// The event that `command` is about, if it must be read back first.
+    /// Returns the event that `command` is about, if that event is cold and must be loaded first.
     pub fn cold_for(&self, command: &Command) -> Option<EventNo> {
         self.cold(command.kind.subject()?)
     }
 
-    /// The event that `subject` is or belongs to, if it must be read back first.
+    /// Returns the event that `subject` is or belongs to, if that event is cold and must be loaded first.
     pub fn cold(&self, subject: Subject) -> Option<EventNo> {
         let id = match subject {
             Subject::EventAlone(id) => return self.archived.get(&id).copied(),
@@ -59,7 +59,7 @@ impl State {
         cold.map(Event::no).chain(self.archived.values().copied()).collect()
     }
 
-    /// Cold events whose sale begins soon.
+    /// Returns the cold events whose sale begins soon.
     pub fn cold_before_sale(&self) -> Vec<EventNo> {
         let near =
             self.events.values().filter(|event| event.sale_is_near(self.outbox.clock.now_ms));
@@ -80,7 +80,7 @@ impl State {
             return;
         };
         if event.residency.is_cold() {
-            // A timed change touched the event, and needed nothing that is on disk.
+            // A clock-driven change can touch a cold event without loading it, so its size is unchanged.
             return;
         }
         let bytes = event.body_bytes();
@@ -88,9 +88,9 @@ impl State {
         event.residency = Residency { used, bytes, ..event.residency };
     }
 
-    /// Evicts the least recently used events until the rest takes at most nine tenths of `bytes_max`. The caller has
-    /// written every record that was dirty before; those that are dirty now are still to be written. Returns the
-    /// memory to be freed.
+    /// Evicts the least recently used events until the rest takes at most nine tenths of `bytes_max`. The caller must
+    /// have written all records that it got from `take_dirty`; events with newer changes are kept. Returns the evicted
+    /// data, for the caller to drop.
     pub fn evict_over(&mut self, bytes_max: u64) -> Vec<Left> {
         if self.resident_bytes <= bytes_max && self.indexes.archived_here.is_empty() {
             return Vec::new();
@@ -113,7 +113,7 @@ impl State {
         self.evict_idle(bytes_max - bytes_max / 5, &self.dirty_events(), false)
     }
 
-    /// Events with a record that is not on disk yet.
+    /// Returns the events that have a record that is not on disk yet.
     fn dirty_events(&self) -> BTreeSet<EventNo> {
         self.outbox.dirty.iter().filter_map(|key| key.event()).collect()
     }
@@ -163,7 +163,7 @@ impl State {
         Some(evicted)
     }
 
-    /// Evicts all of an archived event.
+    /// Removes an archived event from memory entirely, keeping only its ID and number.
     fn evict_archived(&mut self, id: EventId) {
         let Some(event) = self.events.remove(&id) else { return };
         let to_do = (event.lifecycle.due_ms, event.retention.due_ms);
@@ -194,7 +194,7 @@ impl State {
         found
     }
 
-    /// Reads an event back: `rows` are all its records, in the order of their keys.
+    /// Loads a cold event into memory. `rows` are all its records, in the order of their keys.
     pub fn wake(&mut self, no: EventNo, rows: &[(RecordKey, Vec<u8>)]) -> Result<(), Error> {
         let event = self.apart(no)?.read(rows)?;
         self.take_in(no, event)
@@ -224,7 +224,7 @@ impl State {
         if resident.is_none() && self.archived.remove(&id).is_none() {
             return Err(Error::Orphan);
         }
-        // If its bookings are read for the first time, memory has nothing to compare them with.
+        // On the event's first load, memory has no totals to compare the records with.
         let is_first =
             |it: &Event| it.residency == Residency::default() && it.bookings().is_empty();
         if let Some(mut resident) = resident.filter(|resident| !is_first(resident)) {
@@ -244,7 +244,7 @@ impl State {
     }
 }
 
-/// Returns true if an event that was read matches what is kept in memory of it.
+/// Returns true if an event that was read matches the totals that stayed in memory.
 fn agree(read: &Event, resident: &Event) -> bool {
     (read.counts(), read.areas(), read.revenue)
         == (resident.counts(), resident.areas(), resident.revenue)

@@ -1,4 +1,4 @@
-//! Invariants. Written once; called by tests, by the simulation, and by `rowctl verify`.
+//! Checks of the state's invariants, shared by tests, by the simulation, and by `rowctl verify`.
 //!
 //! - A seat has one owner at most; each live booking and its seats point at one another (`audit_seats`).
 //! - Counts of seats and areas are the sums of what bookings have, and areas are not overfull.
@@ -11,8 +11,8 @@
 //! - A ticket was admitted once, and doors count what they admitted (`doors.rs`).
 //! - The amount charged, less refunds, is the price of the places owned (`events/revenue.rs`).
 //! - Promotions, codes, channels and quotas are used as often as live bookings say (`sales/terms/audit.rs`).
-//! - A user's bookings in memory are found by the user.
-//! - Lists of users, accounts, organisations, consumers: as their own modules say.
+//! - The index by user finds each user's bookings that are in memory.
+//! - User lists, accounts, organisations and consumers have their invariants in their own modules.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,14 +34,13 @@ use crate::sales::{best_available, buyers, risk};
 use crate::seats::booking::{Places, is_lapsed, seat_count};
 use crate::tickets::doors;
 
-/// Limit of reported violations of one shard; one is already too many.
+/// Maximum number of violations reported for one shard.
 const VIOLATIONS_MAX: usize = 100;
-/// Number of commands between two full checks, where invariants are checked all the time.
+/// Number of commands between two full audits, when continuous checking is on.
 pub const AUDIT_EVERY: usize = 1_000;
 
 impl State {
-    /// Checks what the last commands can have broken: the events that they changed. To be called before the changes
-    /// are taken.
+    /// Checks the events that the latest commands changed. Call it before `take_changes`, which clears that list.
     pub fn audit_changed(&self) -> Vec<String> {
         let mut events: BTreeSet<EventId> = BTreeSet::new();
         for change in &self.outbox.changes {
@@ -57,7 +56,7 @@ impl State {
         whole.flat_map(audit_event).take(VIOLATIONS_MAX).collect()
     }
 
-    /// Checks every invariant of the events that are whole. Returns an empty list if all hold.
+    /// Checks every invariant of the shard, except inside cold events. Returns an empty list if all hold.
     pub fn audit(&self) -> Vec<String> {
         let mut found = Vec::new();
         for &event in self.events.keys() {
@@ -74,7 +73,7 @@ impl State {
         self.events.keys().copied().collect()
     }
 
-    /// Checks one event as far as it is in memory.
+    /// Checks one event. For a cold event, only checks that it has no holds.
     pub fn audit_one(&self, event: EventId) -> Vec<String> {
         let Some(event) = self.events.get(&event) else { return Vec::new() };
         let kept: BTreeSet<Deadline> = self.indexes.deadlines.of(event.id).collect();
@@ -157,7 +156,7 @@ impl State {
         }
     }
 
-    /// Reports errors in derived values.
+    /// Checks the derived data for garbage collection, channel closing and the archive.
     fn audit_retention(&self, found: &mut Vec<String>) {
         for (id, event) in &self.events {
             let of = &event.retention;
@@ -214,7 +213,7 @@ impl State {
     }
 }
 
-/// The invariants of one event that is whole.
+/// Checks the invariants of one event that is fully in memory.
 pub(crate) fn audit_event(event: &Event) -> Vec<String> {
     let mut found = Vec::new();
     audit_seats(event, &mut found);

@@ -35,7 +35,7 @@ use crate::request::refuse;
 pub struct State {
     outbox: Outbox,
     events: BTreeMap<EventId, Event>,
-    /// Events by slot and number, as bookings name them.
+    /// Event IDs by slot and event number, which is how a booking's ID refers to its event.
     by_no: BTreeMap<EventNo, EventId>,
     /// Events created so far in each slot.
     events_created: BTreeMap<u16, u32>,
@@ -86,7 +86,7 @@ impl State {
         self.serve_waitlists();
     }
 
-    /// The changes since they were last taken, in the order of their revisions.
+    /// Takes the feed changes made since the last call, in revision order.
     pub fn take_changes(&mut self) -> Vec<Change> {
         // The next entry will probably make about as many changes.
         let next = Vec::with_capacity(self.outbox.changes.len());
@@ -98,7 +98,7 @@ impl State {
         self.outbox.dirty.len()
     }
 
-    /// The records that changed since they were last taken.
+    /// Takes the keys of the records that changed since the last call.
     pub fn take_dirty(&mut self) -> BTreeSet<RecordKey> {
         let dirty = self.outbox.dirty.take();
         self.update_memory_estimates(&dirty);

@@ -20,7 +20,7 @@ impl State {
         let max = max.min(EXPIRE_MAX).min(self.outbox.retire_budget());
         let due: Vec<Deadline> = self.due_holds(now_ms).take(max as usize).collect();
         let mut holds = Vec::new();
-        // The feed has the holds in the order of their deadlines, so only neighbours share a look-up.
+        // The feed has the holds in the order of their deadlines, so only consecutive holds share an event look-up.
         for run in due.chunk_by(|one, next| one.event == next.event) {
             if let Some(mut context) = run.first().and_then(|first| self.context(first.event)) {
                 holds.extend(context.expire(run));
@@ -60,7 +60,8 @@ impl State {
             && let Some(id) = self.indexes.deadlines.first_watched(now_ms)
         {
             let retired = self.context(id).map_or(0, |mut context| context.retire_due_of(holds));
-            // Otherwise this would loop for ever: a halted group is noticed, one that spins is not.
+            // Without progress this would loop for ever. Panic instead: a halted group is noticed, a spinning one is
+            // not.
             assert!(retired > 0, "a hold with a deadline can be ended");
             holds -= retired;
         }
@@ -93,7 +94,7 @@ impl State {
     }
 }
 
-/// Returns the first event of an index by time, if its time has come.
+/// Returns the earliest event in a time-ordered index, if it is due.
 fn first_due(index: &BTreeSet<(u64, EventId)>, now_ms: u64) -> Option<EventId> {
     index.first().filter(|&&(at_ms, _)| at_ms <= now_ms).map(|&(_, id)| id)
 }

@@ -1,16 +1,17 @@
-//! Doors: tickets that were voided, how many were admitted, and scans that a door made on its own.
+//! Doors: tickets that were voided, how many were admitted, and scans that a door made offline.
 //!
 //! An offline door admits tickets that look valid, and sends its scans later. The code handles these failures:
 //! - A scan arrives twice, in any batch: each scan has its own key, and a known one changes nothing (P4). An online
 //!   scan whose answer was lost has the same key offline, so it causes no conflict.
 //! - Two doors admit the same ticket: the first scan to arrive is the redemption (P7). The other gets its door and
 //!   time, and adds a conflict to the feed. A retry gets the same answer without another change.
-//! - A redemption was undone since: its scan, sent again in whichever way, does not bring it back. The request
-//!   that undid it, sent again, does not undo the next one.
-//! - The door's clock is ahead: the time on the ticket is never after the log's.
+//! - A redemption was undone: resending its scan, online or offline, does not restore it. Resending the undo request
+//!   does not undo a later redemption.
+//! - The door's clock is ahead: the time on the ticket is capped at the replicated clock.
 //! - Friday's offline scan of a multi-day pass arrives after Saturday's online scan: it is accepted, and changes
 //!   nothing.
-//! - The scan is of another event, or of a place that was refunded: each scan is answered apart.
+//! - The scan is of another event, or of a place that was refunded: each scan gets its own outcome, so the rest of the
+//!   batch is not affected.
 //!
 //! Voiding a ticket is permanent, and its place stays sold until it is refunded. A ticket can't be voided while its
 //! visitor is inside. A multi-day pass can be voided on a later day, which also ends its earlier admission.
@@ -142,7 +143,7 @@ impl Context<'_> {
         self.outbox.touch(RecordKey::Doors(no, DoorLog::block(seq)));
     }
 
-    /// Records that a redemption was undone as a mistake.
+    /// Remembers that a scan's admission was ended, so that a retry of the scan changes nothing.
     pub(crate) fn note_undone(&mut self, seq: u32, place: u32, undone: Undone) {
         self.change_door_note(seq, place, |note| note.add_undone(undone));
     }

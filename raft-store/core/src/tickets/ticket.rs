@@ -5,7 +5,7 @@
 //! - A multi-day pass is scanned on the next day: the admission of the day before is ended first.
 //! - Such a pass is transferred between its days: the admission stays on record until the next scan. Otherwise its
 //!   buyer could transfer it away and back, and return a used pass.
-//! - The same scan arrives twice: its key says that it was this one, also if it was undone since (P4).
+//! - The same scan arrives twice: its idempotency key identifies the retry, even if the scan was undone since (P4).
 //! - A code was copied before the ticket was transferred: its version is refused.
 //! - The place was refunded, its ticket voided, or the event cancelled: there is no ticket any more.
 //! - The payment is not captured yet, or was charged back: the ticket is refused until that changes.
@@ -53,12 +53,12 @@ impl Context<'_> {
         Ok(Valid { seq, buyer: booking.user, ticket })
     }
 
-    /// Redemptions of a ticket that were undone.
+    /// Returns the ticket's redemptions that were undone.
     fn undone(&self, id: BookingId, place: u32) -> &[Undone] {
         self.event.doors.undone(id.locator().seq(), place)
     }
 
-    /// Refuses a ticket that is not valid, or is in use. Returns its entry of an earlier day, if any.
+    /// Refuses a ticket that is not valid, or is in use. Returns its admission from an earlier day, if any.
     pub(crate) fn unused_ticket(
         &self,
         id: BookingId,
@@ -68,7 +68,8 @@ impl Context<'_> {
         self.check_unused(id, place, &ticket)
     }
 
-    /// Refuses a ticket that was used, unless that was on an earlier day, and it has another. Returns that entry.
+    /// Refuses a redeemed ticket, unless it was redeemed on an earlier day and has another valid day. In that case,
+    /// returns the earlier admission.
     fn check_unused(
         &self,
         id: BookingId,
@@ -98,7 +99,7 @@ impl Context<'_> {
         let Valid { seq, buyer, ticket } = self.valid_ticket(id, place)?;
         let holder = ticket.holder.unwrap_or(buyer);
         if holder == to && ticket.version == version.saturating_add(1) {
-            // A repeated request: it was done already.
+            // This is a retry: the transfer already happened.
             return self.booking_answer(id);
         }
         if principal != holder && principal != SYSTEM {

@@ -18,7 +18,7 @@ use crate::events::terms::days::{Tickets, ticket_count_key};
 use crate::events::terms::usage::{step, unallocated_by_category};
 use crate::seats::booking::{Booking, Places};
 
-/// Also counts free places as allocated if no tickets are left for them.
+/// Raises the counts in `places` to cover the free places for which the capacities have no tickets left.
 fn allocate_without_tickets(
     places: &mut KeptPlaces,
     (event, tickets): (&Event, &Tickets),
@@ -38,12 +38,12 @@ fn allocate_without_tickets(
     places.total = free.saturating_sub(open.min(left)).max(places.total);
 }
 
-/// Free places and those still promised. Begins with the event's own counts.
+/// A working copy of the event's counts of free places, quota usage and tickets, to which due holds are returned.
 struct Free<'a> {
     terms: &'a Terms,
     /// Free seats that are allocated by name.
     named: u32,
-    /// Other free seats, by category. Like `filled`, empty without quotas.
+    /// Other free seats, by category. This and `filled` are empty if the event has no quotas.
     others: Vec<u32>,
     /// Places that count against quotas, by channel and category.
     filled: BTreeMap<(u8, u8), u32>,
@@ -61,7 +61,7 @@ impl<'a> Free<'a> {
         Self { terms, named, others, filled: terms.used.quotas.clone(), tickets }
     }
 
-    /// Counts the places of a due hold as free, since it was not retired yet.
+    /// Counts the places of a due hold as free. The event's counts include them until the hold is retired.
     fn give_back(&mut self, event: &Event, booking: &Booking) {
         let (allocated, places) = (&self.terms.allocated, booking.places());
         let named = places.seats.iter().filter(|seat| allocated.contains_key(seat)).count();
@@ -83,7 +83,7 @@ impl<'a> Free<'a> {
         }
     }
 
-    /// Returns the places of each category that quotas still ask for, without zeros.
+    /// Returns the unused quota of each category, summed over channels. Omits categories with none.
     fn promised(&self) -> BTreeMap<u8, u32> {
         let mut promised: BTreeMap<u8, u32> = BTreeMap::new();
         for (no, channel) in (1_u8..).zip(&self.terms.channels) {
@@ -120,8 +120,8 @@ impl<'a> Free<'a> {
 }
 
 impl Event {
-    /// Returns how many of the free places that readers see are allocated; `areas` are as they see them. `None`: none
-    /// of the event's places is allocated, free or not.
+    /// Returns how many free places are off general sale, as readers see them. `areas` must be the readers' view too.
+    /// Returns `None` if the event has no allocated seats, quotas or capacities.
     pub(crate) fn allocated_now(
         &self,
         deadlines: &Deadlines,
@@ -135,7 +135,7 @@ impl Event {
         let mut free = Free::of(self, terms);
         if self.reserves_for_waitlist(clock.now_ms) {
             if self.is_pending(clock.now_ms) {
-                // No place of a pending event reads as free.
+                // While the waitlist is waiting to be served, no place reads as free.
                 return Some(KeptPlaces::default());
             }
         } else {

@@ -21,8 +21,9 @@ impl Context<'_> {
         self.event.terms = self.event.terms.take().filter(|terms| **terms != Terms::default());
     }
 
-    /// Retires due holds of an event with terms, since they count as uses until then: all of them, or as many as the
-    /// log entry may. Holds that are left over can only turn a grant into a refusal: see `overloaded_if_holds_due`.
+    /// Retires the due holds of an event with terms, up to the log entry's limit, since a hold counts as a use of its
+    /// code or promotion until it is retired. Holds that are left over can only turn a grant into a refusal: see
+    /// `overloaded_if_holds_due`.
     pub(crate) fn retire_for_terms(&mut self) {
         if self.is_any_due() && self.event.terms.is_some() {
             while self.retire_some_due() {}
@@ -49,7 +50,7 @@ impl Context<'_> {
         Ok(())
     }
 
-    /// The event, if its terms may still be changed.
+    /// Retires due holds and returns the event. Refuses if it has ended or was cancelled, which freezes its terms.
     pub(crate) fn open_terms(&mut self) -> Result<&mut Event, Refusal> {
         self.retire_for_terms();
         let clock_ms = self.outbox.clock.now_ms;
@@ -332,7 +333,7 @@ impl Context<'_> {
         self.booking_answer(id)
     }
 
-    /// Prices the booking with this promotion from now on; 0: without any.
+    /// Prices the booking with promotion `no` from now on. Number 0 removes the promotion.
     fn put_promotion(&mut self, id: BookingId, no: u16, code: &str) {
         let seq = id.locator().seq();
         let Some(booking) = self.event.booking_mut(seq) else { return };
@@ -371,7 +372,7 @@ impl Event {
         self.terms.as_deref()?.promotion(booking.terms.promotion)
     }
 
-    /// Counts the places of the booking that a promotion is for.
+    /// Counts the places of the booking that the promotion applies to.
     fn promoted_places(&self, promotion: &Promotion, booking: &Booking) -> u32 {
         let places = booking.all_places().filter(|(number, ..)| !booking.is_gone(*number));
         let its = places.filter(|(_, place, _)| {

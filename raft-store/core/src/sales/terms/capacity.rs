@@ -14,7 +14,7 @@
 //! - Two buyers, one ticket left: the second command finds the count of the first, and is refused whole.
 //! - A capacity is set below what is held or sold: refused. So there are never more tickets than it allows, and whoever
 //!   exchanges one for another of its type is never refused for it.
-//! - A payment succeeds after its hold has ended, and others have the tickets: the money goes back.
+//! - A payment succeeds after its hold has ended, and others have taken the tickets: the payment is refunded.
 //! - The first ticket type is sold out when a waitlist entry is served: it is offered another type, or nothing.
 
 use rowlock_proto::error_code::ErrorCode;
@@ -48,18 +48,18 @@ fn unfilled(capacity: &Capacity<u8>, tickets: &Tickets) -> u32 {
     capacity.places.saturating_sub(filled(capacity, tickets))
 }
 
-/// Capacities, and what counts towards them.
+/// A list of capacities, and the held or sold tickets that count towards them.
 #[derive(Clone, Copy)]
 struct Room<'a>(&'a [Capacity<u8>], &'a Tickets);
 
 impl Room<'_> {
-    /// Tickets of a type that are left; `None`: as many as there are places.
+    /// Returns how many tickets of type `no` are left. `None` means that no capacity limits the type.
     fn left_of(self, no: u8) -> Option<u32> {
         let its = self.0.iter().filter(|it| it.types.contains(&no));
         its.map(|it| unfilled(it, self.1)).min()
     }
 
-    /// Tickets of all these types together that are left, at most.
+    /// Returns an upper bound on the tickets left of all types in `on_sale` together.
     fn left(self, on_sale: &[u8]) -> u32 {
         let by_type = on_sale.iter().map(|&no| self.left_of(no).map(u64::from));
         let Some(by_type) = by_type.sum::<Option<u64>>() else { return u32::MAX };
@@ -93,7 +93,7 @@ impl Room<'_> {
 }
 
 /// Returns the capacities of a standing area with `places` places, one for each day. Tickets without days may be used
-/// on any. `types` is the number of ticket types.
+/// on any day. `types` is the number of ticket types.
 fn days_of_area(capacities: &[Capacity<u8>], types: usize, places: u32) -> Vec<Capacity<u8>> {
     let is_on = |no: u8, day: Day| {
         let its = capacities.iter().filter(|it| it.types.contains(&no));
@@ -127,7 +127,7 @@ impl Terms {
 }
 
 impl Event {
-    /// Places of an area that are for sale on each day, and the tickets for it.
+    /// Returns an area's capacity for each day, without blocked places, and the tickets held or sold for the area.
     fn area_by_day(
         &self,
         terms: &Terms,
@@ -177,13 +177,13 @@ impl Event {
         Ok(())
     }
 
-    /// Returns the most tickets that are left besides `tickets`.
+    /// Returns an upper bound on the tickets left for sale, given that `tickets` are held or sold.
     pub(crate) fn tickets_left(&self, tickets: &Tickets) -> u32 {
         let terms = self.terms.as_deref();
         terms.map_or(u32::MAX, |terms| Room(&terms.capacities, tickets).left(terms.on_sale()))
     }
 
-    /// Returns the same for one area.
+    /// Returns an upper bound on the tickets left for sale in one area, given that `tickets` are held or sold.
     pub(crate) fn tickets_left_in(&self, area: (u16, &AreaCounts), tickets: &Tickets) -> u32 {
         let Some(terms) = self.terms.as_deref() else { return u32::MAX };
         let (days, tickets) = self.area_by_day(terms, tickets, area);
@@ -215,7 +215,7 @@ impl Event {
     }
 
     /// Returns the ticket types in which `count` places can be offered to a waiting user: the first on sale, and
-    /// others open to everybody, if enough tickets are left. 0: the event has no types.
+    /// others open to everybody, if enough tickets are left. Type 0 stands for an event without types.
     pub(crate) fn types_to_offer(&self, count: u32) -> Vec<u8> {
         let Some(terms) = self.terms.as_deref() else { return vec![0] };
         let is_for_all = |no: u8| {

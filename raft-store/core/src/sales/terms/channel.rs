@@ -1,4 +1,4 @@
-//! Places that a buyer may take through a channel, or through none (number 0).
+//! Computes which places a buyer may take through a sales channel. Channel 0 is the general sale.
 
 use rowlock_types::terms::Channel;
 
@@ -12,7 +12,7 @@ impl Terms {
         self.allocated.get(&seat).is_some_and(|&by| by != channel)
     }
 
-    /// Returns the places of a category that are still promised to other channels.
+    /// Returns how many places of a category the quotas of other channels still reserve.
     fn promised(&self, category: u8, channel: u8) -> u32 {
         let others = (1_u8..).zip(&self.channels).filter(|&(no, _)| no != channel);
         let left = |(no, it): (u8, &Channel)| {
@@ -35,8 +35,8 @@ impl Event {
         self.is_free(seat) && !self.is_allocated_to_other(seat, channel)
     }
 
-    /// Places of a category that a buyer through `channel` may have, besides the seats that are allocated to
-    /// that channel by name; `None`: as many as are free.
+    /// Returns how many places of a category a buyer through `channel` may have, not counting the seats allocated to
+    /// that channel by name. `None` means that no quota limits the buyer.
     pub(super) fn headroom(&self, category: u8, channel: u8) -> Option<u32> {
         let terms = self.terms.as_deref().filter(|terms| terms.has_quotas())?;
         let promised = terms.promised(category, channel);
@@ -51,27 +51,27 @@ impl Event {
         Some(free.saturating_sub(promised))
     }
 
-    /// Returns true if a search for so many seats may look into a category at all.
+    /// Returns true if quotas allow a search for `count` seats to consider the category.
     pub(crate) fn may_search(&self, category: u8, channel: u8, count: u32) -> bool {
         let named = |terms: &Terms| terms.used.named.contains_key(&(channel, category));
         self.headroom(category, channel).is_none_or(|left| left >= count)
             || self.terms.as_deref().is_some_and(named)
     }
 
-    /// Returns true if a seat is free that is allocated to `channel` by name.
+    /// Returns true if any seat allocated to `channel` by name is free.
     pub(super) fn has_free_allocated_seat(&self, channel: u8) -> bool {
         let named = |terms: &Terms| terms.used.named.keys().any(|&(by, _)| by == channel);
         self.terms.as_deref().is_some_and(named)
     }
 
-    /// Returns the free seats of a category, without those allocated to other channels by name.
+    /// Counts the free seats of a category, except those allocated to other channels by name.
     pub(super) fn open_seats(&self, category: u8, channel: u8) -> u32 {
         let named = self.terms.iter().flat_map(|terms| &terms.used.named);
         let own = named.filter(|(of, _)| **of == (channel, category)).map(|(_, count)| *count);
         own.fold(self.free_unallocated_seats(category), u32::saturating_add)
     }
 
-    /// Places of a category that `channel` may have besides `places`; `None`: as many as are free.
+    /// Returns the `headroom` that remains after `channel` takes `places`. `None` means that no quota limits it.
     pub(super) fn headroom_after(&self, places: &Places, category: u8, channel: u8) -> Option<u32> {
         let left = self.headroom(category, channel)?;
         let allocated = &self.terms.as_deref()?.allocated;
@@ -88,14 +88,14 @@ impl Event {
         categories.filter(full).collect()
     }
 
-    /// Returns true if `channel` may have the seat although the categories `full` have no more to give.
+    /// Returns true if the seat is allocated to `channel` by name, or is in none of the `full` categories.
     pub(crate) fn is_allowed_despite_quota(&self, seat: u32, channel: u8, full: &[u8]) -> bool {
         let allocated = self.terms.as_deref().and_then(|terms| terms.allocated.get(&seat));
         allocated == Some(&channel)
             || self.category(Place::Seat(seat)).is_some_and(|category| !full.contains(&category))
     }
 
-    /// Returns the first category in which `channel` may not have as many places as `places` has, and how many it may.
+    /// Returns the first category in which `places` exceeds the headroom of `channel`, and that headroom.
     pub(super) fn over_quota(&self, places: &Places, channel: u8) -> Option<(u8, u32)> {
         let terms = self.terms.as_deref().filter(|terms| terms.has_quotas())?;
         let wanted = usage::unallocated_by_category(&self.layout, &terms.allocated, places);

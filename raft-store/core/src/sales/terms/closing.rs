@@ -1,12 +1,13 @@
 //! Closing of channels, which frees the places that were allocated to them.
 //!
-//! No sweeper is needed: commands about the event after the channel's closing time, and the waitlist, find the places
-//! free. For readers, leaders propose `Collect`, since `Indexes::collecting` lists every event with such a channel.
+//! Channels close lazily: the first command about the event after the closing time, or its waitlist, frees the places.
+//! So that readers see this too, `Indexes::collecting` lists the event, and the leader proposes `Collect` for it.
 //!
 //! The code handles these failures:
 //! - A hundred channels close at once: they are processed in one pass.
-//! - The organiser wants to keep the places: without a time to close, a channel keeps them until it is released.
-//! - The request that made the channel comes again after its time: it was done (`put_channel`).
+//! - The organiser wants to keep the places: a channel without a closing time keeps them until it is released.
+//! - The request that created the channel is retried after the channel has closed: it succeeds and changes nothing
+//!   (`put_channel`).
 
 use rowlock_types::{BookingTerms, ChangeKind, TermsChange};
 
@@ -23,7 +24,7 @@ impl Event {
         BookingTerms { channel: if is_closed { 0 } else { under.channel }, ..under }
     }
 
-    /// Closes these channels for good, and opens the places allocated to them to all buyers.
+    /// Closes these channels permanently, and opens the places allocated to them to all buyers.
     pub(super) fn release(&mut self, channels: &[u8]) {
         let terms = self.terms_mut();
         for &no in channels {
@@ -43,7 +44,7 @@ impl Event {
 }
 
 impl Context<'_> {
-    /// Closes the channels that are due. The event must be whole if there are any.
+    /// Closes the channels that are due. If any are due, the event must be fully in memory.
     pub(crate) fn close_channels(&mut self) {
         let clock_ms = self.outbox.clock.now_ms;
         let of = &self.event.retention;
@@ -67,7 +68,7 @@ impl Context<'_> {
         self.mark_waitlist_dirty();
     }
 
-    /// Notes a change of the places that each channel may have.
+    /// Marks the terms dirty and reschedules the next channel closing, after a change of channels or allocations.
     pub(super) fn allocations_changed(&mut self) {
         self.event.retention.closes_ms = self.event.channel_closes_at();
         self.outbox.touch(RecordKey::Terms(self.event.no()));

@@ -1,8 +1,8 @@
 //! Orphan seats: single free seats that a choice of seats would leave.
 //!
 //! A free seat becomes an *orphan* when its last free neighbour is taken. A choice from a run of free seats is refused
-//! only if another choice would leave no orphan. In a run of five, that is possible when taking one seat, but not when
-//! taking four.
+//! only if another choice would leave no orphan. In a run of five, an orphan is avoidable when taking one seat, but not
+//! when taking four.
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_types::Refusal;

@@ -17,7 +17,7 @@ use crate::seats::booking::Places;
 /// Other places in the same cart: seats by name, and places in areas.
 type Besides<'a> = (&'a [u32], &'a [(u16, u32)]);
 
-/// The seats for `wanted`, in order, or why there are none.
+/// Returns the best seats for `wanted` that quotas allow, sorted, or the reason why there are none.
 pub(crate) fn search_within_quotas(
     event: &mut Event,
     wanted: &Wanted,
@@ -80,7 +80,7 @@ fn search_by_category(
                     taken.extend(found);
                     break;
                 }
-                // The refusal says how many there are.
+                // The refusal's `limit` says how many seats are free: retry with that many.
                 Err(few) => quantity = u32::try_from(few.limit).unwrap_or(0).min(quantity - 1),
             }
         }

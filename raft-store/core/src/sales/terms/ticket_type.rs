@@ -1,13 +1,13 @@
 //! Ticket types, such as adult, child and carer: their prices, and how many of each an order may have.
 //!
-//! A type keeps its number for good: bookings name it, and have their own prices. So an organiser may change the
-//! types at any time, and nothing that is held or sold changes.
+//! A type's number never changes. Bookings refer to types by number, and store their own prices. So an organiser may
+//! change the types at any time, and nothing that is held or sold changes.
 //!
 //! The code handles these failures:
-//! - A caller knows nothing of types: its places are of the first type that is on sale.
+//! - A request names no types: its places get the first type that is on sale.
 //! - A buyer takes a wheelchair place to get a carer's ticket for nothing, and gives the place back: refused. Only
 //!   the organiser may leave more such tickets than there are wheelchair places.
-//! - Limits are lowered after a sale: whoever gives places back, or takes as many of a type as before, is not refused.
+//! - Limits are lowered after a sale: a change of the booking is refused only if it adds tickets over the limit.
 
 use rowlock_proto::currency::steps;
 use rowlock_proto::error_code::ErrorCode;
@@ -22,7 +22,7 @@ use crate::record_key::RecordKey;
 use crate::request::{refuse, reject};
 use crate::seats::booking::{Place, Typed};
 
-/// Limit of ticket types that one event ever has: bookings store the number in a byte.
+/// Maximum number of ticket types of one event, old ones included: bookings store the number in a byte.
 const TYPES_MAX: usize = 200;
 
 /// Returns the places of a cart with the numbers of their ticket types; 0 if none is given.
@@ -36,7 +36,7 @@ pub(crate) fn typed(seats: &[u32], areas: &[AreaLine], types: &[u8]) -> Vec<Type
 }
 
 impl Terms {
-    /// Number of a type that is on sale.
+    /// Returns the number of the ticket type `name`, if it is on sale.
     fn type_no(&self, name: &str) -> Option<u8> {
         let named = |no: &u8| self.ticket_type(*no).is_some_and(|it| it.name == name);
         self.types_on_sale.iter().copied().find(named)
@@ -44,7 +44,7 @@ impl Terms {
 }
 
 impl Event {
-    /// Current price of a place of a category as a ticket of this type.
+    /// Returns the current price of ticket type `no` in `category`.
     pub(crate) fn price_for_type(&self, category: u8, no: u8) -> u64 {
         let category = usize::from(category);
         let full = self.spec.prices.get(category).copied().unwrap_or(0);
@@ -103,7 +103,7 @@ impl Event {
         }
     }
 
-    /// Returns the ticket types of a new booking's places. Refuses types that it may not have together.
+    /// Returns the ticket types of a new booking's places. Refuses types that exceed their limits or a capacity.
     pub(crate) fn check_new_types(
         &self,
         names: &[String],
@@ -121,8 +121,7 @@ impl Event {
         Ok(types)
     }
 
-    /// Refuses a customer's change of a booking to `after` if that has more of a type than allowed, unless they had as
-    /// many.
+    /// Refuses a customer's change of a booking if `after` exceeds a ticket type's limit by more than `before` did.
     pub(crate) fn check_types(&self, before: &[Typed], after: &[Typed]) -> Result<(), Refusal> {
         let Some(terms) = self.terms.as_deref() else {
             return Ok(());

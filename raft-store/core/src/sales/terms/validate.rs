@@ -16,25 +16,25 @@ use crate::seats::booking::{Booking, Places};
 /// Request for one hold.
 pub(crate) struct HoldRequest<'a> {
     pub user: UserId,
-    /// Channel and access code; the fees in force.
+    /// The hold's channel, access code and fee version.
     pub under: BookingTerms,
     /// Seats that are asked for by name.
     pub seats: &'a [u32],
     pub areas: &'a [(u16, u32)],
     /// Number of places, including those that are still to be searched for.
     pub count: u32,
-    /// The existing booking that takes more places; `None`: it is a new one.
+    /// The existing booking that takes more places; `None` for a new booking.
     pub stays: Option<ExistingBooking>,
 }
 
 /// A booking that takes more places.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ExistingBooking {
-    /// Places that it keeps.
+    /// Number of places that the booking keeps.
     pub places: u32,
-    /// Places that it gives in exchange for new ones.
+    /// Number of places that the booking gives up in the exchange.
     pub given: u32,
-    /// It is paid.
+    /// True if the booking is paid.
     pub sold: bool,
 }
 
@@ -73,11 +73,11 @@ impl Event {
         }
         let counts = self.per_user.get(asked.user).unwrap_or_default();
         check_held(limits, counts.held.saturating_add(asked.count))?;
-        // An existing hold has passed this check.
+        // An existing hold passed the check for lapsed holds when it was made.
         if asked.stays.is_none() { check_lapsed(limits, counts.lapsed) } else { Ok(()) }
     }
 
-    /// Returns the terms of an offer of so many places to `user`, or refuses it: an offer is a hold.
+    /// Checks a waitlist offer of `count` places against the same limits as any hold, and returns its terms.
     pub(crate) fn check_offer(&self, user: UserId, count: u32) -> Result<BookingTerms, Refusal> {
         let under = self.terms_for("")?;
         if let Some(terms) = self.terms.as_deref() {

@@ -1,4 +1,4 @@
-//! Applies the commands. Each first checks whether entries for the draw have closed by now.
+//! Applies the waiting room's commands. A command on an open room first closes entry to the draw, if that is due.
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{EventId, UserId};
@@ -33,7 +33,7 @@ struct Open<'a> {
     no: EventNo,
     room: &'a mut WaitingRoom,
     outbox: &'a mut Outbox,
-    /// Time by which a pass outlasts the end that its user was told.
+    /// How long a pass stays valid after the end time shown to its user.
     grace_ms: u64,
 }
 
@@ -41,7 +41,7 @@ impl Context<'_> {
     pub(crate) fn open_waiting_room(&mut self, rules: &QueueRules) -> Answer {
         let now_ms = self.outbox.clock.now_ms;
         if let Some(room) = &self.event.waiting_room {
-            // The admission may have been changed since then, so it is not compared.
+            // Detects a retry. The admission settings may have changed since the room opened, so they are not compared.
             let admission = room.rules.admission;
             if room.rules == (QueueRules { admission, ..rules.clone() }) {
                 return Ok(Reply::Done);
@@ -53,7 +53,7 @@ impl Context<'_> {
         if self.event.state == EventState::Cancelled || self.event.retention.is_archived() {
             return refuse(ErrorCode::EventStateConflict);
         }
-        // P8: the commitment stands in the log before the first entry.
+        // P8: the commitment to the secret must be in the log before anyone can enter the draw.
         if rules.draw_opens_ms < rules.opens_ms && rules.draw_opens_ms <= now_ms {
             let (limit, detail) = (now_ms, "the draw would be open already".to_owned());
             return Err(Refusal { limit, detail, ..Refusal::of(ErrorCode::QueueStateConflict) });
@@ -115,7 +115,7 @@ impl Context<'_> {
         self.position_answer(user)
     }
 
-    /// Refuses unless `user` may hold in the event: an open waiting room asks for a pass. Staff need none.
+    /// Refuses unless `user` may hold in the event: an open waiting room requires a pass. Staff need none.
     pub(crate) fn check_pass(&self, user: UserId) -> Result<(), Refusal> {
         let Some(room) =
             self.event.waiting_room.as_deref().filter(|room| room.phase != Phase::Closed)
@@ -161,7 +161,7 @@ impl Open<'_> {
         self.outbox.touch(RecordKey::WaitingRoom(self.no));
     }
 
-    /// Closes the entries for the draw if it is time.
+    /// Closes entry to the draw once the opening time has come.
     fn close_entries_if_due(&mut self) {
         let now_ms = self.outbox.clock.now_ms;
         if self.room.phase == Phase::Entering && now_ms >= self.room.rules.opens_ms {
@@ -210,7 +210,7 @@ impl Open<'_> {
                 let limit = ENTRIES_PER_USER_MAX.into();
                 return Err(Refusal { limit, ..Refusal::of(ErrorCode::LimitExceeded) });
             }
-            // The expired pass ends here, or it would count for another entry.
+            // End the expired pass now, so that it does not outlive the entry that is being replaced.
             if let Some((position, _)) = self.room.pass_of(latest.entry) {
                 self.end_passes(&[position], PassEnd::Over);
             }
@@ -252,7 +252,7 @@ impl Open<'_> {
         if self.room.drawn.public_value == value {
             return Ok(Reply::Done);
         }
-        // P8: fixed once, after the last entry of the draw and before anybody knows the secret.
+        // P8: the public value is fixed once, after the last entry of the draw and before anybody knows the secret.
         if self.room.phase != Phase::Drawing
             || !self.room.drawn.public_value.is_empty()
             || self.room.drawn.seed.is_some()
@@ -296,7 +296,7 @@ impl Open<'_> {
         self.room.locate_holes(PLACE_MAX, self.outbox.clock.now_ms);
     }
 
-    /// Does what is due by now, limited so as not to block the shard.
+    /// Advances the draw, ends expired passes and admits users. The work is bounded, so that it can't block the shard.
     fn step(&mut self) -> Answer {
         let now_ms = self.outbox.clock.now_ms;
         let drawing = self.room.phase == Phase::Drawing;

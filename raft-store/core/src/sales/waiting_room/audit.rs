@@ -6,7 +6,7 @@ use crate::events::event::Event;
 use crate::events::waiting_room;
 use crate::events::waiting_room::WaitingRoom;
 
-/// Limit of positions that are checked one by one; of a longer line only samples are.
+/// Maximum number of positions that the audit checks. A longer line is sampled.
 const CHECKED_MAX: u32 = 4_096;
 
 pub(crate) fn audit_waiting_room(event: &Event, found: &mut Vec<String>) {
@@ -40,7 +40,7 @@ pub(crate) fn audit_waiting_room(event: &Event, found: &mut Vec<String>) {
     }
 }
 
-/// P8: entries and positions belong to one another one to one; positions are dense.
+/// Checks that entries and positions map one to one, and that positions have no gaps (P8).
 fn audit_positions(room: &WaitingRoom, say: &mut impl FnMut(String)) {
     let total = room.total();
     let stride = total.div_ceil(CHECKED_MAX).max(1);

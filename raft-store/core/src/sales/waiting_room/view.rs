@@ -1,4 +1,4 @@
-//! Waiting rooms as readers see them. A pass that is over reads as ended, whether or not a step has ended it.
+//! Waiting rooms as readers see them. An expired pass reads as ended, even before a `Step` command ends it.
 
 use rowlock_proto::ids::{EventId, UserId};
 use rowlock_types::waiting_room::{Phase, QueuePlace, Standing};
@@ -25,14 +25,14 @@ impl WaitingRoom {
         }
     }
 
-    /// Returns how many shoppers have passes that are not over.
+    /// Returns how many shoppers have passes that have not expired.
     pub(crate) fn shopping(&self, now_ms: u64, grace_ms: u64) -> u32 {
         let over = self.ends.iter();
         let over = over.take_while(|(until_ms, _)| until_ms.saturating_add(grace_ms) <= now_ms);
         waiting_room::count(self.passes.len() - over.count())
     }
 
-    /// Estimates the wait: at the rate, or as the shoppers' passes run out, whichever is slower.
+    /// Estimates the wait from the admission rate and from the turnover of passes, whichever is slower.
     fn wait_ms(&self, ahead: u32) -> Option<u64> {
         let admission = self.rules.admission;
         if admission.paused {
@@ -49,7 +49,7 @@ impl WaitingRoom {
         })
     }
 
-    /// Returns true if a step would do something.
+    /// Returns true if a `Step` command would change the waiting room.
     pub(crate) fn is_step_due(&self, now_ms: u64, grace_ms: u64) -> bool {
         let over = self.ends.first();
         if over.is_some_and(|(until_ms, _)| until_ms.saturating_add(grace_ms) <= now_ms) {

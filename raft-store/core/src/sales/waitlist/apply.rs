@@ -25,7 +25,7 @@ impl Outbox {
     }
 }
 
-/// Refuses an entry unless places of the event may still come back to be sold.
+/// Refuses to join the waitlist unless the event can still sell places that are returned.
 fn check_joining(event: &Event, now_ms: u64) -> Result<(), Refusal> {
     match event.state_at(now_ms) {
         EventState::Published | EventState::Paused => check_window(event, now_ms, "").map(|_| ()),
@@ -70,7 +70,7 @@ impl Context<'_> {
                 return if same { Ok(entry) } else { other() };
             }
         }
-        // Otherwise users on the waitlist would get returned places before users who were admitted.
+        // Joining needs a pass. Otherwise users could bypass the waiting room and get returned places first.
         self.check_pass(user)?;
         check_joining(self.event, now_ms)?;
         check_waitlist_has_room(self.event, user, &wish)?;
@@ -172,7 +172,7 @@ impl Context<'_> {
         }
     }
 
-    /// Ends the waiting of an entry.
+    /// Takes an entry out of the line and sets its new status.
     pub(super) fn end_waiting(&mut self, entry: u32, status: WaiterStatus) {
         let no = self.event.no();
         if let Some(list) = self.event.waitlist.as_deref_mut() {
@@ -194,7 +194,7 @@ fn reused() -> Result<u32, Refusal> {
     Err(Refusal::of(ErrorCode::IdempotencyKeyReused))
 }
 
-/// Refuses one more entry of `user` if the list can't take it.
+/// Refuses a new entry if the waitlist is closed, or at its limit of entries, entries per user or distinct wishes.
 fn check_waitlist_has_room(event: &Event, user: UserId, wish: &Wish) -> Result<(), Refusal> {
     let Some(list) = event.waitlist.as_deref() else { return Ok(()) };
     if list.rules.closed {

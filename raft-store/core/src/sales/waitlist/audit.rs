@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::events::event::Event;
 use crate::events::waitlist::{WaiterStatus, Waitlist, is_open_offer};
 
-/// Longest list in which every entry's position is checked; in a longer one, every nth is.
+/// Longest list in which every entry's position is checked; a longer list is sampled.
 const CHECKED_MAX: u32 = 1_024;
 
 pub(crate) fn audit_waitlist(event: &Event, found: &mut Vec<String>) {

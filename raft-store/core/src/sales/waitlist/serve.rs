@@ -1,6 +1,6 @@
-//! Serving of the waitlist: in which order, and when.
+//! Offers free places to the users on a waitlist, in order.
 //!
-//! `State::serve_waitlists` calls it at the beginning and the end of every command.
+//! `State::serve_waitlists` runs this before and after every command.
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{RequestKey, UserId};
@@ -20,8 +20,8 @@ use crate::request::fingerprint;
 use crate::sales::hold::check_user_limit;
 
 impl Event {
-    /// Returns the end of a hold made by `kind`. An offer may last for days, but ends with the sale as it was when the
-    /// offer was made: nobody pays for an event that is over.
+    /// Returns when a hold made by a command of `kind` expires. A waitlist offer may last for days, so it is capped at
+    /// the event's date and sale end, as they are now: nobody should pay for an event that is over.
     pub(crate) fn holds_until(&self, kind: &CommandKind, now_ms: u64) -> u64 {
         let list = self.waitlist.as_deref().filter(|_| matches!(kind, CommandKind::Waitlist(_)));
         let Some(list) = list else { return now_ms.saturating_add(self.spec.hold_ttl_ms) };
@@ -32,7 +32,8 @@ impl Event {
 }
 
 impl Context<'_> {
-    /// Serves the waitlist before anybody else gets places of the event. Refuses if one command can't serve all of it.
+    /// Serves the waitlist before anybody else gets places of the event. Refuses if one command can't serve the whole
+    /// waitlist.
     pub(crate) fn serve_waitlist_first(&mut self) -> Result<(), Refusal> {
         if !self.is_waitlist_behind() {
             return Ok(());
@@ -51,7 +52,8 @@ impl Context<'_> {
         due || self.event.is_pending(now_ms)
     }
 
-    /// Offers the free places to waiting users whose wishes they fit, in order, `offers` at most.
+    /// Offers the free places to waiting users whose wishes they fit, in order. Each offer decrements `offers`; stops
+    /// at 0.
     pub(crate) fn serve(&mut self, offers: &mut u32) {
         self.close_channels();
         let now_ms = self.outbox.clock.now_ms;
@@ -98,7 +100,7 @@ impl Context<'_> {
         let under = check_user_limit(self.event, user, wish.quantity)
             .and_then(|()| self.event.check_offer(user, wish.quantity));
         let granted = under.and_then(|under| {
-            // The hold counts as the result of the join.
+            // The hold is recorded as if the user's `Join` command had made it.
             let kind = CommandKind::Waitlist(WaitlistCommand::Join { event: self.event.id, wish });
             let command = Command { principal: user, by: None, key, kind };
             let print = fingerprint(3, std::iter::once(entry.into()));
@@ -126,8 +128,8 @@ impl Context<'_> {
     }
 }
 
-/// Returns the key of an offer's booking. It is made from the caller's own random number, so that it is as hard to
-/// guess, and differs from the keys of the user's bookings.
+/// Returns the idempotency key of an offer's booking. It is derived from the random key of the join request, so it is
+/// as hard to guess. It differs from the keys of the user's other bookings.
 fn offer_key(event: &Event, user: UserId, joined: RequestKey) -> RequestKey {
     let low = hash64(&joined.to_bytes()) ^ mix64(hash64(&user.to_bytes()));
     let key = |salt: u64| {

@@ -12,7 +12,7 @@ use crate::sales::terms::ticket_type::typed;
 pub(crate) struct Fit {
     pub(super) seats: Vec<u32>,
     pub(super) areas: Vec<AreaLine>,
-    /// Numbers of their ticket types; none: the event has no types.
+    /// One ticket type number per place. Empty if the event has no types.
     pub(super) types: Vec<u8>,
 }
 
@@ -37,7 +37,7 @@ pub(super) fn fit(wish: &Wish, event: &mut Event) -> Option<Fit> {
     fitting_area(wish, event, &types)
 }
 
-/// Returns ticket type `no` for each place.
+/// Returns ticket type `no` once per place of the wish, or an empty list if `no` is 0 (no types).
 fn same_type_for_all(wish: &Wish, no: u8) -> Vec<u8> {
     (0..wish.quantity).filter(|_| no != 0).map(|_| no).collect()
 }
@@ -62,8 +62,8 @@ fn fitting_area(wish: &Wish, event: &Event, types: &[u8]) -> Option<Fit> {
     })
 }
 
-/// Returns true if free places fit the wish, by looking at every seat, for the audit. Accessible places and events
-/// with quotas are left to the search.
+/// Returns true if free places fit the wish. Scans every seat, as the audit's cross-check of the search. Always false
+/// for accessible wishes and for events with quotas, which the scan does not cover.
 pub(crate) fn fits_by_full_scan(wish: &Wish, event: &Event) -> bool {
     use crate::seats::free_index::runs;
     use crate::seats::layout::SeatKind;

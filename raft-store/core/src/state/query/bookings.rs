@@ -41,7 +41,7 @@ impl State {
         Some(event.view(self.outbox.clock, event.booking(locator.seq())?))
     }
 
-    /// Bookings of an event by number, after `after_seq`.
+    /// Returns a page of an event's bookings with numbers above `after_seq`, and whether there are more.
     pub fn bookings_of(
         &self,
         id: EventId,
@@ -58,8 +58,8 @@ impl State {
         Some((page, rest.next().is_some()))
     }
 
-    /// Returns the bookings of `user` in the events that are in memory, the newest first. An event with a place that
-    /// is held or in payment always is.
+    /// Returns the bookings of `user` in the events that are in memory, the newest first. An event with a hold or a
+    /// running payment is always in memory.
     pub fn user_bookings(&self, user: UserId, limit: usize) -> Vec<BookingView> {
         let limit = limit.min(USER_BOOKINGS_MAX);
         let mut found: Vec<(&Event, &Booking)> = Vec::new();
@@ -73,7 +73,7 @@ impl State {
     }
 
     /// Returns a page of an event's refunds by booking, after number `after_seq`: only those owed, or all. Also
-    /// returns the number to continue from; 0: that was the last page.
+    /// returns the number to continue from, or 0 after the last page.
     pub fn refunds_of(
         &self,
         id: EventId,
@@ -102,12 +102,12 @@ impl State {
         Some(booking.money.as_ref().map(|money| money.documents.clone()).unwrap_or_default())
     }
 
-    /// The sums of an event.
+    /// Returns an event's revenue totals.
     pub fn revenue(&self, id: EventId) -> Option<Revenue> {
         self.events.get(&id).map(|event| event.revenue)
     }
 
-    /// Notes on the bookings of an event after `after_seq`.
+    /// Returns an event's risk limits, and a page of risk notes on bookings with numbers above `after_seq`.
     pub fn risk_of(&self, id: EventId, after_seq: u32, limit: usize) -> Option<RiskView> {
         let event = self.events.get(&id)?;
         let mut rest = event.risk.notes.range(after_seq.saturating_add(1)..);

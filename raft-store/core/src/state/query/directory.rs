@@ -31,7 +31,7 @@ impl State {
         self.directory.organisation(self.outbox.clock, id)
     }
 
-    /// A page of organisations by id, and whether there are more.
+    /// Returns a page of organisations in ID order, and whether there are more.
     pub fn organisations_after(
         &self,
         from: Option<OrganisationId>,
@@ -54,7 +54,7 @@ impl State {
         self.directory.paper_numbers(seller, id)
     }
 
-    /// Tills of a seller in this shard.
+    /// Returns a seller's tills in this shard, each with its clerk and currency.
     pub fn tills(&self, seller: OrganisationId) -> Vec<(UserId, [u8; 3], Till)> {
         self.directory.tills(seller)
     }
@@ -93,8 +93,9 @@ impl State {
         self.directory.paid_list(user, after, skip, limit, known)
     }
 
-    /// Returns rows about bookings of the shard `source` that were last read before `revision`, in the order of user
-    /// and booking, after `after`. Also returns the key to continue from, if there may be more.
+    /// Returns a page of the user list rows that were last read from shard `source` before `revision`. Rows are sorted
+    /// by user and booking, and start after the key `after`. Also returns the key to continue from, if there may be
+    /// more.
     pub fn old_listings(
         &self,
         source: u32,
@@ -105,7 +106,7 @@ impl State {
         self.directory.old_listings(source, revision, after, limit)
     }
 
-    /// Every consumer, by name.
+    /// Returns all consumers of the feed, sorted by name.
     pub fn consumers(&self) -> Vec<ConsumerView> {
         self.consumers.views()
     }

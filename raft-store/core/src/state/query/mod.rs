@@ -15,7 +15,7 @@ use crate::events::event::Event;
 use crate::request::{PAGE_MAX, after};
 use crate::seats::blocked::Blocked;
 
-/// One byte a seat in `State::seats`.
+/// Values of the bytes that `State::seats` returns, one per seat.
 pub mod seat_state {
     pub const AVAILABLE: u8 = 0;
     pub const HELD: u8 = 1;
@@ -64,7 +64,7 @@ impl State {
         self.events.get(&id).map(|event| self.event_view(event))
     }
 
-    /// A page of events by id, and whether there are more. Those in the archive are not listed.
+    /// Returns a page of events in ID order, and whether there are more. Omits archived events.
     pub fn events_after(&self, from: Option<EventId>, limit: usize) -> (Vec<EventView>, bool) {
         let limit = limit.min(PAGE_MAX);
         let listed = |(_, event): &(&EventId, &Event)| !event.retention.is_archived();
@@ -74,7 +74,7 @@ impl State {
         (page, rest.next().is_some())
     }
 
-    /// Ids of all events, those in the archive too: nothing is read back for them.
+    /// Returns a page of event IDs, archived events included, and whether there are more. Reads nothing from disk.
     pub fn event_ids_after(&self, from: Option<EventId>, limit: usize) -> (Vec<EventId>, bool) {
         let limit = limit.min(PAGE_MAX);
         let here = self.events.range(after(from)).map(|(&id, _)| id).take(limit + 1);
@@ -86,7 +86,7 @@ impl State {
         (ids, more)
     }
 
-    /// One byte a seat, in the order of the map.
+    /// Returns one `seat_state` byte per seat, in the order of the seat map.
     pub fn seats(&self, id: EventId) -> Option<Vec<u8>> {
         let event = self.events.get(&id)?;
         let (kept, pending) = (
@@ -114,7 +114,7 @@ impl State {
         Some((0..).zip(event.seats().owners()).map(state).collect())
     }
 
-    /// A part of a sealed map, and how many there are.
+    /// Returns one part of a sealed seat map, and the map's number of parts.
     pub fn seat_map_part(&self, map: SeatMapHash, part: u32) -> Option<(&[u8], u32)> {
         let map = self.venues.maps.get(&map).filter(|map| map.sealed.is_some())?;
         Some((map.data.get(&part)?, map.parts))
@@ -145,13 +145,13 @@ impl State {
         (page, rest.next().is_some())
     }
 
-    /// The earliest deadline of a hold, due or not.
+    /// Returns the earliest deadline of any hold, even if it has passed.
     pub fn next_deadline_ms(&self) -> Option<u64> {
         self.indexes.deadlines.first_ms()
     }
 
-    /// Returns the next time at which there is work for `Tend`. Includes waitlists to be served, which any command
-    /// does.
+    /// Returns when a `Tend` command next has work: a lifecycle step, or a waitlist to serve. Any other command serves
+    /// waitlists too.
     pub fn next_tend_ms(&self) -> Option<u64> {
         let first = [self.indexes.lifecycle_due.first(), self.indexes.offers_due.first()];
         first.into_iter().flatten().map(|&(at_ms, _)| at_ms).min()

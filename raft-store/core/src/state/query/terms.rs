@@ -6,12 +6,12 @@ use rowlock_types::terms::{AccessCode, Channel, ChannelView, CodeView, Promotion
 
 use crate::state::State;
 
-/// Access codes of one page.
+/// Maximum number of access codes in one page.
 const PAGE_MAX: usize = 1_000;
 
 impl State {
-    /// Returns the terms, with access codes from number `after` on. Uses may include due holds that are not retired
-    /// yet.
+    /// Returns the terms, with a page of access codes that skips the first `after`. Uses may include due holds that are
+    /// not retired yet.
     pub fn terms_of(&self, id: EventId, after: u32, limit: usize) -> Option<TermsView> {
         let event = self.events.get(&id)?;
         event.assert_whole();

@@ -11,7 +11,7 @@ use crate::state::State;
 const SCAN_MAX: usize = 10_000;
 
 impl State {
-    /// A user's latest entry.
+    /// Returns the user's latest entry on the event's waitlist.
     pub fn waiter_of(&self, id: EventId, user: UserId) -> Option<WaiterView> {
         let event = self.events.get(&id)?;
         event.assert_whole();
@@ -19,7 +19,7 @@ impl State {
         event.waiter_view(self.outbox.clock, entry)
     }
 
-    /// The waitlist of an event; every event has one.
+    /// Returns a summary of the event's waitlist. An event that has never used it gets an empty one.
     pub fn waitlist(&self, id: EventId) -> Option<WaitlistView> {
         let event = self.events.get(&id)?;
         event.assert_whole();

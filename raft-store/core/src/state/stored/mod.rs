@@ -1,7 +1,7 @@
 //! Converts the state to records, and back.
 //!
-//! Encoding reads the state only, so records can be written at any time between two commands; a set of
-//! them that was taken at one index is the state at that index.
+//! Encoding does not change the state, so records can be written between any two commands. The records encoded at one
+//! log index are the state at that index.
 
 pub(crate) mod money;
 pub(crate) mod waiting_room;
@@ -57,7 +57,7 @@ impl State {
                 events_created: self.events_created.iter().map(|(&s, &n)| (s, n)).collect(),
             }
             .encode(),
-            // Not part of the state: the code that writes the changes writes it.
+            // Audit chains are not part of the state: the code that stores the changes writes them.
             RecordKey::Chain(_) => return None,
             RecordKey::Consumers => {
                 if self.consumers == Consumers::default() {
@@ -416,7 +416,7 @@ impl State {
         Ok(())
     }
 
-    /// Every record's key, in order. All events must be whole.
+    /// Returns the keys of all records, in order. All events must be fully in memory.
     pub fn record_keys(&self) -> BTreeSet<RecordKey> {
         self.events.values().for_each(Event::assert_whole);
         assert!(self.archived.is_empty(), "an event in the archive is read back before");
@@ -481,7 +481,7 @@ impl State {
     }
 
     /// Returns a hash of all records, equal on replicas that applied the same log or loaded its state. All events must
-    /// be whole; if some are not, the rows on disk have the same hash.
+    /// be fully in memory. If some are cold, hash the rows on disk instead: the result is the same.
     pub fn digest(&self) -> [u8; 32] {
         let mut hash = Sha256::new();
         for key in self.record_keys() {

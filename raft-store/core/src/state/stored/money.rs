@@ -1,4 +1,4 @@
-//! A booking's money as records, and back.
+//! Converts the `Money` of bookings to records, and back.
 
 use crate::codec::{BlockOfMoney, Error};
 use crate::record_key::{BOOKINGS_PER_BLOCK, EventNo};

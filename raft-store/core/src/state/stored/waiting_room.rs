@@ -1,4 +1,4 @@
-//! A waiting room as records, and back.
+//! Converts a waiting room to records, and back.
 
 use crate::codec::{BlockOfEntries, BlockOfLeft, BlockOfPasses, Error, WaitingRoomRecord};
 use crate::events::event::Event;
@@ -10,7 +10,7 @@ use crate::state::State;
 
 const WORDS_PER_BLOCK: usize = (LEFT_PER_BLOCK / u64::BITS) as usize;
 
-/// The part of `items` that is block number `block` of `size`.
+/// Returns block number `block` of `items`, where each block has `size` items.
 fn block_of<T>(items: &[T], block: u32, size: usize) -> &[T] {
     let start = (block as usize).saturating_mul(size).min(items.len());
     let end = start.saturating_add(size).min(items.len());
@@ -42,7 +42,7 @@ impl State {
             }
             RecordKey::WaitingRoomLeft(no, block) => {
                 let left = block_of(&self.waiting_room_at(no)?.left, block, WORDS_PER_BLOCK);
-                // Without trailing zeros, of which there may be more or fewer.
+                // Trim trailing zero words: their number varies in memory, and equal states must encode equally.
                 let used = left.iter().rposition(|&word| word != 0)? + 1;
                 Some(BlockOfLeft::encode(left.get(..used)?))
             }

@@ -15,13 +15,14 @@ use crate::fault_injection::{RuleBug, injected_rule_bug};
 use crate::seats::booking::Booking;
 use crate::state::State;
 
-/// A bug and its implementation. That returns `None` as soon as it finds that the bug does not apply to the command.
+/// A bug and its implementation. The implementation returns `None` as soon as it finds that the bug does not apply to
+/// the command.
 type Entry = (RuleBug, fn(&mut Call<'_>) -> Option<()>);
 
 const BUGS: [&[Entry]; 6] =
     [directory::BUGS, events::BUGS, holds::BUGS, payments::BUGS, queues::BUGS, tickets::BUGS];
 
-/// Bugs in the work that is due before a command. All others see the state after that work.
+/// Bugs that affect `State::catch_up`, and so must run before it. All other bugs run after it.
 const BEFORE_CATCH_UP: [RuleBug; 3] = [
     RuleBug::ClockBoundIgnored,
     RuleBug::BuyerOvertakesWaitlist,
@@ -29,7 +30,7 @@ const BEFORE_CATCH_UP: [RuleBug; 3] = [
 ];
 
 impl State {
-    /// Lets the injected bug run the command. Returns `None` if it did not, and the caller has to.
+    /// Lets the injected bug run the command. Returns `None` if the caller still has to run it.
     pub(in crate::state) fn intercept(&mut self, command: &Command) -> Option<Answer> {
         let bug = injected_rule_bug()?;
         let (_, implementation) = BUGS.into_iter().flatten().find(|(of, _)| *of == bug)?;
@@ -56,7 +57,7 @@ impl Call<'_> {
         self.run_instead(self.command)
     }
 
-    /// Runs another command in its place. The feed still names the principal and key of the original.
+    /// Runs `command` instead of the intercepted one. The feed still names the principal and key of the original.
     fn run_instead(&mut self, command: &Command) -> Option<()> {
         self.answer.insert(self.state.run(command)).is_ok().then_some(())
     }

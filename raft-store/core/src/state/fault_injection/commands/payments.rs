@@ -46,7 +46,8 @@ fn exchange_order(command: &Command) -> Option<&ExchangeOrder> {
     Some(order)
 }
 
-/// Runs the command. If it succeeds, `corrupt` gets its booking and a copy from before; the revenue follows the result.
+/// Runs the command. If it succeeds, calls `corrupt` with the booking and a copy from before the command, and then
+/// updates the revenue to match.
 fn corrupt_booking(
     call: &mut Call<'_>,
     corrupt: impl FnOnce(&mut Booking, Booking) -> Option<()>,
