@@ -215,7 +215,7 @@ fn main() -> Outcome<()> {
     let back = now();
     let of_event = rows.iter().find_map(|(key, _)| key.event()).ok_or("no records")?;
     rows.retain(|(key, _)| key.event() == Some(of_event));
-    core.state.wake(of_event, &rows).map_err(|error| error.to_string())?;
+    core.state.load_cold_event(of_event, &rows).map_err(|error| error.to_string())?;
     let read_back = back.elapsed();
     drop(core.state.evict_over(0));
     drop(rows);

@@ -141,7 +141,7 @@ fn load_event(
 ) -> Result<(), Fault> {
     let rows = read_event_rows(disk, group, generation, no)?;
     state
-        .wake(no, &rows)
+        .load_cold_event(no, &rows)
         .map_err(|error| disk.raise("read an event back", Corruption::State(error)))
 }
 
@@ -187,7 +187,7 @@ pub(crate) fn load_state(
     }
     let KeyRange { to, .. } = KeyRange::prefix(&prefix);
     load_rows(&mut state, disk, &prefix, &KeyRange { from, to })?;
-    state.put_away_archived();
+    state.evict_all_archived();
     for no in state.event_numbers() {
         load_event(&mut state, disk, group, generation, no)?;
         drop(state.evict_over(bytes_max));
@@ -246,11 +246,14 @@ impl Group {
             if let Some(halted) = &live.halted {
                 return Err(halted.clone().into());
             }
-            if subject.and_then(|subject| live.state.cold(subject)).is_none() {
+            if subject.and_then(|subject| live.state.cold_event_for_subject(subject)).is_none() {
                 return Ok(inspect(&live.state));
             }
         }
-        self.load_concurrently(|state| subject.and_then(|subject| state.cold(subject)), inspect)
+        self.load_concurrently(
+            |state| subject.and_then(|subject| state.cold_event_for_subject(subject)),
+            inspect,
+        )
     }
 
     /// Loads the event that `cold` names without blocking apply: the state is locked only to insert the event.
@@ -266,14 +269,14 @@ impl Group {
         }
         let cold = {
             let live = self.read();
-            cold(&live.state).map(|no| (no, live.generation, live.state.apart(no)))
+            cold(&live.state).map(|no| (no, live.generation, live.state.cold_event_reader(no)))
         };
         let corrupt = |error| self.disk.raise("read an event back", Corruption::State(error));
         // If the event turns out not to be needed, it is freed after the lock is released.
         let mut found = None;
-        if let Some((no, generation, apart)) = cold {
+        if let Some((no, generation, reader)) = cold {
             let rows = read_event_rows(&self.disk, self.id, generation, no)?;
-            let event = apart.and_then(|apart| apart.read(&rows)).map_err(corrupt)?;
+            let event = reader.and_then(|reader| reader.read(&rows)).map_err(corrupt)?;
             failpoint::pass(Point::EventRead);
             found = Some((no, event));
         }
@@ -285,7 +288,7 @@ impl Group {
         match found.take_if(|(no, _)| live.state.is_cold(*no)) {
             Some((no, event)) => {
                 live.cache.loads += 1;
-                live.state.take_in(no, event).map_err(corrupt)?;
+                live.state.install_cold_event(no, event).map_err(corrupt)?;
             }
             None => live.cache.hits += 1,
         }
@@ -329,16 +332,16 @@ impl Group {
         if disk_state.installing {
             return Err(Error::Installing);
         }
-        let (generation, apart) = {
+        let (generation, reader) = {
             let live = self.read();
             if !live.state.is_cold(no) {
                 return Ok(Vec::new());
             }
-            (live.generation, live.state.apart(no))
+            (live.generation, live.state.cold_event_reader(no))
         };
         let rows = read_event_rows(&self.disk, self.id, generation, no)?;
         let corrupt = |error| self.disk.raise("audit an event", Corruption::State(error));
-        let event = apart.and_then(|apart| apart.read(&rows)).map_err(corrupt)?;
+        let event = reader.and_then(|reader| reader.read(&rows)).map_err(corrupt)?;
         failpoint::pass(Point::EventRead);
         let live = self.read();
         // A command may have loaded and changed it meanwhile.

@@ -230,7 +230,7 @@ impl Live {
                 }
                 for command in &batch.commands {
                     // Not earlier: a previous command of the batch may have created the event.
-                    let cold = self.state.cold_for(command);
+                    let cold = self.state.cold_event_for_command(command);
                     self.ensure_loaded(&group.disk, group.id, cold)?;
                     let applied = self.state.apply(batch.stamp_ms, log_id.index, command);
                     if wanted {

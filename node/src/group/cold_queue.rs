@@ -64,7 +64,7 @@ impl<T> ColdQueue<T> {
     /// Moves calls about cold events from `calls` to the queue, unless they have been through it before.
     pub(super) fn divert(&self, calls: &mut Vec<Call<T>>) {
         let cold = self.state.read(|state| {
-            let is_cold = |subject: Subject| state.cold(subject).is_some();
+            let is_cold = |subject: Subject| state.cold_event_for_subject(subject).is_some();
             let waits = |call: &mut Call<T>| {
                 !call.event_loaded && (self.subject_of)(&call.body).is_some_and(is_cold)
             };

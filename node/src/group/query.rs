@@ -314,10 +314,10 @@ impl Query {
             }
             Self::Memberships(user) => Ok(Found::Memberships(state.memberships(user))),
             Self::Papers(id) => {
-                Ok(Found::Papers(state.papers(id).ok_or(ErrorCode::BookingNotFound)?))
+                Ok(Found::Papers(state.receipts(id).ok_or(ErrorCode::BookingNotFound)?))
             }
             Self::PaperNumbers { seller, booking } => {
-                Ok(Found::PaperNumbers(state.paper_numbers(seller, booking)))
+                Ok(Found::PaperNumbers(state.receipt_numbers(seller, booking)))
             }
             Self::Tills(seller) => Ok(Found::Tills(state.tills(seller))),
             Self::Shifts { seller, clerk, opened_ms } => {

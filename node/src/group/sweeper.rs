@@ -57,7 +57,7 @@ impl Sweeper {
         // P5: "due" is measured by the stamp that the command will get.
         let inspect = |state: &State| {
             let queues = state.queue_steps_due(now_ms, QUEUES_MAX);
-            (state.next_deadline_ms(), state.next_tend_ms(), state.next_collect(), queues)
+            (state.next_deadline_ms(), state.next_lifecycle_due_ms(), state.next_collect(), queues)
         };
         let (deadline_ms, lifecycle_ms, collect, queues) =
             group.state().read(inspect).unwrap_or_default();

@@ -64,6 +64,6 @@ pub use self::record_key::RecordKey;
 pub use self::seats::blocked::Blocked;
 pub use self::seats::booking::{Booking, Extras, Payment, Place, Places};
 pub use self::state::State;
-pub use self::state::eviction::Apart;
+pub use self::state::eviction::ColdEventReader;
 pub use self::state::invariants::AUDIT_EVERY;
 pub use self::state::query::seat_state;

@@ -61,29 +61,32 @@ pub(crate) fn loses_write(key: RecordKey) -> bool {
 /// Returns the first entry of a waitlist, or the last with `WaitlistReversed`.
 #[inline]
 pub(crate) fn first_in_line<T>(mut line: impl DoubleEndedIterator<Item = T>) -> Option<T> {
-    if has(RuleBug::WaitlistReversed) { line.next_back() } else { line.next() }
+    if is_rule_bug_injected(RuleBug::WaitlistReversed) { line.next_back() } else { line.next() }
 }
 
 /// Returns the seat search's preferences unchanged. `SearchLeavesOrphanSeats` drops the strictest one.
 #[inline]
 pub(crate) fn seat_preferences<T>(strictest_first: &[T]) -> &[T] {
-    let skipped = usize::from(has(RuleBug::SearchLeavesOrphanSeats));
+    let skipped = usize::from(is_rule_bug_injected(RuleBug::SearchLeavesOrphanSeats));
     strictest_first.get(skipped..).unwrap_or_default()
 }
 
 /// Returns the number of shuffle rounds of a waiting room's draw: `rounds`, or 0 with `DrawSkipped`.
 #[inline]
 pub(crate) fn shuffle_rounds(rounds: u8) -> u8 {
-    if has(RuleBug::DrawSkipped) { 0 } else { rounds }
+    if is_rule_bug_injected(RuleBug::DrawSkipped) { 0 } else { rounds }
 }
 
 /// Returns the two conditions that prevent an event's eviction. Each eviction bug clears one of them.
 #[inline]
 pub(crate) fn eviction_inputs(has_held_seats: bool, is_dirty: bool) -> (bool, bool) {
-    (has_held_seats && !has(RuleBug::EvictedWhileHeld), is_dirty && !has(RuleBug::EvictedUnwritten))
+    (
+        has_held_seats && !is_rule_bug_injected(RuleBug::EvictedWhileHeld),
+        is_dirty && !is_rule_bug_injected(RuleBug::EvictedUnwritten),
+    )
 }
 
 #[inline]
-fn has(bug: RuleBug) -> bool {
+fn is_rule_bug_injected(bug: RuleBug) -> bool {
     injected_rule_bug() == Some(bug)
 }

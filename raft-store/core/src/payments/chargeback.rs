@@ -33,7 +33,7 @@ impl Context<'_> {
         check_seller(principal)?;
         let known = booking.money.as_ref().map_or(&[][..], |money| &money.chargebacks);
         if let Some(known) = known.iter().find(|known| known.reference == order.reference) {
-            if !is_same(known, order) {
+            if !is_same_chargeback(known, order) {
                 return refuse(ErrorCode::IdempotencyKeyReused);
             }
             return self.booking_answer(id);
@@ -147,7 +147,7 @@ impl Context<'_> {
     }
 }
 
-fn is_same(known: &Chargeback, order: &ChargebackOrder) -> bool {
+fn is_same_chargeback(known: &Chargeback, order: &ChargebackOrder) -> bool {
     (known.amount, known.reason.as_str(), known.void)
         == (order.amount, order.reason.as_str(), order.void)
 }

@@ -22,7 +22,7 @@ impl Context<'_> {
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
         if let Some(before) = booking.direct_sale().filter(|before| before.key == key) {
-            return if *before == receipt(sale, key, before.at_ms) {
+            return if *before == receipt_for_sale(sale, key, before.at_ms) {
                 self.booking_answer(id)
             } else {
                 refuse(ErrorCode::IdempotencyKeyReused)
@@ -42,8 +42,8 @@ impl Context<'_> {
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::AmountMismatch) });
         }
         let seq = booking.seq();
-        self.record_direct_sale(seq, receipt(sale, key, self.outbox.clock.now_ms));
-        self.record_sale(sale.tender, sale.amount);
+        self.record_direct_sale(seq, receipt_for_sale(sale, key, self.outbox.clock.now_ms));
+        self.record_till_sale(sale.tender, sale.amount);
         let DirectSale { tender, amount, reference, reason } = sale.clone();
         let change = MoneyChange::SoldDirect { booking: id, tender, amount, reference, reason };
         self.outbox.note(ChangeKind::Money(change));
@@ -75,7 +75,7 @@ impl Context<'_> {
     }
 }
 
-fn receipt(sale: &DirectSale, key: RequestKey, at_ms: u64) -> Receipt {
+fn receipt_for_sale(sale: &DirectSale, key: RequestKey, at_ms: u64) -> Receipt {
     let DirectSale { tender, amount, reference, reason } = sale.clone();
     Receipt { key, tender, amount, reference, reason, at_ms }
 }

@@ -60,7 +60,7 @@ struct Swap {
 
 impl Swap {
     /// Returns the places that are given up and not taken again, and the users to whom their tickets were transferred.
-    fn given_up(
+    fn places_given_up(
         &self,
         booking: &Booking,
         seats: &[u32],
@@ -169,7 +169,7 @@ impl Context<'_> {
         }
         let here = booking.all_places().filter(|(number, ..)| !booking.is_gone(*number));
         let here: Vec<(u32, Place)> = here.map(|(number, place, _)| (number, place)).collect();
-        let going = check_given(&here, &order.give, &order.give_seats)?;
+        let going = resolve_given_places(&here, &order.give, &order.give_seats)?;
         let given: Vec<u32> = going.iter().map(|(number, _)| *number).collect();
         let seq = booking.seq();
         let comes = order.take.count();
@@ -223,7 +223,7 @@ impl Context<'_> {
     fn find_new_places(&mut self, swap: &Swap, order: &ExchangeOrder) -> Result<Choice, Refusal> {
         let (user, under) = (swap.user, swap.terms);
         let buyer = Buyer::Owner { user, under, stays: swap.stays, when: swap.when };
-        self.find(buyer, &order.take)
+        self.choose_places(buyer, &order.take)
     }
 
     /// Prices the exchange. Refuses if a shortfall is not paid exactly, or if the terms forbid the change.
@@ -237,7 +237,7 @@ impl Context<'_> {
         let Some(booking) = self.event.booking(swap.seq) else {
             return Err(Refusal::of(ErrorCode::BookingNotFound));
         };
-        let (prices, lines) = self.event.price_types(&seats, &areas, &types);
+        let (prices, lines) = self.event.price_places(&seats, &areas, &types);
         let priced = seats.iter().zip(prices).map(|(&seat, price)| (Place::Seat(seat), price));
         let open = lines.iter().flat_map(|line| {
             let count = usize::try_from(line.count).unwrap_or(usize::MAX);
@@ -280,7 +280,7 @@ impl Context<'_> {
         }
         let fee = match swap.when {
             When::OnSale if surplus > 0 => {
-                let back = swap.given_up(booking, &seats, &areas);
+                let back = swap.places_given_up(booking, &seats, &areas);
                 if let Some(&(place, _)) = back.iter().find(|(_, holder)| holder.is_some()) {
                     return Err(refusal_for_place(ErrorCode::TicketPassedOn, place));
                 }
@@ -326,7 +326,7 @@ impl Context<'_> {
         });
         let amount = paid.as_ref().map_or(0, |receipt| receipt.amount);
         if let Some(Receipt { tender, amount, .. }) = &paid {
-            self.record_sale(*tender, *amount);
+            self.record_till_sale(*tender, *amount);
         }
         self.change_money(seq, |money| {
             // From now on the charged amount can't be derived from the price of the places.
@@ -408,7 +408,7 @@ impl Context<'_> {
 }
 
 /// Returns the places of `here` that `give` names by number or `give_seats` by seat; all if both lists are empty.
-pub(crate) fn check_given(
+pub(crate) fn resolve_given_places(
     here: &[(u32, Place)],
     give: &[u32],
     give_seats: &[u32],

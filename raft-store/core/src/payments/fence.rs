@@ -180,7 +180,7 @@ impl Context<'_> {
                 self.sell(seq, intent);
             }
             BookingState::Released | BookingState::Expired => {
-                if !self.retake(seq, intent) {
+                if !self.retake_places(seq, intent) {
                     return self.owe_refund(id, seq, intent);
                 }
             }
@@ -238,7 +238,7 @@ impl Context<'_> {
     }
 
     /// Takes the places again for a payment that succeeded late. Returns false unless all are free.
-    fn retake(&mut self, seq: u32, intent: &str) -> bool {
+    fn retake_places(&mut self, seq: u32, intent: &str) -> bool {
         let Some(places) = self.event.booking(seq).map(Booking::places) else { return false };
         if self.serve_waitlist_first().is_err() {
             return false;

@@ -129,12 +129,12 @@ impl Context<'_> {
     }
 
     /// Adds money that was paid at the desk to the till of the clerk who took it, if that till is open.
-    fn record_sale(&mut self, tender: Tender, amount: u64) {
+    fn record_till_sale(&mut self, tender: Tender, amount: u64) {
         self.change_own_till(|till| till.take(tender, amount));
     }
 
     /// Records a desk refund in the till of the clerk who paid it, if that till is open.
-    fn record_refund(&mut self, tender: Tender, amount: u64) {
+    fn record_till_refund(&mut self, tender: Tender, amount: u64) {
         self.change_own_till(|till| till.pay_back(tender, amount));
     }
 

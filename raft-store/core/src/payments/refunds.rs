@@ -17,7 +17,7 @@ use rowlock_types::terms::TaxLine;
 use rowlock_types::{Answer, ChangeKind, Refund, RefundOrder, Refusal, Reply, Tender};
 
 use super::NewRefund;
-use super::exchange::check_given;
+use super::exchange::resolve_given_places;
 use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::events::terms::price::Price;
@@ -48,7 +48,7 @@ impl Event {
     ) -> Result<RefundedPlaces, Refusal> {
         let here = booking.all_places().filter(|(number, ..)| !booking.is_gone(*number));
         let here: Vec<(u32, Place)> = here.map(|(number, place, _)| (number, place)).collect();
-        let going = check_given(&here, places, seats)?;
+        let going = resolve_given_places(&here, places, seats)?;
         let numbers: Vec<u32> = going.into_iter().map(|(number, _)| number).collect();
         let is_all = numbers.len() == here.len();
         // The refund is the whole price less that of the rest: discounts and fees go with their places.
@@ -222,7 +222,7 @@ impl Context<'_> {
         let at_desk = desk_refund_tenders(booking, refund);
         let (before, decided_ms) = (self.revenue_of(seq), self.outbox.clock.now_ms);
         for (tender, amount) in at_desk {
-            self.record_refund(tender, amount);
+            self.record_till_refund(tender, amount);
         }
         self.change_extras(seq, |extras| {
             if let Some(amount) = late {

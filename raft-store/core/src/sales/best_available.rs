@@ -76,7 +76,7 @@ fn search_zones(
     wanted: &Wanted,
     open: Open<'_>,
 ) -> Result<Vec<u32>, Refusal> {
-    free.refresh(layout, &zones, &|seat| open.has(seat));
+    free.refresh(layout, &zones, &|seat| open.contains(seat));
     let mut seats = Search { layout, open, free, zones, wanted }.run()?;
     seats.sort_unstable();
     Ok(seats)
@@ -105,7 +105,7 @@ fn allowed_zones(event: &Event, layout: &Layout, wanted: &Wanted, channel: u8) -
             && (wanted.categories.is_empty() || wanted.categories.contains(&zone.category))
             && (wanted.sections.is_empty() || wanted.sections.contains(&zone.section))
             && cheap(zone)
-            && event.may_search(zone.category, channel, wanted.quantity)
+            && event.may_search_category(zone.category, channel, wanted.quantity)
     };
     (0..).zip(&layout.zones).filter(|(_, zone)| fits(zone)).map(|(index, _)| index).collect()
 }
@@ -129,7 +129,7 @@ impl<'a> Open<'a> {
     }
 
     /// Returns true if the party may have the seat. A seat without a stored owner is unowned.
-    fn has(&self, seat: u32) -> bool {
+    fn contains(&self, seat: u32) -> bool {
         self.owners.get(seat as usize).is_none_or(|owner| owner == 0)
             && self.closed.is_none_or(|(event, channel)| {
                 event.is_free_for(seat, channel)
@@ -156,33 +156,35 @@ impl Search<'_> {
             let limit = free.into();
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::NotEnoughSeats) });
         }
-        if let Some(found) = self.neighbours(wanted) {
+        if let Some(found) = self.best_adjacent_seats(wanted) {
             return Ok(found.collect());
         }
-        let most = self.most();
+        let most = self.longest_free_run();
         let apart = Refusal { limit: most.into(), ..Refusal::of(ErrorCode::NotTogether) };
         match self.wanted.together {
             Together::Adjacent => Err(apart),
-            Together::SameRow => self.one_row(wanted).ok_or(apart),
-            Together::Preferred if self.wanted.accessible => self.one_row(wanted).ok_or(apart),
+            Together::SameRow => self.seats_in_one_row(wanted).ok_or(apart),
+            Together::Preferred if self.wanted.accessible => {
+                self.seats_in_one_row(wanted).ok_or(apart)
+            }
             Together::Preferred => {
-                let row = self.one_row(wanted);
-                Ok(row.unwrap_or_else(|| self.groups(wanted)))
+                let row = self.seats_in_one_row(wanted);
+                Ok(row.unwrap_or_else(|| self.split_into_groups(wanted)))
             }
         }
     }
 
-    fn stretch(&self, zone: usize, place: usize) -> Option<&Stretch> {
+    fn stretch_at(&self, zone: usize, place: usize) -> Option<&Stretch> {
         let index = *self.layout.zones.get(zone)?.stretches.get(place)?;
         self.layout.stretches.get(index as usize)
     }
 
-    fn kind(&self, zone: usize) -> Option<SeatKind> {
+    fn zone_kind(&self, zone: usize) -> Option<SeatKind> {
         self.layout.zones.get(zone).map(|zone| zone.kind)
     }
 
     /// Returns the length of the longest run of adjacent free seats.
-    fn most(&self) -> u32 {
+    fn longest_free_run(&self) -> u32 {
         let known = self.zones.iter().map(|&zone| self.free.longest_run(zone)).max().unwrap_or(0);
         if known < NEIGHBOURS_MAX {
             return known;
@@ -197,7 +199,8 @@ impl Search<'_> {
         let places = self.layout.zones.get(zone).map_or(0, |zone| zone.stretches.len());
         let large =
             (0..places).filter(move |&place| self.free.free_in_stretch(zone, place) >= least);
-        let with_stretch = large.filter_map(move |place| Some((place, self.stretch(zone, place)?)));
+        let with_stretch =
+            large.filter_map(move |place| Some((place, self.stretch_at(zone, place)?)));
         let runs = with_stretch.flat_map(|(place, stretch)| {
             self.free.runs(stretch).map(move |run| (place, run.end - run.start))
         });
@@ -205,7 +208,7 @@ impl Search<'_> {
     }
 
     /// Returns the index, within the zone, of the best stretch that has `count` adjacent free seats.
-    fn first(&self, zone: usize, count: u32, fit: Fit) -> Option<usize> {
+    fn first_fitting_stretch(&self, zone: usize, count: u32, fit: Fit) -> Option<usize> {
         if count <= NEIGHBOURS_MAX {
             return self.free.best_stretch(zone, count, fit);
         }
@@ -214,14 +217,14 @@ impl Search<'_> {
     }
 
     /// Returns the best `count` adjacent seats.
-    fn neighbours(&self, count: u32) -> Option<Range<u32>> {
+    fn best_adjacent_seats(&self, count: u32) -> Option<Range<u32>> {
         if self.wanted.accessible {
-            return self.accessible(count);
+            return self.best_accessible_seats(count);
         }
         for kind in [SeatKind::Plain, SeatKind::Restricted] {
             for &fit in hooks::seat_preferences(&[Fit::Clean, Fit::Any]) {
                 if let Some(stretch) = self.best_stretch(kind, count, fit) {
-                    return self.window(stretch, count);
+                    return self.best_seats_in_stretch(stretch, count);
                 }
             }
         }
@@ -230,14 +233,14 @@ impl Search<'_> {
 
     fn best_stretch(&self, kind: SeatKind, count: u32, fit: Fit) -> Option<&Stretch> {
         let mut best: Option<&Stretch> = None;
-        for &zone in self.zones.iter().filter(|&&zone| self.kind(zone) == Some(kind)) {
+        for &zone in self.zones.iter().filter(|&&zone| self.zone_kind(zone) == Some(kind)) {
             // Zones are sorted by their nearest stretch, so no later zone has a stretch nearer than `bound`.
-            let bound = self.stretch(zone, 0).map_or(u32::MAX, |first| first.distance_mm);
+            let bound = self.stretch_at(zone, 0).map_or(u32::MAX, |first| first.distance_mm);
             if best.is_some_and(|best| best.distance_mm <= bound) {
                 break;
             }
-            let found = self.first(zone, count, fit);
-            if let Some(found) = found.and_then(|place| self.stretch(zone, place))
+            let found = self.first_fitting_stretch(zone, count, fit);
+            if let Some(found) = found.and_then(|place| self.stretch_at(zone, place))
                 && best.is_none_or(|best| found.distance_mm < best.distance_mm)
             {
                 best = Some(found);
@@ -248,27 +251,27 @@ impl Search<'_> {
 
     /// Returns adjacent seats that include as few wheelchair places as possible, but at least one. Wheelchair places
     /// are few, so every stretch that has one is searched.
-    pub(super) fn accessible(&self, count: u32) -> Option<Range<u32>> {
+    pub(super) fn best_accessible_seats(&self, count: u32) -> Option<Range<u32>> {
         let stretches = self.zones.iter().flat_map(|&zone| {
             let places = self.layout.zones.get(zone).map_or(0, |zone| zone.stretches.len());
-            (0..places).filter_map(move |place| self.stretch(zone, place))
+            (0..places).filter_map(move |place| self.stretch_at(zone, place))
         });
         let found = stretches.filter_map(|stretch| {
-            let seats = self.window(stretch, count)?;
-            Some(((self.wheelchairs(&seats), stretch.distance_mm, stretch.zone), seats))
+            let seats = self.best_seats_in_stretch(stretch, count)?;
+            Some(((self.count_wheelchair_places(&seats), stretch.distance_mm, stretch.zone), seats))
         });
         found.min_by_key(|&(cost, _)| cost).map(|(_, seats)| seats)
     }
 
     /// Counts the wheelchair places among `seats`.
-    pub(crate) fn wheelchairs(&self, seats: &Range<u32>) -> usize {
+    pub(crate) fn count_wheelchair_places(&self, seats: &Range<u32>) -> usize {
         let all = &self.layout.wheelchairs;
         let before = |end: u32| all.partition_point(|&seat| seat < end);
         before(seats.end) - before(seats.start)
     }
 
     /// Returns the best `count` adjacent free seats of one stretch.
-    fn window(&self, stretch: &Stretch, count: u32) -> Option<Range<u32>> {
+    fn best_seats_in_stretch(&self, stretch: &Stretch, count: u32) -> Option<Range<u32>> {
         let mut best: Option<((usize, u32, u64), Range<u32>)> = None;
         for run in self.free.runs(stretch).filter(|run| run.end - run.start >= count) {
             let distances = self.layout.distances_of(&run);
@@ -279,7 +282,8 @@ impl Search<'_> {
             for start in run.start..=run.end - count {
                 let seats = start..start + count;
                 let alone = |gap: u32| u32::from(gap == 1);
-                let wheelchairs = if self.wanted.accessible { self.wheelchairs(&seats) } else { 0 };
+                let wheelchairs =
+                    if self.wanted.accessible { self.count_wheelchair_places(&seats) } else { 0 };
                 let over = alone(seats.start - run.start) + alone(run.end - seats.end);
                 let cost = (wheelchairs, over, sum);
                 let will_do = wheelchairs > 0 || !self.wanted.accessible;
@@ -295,22 +299,22 @@ impl Search<'_> {
     }
 
     /// Returns seats in the nearest row that has enough, with as few gaps as possible.
-    fn one_row(&self, count: u32) -> Option<Vec<u32>> {
+    fn seats_in_one_row(&self, count: u32) -> Option<Vec<u32>> {
         let kinds: &[SeatKind] = if self.wanted.accessible {
             &[SeatKind::Accessible]
         } else {
             &[SeatKind::Plain, SeatKind::Restricted]
         };
-        kinds.iter().find_map(|&kind| self.one_row_of(kind, count))
+        kinds.iter().find_map(|&kind| self.seats_in_one_row_of_kind(kind, count))
     }
 
-    fn one_row_of(&self, kind: SeatKind, count: u32) -> Option<Vec<u32>> {
+    fn seats_in_one_row_of_kind(&self, kind: SeatKind, count: u32) -> Option<Vec<u32>> {
         // For each searchable row: the distance of its nearest stretch, and its number of free seats.
         let mut rows: BTreeMap<u32, (u32, u32)> = BTreeMap::new();
-        for &zone in self.zones.iter().filter(|&&zone| self.kind(zone) == Some(kind)) {
+        for &zone in self.zones.iter().filter(|&&zone| self.zone_kind(zone) == Some(kind)) {
             let places = self.layout.zones.get(zone).map_or(0, |zone| zone.stretches.len());
             for place in 0..places {
-                let Some(stretch) = self.stretch(zone, place) else { continue };
+                let Some(stretch) = self.stretch_at(zone, place) else { continue };
                 let (nearest, free) = rows.entry(stretch.row).or_insert((u32::MAX, 0));
                 *nearest = stretch.distance_mm.min(*nearest);
                 *free += self.free.free_in_stretch(zone, place);
@@ -319,20 +323,22 @@ impl Search<'_> {
         let rows = rows.into_iter().filter(|&(_, (_, free))| free >= count);
         let mut near: Vec<(u32, u32)> = rows.map(|(row, (distance, _))| (distance, row)).collect();
         near.sort_unstable();
-        near.into_iter().find_map(|(_, row)| self.tightest(&self.stretches_of(row, kind), count))
+        near.into_iter().find_map(|(_, row)| {
+            self.seats_with_fewest_gaps(&self.stretches_in_row(row, kind), count)
+        })
     }
 
     /// Returns the stretches of one row that may be searched.
-    fn stretches_of(&self, row: u32, kind: SeatKind) -> Vec<&Stretch> {
+    fn stretches_in_row(&self, row: u32, kind: SeatKind) -> Vec<&Stretch> {
         let from = self.layout.stretches.partition_point(|stretch| stretch.row < row);
         let rest = self.layout.stretches.get(from..).unwrap_or_default().iter();
         let of_row = rest.take_while(|stretch| stretch.row == row);
-        let may = |zone: usize| self.zones.contains(&zone) && self.kind(zone) == Some(kind);
+        let may = |zone: usize| self.zones.contains(&zone) && self.zone_kind(zone) == Some(kind);
         of_row.filter(|stretch| may(stretch.zone as usize)).collect()
     }
 
     /// Returns `count` free seats from some stretches of one row, with as few gaps as possible.
-    fn tightest(&self, stretches: &[&Stretch], count: u32) -> Option<Vec<u32>> {
+    fn seats_with_fewest_gaps(&self, stretches: &[&Stretch], count: u32) -> Option<Vec<u32>> {
         let mut free: Vec<(u32, u32)> = stretches
             .iter()
             .flat_map(|stretch| self.free.runs(stretch).flatten().map(|seat| (seat, stretch.first)))
@@ -343,7 +349,7 @@ impl Search<'_> {
             _ => 0,
         };
         let seats = |window: &[(u32, u32)]| window.iter().map(|&(seat, _)| seat).collect();
-        let wheelchair = |&(seat, _): &(u32, u32)| self.wheelchairs(&(seat..seat + 1));
+        let wheelchair = |&(seat, _): &(u32, u32)| self.count_wheelchair_places(&(seat..seat + 1));
         free.windows(usize::try_from(count).ok()?)
             .map(|window| {
                 let wheelchairs: usize =
@@ -360,12 +366,12 @@ impl Search<'_> {
 
     /// Splits the party into groups of adjacent seats, the largest first. The caller has checked that enough seats are
     /// free.
-    fn groups(&mut self, count: u32) -> Vec<u32> {
+    fn split_into_groups(&mut self, count: u32) -> Vec<u32> {
         let mut seats: Vec<u32> = Vec::new();
         let mut left = count;
         while left > 0 {
-            let largest = left.min(self.most());
-            let found = (1..=largest).rev().find_map(|size| self.neighbours(size));
+            let largest = left.min(self.longest_free_run());
+            let found = (1..=largest).rev().find_map(|size| self.best_adjacent_seats(size));
             let Some(mut group) = found else { break };
             let size = group.end - group.start;
             // If one person would be left alone, shrink this group so that two remain.
@@ -376,7 +382,7 @@ impl Search<'_> {
             group.clone().for_each(|seat| self.free.touch(self.layout, seat));
             seats.extend(group);
             let taken = &seats;
-            let is_free = |seat| self.open.has(seat) && !taken.contains(&seat);
+            let is_free = |seat| self.open.contains(seat) && !taken.contains(&seat);
             self.free.refresh(self.layout, &self.zones, &is_free);
         }
         for &seat in &seats {

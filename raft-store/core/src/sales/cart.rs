@@ -19,7 +19,7 @@ use rowlock_types::{
 
 use super::hold::{check_seats_free, check_user_limit};
 use super::terms::search::search_within_quotas;
-use super::terms::ticket_type::typed;
+use super::terms::ticket_type::places_with_types;
 use super::terms::validate::{ExistingBooking, HoldRequest};
 use crate::events::context::Context;
 use crate::events::deadlines::Deadline;
@@ -54,7 +54,7 @@ impl Context<'_> {
     }
 
     fn hold_for(&mut self, buyer: Buyer<'_>, command: &Command, cart: &Cart, print: u64) -> Answer {
-        if let Some(answer) = self.repeated(command, print) {
+        if let Some(answer) = self.remembered_answer(command, print) {
             return answer;
         }
         check_cart(cart)?;
@@ -63,16 +63,20 @@ impl Context<'_> {
             self.check_pass(buyer.user())?;
         }
         self.serve_waitlist_first()?;
-        match self.find(buyer, cart) {
+        match self.choose_places(buyer, cart) {
             Ok(Choice { seats, areas, types, under }) => {
-                self.give(command, print, (&seats, &areas, &types), under)
+                self.grant_hold(command, print, (&seats, &areas, &types), under)
             }
             Err(refusal) => self.refuse_hold(command, print, refusal),
         }
     }
 
     /// Returns the places for a cart, or the reason why it is not available. Retires due holds as needed.
-    pub(crate) fn find(&mut self, buyer: Buyer<'_>, cart: &Cart) -> Result<Choice, Refusal> {
+    pub(crate) fn choose_places(
+        &mut self,
+        buyer: Buyer<'_>,
+        cart: &Cart,
+    ) -> Result<Choice, Refusal> {
         self.retire_due_owners(&cart.seats);
         self.retire_due_over_limit(buyer.user(), cart.count())?;
         self.retire_for_buyer(buyer.user(), &cart.seats)?;
@@ -80,7 +84,7 @@ impl Context<'_> {
             self.retire_some_due();
         }
         loop {
-            match self.find_now(buyer, cart) {
+            match self.choose_free_places(buyer, cart) {
                 Ok(found) => return Ok(found),
                 // Due holds hide free places, so retiring some can change the answer if places are lacking.
                 Err(refusal) => {
@@ -92,18 +96,18 @@ impl Context<'_> {
         }
     }
 
-    fn find_now(&mut self, buyer: Buyer<'_>, cart: &Cart) -> Result<Choice, Refusal> {
+    fn choose_free_places(&mut self, buyer: Buyer<'_>, cart: &Cart) -> Result<Choice, Refusal> {
         let clock_ms = self.outbox.clock.now_ms;
         let (user, under) = (buyer.user(), buyer.check_sale(self.event, clock_ms)?);
         check_seats_free(self.event, &cart.seats)?;
         let areas = check_areas(self.event, &cart.areas)?;
         // An exchange for no more places than are given up stays within every limit that held before.
-        let grows = buyer.stays().is_none_or(|stays| cart.count() > stays.given);
+        let grows = buyer.existing_booking().is_none_or(|stays| cart.count() > stays.given);
         if grows && !under.desk {
             check_user_limit(self.event, user, cart.count())?;
         }
         let (seats, count) = (&cart.seats[..], cart.count());
-        let stays = buyer.stays();
+        let stays = buyer.existing_booking();
         self.event.check_terms(&HoldRequest {
             user,
             under,
@@ -121,8 +125,8 @@ impl Context<'_> {
             None => self.event.check_new_types(&cart.types, &seats, &areas)?,
             // Ticket types are checked later, together with those of the places that stay.
             Some(_) => {
-                let types = self.event.types_named(&cart.types, count)?;
-                self.event.check_capacities(&typed(&seats, &areas, &types))?;
+                let types = self.event.resolve_type_names(&cart.types, count)?;
+                self.event.check_capacities(&places_with_types(&seats, &areas, &types))?;
                 types
             }
         };
@@ -262,7 +266,7 @@ impl Buyer<'_> {
         }
     }
 
-    const fn stays(self) -> Option<ExistingBooking> {
+    const fn existing_booking(self) -> Option<ExistingBooking> {
         match self {
             Self::New { .. } | Self::AtDesk { .. } => None,
             Self::Owner { stays, .. } => Some(stays),

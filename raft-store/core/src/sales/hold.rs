@@ -27,7 +27,7 @@ impl Context<'_> {
     /// Holds the seats that the request names.
     pub(crate) fn hold(&mut self, command: &Command, seats: &[u32]) -> Answer {
         let fingerprint = seats_fingerprint(seats);
-        if let Some(answer) = self.repeated(command, fingerprint) {
+        if let Some(answer) = self.remembered_answer(command, fingerprint) {
             return answer;
         }
         let user = command.principal;
@@ -40,7 +40,9 @@ impl Context<'_> {
         self.retire_for_buyer(user, seats)?;
         // P2: the hold gets all requested seats, or none.
         match check_hold(self.event, self.outbox.clock.now_ms, user, seats) {
-            Ok((under, types)) => self.give(command, fingerprint, (seats, &[], &types), under),
+            Ok((under, types)) => {
+                self.grant_hold(command, fingerprint, (seats, &[], &types), under)
+            }
             Err(refusal) => {
                 self.refuse_hold(command, fingerprint, self.overloaded_if_holds_due(refusal))
             }
@@ -48,20 +50,20 @@ impl Context<'_> {
     }
 
     /// Creates a hold on the given places. The caller has checked that each of them is free.
-    pub(crate) fn give(
+    pub(crate) fn grant_hold(
         &mut self,
         command: &Command,
         fingerprint: u64,
         (seats, areas, types): Granted<'_>,
         terms: BookingTerms,
     ) -> Answer {
-        let id = booking_id(self.event, command)
+        let id = next_booking_id(self.event, command)
             .ok_or_else(|| Refusal::of(ErrorCode::BookingLimitReached))?;
         let (user, key, seq) = (command.principal, command.key, id.locator().seq());
         let (index, created_ms) = (self.outbox.index, self.outbox.clock.now_ms);
-        let expires_ms = self.event.holds_until(&command.kind, created_ms);
+        let expires_ms = self.event.hold_expiry_ms(&command.kind, created_ms);
         let counts: Vec<(u16, u32)> = areas.iter().map(|line| (line.area, line.count)).collect();
-        let (prices, areas) = self.event.price_types(seats, areas, types);
+        let (prices, areas) = self.event.price_places(seats, areas, types);
         let (seats, prices) = (seats.into(), prices.into_boxed_slice());
         let grant =
             Grant { id, user, seats, prices, key, fingerprint, index, created_ms, expires_ms };
@@ -123,7 +125,7 @@ impl Context<'_> {
     }
 
     /// Returns the first answer to the command's idempotency key, if one is remembered (P4).
-    pub(crate) fn repeated(&mut self, command: &Command, print: u64) -> Option<Answer> {
+    pub(crate) fn remembered_answer(&mut self, command: &Command, print: u64) -> Option<Answer> {
         let owner = self.event.by_key.get((command.principal, command.key))?;
         let reused = || Some(refuse(ErrorCode::IdempotencyKeyReused));
         match owner {
@@ -174,14 +176,14 @@ impl Context<'_> {
 
     /// Retires the user's due holds if `more` places would put the user over the event's limit.
     pub(crate) fn retire_due_over_limit(&mut self, user: UserId, more: u32) -> Result<(), Refusal> {
-        if self.is_any_due() && over_limit(self.event, user, more) {
+        if self.is_any_due() && exceeds_user_limit(self.event, user, more) {
             self.retire_due_of_user(user)?;
         }
         Ok(())
     }
 }
 
-fn over_limit(event: &Event, user: UserId, more: u32) -> bool {
+fn exceeds_user_limit(event: &Event, user: UserId, more: u32) -> bool {
     let limit = event.spec.max_seats_per_user;
     if limit == 0 {
         return false;
@@ -230,7 +232,7 @@ pub(crate) fn check_seats_free(event: &Event, seats: &[u32]) -> Result<(), Refus
 
 /// Refuses if `more` places would put `user` over the limit.
 pub(crate) fn check_user_limit(event: &Event, user: UserId, more: u32) -> Result<(), Refusal> {
-    if over_limit(event, user, more) {
+    if exceeds_user_limit(event, user, more) {
         let limit = u64::from(event.spec.max_seats_per_user);
         return Err(Refusal { limit, ..Refusal::of(ErrorCode::LimitExceeded) });
     }
@@ -238,7 +240,7 @@ pub(crate) fn check_user_limit(event: &Event, user: UserId, more: u32) -> Result
 }
 
 /// Returns the ID of the event's next booking; `None` if it has no booking numbers left.
-fn booking_id(event: &Event, command: &Command) -> Option<BookingId> {
+fn next_booking_id(event: &Event, command: &Command) -> Option<BookingId> {
     let seq = u32::try_from(event.bookings().len()).ok()?.checked_add(1)?;
     let locator = BookingLocator::new(event.slot, event.event_no, seq)?;
     // The key is the caller's own random number: without it the tag can't be guessed.

@@ -23,77 +23,79 @@ impl State {
         let (principal, key) = (command.principal, command.key);
         let outbox = &mut self.outbox;
         match &command.kind {
-            CommandKind::HoldSeats { event, seats } => self.on_event(*event)?.hold(command, seats),
+            CommandKind::HoldSeats { event, seats } => {
+                self.event_context(*event)?.hold(command, seats)
+            }
             CommandKind::HoldCart { event, cart } => {
-                self.on_event(*event)?.hold_with_code(command, cart, "")
+                self.event_context(*event)?.hold_with_code(command, cart, "")
             }
             CommandKind::ExtendHold { booking } => {
-                self.on_booking(*booking)?.extend_hold(principal, key, *booking)
+                self.booking_context(*booking)?.extend_hold(principal, key, *booking)
             }
             CommandKind::ReleaseHold { booking } => {
-                self.on_booking(*booking)?.release(principal, *booking)
+                self.booking_context(*booking)?.release(principal, *booking)
             }
             CommandKind::ReleasePlaces { booking, places } => {
-                self.on_booking(*booking)?.release_places(principal, key, *booking, places)
+                self.booking_context(*booking)?.release_places(principal, key, *booking, places)
             }
             CommandKind::ExpireDue { max } => Ok(self.expire_due(self.outbox.clock.now_ms, *max)),
             CommandKind::BeginPayment { booking, amount } => {
-                self.on_booking(*booking)?.begin_payment(principal, key, *booking, *amount)
+                self.booking_context(*booking)?.begin_payment(principal, key, *booking, *amount)
             }
             CommandKind::AttachIntent { booking, attempt, intent } => {
-                self.on_booking(*booking)?.attach_intent(principal, *booking, *attempt, intent)
+                self.booking_context(*booking)?.attach_intent(principal, *booking, *attempt, intent)
             }
-            CommandKind::ConfirmPayment { booking, attempt, intent } => {
-                self.on_booking(*booking)?.confirm_payment(principal, *booking, *attempt, intent)
-            }
+            CommandKind::ConfirmPayment { booking, attempt, intent } => self
+                .booking_context(*booking)?
+                .confirm_payment(principal, *booking, *attempt, intent),
             CommandKind::FailPayment { booking, attempt, reason } => {
-                self.on_booking(*booking)?.fail_payment(principal, *booking, *attempt, reason)
+                self.booking_context(*booking)?.fail_payment(principal, *booking, *attempt, reason)
             }
             CommandKind::RefundPlaces { booking, refund } => {
-                self.on_booking(*booking)?.refund_places(principal, key, *booking, refund)
+                self.booking_context(*booking)?.refund_places(principal, key, *booking, refund)
             }
-            CommandKind::SettleRefund { booking, refund, reference } => {
-                self.on_booking(*booking)?.settle_refund(principal, *booking, *refund, reference)
-            }
+            CommandKind::SettleRefund { booking, refund, reference } => self
+                .booking_context(*booking)?
+                .settle_refund(principal, *booking, *refund, reference),
             CommandKind::TransferTicket { booking, place, version, to } => self
-                .on_booking(*booking)?
+                .booking_context(*booking)?
                 .transfer_ticket(principal, *booking, *place, *version, *to),
             CommandKind::RedeemTicket { booking, place, version, door } => {
-                self.on_booking(*booking)?.redeem_ticket(key, *booking, *place, *version, door)
+                self.booking_context(*booking)?.redeem_ticket(key, *booking, *place, *version, door)
             }
             CommandKind::UnredeemTicket { booking, place } => {
-                self.on_booking(*booking)?.unredeem_ticket(key, *booking, *place)
+                self.booking_context(*booking)?.unredeem_ticket(key, *booking, *place)
             }
             CommandKind::Door(DoorCommand::Void { booking, place, reason }) => {
-                self.on_booking(*booking)?.void_ticket(key, *booking, *place, reason)
+                self.booking_context(*booking)?.void_ticket(key, *booking, *place, reason)
             }
             CommandKind::Door(DoorCommand::Merge { event, scans }) => {
-                self.on_event(*event)?.merge_scans(scans)
+                self.event_context(*event)?.merge_scans(scans)
             }
             CommandKind::SetBuyer { booking, buyer } => {
-                self.on_booking(*booking)?.set_buyer(principal, *booking, buyer.as_deref())
+                self.booking_context(*booking)?.set_buyer(principal, *booking, buyer.as_deref())
             }
             CommandKind::CreateEvent { event, spec } => self.create_event(*event, spec),
             CommandKind::UpdateEvent { event, patch } => {
-                self.on_event(*event)?.once(command, |it| it.update_event(patch))
+                self.event_context(*event)?.once(command, |it| it.update_event(patch))
             }
-            CommandKind::PublishEvent { event } => self.on_event(*event)?.publish_event(),
-            CommandKind::CancelEvent { event } => self.on_event(*event)?.cancel_event(),
+            CommandKind::PublishEvent { event } => self.event_context(*event)?.publish_event(),
+            CommandKind::CancelEvent { event } => self.event_context(*event)?.cancel_event(),
             CommandKind::BlockSeats { event, seats, reason } => {
-                self.on_event(*event)?.once(command, |it| it.block_seats(seats, reason))
+                self.event_context(*event)?.once(command, |it| it.block_seats(seats, reason))
             }
             CommandKind::UnblockSeats { event, seats } => {
-                self.on_event(*event)?.once(command, |it| it.unblock_seats(seats))
+                self.event_context(*event)?.once(command, |it| it.unblock_seats(seats))
             }
-            CommandKind::BlockPlaces { event, area, count, reason } => {
-                self.on_event(*event)?.once(command, |it| it.block_places(*area, *count, reason))
-            }
-            CommandKind::Life(lifecycle) => self.lifecycle_command(command, lifecycle),
-            CommandKind::Terms(terms) => self.terms_command(command, terms),
-            CommandKind::Queue(queue) => self.waiting_room_command(command, queue),
-            CommandKind::Waitlist(waitlist) => self.waitlist_command(command, waitlist),
-            CommandKind::Money(money) => self.money_command(command, money),
-            CommandKind::Risk(risk) => self.risk_command(command, risk),
+            CommandKind::BlockPlaces { event, area, count, reason } => self
+                .event_context(*event)?
+                .once(command, |it| it.block_places(*area, *count, reason)),
+            CommandKind::Life(lifecycle) => self.dispatch_lifecycle(command, lifecycle),
+            CommandKind::Terms(terms) => self.dispatch_terms(command, terms),
+            CommandKind::Queue(queue) => self.dispatch_waiting_room(command, queue),
+            CommandKind::Waitlist(waitlist) => self.dispatch_waitlist(command, waitlist),
+            CommandKind::Money(money) => self.dispatch_money(command, money),
+            CommandKind::Risk(risk) => self.dispatch_risk(command, risk),
             CommandKind::PutSeatMapPart { map, part, parts, data } => {
                 self.venues.put_map_part(outbox, *map, *part, *parts, data)
             }
@@ -122,86 +124,88 @@ impl State {
         }
     }
 
-    fn lifecycle_command(&mut self, command: &Command, lifecycle: &LifeCommand) -> Answer {
+    fn dispatch_lifecycle(&mut self, command: &Command, lifecycle: &LifeCommand) -> Answer {
         match lifecycle {
             LifeCommand::Pause { event, reason } => {
-                self.on_event(*event)?.once(command, |it| it.pause(reason))
+                self.event_context(*event)?.once(command, |it| it.pause(reason))
             }
-            LifeCommand::Resume { event } => self.on_event(*event)?.once(command, |it| it.resume()),
-            LifeCommand::End { event } => self.on_event(*event)?.once(command, |it| it.end()),
+            LifeCommand::Resume { event } => {
+                self.event_context(*event)?.once(command, |it| it.resume())
+            }
+            LifeCommand::End { event } => self.event_context(*event)?.once(command, |it| it.end()),
             LifeCommand::SetEnd { event, ends_ms } => {
-                self.on_event(*event)?.once(command, |it| it.set_end(*ends_ms))
+                self.event_context(*event)?.once(command, |it| it.set_end(*ends_ms))
             }
-            LifeCommand::SetTimes { event, doors_before_ms, lasts_ms } => {
-                self.on_event(*event)?.once(command, |it| it.set_times(*doors_before_ms, *lasts_ms))
-            }
+            LifeCommand::SetTimes { event, doors_before_ms, lasts_ms } => self
+                .event_context(*event)?
+                .once(command, |it| it.set_times(*doors_before_ms, *lasts_ms)),
             LifeCommand::Tend { max } => Ok(self.process_lifecycle(*max)),
-            LifeCommand::Collect { event, max } => self.on_event(*event)?.collect(*max),
+            LifeCommand::Collect { event, max } => self.event_context(*event)?.collect(*max),
         }
     }
 
-    fn terms_command(&mut self, command: &Command, terms: &TermsCommand) -> Answer {
+    fn dispatch_terms(&mut self, command: &Command, terms: &TermsCommand) -> Answer {
         match terms {
             TermsCommand::Hold { event, cart, code } => {
-                self.on_event(*event)?.hold_with_code(command, cart, code)
+                self.event_context(*event)?.hold_with_code(command, cart, code)
             }
             TermsCommand::HoldAtDesk { event, seller, cart, code } => {
                 check_seller(command.principal)?;
-                self.on_event(*event)?.hold_at_desk(command, *seller, cart, code)
+                self.event_context(*event)?.hold_at_desk(command, *seller, cart, code)
             }
             TermsCommand::ApplyPromotion { booking, code } => {
-                self.on_booking(*booking)?.apply_promotion(command.principal, *booking, code)
+                self.booking_context(*booking)?.apply_promotion(command.principal, *booking, code)
             }
             TermsCommand::SetLimits { event, limits } => {
-                self.on_event(*event)?.change_terms(command, |it| it.set_limits(*limits))
+                self.event_context(*event)?.change_terms_once(command, |it| it.set_limits(*limits))
             }
             TermsCommand::SetFees { event, fees } => {
-                self.on_event(*event)?.change_terms(command, |it| it.set_fees(fees))
+                self.event_context(*event)?.change_terms_once(command, |it| it.set_fees(fees))
             }
             TermsCommand::SetTaxes { event, taxes } => {
-                self.on_event(*event)?.change_terms(command, |it| it.set_taxes(taxes))
+                self.event_context(*event)?.change_terms_once(command, |it| it.set_taxes(taxes))
             }
-            TermsCommand::SetTicketTypes { event, types } => {
-                self.on_event(*event)?.change_terms(command, |it| it.set_ticket_types(types))
-            }
-            TermsCommand::SetCapacities { event, capacities } => {
-                self.on_event(*event)?.change_terms(command, |it| it.set_capacities(capacities))
-            }
-            TermsCommand::SetRefundPolicy { event, policy } => {
-                self.on_event(*event)?.change_terms(command, |it| it.set_refund_policy(*policy))
-            }
+            TermsCommand::SetTicketTypes { event, types } => self
+                .event_context(*event)?
+                .change_terms_once(command, |it| it.set_ticket_types(types)),
+            TermsCommand::SetCapacities { event, capacities } => self
+                .event_context(*event)?
+                .change_terms_once(command, |it| it.set_capacities(capacities)),
+            TermsCommand::SetRefundPolicy { event, policy } => self
+                .event_context(*event)?
+                .change_terms_once(command, |it| it.set_refund_policy(*policy)),
             TermsCommand::Reprice { event, prices } => {
-                self.on_event(*event)?.change_terms(command, |it| it.reprice(prices))
+                self.event_context(*event)?.change_terms_once(command, |it| it.reprice(prices))
             }
             TermsCommand::PutChannel { event, channel } => {
-                self.on_event(*event)?.change_terms(command, |it| it.put_channel(channel))
+                self.event_context(*event)?.change_terms_once(command, |it| it.put_channel(channel))
             }
-            TermsCommand::KeepSeats { event, channel, seats } => {
-                self.on_event(*event)?.change_terms(command, |it| it.allocate_seats(channel, seats))
-            }
+            TermsCommand::KeepSeats { event, channel, seats } => self
+                .event_context(*event)?
+                .change_terms_once(command, |it| it.allocate_seats(channel, seats)),
             TermsCommand::FreeSeats { event, seats } => {
-                self.on_event(*event)?.change_terms(command, |it| it.free_seats(seats))
+                self.event_context(*event)?.change_terms_once(command, |it| it.free_seats(seats))
             }
-            TermsCommand::ReleaseChannel { event, channel } => {
-                self.on_event(*event)?.change_terms(command, |it| it.release_channel(channel))
-            }
+            TermsCommand::ReleaseChannel { event, channel } => self
+                .event_context(*event)?
+                .change_terms_once(command, |it| it.release_channel(channel)),
             TermsCommand::AddCodes { event, channel, uses_max, codes } => self
-                .on_event(*event)?
-                .change_terms(command, |it| it.add_codes(channel, *uses_max, codes)),
+                .event_context(*event)?
+                .change_terms_once(command, |it| it.add_codes(channel, *uses_max, codes)),
             TermsCommand::RevokeCodes { event, codes } => {
-                self.on_event(*event)?.change_terms(command, |it| it.revoke_codes(codes))
+                self.event_context(*event)?.change_terms_once(command, |it| it.revoke_codes(codes))
             }
-            TermsCommand::AddPromotion { event, promotion } => {
-                self.on_event(*event)?.change_terms(command, |it| it.add_promotion(promotion))
-            }
-            TermsCommand::ClosePromotion { event, code } => {
-                self.on_event(*event)?.change_terms(command, |it| it.close_promotion(code))
-            }
+            TermsCommand::AddPromotion { event, promotion } => self
+                .event_context(*event)?
+                .change_terms_once(command, |it| it.add_promotion(promotion)),
+            TermsCommand::ClosePromotion { event, code } => self
+                .event_context(*event)?
+                .change_terms_once(command, |it| it.close_promotion(code)),
         }
     }
 
-    fn waiting_room_command(&mut self, command: &Command, queue: &QueueCommand) -> Answer {
-        let mut context = self.on_event(queue.event())?;
+    fn dispatch_waiting_room(&mut self, command: &Command, queue: &QueueCommand) -> Answer {
+        let mut context = self.event_context(queue.event())?;
         match queue {
             QueueCommand::Open { rules, .. } => {
                 context.once(command, |it| it.open_waiting_room(rules))
@@ -218,8 +222,8 @@ impl State {
         }
     }
 
-    fn waitlist_command(&mut self, command: &Command, waitlist: &WaitlistCommand) -> Answer {
-        let mut context = self.on_event(waitlist.event())?;
+    fn dispatch_waitlist(&mut self, command: &Command, waitlist: &WaitlistCommand) -> Answer {
+        let mut context = self.event_context(waitlist.event())?;
         match waitlist {
             WaitlistCommand::Set { rules, .. } => {
                 context.once(command, |it| it.set_waitlist(*rules))
@@ -238,9 +242,9 @@ impl State {
         }
     }
 
-    fn money_command(&mut self, command: &Command, money: &MoneyCommand) -> Answer {
+    fn dispatch_money(&mut self, command: &Command, money: &MoneyCommand) -> Answer {
         let (principal, key) = (command.principal, command.key);
-        let mut context = self.on_booking(money.booking())?;
+        let mut context = self.booking_context(money.booking())?;
         match money {
             MoneyCommand::ConfirmDirect { booking, sale } => {
                 context.confirm_direct(principal, key, *booking, sale)
@@ -266,11 +270,11 @@ impl State {
         }
     }
 
-    fn risk_command(&mut self, command: &Command, risk: &RiskCommand) -> Answer {
+    fn dispatch_risk(&mut self, command: &Command, risk: &RiskCommand) -> Answer {
         // Users can't review their own orders. This refusal comes before "not found".
         let allowed = check_seller(command.principal);
         match risk {
-            RiskCommand::SetLimits { event, limits } => match self.on_event(*event) {
+            RiskCommand::SetLimits { event, limits } => match self.event_context(*event) {
                 Ok(mut context) => {
                     context.once(command, |it| allowed.and_then(|()| it.set_risk_limits(*limits)))
                 }
@@ -278,21 +282,21 @@ impl State {
             },
             RiskCommand::Note { booking, reasons, look } => {
                 allowed?;
-                self.on_booking(*booking)?.note_risk(*booking, reasons, *look)
+                self.booking_context(*booking)?.note_risk(*booking, reasons, *look)
             }
             RiskCommand::Judge { booking, fine } => {
                 allowed?;
-                self.on_booking(*booking)?.review_order(*booking, *fine)
+                self.booking_context(*booking)?.review_order(*booking, *fine)
             }
         }
     }
 
-    fn on_event(&mut self, id: EventId) -> Result<Context<'_>, Refusal> {
+    fn event_context(&mut self, id: EventId) -> Result<Context<'_>, Refusal> {
         self.context(id).ok_or_else(|| Refusal::of(ErrorCode::EventNotFound))
     }
 
     /// Looks up the event that a booking's ID names. The rule finds the booking in it.
-    fn on_booking(&mut self, id: BookingId) -> Result<Context<'_>, Refusal> {
+    fn booking_context(&mut self, id: BookingId) -> Result<Context<'_>, Refusal> {
         let context = self.event_of(id.locator()).and_then(|event| self.context(event));
         context.ok_or_else(|| Refusal::of(ErrorCode::BookingNotFound))
     }
@@ -314,7 +318,7 @@ impl Context<'_> {
     }
 
     /// Runs a rule that changes the terms through `once`, and drops the terms if they end up empty.
-    fn change_terms(
+    fn change_terms_once(
         &mut self,
         command: &Command,
         rule: impl FnOnce(&mut Self) -> Answer,

@@ -17,12 +17,12 @@ use crate::record_key::{EventNo, RecordKey};
 
 impl State {
     /// Returns the event that `command` is about, if that event is cold and must be loaded first.
-    pub fn cold_for(&self, command: &Command) -> Option<EventNo> {
-        self.cold(command.kind.subject()?)
+    pub fn cold_event_for_command(&self, command: &Command) -> Option<EventNo> {
+        self.cold_event_for_subject(command.kind.subject()?)
     }
 
     /// Returns the event that `subject` is or belongs to, if that event is cold and must be loaded first.
-    pub fn cold(&self, subject: Subject) -> Option<EventNo> {
+    pub fn cold_event_for_subject(&self, subject: Subject) -> Option<EventNo> {
         let id = match subject {
             Subject::EventAlone(id) => return self.archived.get(&id).copied(),
             Subject::Event(id) => id,
@@ -173,7 +173,7 @@ impl State {
     }
 
     /// Evicts all archived events, while a state is loaded.
-    pub fn put_away_archived(&mut self) {
+    pub fn evict_all_archived(&mut self) {
         let archived = self.events.values().filter(|event| event.retention.is_archived());
         for id in archived.map(|event| event.id).collect::<Vec<_>>() {
             self.evict_archived(id);
@@ -182,26 +182,30 @@ impl State {
 
     /// Checks every invariant of a cold event, which was read separately from this state.
     pub fn audit_cold(&self, mut event: Event) -> Vec<String> {
-        // The invariants include the indexes that `take_in` would build.
+        // The invariants include the indexes that `install_cold_event` would build.
         if let Err(error) = event.rebuild_waiting_room().and_then(|()| event.rebuild_waitlist()) {
             return vec![format!("{}: its waiting room or waitlist is damaged: {error}", event.id)];
         }
         let mut found = audit_event(&event);
         let resident = self.events.get(&event.id);
-        if resident.is_some_and(|resident| !agree(&event, resident)) {
+        if resident.is_some_and(|resident| !matches_resident(&event, resident)) {
             found.push(format!("{}: its records and what is in memory of it disagree", event.id));
         }
         found
     }
 
     /// Loads a cold event into memory. `rows` are all its records, in the order of their keys.
-    pub fn wake(&mut self, no: EventNo, rows: &[(RecordKey, Vec<u8>)]) -> Result<(), Error> {
-        let event = self.apart(no)?.read(rows)?;
-        self.take_in(no, event)
+    pub fn load_cold_event(
+        &mut self,
+        no: EventNo,
+        rows: &[(RecordKey, Vec<u8>)],
+    ) -> Result<(), Error> {
+        let event = self.cold_event_reader(no)?.read(rows)?;
+        self.install_cold_event(no, event)
     }
 
     /// Returns a reader for a cold event. It works without this state, which others may change meanwhile.
-    pub fn apart(&self, no: EventNo) -> Result<Apart, Error> {
+    pub fn cold_event_reader(&self, no: EventNo) -> Result<ColdEventReader, Error> {
         let id = self.by_no.get(&no).ok_or(Error::Orphan)?;
         // The map of an archived event is not known before the event is read.
         let known = self.events.get(id).map(|event| event.spec.map);
@@ -213,12 +217,12 @@ impl State {
             Some(hash) => self.venues.maps.get_key_value(&hash).map(sealed).into_iter().collect(),
             None => self.venues.maps.iter().map(sealed).collect(),
         };
-        Ok(Apart { state, no })
+        Ok(ColdEventReader { state, no })
     }
 
     /// Installs a cold event that was read from disk. The part in memory may be newer than the records, because of
     /// timed changes.
-    pub fn take_in(&mut self, no: EventNo, mut event: Event) -> Result<(), Error> {
+    pub fn install_cold_event(&mut self, no: EventNo, mut event: Event) -> Result<(), Error> {
         let id = *self.by_no.get(&no).filter(|&&id| id == event.id).ok_or(Error::Orphan)?;
         let resident = self.events.remove(&id);
         if resident.is_none() && self.archived.remove(&id).is_none() {
@@ -228,7 +232,7 @@ impl State {
         let is_first =
             |it: &Event| it.residency == Residency::default() && it.bookings().is_empty();
         if let Some(mut resident) = resident.filter(|resident| !is_first(resident)) {
-            if !agree(&event, &resident) {
+            if !matches_resident(&event, &resident) {
                 return Err(Error::Meaning);
             }
             event.state = resident.state;
@@ -245,19 +249,19 @@ impl State {
 }
 
 /// Returns true if an event that was read matches the totals that stayed in memory.
-fn agree(read: &Event, resident: &Event) -> bool {
+fn matches_resident(read: &Event, resident: &Event) -> bool {
     (read.counts(), read.areas(), read.revenue)
         == (resident.counts(), resident.areas(), resident.revenue)
 }
 
 /// Reader for one event, separate from the state that the event belongs to.
 #[derive(Debug)]
-pub struct Apart {
+pub struct ColdEventReader {
     state: State,
     no: EventNo,
 }
 
-impl Apart {
+impl ColdEventReader {
     /// Builds an event from all its records, which are in the order of their keys.
     pub fn read(mut self, rows: &[(RecordKey, Vec<u8>)]) -> Result<Event, Error> {
         for (key, bytes) in rows {
@@ -266,7 +270,7 @@ impl Apart {
             }
             self.state.load_record(*key, bytes)?;
         }
-        let event = self.state.loading(self.no)?;
+        let event = self.state.event_being_loaded(self.no)?;
         event.rebuild_checked()?;
         let id = event.id;
         self.state.events.remove(&id).ok_or(Error::Orphan)

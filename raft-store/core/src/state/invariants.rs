@@ -106,7 +106,7 @@ impl State {
         self.audit_lifecycles(&mut found);
         self.audit_retention(&mut found);
         self.consumers.audit(self.outbox.revision, &mut found);
-        self.audit_waiting(&mut found);
+        self.audit_waitlist_schedule(&mut found);
         self.directory.audit(&mut found);
         let whole = self.events.values().filter(|event| !event.residency.is_cold());
         let booked = whole.filter(|event| !event.bookings().is_empty()).map(|event| event.id);
@@ -187,7 +187,7 @@ impl State {
     }
 
     /// Checks that no waiting user could have a free place, and that all events to be served are scheduled.
-    fn audit_waiting(&self, found: &mut Vec<String>) {
+    fn audit_waitlist_schedule(&self, found: &mut Vec<String>) {
         let now_ms = self.outbox.clock.now_ms;
         let mut noted = 0;
         for (id, event) in &self.events {

@@ -73,7 +73,7 @@ impl State {
             && let Some(mut context) = self.context(id)
             && context.due_holds().next().is_none()
         {
-            context.serve(&mut offers);
+            context.serve_waitlist(&mut offers);
         }
     }
 

@@ -38,7 +38,7 @@ impl Context<'_> {
         if self.event.doors.void(seq, place).is_some_and(|void| void.key == key) {
             return self.booking_answer(id);
         }
-        let over = self.unused_ticket(id, place)?;
+        let over = self.check_ticket_unused(id, place)?;
         if let Some(entry) = over {
             self.end_admission((id, place), &entry, key);
         }
@@ -52,10 +52,10 @@ impl Context<'_> {
 
     /// Merges the scans that a door made offline.
     pub(crate) fn merge_scans(&mut self, scans: &[Scan]) -> Answer {
-        Ok(Reply::Scans(scans.iter().map(|scan| self.merge(scan)).collect()))
+        Ok(Reply::Scans(scans.iter().map(|scan| self.merge_scan(scan)).collect()))
     }
 
-    fn merge(&mut self, scan: &Scan) -> ScanOutcome {
+    fn merge_scan(&mut self, scan: &Scan) -> ScanOutcome {
         let &Scan { key, booking: id, place, version, seen_ms, .. } = scan;
         // A booking of another event is not found here.
         let Ok(booking) = self.event.find_booking(id) else { return ScanOutcome::Unknown };

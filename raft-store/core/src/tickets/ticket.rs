@@ -54,12 +54,12 @@ impl Context<'_> {
     }
 
     /// Returns the ticket's redemptions that were undone.
-    fn undone(&self, id: BookingId, place: u32) -> &[Undone] {
+    fn undone_redemptions(&self, id: BookingId, place: u32) -> &[Undone] {
         self.event.doors.undone(id.locator().seq(), place)
     }
 
     /// Refuses a ticket that is not valid, or is in use. Returns its admission from an earlier day, if any.
-    pub(crate) fn unused_ticket(
+    pub(crate) fn check_ticket_unused(
         &self,
         id: BookingId,
         place: u32,
@@ -129,7 +129,7 @@ impl Context<'_> {
     ) -> Answer {
         let Valid { seq, ticket, .. } = self.valid_ticket(id, place)?;
         if ticket.redeemed.as_ref().is_some_and(|redeemed| redeemed.key == key)
-            || self.undone(id, place).iter().any(|undone| undone.scan == key)
+            || self.undone_redemptions(id, place).iter().any(|undone| undone.scan == key)
         {
             return self.booking_answer(id);
         }
@@ -154,7 +154,7 @@ impl Context<'_> {
 
     pub(crate) fn unredeem_ticket(&mut self, key: RequestKey, id: BookingId, place: u32) -> Answer {
         // A repeated request: another scan may have used the ticket since, and must not be undone by this one.
-        if self.undone(id, place).iter().any(|undone| undone.by == key) {
+        if self.undone_redemptions(id, place).iter().any(|undone| undone.by == key) {
             return self.booking_answer(id);
         }
         let Valid { ticket, .. } = self.valid_ticket(id, place)?;

@@ -267,9 +267,9 @@ fn p6_cancelled_event_refunds_every_buyer_in_bounded_steps() {
         world.answer(by, 0, confirm).unwrap();
     }
     world.answer(SYSTEM, 0, CommandKind::CancelEvent { event: GALA }).unwrap();
-    assert_eq!(world.state.next_tend_ms(), Some(0), "the sweeper is called");
+    assert_eq!(world.state.next_lifecycle_due_ms(), Some(0), "the sweeper is called");
     let mut rounds = 0;
-    while world.state.next_tend_ms().is_some() {
+    while world.state.next_lifecycle_due_ms().is_some() {
         world.state.take_changes();
         let tend = CommandKind::Life(LifeCommand::Tend { max: TEND_MAX });
         let Ok(Reply::Tended { steps, .. }) = world.answer(SYSTEM, 0, tend) else {

@@ -52,7 +52,7 @@ fn receipt_stored_twice_keeps_its_first_content() {
     world.done(store_receipt(booking, 0, "of another server"));
     world.done(store_receipt(booking, 7, "credit note"));
     let texts = |world: &World| -> Vec<String> {
-        let receipts = world.reloaded().papers(booking).unwrap();
+        let receipts = world.reloaded().receipts(booking).unwrap();
         receipts.into_iter().map(|paper| String::from_utf8(paper.content).unwrap()).collect()
     };
     assert_eq!(texts(&world), ["first", "credit note"]);
@@ -83,7 +83,13 @@ fn receipt_numbers_have_no_gaps_when_requests_are_repeated() {
     // Another seller has numbers of its own.
     world.done(assign_number(OrganisationId(5), one, 0, 2026));
     let given = |year, number| RunningNumber { year, number };
-    assert_eq!(world.state.paper_numbers(SELLER, one), [(0, given(2026, 2)), (9, given(2027, 1))]);
-    assert_eq!(world.state.paper_numbers(SELLER, two), [(0, given(2026, 1)), (9, given(2026, 3))]);
-    assert_eq!(world.state.paper_numbers(OrganisationId(5), one), [(0, given(2026, 1))]);
+    assert_eq!(
+        world.state.receipt_numbers(SELLER, one),
+        [(0, given(2026, 2)), (9, given(2027, 1))]
+    );
+    assert_eq!(
+        world.state.receipt_numbers(SELLER, two),
+        [(0, given(2026, 1)), (9, given(2026, 3))]
+    );
+    assert_eq!(world.state.receipt_numbers(OrganisationId(5), one), [(0, given(2026, 1))]);
 }

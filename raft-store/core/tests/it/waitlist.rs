@@ -156,7 +156,8 @@ fn p1_refunded_seats_are_offered_to_ten_thousand_waiting_users_in_order() {
     for _ in 0..40 {
         scenario.world.now_ms += 1_900_000;
         scenario.send(0, CommandKind::ExpireDue { max: 1_000 }).unwrap();
-        while scenario.state().next_tend_ms().is_some_and(|at| at <= scenario.world.now_ms) {
+        while scenario.state().next_lifecycle_due_ms().is_some_and(|at| at <= scenario.world.now_ms)
+        {
             scenario.send(0, CommandKind::Checksum { nonce: 0 }).unwrap();
         }
         assert_eq!(scenario.free_seats_shown(), scenario.free.iter().sum::<u32>());
@@ -246,7 +247,7 @@ fn p1_buyers_cannot_overtake_a_waitlist_that_is_served_in_batches() {
         refused += 1;
     }
     assert!((1..10).contains(&refused), "each try brings the list on: {refused}");
-    while scenario.state().next_tend_ms().is_some() {
+    while scenario.state().next_lifecycle_due_ms().is_some() {
         scenario.send(0, CommandKind::Checksum { nonce: 0 }).unwrap();
     }
     assert_eq!(scenario.served, (0..600).collect::<Vec<u32>>());

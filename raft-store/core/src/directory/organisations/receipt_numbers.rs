@@ -79,7 +79,7 @@ impl Directory {
     }
 
     /// Returns the numbers of one booking's receipts, by their positions.
-    pub(crate) fn paper_numbers(
+    pub(crate) fn receipt_numbers(
         &self,
         seller: OrganisationId,
         id: BookingId,

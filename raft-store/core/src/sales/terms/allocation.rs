@@ -19,7 +19,7 @@ use crate::events::terms::usage::{step, unallocated_by_category};
 use crate::seats::booking::{Booking, Places};
 
 /// Raises the counts in `places` to cover the free places for which the capacities have no tickets left.
-fn allocate_without_tickets(
+fn count_ticketless_as_allocated(
     places: &mut KeptPlaces,
     (event, tickets): (&Event, &Tickets),
     seats: u32,
@@ -62,7 +62,7 @@ impl<'a> Free<'a> {
     }
 
     /// Counts the places of a due hold as free. The event's counts include them until the hold is retired.
-    fn give_back(&mut self, event: &Event, booking: &Booking) {
+    fn count_as_free(&mut self, event: &Event, booking: &Booking) {
         let (allocated, places) = (&self.terms.allocated, booking.places());
         let named = places.seats.iter().filter(|seat| allocated.contains_key(seat)).count();
         self.named += u32::try_from(named).unwrap_or(u32::MAX);
@@ -84,7 +84,7 @@ impl<'a> Free<'a> {
     }
 
     /// Returns the unused quota of each category, summed over channels. Omits categories with none.
-    fn promised(&self) -> BTreeMap<u8, u32> {
+    fn promised_by_category(&self) -> BTreeMap<u8, u32> {
         let mut promised: BTreeMap<u8, u32> = BTreeMap::new();
         for (no, channel) in (1_u8..).zip(&self.terms.channels) {
             for &(category, quota) in &channel.quotas {
@@ -97,8 +97,8 @@ impl<'a> Free<'a> {
         promised
     }
 
-    fn allocated(&self, event: &Event, areas: &[AreaCounts]) -> KeptPlaces {
-        let promised = self.promised();
+    fn count_allocated(&self, event: &Event, areas: &[AreaCounts]) -> KeptPlaces {
+        let promised = self.promised_by_category();
         if promised.is_empty() {
             return KeptPlaces { total: self.named, areas: Vec::new() };
         }
@@ -142,12 +142,12 @@ impl Event {
             let due = deadlines
                 .due_of(self.id, clock.now_ms)
                 .filter_map(|deadline| self.booking(deadline.seq));
-            due.for_each(|booking| free.give_back(self, booking));
+            due.for_each(|booking| free.count_as_free(self, booking));
         }
-        let mut allocated = free.allocated(self, areas);
+        let mut allocated = free.count_allocated(self, areas);
         if !terms.capacities.is_empty() {
             let seats = self.counts_now(deadlines, clock).available;
-            allocate_without_tickets(&mut allocated, (self, &free.tickets), seats, areas);
+            count_ticketless_as_allocated(&mut allocated, (self, &free.tickets), seats, areas);
         }
         Some(allocated)
     }

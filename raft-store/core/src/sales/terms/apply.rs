@@ -51,7 +51,7 @@ impl Context<'_> {
     }
 
     /// Retires due holds and returns the event. Refuses if it has ended or was cancelled, which freezes its terms.
-    pub(crate) fn open_terms(&mut self) -> Result<&mut Event, Refusal> {
+    pub(crate) fn event_with_editable_terms(&mut self) -> Result<&mut Event, Refusal> {
         self.retire_for_terms();
         let clock_ms = self.outbox.clock.now_ms;
         match self.event.state_at(clock_ms) {
@@ -90,7 +90,7 @@ impl Context<'_> {
     }
 
     pub(crate) fn set_limits(&mut self, limits: Limits) -> Answer {
-        let event = self.open_terms()?;
+        let event = self.event_with_editable_terms()?;
         let terms = event.terms_mut();
         if terms.limits == limits {
             return Ok(Reply::Done);
@@ -101,7 +101,7 @@ impl Context<'_> {
     }
 
     pub(crate) fn set_fees(&mut self, fees: &[Fee]) -> Answer {
-        let event = self.open_terms()?;
+        let event = self.event_with_editable_terms()?;
         let categories = fees.iter().flat_map(|fee| &fee.categories);
         check_categories(event, categories)?;
         let terms = event.terms_mut();
@@ -117,7 +117,7 @@ impl Context<'_> {
     }
 
     pub(crate) fn reprice(&mut self, prices: &[u64]) -> Answer {
-        let event = self.open_terms()?;
+        let event = self.event_with_editable_terms()?;
         if prices.len() != event.spec.prices.len() {
             return price_count_mismatch(event.spec.prices.len(), prices.len());
         }
@@ -130,7 +130,7 @@ impl Context<'_> {
 
     pub(crate) fn put_channel(&mut self, channel: &Channel) -> Answer {
         let clock_ms = self.outbox.clock.now_ms;
-        let event = self.open_terms()?;
+        let event = self.event_with_editable_terms()?;
         check_categories(event, channel.quotas.iter().map(|(category, _)| category))?;
         let terms = event.terms_mut();
         let full = terms.channels.len() >= CHANNELS_MAX;
@@ -166,8 +166,8 @@ impl Context<'_> {
     pub(crate) fn allocate_seats(&mut self, channel: &str, seats: &[u32]) -> Answer {
         self.retire_due_owners(seats);
         let clock_ms = self.outbox.clock.now_ms;
-        let event = self.open_terms()?;
-        let no = open_channel(event, channel)?;
+        let event = self.event_with_editable_terms()?;
+        let no = unreleased_channel_no(event, channel)?;
         let known = event.terms.as_deref().and_then(|terms| terms.channel(no));
         if known.is_some_and(|known| known.has_closed(clock_ms)) {
             return Err(about(ErrorCode::ChannelClosed, channel));
@@ -202,7 +202,7 @@ impl Context<'_> {
     }
 
     pub(crate) fn free_seats(&mut self, seats: &[u32]) -> Answer {
-        let event = self.open_terms()?;
+        let event = self.event_with_editable_terms()?;
         let unknown = seats.iter().copied().filter(|&seat| event.owner(seat).is_none());
         let unknown: Vec<u32> = unknown.collect();
         if !unknown.is_empty() {
@@ -217,7 +217,7 @@ impl Context<'_> {
     }
 
     pub(crate) fn release_channel(&mut self, channel: &str) -> Answer {
-        let event = self.open_terms()?;
+        let event = self.event_with_editable_terms()?;
         let terms = event.terms_mut();
         let Some(no) = terms.channel_no(channel) else {
             return Err(about(ErrorCode::ChannelNotFound, channel));
@@ -225,14 +225,14 @@ impl Context<'_> {
         if terms.channel(no).is_none_or(|known| known.released) {
             return Ok(Reply::Done);
         }
-        event.release(&[no]);
+        event.release_channels(&[no]);
         let channel = channel.to_owned();
         self.terms_changed(TermsChange::ChannelReleased { channel })
     }
 
     pub(crate) fn add_codes(&mut self, channel: &str, uses_max: u32, codes: &[String]) -> Answer {
-        let event = self.open_terms()?;
-        let no = open_channel(event, channel)?;
+        let event = self.event_with_editable_terms()?;
+        let no = unreleased_channel_no(event, channel)?;
         let terms = event.terms_mut();
         let mut fresh = Vec::new();
         for code in codes {
@@ -260,7 +260,7 @@ impl Context<'_> {
     }
 
     pub(crate) fn revoke_codes(&mut self, codes: &[String]) -> Answer {
-        let terms = self.open_terms()?.terms_mut();
+        let terms = self.event_with_editable_terms()?.terms_mut();
         if let Some(unknown) = codes.iter().find(|code| terms.code_no(code).is_none()) {
             return Err(about(ErrorCode::AccessCodeUnknown, unknown));
         }
@@ -273,7 +273,7 @@ impl Context<'_> {
     }
 
     pub(crate) fn add_promotion(&mut self, promotion: &Promotion) -> Answer {
-        let event = self.open_terms()?;
+        let event = self.event_with_editable_terms()?;
         check_categories(event, promotion.categories.iter())?;
         let terms = event.terms_mut();
         let no = terms.promotion_no(&promotion.code);
@@ -291,7 +291,7 @@ impl Context<'_> {
     }
 
     pub(crate) fn close_promotion(&mut self, code: &str) -> Answer {
-        let terms = self.open_terms()?.terms_mut();
+        let terms = self.event_with_editable_terms()?.terms_mut();
         let known = terms.promotions.iter_mut().find(|promotion| promotion.code == code);
         match known {
             None => return Err(about(ErrorCode::PromotionUnknown, code)),
@@ -359,7 +359,7 @@ impl Context<'_> {
         let is_unfit = event.find_booking(id).is_ok_and(|booking| {
             event
                 .promotion_of(booking)
-                .is_some_and(|it| event.promoted_places(it, booking) < it.least())
+                .is_some_and(|it| event.count_promoted_places(it, booking) < it.least())
         });
         if is_unfit {
             self.put_promotion(id, 0, "");
@@ -373,7 +373,7 @@ impl Event {
     }
 
     /// Counts the places of the booking that the promotion applies to.
-    fn promoted_places(&self, promotion: &Promotion, booking: &Booking) -> u32 {
+    fn count_promoted_places(&self, promotion: &Promotion, booking: &Booking) -> u32 {
         let places = booking.all_places().filter(|(number, ..)| !booking.is_gone(*number));
         let its = places.filter(|(_, place, _)| {
             let category = self.category(*place);
@@ -391,8 +391,8 @@ impl Event {
     ) -> Result<(), Refusal> {
         let Some(promotion) = self.promotion_of(before) else { return Ok(()) };
         let least = promotion.least();
-        let had_enough = self.promoted_places(promotion, before) >= least;
-        if had_enough && self.promoted_places(promotion, after) < least {
+        let had_enough = self.count_promoted_places(promotion, before) >= least;
+        if had_enough && self.count_promoted_places(promotion, after) < least {
             let limit = least.into();
             return Err(Refusal {
                 limit,
@@ -417,7 +417,7 @@ impl Event {
         if promotion.closed || later || over {
             return Err(about(ErrorCode::PromotionNotNow, code));
         }
-        if self.promoted_places(promotion, booking) < promotion.least() {
+        if self.count_promoted_places(promotion, booking) < promotion.least() {
             let limit = promotion.least().into();
             return Err(Refusal { limit, ..about(ErrorCode::PromotionDoesNotFit, code) });
         }
@@ -440,7 +440,7 @@ fn check_categories<'a>(
 }
 
 /// Returns the number of a channel that was not released.
-fn open_channel(event: &Event, name: &str) -> Result<u8, Refusal> {
+fn unreleased_channel_no(event: &Event, name: &str) -> Result<u8, Refusal> {
     let terms = event.terms.as_deref();
     let no = terms.and_then(|terms| terms.channel_no(name));
     let no = no.ok_or_else(|| about(ErrorCode::ChannelNotFound, name))?;
@@ -452,7 +452,7 @@ fn open_channel(event: &Event, name: &str) -> Result<u8, Refusal> {
 
 impl Context<'_> {
     pub(crate) fn set_taxes(&mut self, taxes: &[Tax]) -> Answer {
-        let event = self.open_terms()?;
+        let event = self.event_with_editable_terms()?;
         check_categories(event, taxes.iter().flat_map(|tax| &tax.categories))?;
         let terms = event.terms_mut();
         if terms.taxes_of(terms.fees_now()) == taxes {
@@ -470,7 +470,7 @@ impl Context<'_> {
 
     pub(crate) fn set_refund_policy(&mut self, policy: Option<RefundPolicy>) -> Answer {
         let index = self.outbox.index;
-        let terms = self.open_terms()?.terms_mut();
+        let terms = self.event_with_editable_terms()?.terms_mut();
         if terms.refund_policy() == policy {
             return Ok(Reply::Done);
         }

@@ -30,7 +30,7 @@ use crate::request::reject;
 use crate::seats::booking::{Place, Typed};
 
 /// Returns the tickets for an area. Places there without a ticket type count as type 0.
-fn in_area(tickets: &Tickets, area: u16, counts: &AreaCounts) -> Tickets {
+fn tickets_in_area(tickets: &Tickets, area: u16, counts: &AreaCounts) -> Tickets {
     let its = tickets.range((Some(area), 0)..=(Some(area), u8::MAX));
     let mut its: Tickets = its.map(|(&key, &count)| (key, count)).collect();
     let typed = its.values().fold(0_u32, |sum, count| sum.saturating_add(*count));
@@ -39,13 +39,13 @@ fn in_area(tickets: &Tickets, area: u16, counts: &AreaCounts) -> Tickets {
     its
 }
 
-fn filled(capacity: &Capacity<u8>, tickets: &Tickets) -> u32 {
+fn used_capacity(capacity: &Capacity<u8>, tickets: &Tickets) -> u32 {
     let its = tickets.iter().filter(|((_, no), _)| capacity.types.contains(no));
     its.fold(0, |sum, (_, count)| sum.saturating_add(*count))
 }
 
-fn unfilled(capacity: &Capacity<u8>, tickets: &Tickets) -> u32 {
-    capacity.places.saturating_sub(filled(capacity, tickets))
+fn remaining_capacity(capacity: &Capacity<u8>, tickets: &Tickets) -> u32 {
+    capacity.places.saturating_sub(used_capacity(capacity, tickets))
 }
 
 /// A list of capacities, and the held or sold tickets that count towards them.
@@ -54,24 +54,25 @@ struct Room<'a>(&'a [Capacity<u8>], &'a Tickets);
 
 impl Room<'_> {
     /// Returns how many tickets of type `no` are left. `None` means that no capacity limits the type.
-    fn left_of(self, no: u8) -> Option<u32> {
+    fn tickets_left_of_type(self, no: u8) -> Option<u32> {
         let its = self.0.iter().filter(|it| it.types.contains(&no));
-        its.map(|it| unfilled(it, self.1)).min()
+        its.map(|it| remaining_capacity(it, self.1)).min()
     }
 
     /// Returns an upper bound on the tickets left of all types in `on_sale` together.
-    fn left(self, on_sale: &[u8]) -> u32 {
-        let by_type = on_sale.iter().map(|&no| self.left_of(no).map(u64::from));
+    fn tickets_left(self, on_sale: &[u8]) -> u32 {
+        let by_type = on_sale.iter().map(|&no| self.tickets_left_of_type(no).map(u64::from));
         let Some(by_type) = by_type.sum::<Option<u64>>() else { return u32::MAX };
         // Each ticket counts towards at least one of these capacities.
-        let by_capacity: u64 = self.0.iter().map(|it| u64::from(unfilled(it, self.1))).sum();
+        let by_capacity: u64 =
+            self.0.iter().map(|it| u64::from(remaining_capacity(it, self.1))).sum();
         u32::try_from(by_type.min(by_capacity)).unwrap_or(u32::MAX)
     }
 
-    fn check(self, wanted: &[u8]) -> Result<(), Refusal> {
+    fn check_fits(self, wanted: &[u8]) -> Result<(), Refusal> {
         for it in self.0 {
             let count = wanted.iter().filter(|no| it.types.contains(no)).count();
-            let left = unfilled(it, self.1);
+            let left = remaining_capacity(it, self.1);
             if u32::try_from(count).unwrap_or(u32::MAX) > left {
                 let limit = left.into();
                 return reject(Refusal { limit, ..about(ErrorCode::CapacityReached, &it.name) });
@@ -81,11 +82,11 @@ impl Room<'_> {
     }
 
     /// Refuses if more tickets are held or sold than one of the capacities allows.
-    fn check_filled(self) -> Result<(), Refusal> {
-        match self.0.iter().find(|it| filled(it, self.1) > it.places) {
+    fn check_not_exceeded(self) -> Result<(), Refusal> {
+        match self.0.iter().find(|it| used_capacity(it, self.1) > it.places) {
             None => Ok(()),
             Some(it) => {
-                let limit = filled(it, self.1).into();
+                let limit = used_capacity(it, self.1).into();
                 Err(Refusal { limit, ..about(ErrorCode::CapacityInUse, &it.name) })
             }
         }
@@ -94,7 +95,11 @@ impl Room<'_> {
 
 /// Returns the capacities of a standing area with `places` places, one for each day. Tickets without days may be used
 /// on any day. `types` is the number of ticket types.
-fn days_of_area(capacities: &[Capacity<u8>], types: usize, places: u32) -> Vec<Capacity<u8>> {
+fn daily_capacities_of_area(
+    capacities: &[Capacity<u8>],
+    types: usize,
+    places: u32,
+) -> Vec<Capacity<u8>> {
     let is_on = |no: u8, day: Day| {
         let its = capacities.iter().filter(|it| it.types.contains(&no));
         let mut its = its.filter_map(|it| it.day).peekable();
@@ -116,19 +121,19 @@ impl Terms {
         let shown = |it: &Capacity<u8>| {
             let types = it.types.iter().filter_map(name).collect();
             let (name, places, day) = (it.name.clone(), it.places, it.day);
-            (Capacity { name, places, types, day }, filled(it, &self.used.tickets))
+            (Capacity { name, places, types, day }, used_capacity(it, &self.used.tickets))
         };
         self.capacities.iter().map(shown).collect()
     }
 
-    fn on_sale(&self) -> &[u8] {
+    fn type_numbers_on_sale(&self) -> &[u8] {
         if self.types_on_sale.is_empty() { &[0] } else { &self.types_on_sale }
     }
 }
 
 impl Event {
     /// Returns an area's capacity for each day, without blocked places, and the tickets held or sold for the area.
-    fn area_by_day(
+    fn daily_capacities_and_tickets(
         &self,
         terms: &Terms,
         tickets: &Tickets,
@@ -136,8 +141,8 @@ impl Event {
     ) -> (Vec<Capacity<u8>>, Tickets) {
         let places = self.layout.areas.get(usize::from(area)).map_or(0, |(_, places)| *places);
         let places = places.saturating_sub(counts.blocked);
-        let days = days_of_area(&terms.capacities, terms.types.len(), places);
-        (days, in_area(tickets, area, counts))
+        let days = daily_capacities_of_area(&terms.capacities, terms.types.len(), places);
+        (days, tickets_in_area(tickets, area, counts))
     }
 
     /// Refuses tickets that exceed a capacity, together with those held or sold.
@@ -146,13 +151,14 @@ impl Event {
             return Ok(());
         };
         let all: Vec<u8> = wanted.iter().map(|it| it.1).collect();
-        Room(&terms.capacities, &terms.used.tickets).check(&all)?;
+        Room(&terms.capacities, &terms.used.tickets).check_fits(&all)?;
         for area in (0..).zip(self.areas()) {
             let its = wanted.iter().filter(|it| it.0 == Place::Area(area.0)).map(|it| it.1);
             let its: Vec<u8> = its.collect();
             if !its.is_empty() {
-                let (days, tickets) = self.area_by_day(terms, &terms.used.tickets, area);
-                Room(&days, &tickets).check(&its)?;
+                let (days, tickets) =
+                    self.daily_capacities_and_tickets(terms, &terms.used.tickets, area);
+                Room(&days, &tickets).check_fits(&its)?;
             }
         }
         Ok(())
@@ -161,13 +167,13 @@ impl Event {
     /// Refuses capacities that are too small for the tickets held or sold.
     pub(crate) fn check_capacities_fit(&self, capacities: &[Capacity<u8>]) -> Result<(), Refusal> {
         let Some(terms) = self.terms.as_deref() else { return Ok(()) };
-        Room(capacities, &terms.used.tickets).check_filled()?;
+        Room(capacities, &terms.used.tickets).check_not_exceeded()?;
         let days = day_count(capacities);
         let areas = self.layout.areas.iter().zip(self.areas());
         for (area, (&(_, places), counts)) in (0..).zip(areas) {
-            let tickets = in_area(&terms.used.tickets, area, counts);
-            let each = days_of_area(capacities, terms.types.len(), places);
-            Room(&each, &tickets).check_filled()?;
+            let tickets = tickets_in_area(&terms.used.tickets, area, counts);
+            let each = daily_capacities_of_area(capacities, terms.types.len(), places);
+            Room(&each, &tickets).check_not_exceeded()?;
             let taken = counts.capacity - counts.available();
             if taken > places.saturating_mul(days) {
                 let limit = taken.into();
@@ -180,14 +186,16 @@ impl Event {
     /// Returns an upper bound on the tickets left for sale, given that `tickets` are held or sold.
     pub(crate) fn tickets_left(&self, tickets: &Tickets) -> u32 {
         let terms = self.terms.as_deref();
-        terms.map_or(u32::MAX, |terms| Room(&terms.capacities, tickets).left(terms.on_sale()))
+        terms.map_or(u32::MAX, |terms| {
+            Room(&terms.capacities, tickets).tickets_left(terms.type_numbers_on_sale())
+        })
     }
 
     /// Returns an upper bound on the tickets left for sale in one area, given that `tickets` are held or sold.
     pub(crate) fn tickets_left_in(&self, area: (u16, &AreaCounts), tickets: &Tickets) -> u32 {
         let Some(terms) = self.terms.as_deref() else { return u32::MAX };
-        let (days, tickets) = self.area_by_day(terms, tickets, area);
-        Room(&days, &tickets).left(terms.on_sale())
+        let (days, tickets) = self.daily_capacities_and_tickets(terms, tickets, area);
+        Room(&days, &tickets).tickets_left(terms.type_numbers_on_sale())
     }
 
     /// Returns how many places of an area are free on each of the event's days. `None`: there is no such area.
@@ -195,8 +203,9 @@ impl Event {
         let counts = self.areas().get(usize::from(area))?;
         let free = counts.available();
         let Some(terms) = self.terms.as_deref() else { return Some(free) };
-        let (days, tickets) = self.area_by_day(terms, &terms.used.tickets, (area, counts));
-        Some(days.iter().fold(free, |free, day| free.min(unfilled(day, &tickets))))
+        let (days, tickets) =
+            self.daily_capacities_and_tickets(terms, &terms.used.tickets, (area, counts));
+        Some(days.iter().fold(free, |free, day| free.min(remaining_capacity(day, &tickets))))
     }
 
     /// Returns the day for which a ticket of this type is valid at `at_ms`. `None`: it admits once, at any time.
@@ -223,8 +232,8 @@ impl Event {
             terms.ticket_type(no).is_some_and(|it| !it.companion && fits(it))
         };
         let room = Room(&terms.capacities, &terms.used.tickets);
-        let is_left = |no: u8| room.left_of(no).is_none_or(|left| count <= left);
-        let types = terms.on_sale().iter().copied().enumerate();
+        let is_left = |no: u8| room.tickets_left_of_type(no).is_none_or(|left| count <= left);
+        let types = terms.type_numbers_on_sale().iter().copied().enumerate();
         let types = types.filter(|&(at, no)| (at == 0 || is_for_all(no)) && is_left(no));
         types.map(|(_, no)| no).collect()
     }
@@ -233,7 +242,7 @@ impl Event {
 impl Context<'_> {
     /// Replaces the capacities of the event.
     pub(crate) fn set_capacities(&mut self, new: &[Capacity<String>]) -> Answer {
-        let event = self.open_terms()?;
+        let event = self.event_with_editable_terms()?;
         let types = event.terms.as_deref().map_or(&[][..], |terms| terms.types.as_slice());
         let number = |name: &String| {
             let at = types.iter().position(|it| it.name == *name);

@@ -13,7 +13,7 @@ impl Terms {
     }
 
     /// Returns how many places of a category the quotas of other channels still reserve.
-    fn promised(&self, category: u8, channel: u8) -> u32 {
+    fn promised_to_others(&self, category: u8, channel: u8) -> u32 {
         let others = (1_u8..).zip(&self.channels).filter(|&(no, _)| no != channel);
         let left = |(no, it): (u8, &Channel)| {
             let quotas = it.quotas.iter().filter(|&&(of, _)| of == category);
@@ -39,7 +39,7 @@ impl Event {
     /// that channel by name. `None` means that no quota limits the buyer.
     pub(super) fn headroom(&self, category: u8, channel: u8) -> Option<u32> {
         let terms = self.terms.as_deref().filter(|terms| terms.has_quotas())?;
-        let promised = terms.promised(category, channel);
+        let promised = terms.promised_to_others(category, channel);
         if promised == 0 {
             return None;
         }
@@ -52,7 +52,7 @@ impl Event {
     }
 
     /// Returns true if quotas allow a search for `count` seats to consider the category.
-    pub(crate) fn may_search(&self, category: u8, channel: u8, count: u32) -> bool {
+    pub(crate) fn may_search_category(&self, category: u8, channel: u8, count: u32) -> bool {
         let named = |terms: &Terms| terms.used.named.contains_key(&(channel, category));
         self.headroom(category, channel).is_none_or(|left| left >= count)
             || self.terms.as_deref().is_some_and(named)
@@ -65,7 +65,7 @@ impl Event {
     }
 
     /// Counts the free seats of a category, except those allocated to other channels by name.
-    pub(super) fn open_seats(&self, category: u8, channel: u8) -> u32 {
+    pub(super) fn count_open_seats(&self, category: u8, channel: u8) -> u32 {
         let named = self.terms.iter().flat_map(|terms| &terms.used.named);
         let own = named.filter(|(of, _)| **of == (channel, category)).map(|(_, count)| *count);
         own.fold(self.free_unallocated_seats(category), u32::saturating_add)
@@ -96,7 +96,7 @@ impl Event {
     }
 
     /// Returns the first category in which `places` exceeds the headroom of `channel`, and that headroom.
-    pub(super) fn over_quota(&self, places: &Places, channel: u8) -> Option<(u8, u32)> {
+    pub(super) fn first_exceeded_quota(&self, places: &Places, channel: u8) -> Option<(u8, u32)> {
         let terms = self.terms.as_deref().filter(|terms| terms.has_quotas())?;
         let wanted = usage::unallocated_by_category(&self.layout, &terms.allocated, places);
         wanted.into_iter().find_map(|(category, count)| {

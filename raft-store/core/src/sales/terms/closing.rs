@@ -25,7 +25,7 @@ impl Event {
     }
 
     /// Closes these channels permanently, and opens the places allocated to them to all buyers.
-    pub(super) fn release(&mut self, channels: &[u8]) {
+    pub(super) fn release_channels(&mut self, channels: &[u8]) {
         let terms = self.terms_mut();
         for &no in channels {
             let place = usize::from(no).saturating_sub(1);
@@ -57,7 +57,7 @@ impl Context<'_> {
             self.event.terms_mut().closing().filter(|(_, channel)| channel.has_closed(clock_ms));
         let (numbers, names): (Vec<u8>, Vec<String>) =
             due.map(|(no, channel)| (no, channel.name.clone())).unzip();
-        self.event.release(&numbers);
+        self.event.release_channels(&numbers);
         self.as_system(|context| {
             context.allocations_changed();
             for channel in names {

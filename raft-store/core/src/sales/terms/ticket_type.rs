@@ -26,7 +26,7 @@ use crate::seats::booking::{Place, Typed};
 const TYPES_MAX: usize = 200;
 
 /// Returns the places of a cart with the numbers of their ticket types; 0 if none is given.
-pub(crate) fn typed(seats: &[u32], areas: &[AreaLine], types: &[u8]) -> Vec<Typed> {
+pub(crate) fn places_with_types(seats: &[u32], areas: &[AreaLine], types: &[u8]) -> Vec<Typed> {
     let open = areas.iter().flat_map(|line| {
         let count = usize::try_from(line.count).unwrap_or(usize::MAX);
         std::iter::repeat_n(Place::Area(line.area), count)
@@ -59,7 +59,7 @@ impl Event {
     }
 
     /// Returns the price of each seat, and the places in areas as lines with one price each.
-    pub(crate) fn price_types(
+    pub(crate) fn price_places(
         &self,
         seats: &[u32],
         areas: &[AreaLine],
@@ -86,7 +86,11 @@ impl Event {
 
     /// Returns the type numbers of `count` places. `names` has one name for each place, or none at all; an empty name
     /// stands for the first type on sale. Returns nothing if the event has no types.
-    pub(crate) fn types_named(&self, names: &[String], count: u32) -> Result<Vec<u8>, Refusal> {
+    pub(crate) fn resolve_type_names(
+        &self,
+        names: &[String],
+        count: u32,
+    ) -> Result<Vec<u8>, Refusal> {
         let terms = self.terms.as_deref();
         let first = terms.and_then(|terms| terms.types_on_sale.first().copied());
         let number = |name: &String| {
@@ -111,10 +115,10 @@ impl Event {
         areas: &[AreaLine],
     ) -> Result<Vec<u8>, Refusal> {
         let count = areas.iter().fold(seats.len(), |sum, line| sum + line.count as usize);
-        let types = self.types_named(names, u32::try_from(count).unwrap_or(u32::MAX))?;
+        let types = self.resolve_type_names(names, u32::try_from(count).unwrap_or(u32::MAX))?;
         let limits = |terms: &Terms| !terms.types.is_empty() || !terms.capacities.is_empty();
         if self.terms.as_deref().is_some_and(limits) {
-            let typed = typed(seats, areas, &types);
+            let typed = places_with_types(seats, areas, &types);
             self.check_types(&[], &typed)?;
             self.check_capacities(&typed)?;
         }
@@ -157,7 +161,7 @@ impl Event {
 impl Context<'_> {
     /// Puts these types on sale, in this order. Places that are held or sold keep their types.
     pub(crate) fn set_ticket_types(&mut self, types: &[TicketType]) -> Answer {
-        let event = self.open_terms()?;
+        let event = self.event_with_editable_terms()?;
         let categories = event.spec.prices.len();
         for it in types {
             if let TypePrice::Fixed(prices) = &it.price

@@ -117,7 +117,7 @@ impl Event {
         }
         let (seats, areas) = (seats.to_vec(), areas.to_vec());
         let places = Places { seats, areas, ..Places::default() };
-        match self.over_quota(&places, channel) {
+        match self.first_exceeded_quota(&places, channel) {
             Some((_, headroom)) => {
                 reject(refusal_with_limit(ErrorCode::QuotaKept, headroom.into()))
             }

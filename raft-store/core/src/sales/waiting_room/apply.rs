@@ -67,7 +67,7 @@ impl Context<'_> {
     }
 
     /// Runs `work` on the waiting room of an event, unless it is closed.
-    fn in_waiting_room(&mut self, work: impl FnOnce(&mut Open<'_>) -> Answer) -> Answer {
+    fn with_open_waiting_room(&mut self, work: impl FnOnce(&mut Open<'_>) -> Answer) -> Answer {
         let grace_ms = self.outbox.clock.grace_ms();
         let no = self.event.no();
         let Some(room) = self.event.waiting_room.as_deref_mut() else {
@@ -82,20 +82,20 @@ impl Context<'_> {
     }
 
     pub(crate) fn set_admission(&mut self, admission: Admission) -> Answer {
-        self.in_waiting_room(|open| open.set_admission(admission))
+        self.with_open_waiting_room(|open| open.set_admission(admission))
     }
 
     pub(crate) fn leave_waiting_room(&mut self, user: UserId) -> Answer {
-        self.in_waiting_room(|open| open.leave(user))?;
+        self.with_open_waiting_room(|open| open.leave(user))?;
         self.position_answer(user)
     }
 
     pub(crate) fn fix_public_value(&mut self, value: &[u8]) -> Answer {
-        self.in_waiting_room(|open| open.fix(value))
+        self.with_open_waiting_room(|open| open.fix_public_value(value))
     }
 
     pub(crate) fn reveal_secret(&mut self, secret: [u8; 32]) -> Answer {
-        self.in_waiting_room(|open| open.reveal(secret))
+        self.with_open_waiting_room(|open| open.reveal_secret(secret))
     }
 
     /// Admits the next users, or closes the waiting room if the sale is over.
@@ -103,7 +103,7 @@ impl Context<'_> {
         if self.event.is_over(self.outbox.clock.now_ms) {
             return self.close_waiting_room();
         }
-        self.in_waiting_room(|open| open.step())
+        self.with_open_waiting_room(|open| open.step())
     }
 
     pub(crate) fn join_waiting_room(&mut self, user: UserId) -> Answer {
@@ -111,7 +111,7 @@ impl Context<'_> {
         if self.event.is_over(now_ms) {
             return refuse(ErrorCode::SaleClosed);
         }
-        self.in_waiting_room(|open| open.join(user))?;
+        self.with_open_waiting_room(|open| open.join(user))?;
         self.position_answer(user)
     }
 
@@ -196,7 +196,7 @@ impl Open<'_> {
         if let Some(latest) = self.room.by_user.get(&user).copied() {
             let (waits, left) = (self.waits(latest.entry), self.room.has_left(latest.entry));
             let shops =
-                self.room.pass_of(latest.entry).is_some_and(|(_, pass)| !self.is_over(&pass));
+                self.room.pass_of(latest.entry).is_some_and(|(_, pass)| !self.is_pass_over(&pass));
             if waits || shops {
                 return Ok(Reply::Done);
             }
@@ -229,7 +229,7 @@ impl Open<'_> {
         self.room.waits(entry)
     }
 
-    fn is_over(&self, pass: &Pass) -> bool {
+    fn is_pass_over(&self, pass: &Pass) -> bool {
         pass.until_ms.saturating_add(self.grace_ms) <= self.outbox.clock.now_ms
     }
 
@@ -238,7 +238,7 @@ impl Open<'_> {
             return refuse(ErrorCode::QueueNotJoined);
         };
         if let Some((position, pass)) = self.room.pass_of(entry) {
-            let why = if self.is_over(&pass) { PassEnd::Over } else { PassEnd::Left };
+            let why = if self.is_pass_over(&pass) { PassEnd::Over } else { PassEnd::Left };
             self.end_passes(&[position], why);
         } else if self.waits(entry) {
             self.room.give_up(entry);
@@ -248,7 +248,7 @@ impl Open<'_> {
         Ok(Reply::Done)
     }
 
-    fn fix(&mut self, value: &[u8]) -> Answer {
+    fn fix_public_value(&mut self, value: &[u8]) -> Answer {
         if self.room.drawn.public_value == value {
             return Ok(Reply::Done);
         }
@@ -267,7 +267,7 @@ impl Open<'_> {
         Ok(Reply::Done)
     }
 
-    fn reveal(&mut self, secret: [u8; 32]) -> Answer {
+    fn reveal_secret(&mut self, secret: [u8; 32]) -> Answer {
         if self.room.drawn.secret == Some(secret) {
             return Ok(Reply::Done);
         }

@@ -26,14 +26,14 @@ impl WaitingRoom {
     }
 
     /// Returns how many shoppers have passes that have not expired.
-    pub(crate) fn shopping(&self, now_ms: u64, grace_ms: u64) -> u32 {
+    pub(crate) fn count_shoppers(&self, now_ms: u64, grace_ms: u64) -> u32 {
         let over = self.ends.iter();
         let over = over.take_while(|(until_ms, _)| until_ms.saturating_add(grace_ms) <= now_ms);
         waiting_room::count(self.passes.len() - over.count())
     }
 
     /// Estimates the wait from the admission rate and from the turnover of passes, whichever is slower.
-    fn wait_ms(&self, ahead: u32) -> Option<u64> {
+    fn estimate_wait_ms(&self, ahead: u32) -> Option<u64> {
         let admission = self.rules.admission;
         if admission.paused {
             return None;
@@ -94,7 +94,7 @@ impl WaitingRoom {
             view.standing = Standing::Waiting;
             view.ahead = self.ahead(self.position(entry)?);
             view.position = view.ahead + 1;
-            view.wait_ms = self.wait_ms(view.ahead);
+            view.wait_ms = self.estimate_wait_ms(view.ahead);
         }
         Some(view)
     }

@@ -59,7 +59,7 @@ impl Context<'_> {
         if let Some(list) = self.event.waitlist.as_deref() {
             if let Some((entry, known)) = list.entries_of(user).find(|(_, it)| it.key == key) {
                 let same = *known.wish == wish;
-                return if same { Ok(entry) } else { reused() };
+                return if same { Ok(entry) } else { refuse_reused_key() };
             }
             let latest = list.entries_of(user).next();
             if let Some((entry, known)) =
@@ -104,7 +104,7 @@ impl Context<'_> {
             return Ok(false);
         }
         loop {
-            if wish::fit(wish, self.event).is_some() {
+            if wish::find_fitting_places(wish, self.event).is_some() {
                 return Ok(true);
             }
             if !self.retire_some_due() {
@@ -114,7 +114,7 @@ impl Context<'_> {
     }
 
     pub(crate) fn leave_waitlist(&mut self, by: UserId, entry: u32) -> Result<(), Refusal> {
-        let (user, status) = self.own_waiter(by, entry)?;
+        let (user, status) = self.authorised_waiter(by, entry)?;
         match status {
             WaiterStatus::Waiting => {
                 self.end_waiting(entry, WaiterStatus::Left);
@@ -142,7 +142,7 @@ impl Context<'_> {
     }
 
     pub(crate) fn accept_offer(&mut self, by: UserId, entry: u32) -> Answer {
-        let (_, status) = self.own_waiter(by, entry)?;
+        let (_, status) = self.authorised_waiter(by, entry)?;
         let no_offer = refuse(ErrorCode::NoOffer);
         let WaiterStatus::Offered(seq) = status else { return no_offer };
         let booking = self.event.booking(seq);
@@ -164,7 +164,7 @@ impl Context<'_> {
     }
 
     /// Returns the owner and the status of an entry that `by` may act on.
-    fn own_waiter(&self, by: UserId, entry: u32) -> Result<(UserId, WaiterStatus), Refusal> {
+    fn authorised_waiter(&self, by: UserId, entry: u32) -> Result<(UserId, WaiterStatus), Refusal> {
         let waiter = self.event.waitlist.as_deref().and_then(|list| list.entry(entry));
         match waiter.filter(|waiter| by == waiter.user || by == SYSTEM) {
             Some(waiter) => Ok((waiter.user, waiter.status)),
@@ -190,7 +190,7 @@ impl Context<'_> {
     }
 }
 
-fn reused() -> Result<u32, Refusal> {
+fn refuse_reused_key() -> Result<u32, Refusal> {
     Err(Refusal::of(ErrorCode::IdempotencyKeyReused))
 }
 

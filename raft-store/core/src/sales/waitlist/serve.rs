@@ -22,7 +22,7 @@ use crate::sales::hold::check_user_limit;
 impl Event {
     /// Returns when a hold made by a command of `kind` expires. A waitlist offer may last for days, so it is capped at
     /// the event's date and sale end, as they are now: nobody should pay for an event that is over.
-    pub(crate) fn holds_until(&self, kind: &CommandKind, now_ms: u64) -> u64 {
+    pub(crate) fn hold_expiry_ms(&self, kind: &CommandKind, now_ms: u64) -> u64 {
         let list = self.waitlist.as_deref().filter(|_| matches!(kind, CommandKind::Waitlist(_)));
         let Some(list) = list else { return now_ms.saturating_add(self.spec.hold_ttl_ms) };
         let ends =
@@ -40,7 +40,7 @@ impl Context<'_> {
         }
         self.retire_some_due();
         if self.due_holds().next().is_none() {
-            self.serve(&mut { OFFERS_MAX });
+            self.serve_waitlist(&mut { OFFERS_MAX });
         }
         if self.is_waitlist_behind() { Err(Refusal::of(ErrorCode::WaitlistFirst)) } else { Ok(()) }
     }
@@ -54,7 +54,7 @@ impl Context<'_> {
 
     /// Offers the free places to waiting users whose wishes they fit, in order. Each offer decrements `offers`; stops
     /// at 0.
-    pub(crate) fn serve(&mut self, offers: &mut u32) {
+    pub(crate) fn serve_waitlist(&mut self, offers: &mut u32) {
         self.close_channels();
         let now_ms = self.outbox.clock.now_ms;
         // Places only become fewer in this loop, so an entry that did not fit won't fit later.
@@ -70,11 +70,11 @@ impl Context<'_> {
                 break;
             }
             from = entry;
-            match wish::fit(&wish, self.event) {
+            match wish::find_fitting_places(&wish, self.event) {
                 None => from += 1,
                 Some(fit) => {
                     *offers -= 1;
-                    self.as_system(|context| context.offer(entry, &fit));
+                    self.as_system(|context| context.make_offer(entry, &fit));
                 }
             }
         }
@@ -91,7 +91,7 @@ impl Context<'_> {
     }
 
     /// Holds free places for an entry whose turn it is.
-    fn offer(&mut self, entry: u32, fit: &Fit) {
+    fn make_offer(&mut self, entry: u32, fit: &Fit) {
         let Some(waiter) = self.event.waitlist.as_deref().and_then(|list| list.entry(entry)) else {
             return;
         };
@@ -104,7 +104,7 @@ impl Context<'_> {
             let kind = CommandKind::Waitlist(WaitlistCommand::Join { event: self.event.id, wish });
             let command = Command { principal: user, by: None, key, kind };
             let print = fingerprint(3, std::iter::once(entry.into()));
-            self.give(&command, print, (&fit.seats, &fit.areas, &fit.types), under)
+            self.grant_hold(&command, print, (&fit.seats, &fit.areas, &fit.types), under)
         });
         let Ok(Reply::Booking(view)) = granted else {
             self.end_waiting(entry, WaiterStatus::PassedOver);

@@ -6,7 +6,7 @@ use rowlock_types::{AreaLine, Together, Wanted};
 use crate::events::event::Event;
 use crate::sales::cart::check_areas;
 use crate::sales::terms::search::search_within_quotas;
-use crate::sales::terms::ticket_type::typed;
+use crate::sales::terms::ticket_type::places_with_types;
 
 /// Free places that fit a wish.
 pub(crate) struct Fit {
@@ -17,7 +17,7 @@ pub(crate) struct Fit {
 }
 
 /// Returns free places for the wish: the best seats, or else room in one area without seats.
-pub(super) fn fit(wish: &Wish, event: &mut Event) -> Option<Fit> {
+pub(super) fn find_fitting_places(wish: &Wish, event: &mut Event) -> Option<Fit> {
     let types = event.types_to_offer(wish.quantity);
     let &first = types.first()?;
     // Saves the search if there are not enough free seats at all, as usual in a sold-out event.
@@ -54,7 +54,7 @@ fn fitting_area(wish: &Wish, event: &Event, types: &[u8]) -> Option<Fit> {
         event.check_quotas(&[], &wanted, 0).ok()?;
         let areas = check_areas(event, &wanted).ok()?;
         let fits = |no: &&u8| {
-            let all = typed(&[], &areas, &same_type_for_all(wish, **no));
+            let all = places_with_types(&[], &areas, &same_type_for_all(wish, **no));
             event.check_capacities(&all).is_ok()
         };
         let types = same_type_for_all(wish, *types.iter().find(fits)?);

@@ -97,7 +97,7 @@ impl State {
     }
 
     /// Returns the receipts of a booking, in the order in which they were issued.
-    pub fn papers(&self, id: BookingId) -> Option<Vec<Paper>> {
+    pub fn receipts(&self, id: BookingId) -> Option<Vec<Paper>> {
         let (_, booking) = self.find_booking(id)?;
         Some(booking.money.as_ref().map(|money| money.documents.clone()).unwrap_or_default())
     }

@@ -46,12 +46,12 @@ impl State {
     }
 
     /// Returns the numbers of one booking's receipts, by their positions.
-    pub fn paper_numbers(
+    pub fn receipt_numbers(
         &self,
         seller: OrganisationId,
         id: BookingId,
     ) -> Vec<(u32, RunningNumber)> {
-        self.directory.paper_numbers(seller, id)
+        self.directory.receipt_numbers(seller, id)
     }
 
     /// Returns a seller's tills in this shard, each with its clerk and currency.

@@ -152,7 +152,7 @@ impl State {
 
     /// Returns when a `Tend` command next has work: a lifecycle step, or a waitlist to serve. Any other command serves
     /// waitlists too.
-    pub fn next_tend_ms(&self) -> Option<u64> {
+    pub fn next_lifecycle_due_ms(&self) -> Option<u64> {
         let first = [self.indexes.lifecycle_due.first(), self.indexes.offers_due.first()];
         first.into_iter().flatten().map(|&(at_ms, _)| at_ms).min()
     }

@@ -27,7 +27,7 @@ impl State {
             drawn,
             entries: room.total(),
             waiting: room.waiting,
-            shopping: room.shopping(now_ms, self.outbox.clock.grace_ms()),
+            shopping: room.count_shoppers(now_ms, self.outbox.clock.grace_ms()),
             admitted: room.counters.admitted,
         })
     }

@@ -42,7 +42,7 @@ impl State {
         self.events.get(self.by_no.get(&no)?)
     }
 
-    pub(crate) fn whole_at(&self, no: EventNo) -> Option<&Event> {
+    pub(crate) fn whole_event_at(&self, no: EventNo) -> Option<&Event> {
         let event = self.event_at(no)?;
         event.assert_whole();
         Some(event)
@@ -132,14 +132,14 @@ impl State {
                 BlockOfSeats::encode(&owners)
             }
             RecordKey::Bookings(no, block) => {
-                let bookings = self.whole_at(no)?.bookings().block(block);
+                let bookings = self.whole_event_at(no)?.bookings().block(block);
                 if bookings.is_empty() {
                     return None;
                 }
                 BlockOfBookings::encode(bookings)
             }
             RecordKey::Blocked(no) => {
-                let blocked = self.whole_at(no)?.blocked();
+                let blocked = self.whole_event_at(no)?.blocked();
                 if *blocked == Blocked::default() {
                     return None;
                 }
@@ -147,10 +147,10 @@ impl State {
             }
             RecordKey::Lifecycle(no) => LifecycleRecord::encode(&self.event_at(no)?.lifecycle)?,
             RecordKey::Retention(no) => RetentionRecord::encode(&self.event_at(no)?.retention)?,
-            RecordKey::Requests(no) => RequestsRecord::encode(&self.whole_at(no)?.requests)?,
-            RecordKey::Terms(no) => TermsRecord::encode(self.whole_at(no)?.terms.as_deref()?),
+            RecordKey::Requests(no) => RequestsRecord::encode(&self.whole_event_at(no)?.requests)?,
+            RecordKey::Terms(no) => TermsRecord::encode(self.whole_event_at(no)?.terms.as_deref()?),
             RecordKey::BookingTerms(no, block) => {
-                let bookings = self.whole_at(no)?.bookings().block(block);
+                let bookings = self.whole_event_at(no)?.bookings().block(block);
                 let terms = bookings.iter().map(|booking| booking.terms);
                 if terms.clone().all(|terms| terms == BookingTerms::default()) {
                     return None;
@@ -158,7 +158,7 @@ impl State {
                 BlockOfTerms::encode(terms)
             }
             RecordKey::Extras(no, block) => {
-                let bookings = self.whole_at(no)?.bookings().block(block);
+                let bookings = self.whole_event_at(no)?.bookings().block(block);
                 let extras = bookings.iter().map(|booking| booking.extras.as_deref());
                 if extras.clone().all(|extras| extras.is_none()) {
                     return None;
@@ -166,27 +166,27 @@ impl State {
                 BlockOfExtras::encode(extras)
             }
             RecordKey::Buyers(no, block) => {
-                let event = self.whole_at(no)?;
+                let event = self.whole_event_at(no)?;
                 let mut buyers = buyers::of_block(&event.buyers, block).peekable();
                 buyers.peek()?;
                 BlockOfBuyers::encode(buyers)
             }
             RecordKey::Risk(no, LIMITS_BLOCK) => {
-                let limits = self.whole_at(no)?.risk.limits;
+                let limits = self.whole_event_at(no)?.risk.limits;
                 (limits != RiskLimits::default()).then(|| RiskLimitsRecord::encode(limits))?
             }
             RecordKey::Risk(no, block) => {
-                let mut notes = self.whole_at(no)?.risk.of_block(block).peekable();
+                let mut notes = self.whole_event_at(no)?.risk.of_block(block).peekable();
                 notes.peek()?;
                 BlockOfRisk::encode(notes)
             }
             RecordKey::Doors(no, block) => {
-                let mut notes = self.whole_at(no)?.doors.notes_in(block).peekable();
+                let mut notes = self.whole_event_at(no)?.doors.notes_in(block).peekable();
                 notes.peek()?;
                 BlockOfNotes::encode(notes)
             }
             RecordKey::Money(no, block) => {
-                let bookings = self.whole_at(no)?.bookings().block(block);
+                let bookings = self.whole_event_at(no)?.bookings().block(block);
                 money::encode(bookings)?
             }
             RecordKey::WaitingRoom(_)
@@ -195,7 +195,7 @@ impl State {
             | RecordKey::WaitingRoomPasses(..) => return self.encode_waiting_room(key),
             RecordKey::Waitlist(_) | RecordKey::Waiters(..) => return self.encode_waitlist(key),
             RecordKey::Refusals(no, block) => {
-                let event = self.whole_at(no)?;
+                let event = self.whole_event_at(no)?;
                 let start = (block * REFUSALS_PER_BLOCK).max(event.refusals_from);
                 let end = (block + 1) * REFUSALS_PER_BLOCK;
                 let skip = usize::try_from(start - event.refusals_from).ok()?;
@@ -268,7 +268,7 @@ impl State {
             }
             RecordKey::Event(no) => self.load_event(no, bytes)?,
             RecordKey::Seats(no, block) => {
-                let event = self.loading(no)?;
+                let event = self.event_being_loaded(no)?;
                 let start = block as usize * SEATS_PER_BLOCK as usize;
                 let owners = BlockOfSeats::decode(bytes)?;
                 let seats = event.layout.categories.len();
@@ -277,14 +277,14 @@ impl State {
                 }
             }
             RecordKey::Bookings(no, block) => {
-                let stored = self.loading_seats(no)?;
+                let stored = self.seats_being_loaded(no)?;
                 if stored.bookings.len() != block as usize * BOOKINGS_PER_BLOCK as usize {
                     return Err(Error::Orphan);
                 }
                 stored.bookings.extend(BlockOfBookings::decode(bytes)?);
             }
             RecordKey::Refusals(no, _) => {
-                let event = self.loading(no)?;
+                let event = self.event_being_loaded(no)?;
                 let (first, refusals) = BlockOfRefusals::decode(bytes)?;
                 if event.refusals_from + event.refusals.len() as u64 != first {
                     return Err(Error::Orphan);
@@ -297,22 +297,22 @@ impl State {
             | RecordKey::WaitingRoomPasses(..) => self.load_waiting_room(key, bytes)?,
             RecordKey::Waitlist(_) | RecordKey::Waiters(..) => self.load_waitlist(key, bytes)?,
             RecordKey::Blocked(no) => {
-                self.loading_seats(no)?.blocked = BlockedRecord::decode(bytes)?
+                self.seats_being_loaded(no)?.blocked = BlockedRecord::decode(bytes)?
             }
             RecordKey::Lifecycle(no) => {
-                self.loading(no)?.lifecycle = LifecycleRecord::decode(bytes)?
+                self.event_being_loaded(no)?.lifecycle = LifecycleRecord::decode(bytes)?
             }
             RecordKey::Retention(no) => {
-                self.loading(no)?.retention = RetentionRecord::decode(bytes)?;
+                self.event_being_loaded(no)?.retention = RetentionRecord::decode(bytes)?;
             }
             RecordKey::Requests(no) => {
-                self.loading(no)?.requests = RequestsRecord::decode(bytes)?;
+                self.event_being_loaded(no)?.requests = RequestsRecord::decode(bytes)?;
             }
             RecordKey::Terms(no) => {
-                self.loading(no)?.terms = Some(Box::new(TermsRecord::decode(bytes)?));
+                self.event_being_loaded(no)?.terms = Some(Box::new(TermsRecord::decode(bytes)?));
             }
             RecordKey::BookingTerms(no, block) => {
-                let stored = self.loading_seats(no)?;
+                let stored = self.seats_being_loaded(no)?;
                 let first = block as usize * BOOKINGS_PER_BLOCK as usize;
                 for (place, terms) in BlockOfTerms::decode(bytes)? {
                     let at = first.checked_add(usize::from(place)).ok_or(Error::Meaning)?;
@@ -320,7 +320,7 @@ impl State {
                 }
             }
             RecordKey::Extras(no, block) => {
-                let stored = self.loading_seats(no)?;
+                let stored = self.seats_being_loaded(no)?;
                 let first = block as usize * BOOKINGS_PER_BLOCK as usize;
                 for (place, extras) in BlockOfExtras::decode(bytes)? {
                     let at = first.checked_add(usize::from(place)).ok_or(Error::Meaning)?;
@@ -330,29 +330,29 @@ impl State {
             }
             RecordKey::Money(no, block) => self.load_money(no, block, bytes)?,
             RecordKey::Buyers(no, _) => {
-                self.loading(no)?.buyers.extend(BlockOfBuyers::decode(bytes)?);
+                self.event_being_loaded(no)?.buyers.extend(BlockOfBuyers::decode(bytes)?);
             }
             RecordKey::Risk(no, LIMITS_BLOCK) => {
-                self.loading(no)?.risk.limits = RiskLimitsRecord::decode(bytes)?;
+                self.event_being_loaded(no)?.risk.limits = RiskLimitsRecord::decode(bytes)?;
             }
             RecordKey::Risk(no, _) => {
-                self.loading(no)?.risk.notes.extend(BlockOfRisk::decode(bytes)?);
+                self.event_being_loaded(no)?.risk.notes.extend(BlockOfRisk::decode(bytes)?);
             }
             RecordKey::Doors(no, _) => {
-                self.loading(no)?.doors.load(BlockOfNotes::decode(bytes)?);
+                self.event_being_loaded(no)?.doors.load(BlockOfNotes::decode(bytes)?);
             }
         }
         Ok(())
     }
 
-    pub(crate) fn loading(&mut self, no: EventNo) -> Result<&mut Event, Error> {
+    pub(crate) fn event_being_loaded(&mut self, no: EventNo) -> Result<&mut Event, Error> {
         let id = self.by_no.get(&no).ok_or(Error::Orphan)?;
         self.events.get_mut(id).ok_or(Error::Orphan)
     }
 
     /// Returns the records of an event's seats that were loaded so far.
-    fn loading_seats(&mut self, no: EventNo) -> Result<&mut StoredSeats, Error> {
-        Ok(self.loading(no)?.loading.get_or_insert_default())
+    fn seats_being_loaded(&mut self, no: EventNo) -> Result<&mut StoredSeats, Error> {
+        Ok(self.event_being_loaded(no)?.loading.get_or_insert_default())
     }
 
     fn load_event(&mut self, no: EventNo, bytes: &[u8]) -> Result<(), Error> {

@@ -18,7 +18,7 @@ impl State {
         block: u32,
         bytes: &[u8],
     ) -> Result<(), Error> {
-        let stored = self.loading_seats(no)?;
+        let stored = self.seats_being_loaded(no)?;
         let first = block as usize * BOOKINGS_PER_BLOCK as usize;
         for (place, money) in BlockOfMoney::decode(bytes)? {
             let at = first.checked_add(usize::from(place)).ok_or(Error::Meaning)?;

@@ -22,8 +22,8 @@ impl State {
         self.event_at(no)?.waiting_room.as_deref()
     }
 
-    fn loading_waiting_room(&mut self, no: EventNo) -> Result<&mut WaitingRoom, Error> {
-        self.loading(no)?.waiting_room.as_deref_mut().ok_or(Error::Orphan)
+    fn waiting_room_being_loaded(&mut self, no: EventNo) -> Result<&mut WaitingRoom, Error> {
+        self.event_being_loaded(no)?.waiting_room.as_deref_mut().ok_or(Error::Orphan)
     }
 
     pub(crate) fn encode_waiting_room(&self, key: RecordKey) -> Option<Vec<u8>> {
@@ -65,17 +65,17 @@ impl State {
         match key {
             RecordKey::WaitingRoom(no) => {
                 let loaded = WaitingRoomRecord::decode(bytes)?;
-                self.loading(no)?.waiting_room = Some(Box::new(loaded));
+                self.event_being_loaded(no)?.waiting_room = Some(Box::new(loaded));
             }
             RecordKey::WaitingRoomEntries(no, block) => {
-                let room = self.loading_waiting_room(no)?;
+                let room = self.waiting_room_being_loaded(no)?;
                 if room.entries.len() != block as usize * ENTRIES_PER_BLOCK as usize {
                     return Err(Error::Orphan);
                 }
                 room.entries.extend(BlockOfEntries::decode(bytes)?);
             }
             RecordKey::WaitingRoomLeft(no, block) => {
-                let room = self.loading_waiting_room(no)?;
+                let room = self.waiting_room_being_loaded(no)?;
                 let first = block as usize * WORDS_PER_BLOCK;
                 if first < room.left.len() || first / 2 > room.entries.len() {
                     return Err(Error::Orphan);
@@ -84,7 +84,7 @@ impl State {
                 room.left.extend(BlockOfLeft::decode(bytes)?);
             }
             RecordKey::WaitingRoomPasses(no, _) => {
-                self.loading_waiting_room(no)?.passes.extend(BlockOfPasses::decode(bytes)?);
+                self.waiting_room_being_loaded(no)?.passes.extend(BlockOfPasses::decode(bytes)?);
             }
             _ => return Err(Error::Meaning),
         }

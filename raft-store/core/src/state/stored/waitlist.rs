@@ -21,10 +21,10 @@ impl State {
         #[expect(clippy::wildcard_enum_match_arm, reason = "the keys of a list, and no others")]
         match key {
             RecordKey::Waitlist(no) => {
-                Some(WaitlistRecord::encode(self.whole_at(no)?.waitlist.as_deref()?))
+                Some(WaitlistRecord::encode(self.whole_event_at(no)?.waitlist.as_deref()?))
             }
             RecordKey::Waiters(no, block) => {
-                let list = self.whole_at(no)?.waitlist.as_deref()?;
+                let list = self.whole_event_at(no)?.waitlist.as_deref()?;
                 let start = (block as usize).saturating_mul(WAITERS_PER_BLOCK as usize);
                 let end = start.saturating_add(WAITERS_PER_BLOCK as usize).min(list.entries.len());
                 let entries = list.entries.get(start..end).filter(|it| !it.is_empty())?;
@@ -39,10 +39,11 @@ impl State {
         match key {
             RecordKey::Waitlist(no) => {
                 let list = WaitlistRecord::decode(bytes)?;
-                self.loading(no)?.waitlist = Some(Box::new(list));
+                self.event_being_loaded(no)?.waitlist = Some(Box::new(list));
             }
             RecordKey::Waiters(no, block) => {
-                let list = self.loading(no)?.waitlist.as_deref_mut().ok_or(Error::Orphan)?;
+                let list =
+                    self.event_being_loaded(no)?.waitlist.as_deref_mut().ok_or(Error::Orphan)?;
                 if list.entries.len() != block as usize * WAITERS_PER_BLOCK as usize {
                     return Err(Error::Orphan);
                 }

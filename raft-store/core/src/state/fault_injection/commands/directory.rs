@@ -29,7 +29,7 @@ pub(super) const BUGS: &[Entry] = &[
 ];
 
 /// Returns the account that the command is about.
-fn account<'a>(call: &'a mut Call<'_>) -> Option<&'a mut Account> {
+fn account_of_command<'a>(call: &'a mut Call<'_>) -> Option<&'a mut Account> {
     let CommandKind::Account(command) = &call.command.kind else { return None };
     call.state.directory.accounts.get_mut(&command.user())
 }
@@ -45,26 +45,26 @@ fn keep_session_after_secret_reuse(call: &mut Call<'_>) -> Option<()> {
     else {
         return None;
     };
-    let (now_ms, before) = (call.state.clock_ms(), account(call)?.clone());
+    let (now_ms, before) = (call.state.clock_ms(), account_of_command(call)?.clone());
     before.sessions.get(&session).filter(|it| it.secret != from && it.until_ms > now_ms)?;
     call.run()?;
-    *account(call)? = before;
+    *account_of_command(call)? = before;
     Some(())
 }
 
 fn keep_sessions_after_password_change(call: &mut Call<'_>) -> Option<()> {
     only_on_set_password(call)?;
-    let sessions = account(call)?.sessions.clone();
+    let sessions = account_of_command(call)?.sessions.clone();
     call.run()?;
-    account(call)?.sessions = sessions;
+    account_of_command(call)?.sessions = sessions;
     Some(())
 }
 
 fn keep_api_keys_after_reset(call: &mut Call<'_>) -> Option<()> {
     only_on_set_password(call)?;
-    let api_keys = account(call)?.api_keys.clone();
+    let api_keys = account_of_command(call)?.api_keys.clone();
     call.run()?;
-    account(call)?.api_keys = api_keys;
+    account_of_command(call)?.api_keys = api_keys;
     Some(())
 }
 
@@ -76,9 +76,9 @@ fn accept_used_link(call: &mut Call<'_>) -> Option<()> {
     };
     // A request with the current password is a retry, and is answered as one.
     call.state.user(*user).filter(|user| user.password_hash != *password_hash)?;
-    let was_used = take(&mut account(call)?.links.get_mut(&Purpose::Reset)?.used);
+    let was_used = take(&mut account_of_command(call)?.links.get_mut(&Purpose::Reset)?.used);
     call.run();
-    account(call)?.links.get_mut(&Purpose::Reset)?.used |= was_used;
+    account_of_command(call)?.links.get_mut(&Purpose::Reset)?.used |= was_used;
     Some(())
 }
 

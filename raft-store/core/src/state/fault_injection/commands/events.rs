@@ -47,7 +47,7 @@ fn only_on_collect(call: &Call<'_>) -> Option<()> {
 }
 
 /// Collects garbage after `change` was applied to each booking that ended unpaid. Restores those that remain.
-fn collect_with(call: &mut Call<'_>, change: fn(&mut Booking)) -> Option<()> {
+fn collect_with_changed_bookings(call: &mut Call<'_>, change: fn(&mut Booking)) -> Option<()> {
     only_on_collect(call)?;
     let mut context = call.context()?;
     let all = context.event.bookings().iter();
@@ -69,11 +69,13 @@ fn collect_with(call: &mut Call<'_>, change: fn(&mut Booking)) -> Option<()> {
 }
 
 fn collect_early(call: &mut Call<'_>) -> Option<()> {
-    collect_with(call, |booking| booking.expires_ms = booking.expires_ms.saturating_sub(KEPT_MS))
+    collect_with_changed_bookings(call, |booking| {
+        booking.expires_ms = booking.expires_ms.saturating_sub(KEPT_MS)
+    })
 }
 
 fn collect_despite_payment(call: &mut Call<'_>) -> Option<()> {
-    collect_with(call, |booking| booking.payment = None)
+    collect_with_changed_bookings(call, |booking| booking.payment = None)
 }
 
 fn keep_collected_keys(call: &mut Call<'_>) -> Option<()> {
@@ -88,5 +90,5 @@ fn keep_collected_keys(call: &mut Call<'_>) -> Option<()> {
 
 fn archive_despite_refunds(call: &mut Call<'_>) -> Option<()> {
     only_on_collect(call)?;
-    call.run_with(|event| &mut event.revenue.owed, 0)
+    call.run_with_field_replaced(|event| &mut event.revenue.owed, 0)
 }

@@ -113,7 +113,7 @@ fn limit_only_named_seats(call: &mut Call<'_>) -> Option<()> {
     if owned.saturating_add(seat_count(&cart.seats)) > event.spec.max_seats_per_user {
         return None;
     }
-    call.run_with(|event| &mut event.spec.max_seats_per_user, 0);
+    call.run_with_field_replaced(|event| &mut event.spec.max_seats_per_user, 0);
     call.event()?.refresh_blocked_users();
     Some(())
 }
@@ -134,28 +134,30 @@ fn sell_blocked_seats(call: &mut Call<'_>) -> Option<()> {
 }
 
 /// Runs a request for a hold against a changed copy of the event's layout.
-fn hold_with_layout(call: &mut Call<'_>, change: impl FnOnce(&mut Layout)) -> Option<()> {
+fn hold_with_changed_layout(call: &mut Call<'_>, change: impl FnOnce(&mut Layout)) -> Option<()> {
     hold_request(call.command)?;
     let mut layout = Layout::clone(&call.event()?.layout);
     change(&mut layout);
-    call.run_with(|event| &mut event.layout, Arc::new(layout))
+    call.run_with_field_replaced(|event| &mut event.layout, Arc::new(layout))
 }
 
 fn invert_distances(call: &mut Call<'_>) -> Option<()> {
-    hold_with_layout(call, |layout| {
+    hold_with_changed_layout(call, |layout| {
         layout.stretches.iter_mut().for_each(|it| it.distance_mm = u32::MAX - it.distance_mm);
     })
 }
 
 fn count_taken_seats_as_free(call: &mut Call<'_>) -> Option<()> {
     let taken = call.event()?.seats().taken().to_vec();
-    hold_with_layout(call, |layout| {
+    hold_with_changed_layout(call, |layout| {
         layout.seats_of.iter_mut().zip(taken).for_each(|(seats, taken)| *seats += taken);
     })
 }
 
 fn ignore_daily_area_capacity(call: &mut Call<'_>) -> Option<()> {
-    hold_with_layout(call, |layout| layout.areas.iter_mut().for_each(|area| area.1 = u32::MAX))
+    hold_with_changed_layout(call, |layout| {
+        layout.areas.iter_mut().for_each(|area| area.1 = u32::MAX)
+    })
 }
 
 fn keep_ticket_counts(call: &mut Call<'_>) -> Option<()> {

@@ -63,7 +63,11 @@ impl Call<'_> {
     }
 
     /// Runs the command while one field of its event has another value.
-    fn run_with<T>(&mut self, field: fn(&mut Event) -> &mut T, value: T) -> Option<()> {
+    fn run_with_field_replaced<T>(
+        &mut self,
+        field: fn(&mut Event) -> &mut T,
+        value: T,
+    ) -> Option<()> {
         let original = std::mem::replace(field(self.event()?), value);
         self.run();
         *field(self.event()?) = original;

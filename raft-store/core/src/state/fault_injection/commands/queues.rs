@@ -40,7 +40,7 @@ fn enter_draw_again(call: &mut Call<'_>) -> Option<()> {
 
 fn keep_pass_after_purchase(call: &mut Call<'_>) -> Option<()> {
     let CommandKind::ConfirmPayment { .. } = call.command.kind else { return None };
-    call.run_with(|event| &mut event.waiting_room, None)
+    call.run_with_field_replaced(|event| &mut event.waiting_room, None)
 }
 
 /// Hides the waiting users from a request for a hold, so that it gets the places of due holds before them.

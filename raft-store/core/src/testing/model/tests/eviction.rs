@@ -33,14 +33,14 @@ impl EvictingReplica {
     fn reload(&mut self, no: (u16, u32)) {
         self.reloaded += 1;
         let rows = rows_of(&self.disk, no);
-        let cold = self.state.apart(no).unwrap().read(&rows).unwrap();
+        let cold = self.state.cold_event_reader(no).unwrap().read(&rows).unwrap();
         assert_eq!(self.state.audit_cold(cold), Vec::<String>::new(), "audit of a cold event");
-        self.state.wake(no, &rows).unwrap();
+        self.state.load_cold_event(no, &rows).unwrap();
         assert_eq!(self.state.cold_events().iter().find(|&&cold| cold == no), None);
     }
 
     fn apply(&mut self, stamp_ms: u64, index: u64, command: &Command) -> (Applied, Vec<Change>) {
-        if let Some(no) = self.state.cold_for(command) {
+        if let Some(no) = self.state.cold_event_for_command(command) {
             self.reload(no);
         }
         let applied = self.state.apply(stamp_ms, index, command);
@@ -91,9 +91,9 @@ impl EvictingReplica {
                 state.load_record(key, bytes).unwrap();
             }
         }
-        state.put_away_archived();
+        state.evict_all_archived();
         for no in state.event_numbers() {
-            state.wake(no, &rows_of(&self.disk, no)).unwrap();
+            state.load_cold_event(no, &rows_of(&self.disk, no)).unwrap();
             drop(state.evict_over(0));
         }
         state.finish_load().unwrap();
